@@ -9,6 +9,8 @@
 //!   instead. A witness has none, unless it was recently a full voter and its log still continues from that state. The
 //!   leader reports the index that *all* full voters hold ([`Message::Trim`]). So a witness's log grows while a full
 //!   voter is down.
+//! - **It keeps an old state durably, or not at all.** Its log never starts within the entries that it applied only in
+//!   memory. So a crash never turns a replica that has the state into one that lacks it.
 //! - **It needs no snapshot.** It skips missing entries that the leader has compacted ([`Message::SkipTo`]). The quorum
 //!   that committed them without it still has a copy.
 //! - **It lacks the state when it becomes a full voter.** Its log is intact, so it still votes and acknowledges. Each
@@ -133,7 +135,11 @@ impl Raft {
     pub(super) fn on_trim(&mut self, index: Index, fx: &mut Effects<Self>) {
         let settled = self.log.membership_index() <= self.commit;
         let index = index.min(self.commit);
-        if self.is_witness() && settled && !self.is_installing() && index > self.log.start().index {
+        // Its state would continue into the log only until the next crash, and a leader could count on it meanwhile.
+        let start = Index(index.0.saturating_sub(self.cluster.options.keep_entries));
+        let is_premature = self.durable.index < start && start <= self.handed;
+        let is_free = self.is_witness() && settled && !self.is_installing();
+        if is_free && !is_premature && index > self.log.start().index {
             self.compact(self.log.mark_at(index), fx);
         }
     }
