@@ -400,7 +400,11 @@ impl<R: Replica> Ground for Arena<R> {
     }
 
     fn steps(&self, node: NodeId, to: &Membership) -> Vec<Membership> {
-        self.options.steps(node, &Ground::membership(self), to)
+        // An earlier change may have failed in some groups, so they may start from other members.
+        let others = (1..self.watches.len() as u32).map(GroupId);
+        let others = others.filter_map(|group| self.servers[node.slot()].as_ref()?.membership(group));
+        let starts = [Ground::membership(self)].into_iter().chain(others);
+        starts.flat_map(|from| self.options.steps(node, &from, to)).collect()
     }
 
     fn control(&mut self, node: NodeId, control: Control) {
