@@ -5,15 +5,12 @@ use std::path::Path;
 
 use super::Subject;
 
-/// A run with transactions costs several times as much, and so gets this many times fewer seeds.
-const DEARER: u64 = 3;
-
 pub(crate) fn run(root: &Path, subject: &Subject, seeds: u64) -> io::Result<()> {
     let quarries = subject.quarries(root)?;
     println!("| bug | swarm | found by | seeds | CPU seconds |\n|---|---|---|---|---|");
     let mut killed = 0;
     for quarry in &quarries {
-        let most = if quarry.swarm.starts_with("percolator") { seeds.div_ceil(DEARER) } else { seeds };
+        let most = quarry.affords(seeds);
         let cells = quarry.search(&format!("sweep --seeds 0..{most}"))?.map(|searched| {
             killed += usize::from(searched.found);
             let findings =

@@ -1,6 +1,7 @@
 //! How soon the general swarms find the planted bugs. Each search is a process of its own, as a user would run it.
 
 pub(crate) mod kills;
+mod median;
 pub(crate) mod race;
 
 use std::io::{self, Read};
@@ -9,6 +10,11 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use wait4::Wait4;
+
+/// A run with transactions costs several times as much, and so a search gets this many times fewer.
+const DEARER: u64 = 3;
+/// How `seedbed` refuses a bug that a scenario cannot reach: today, and in earlier builds.
+const OUT_OF_REACH: [&str; 2] = ["cannot reach it", "has nothing of that"];
 
 /// Which program searches, and for what.
 #[derive(clap::Args)]
@@ -59,6 +65,11 @@ impl Subject {
 }
 
 impl Quarry {
+    /// How many of its runs take about as long as so many runs without transactions.
+    fn affords(&self, runs: u64) -> u64 {
+        if self.swarm.starts_with("percolator") { runs.div_ceil(DEARER) } else { runs }
+    }
+
     /// Runs `seedbed COMMAND SWARM` on one thread. `None` if the swarm does not have the bug's component.
     fn search(&self, command: &str) -> io::Result<Option<Searched>> {
         let line = format!("{command} {} --bug {} --jobs 1 --max-failures 1 --json", self.swarm, self.bug);
@@ -74,7 +85,7 @@ impl Quarry {
                 found: code == 1,
                 seconds: (ended.rusage.utime + ended.rusage.stime).as_secs_f64(),
             })),
-            Some(2) if errors.contains("cannot reach it") => Ok(None),
+            Some(2) if OUT_OF_REACH.iter().any(|words| errors.contains(words)) => Ok(None),
             _ => Err(io::Error::other(format!("seedbed {line}: {}\n{errors}", ended.status))),
         }
     }
