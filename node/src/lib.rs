@@ -32,3 +32,4 @@ mod snapshot;
 pub use group::PacketOf;
 pub use server::Server;
 pub use setup::{HostError, HostOptions, HostStats, Setup};
+pub use shared::JOURNAL_DIR;

@@ -11,6 +11,9 @@ use contract::{DirLock, Fs, FsError, GroupId};
 use futures::lock::Mutex;
 use storage::journal::{Journal, JournalEntry, JournalError, JournalOptions, JournalStats, SegmentId};
 
+/// The folder of a server's journal. Its other files belong to engines and snapshots.
+pub const JOURNAL_DIR: &str = "journal";
+
 /// A handle; a clone is another one on the same journal.
 pub(crate) struct SharedJournal<F: Fs>(Rc<Inner<F>>);
 
@@ -97,7 +100,7 @@ impl<F: Fs> SharedJournal<F> {
     }
 
     async fn read(fs: &F, options: JournalOptions) -> Result<Opened<F>, JournalError> {
-        let (journal, recovery) = Journal::open(fs.clone(), "journal", options).await?;
+        let (journal, recovery) = Journal::open(fs.clone(), JOURNAL_DIR, options).await?;
         let mut found = BTreeMap::<_, Vec<_>>::new();
         for entry in recovery.entries {
             found.entry(GroupId(entry.stream)).or_default().push(entry);

@@ -105,7 +105,10 @@ pub(crate) fn watch_over<R: Replica, M: Clone + Hash + WireSize + 'static>(
     });
     let around = Surroundings { alarm, clock: Box::new(move || clock.now()) };
     let nodes = usize::from(plan.world.nodes);
-    Watch::of_log(of, &plan.checks.monitors, nodes, plan.conditions(), Rc::clone(records), around)
+    let watch =
+        Watch::of_log(of, &plan.checks.monitors, nodes, plan.conditions(), Rc::clone(records), around);
+    watch.cover(|replicas| replicas.founded_by(plan.founders()));
+    watch
 }
 
 /// Which node a fault takes down.
@@ -140,6 +143,8 @@ enum Stopped {
     Finding(Finding),
     OutOf(String),
     At(Exceeded),
+    /// A search has seen enough of it.
+    Recovered,
 }
 
 /// Runs a plan in a world with its population. A panic becomes a finding, because assertions state laws.
@@ -194,6 +199,7 @@ pub(crate) fn conduct<P: Population>(
         Some(Stopped::Finding(finding)) => Some(Verdict::Violation(finding)),
         Some(Stopped::OutOf(what)) => Some(Verdict::Inconclusive { what }),
         Some(Stopped::At(_)) => unreachable!("such a run is not judged"),
+        Some(Stopped::Recovered) => None,
         None if !population.owes_progress() => {
             records.audited = None;
             None
@@ -259,8 +265,13 @@ fn simulate<P: Population>(
             Event::Control(number) => match Wake::decode(number) {
                 Wake::Measure => expectations.measure(population.sample(&records.borrow())),
                 wake => {
+                    let deeds = |nemesis: &Nemesis| (nemesis.fired().len(), world.stats().crashes);
+                    let before = deeds(nemesis);
                     nemesis.on_wake(wake, population);
-                    population.look_around(nemesis);
+                    // Most alarms fire no fault.
+                    if wake != Wake::Alarm || deeds(nemesis) != before {
+                        population.look_around(nemesis);
+                    }
                 }
             },
             event => population.take(event),
@@ -279,17 +290,12 @@ fn simulate<P: Population>(
             if let Some(limit) = exceeded() {
                 return Some(Stopped::At(limit));
             }
-            if let Some(interest) = &interest {
-                let records = records.borrow();
-                if interest.within.contains(&world.now()) {
-                    coverage::measure(&population.sample(&records).moment);
-                }
-                let is_live =
-                    || liveness(plan, &records, Vec::new).is_none() && records.audited != Some(false);
-                if world.now() >= interest.enough && is_live() {
-                    return None;
-                }
+            if interest.as_ref().is_some_and(|interest| interest.within.contains(&world.now())) {
+                coverage::measure(&population.sample(&records.borrow()).moment);
             }
+        }
+        if interest.as_ref().is_some_and(|interest| interest.is_over(world.now(), plan, &records.borrow())) {
+            return Some(Stopped::Recovered);
         }
         if events > plan.events {
             return Some(Stopped::OutOf(format!(

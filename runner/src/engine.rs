@@ -147,7 +147,7 @@ engines! {
     }
 }
 
-fn sizes(plan: &Plan) -> EnginePlan<'_> {
+pub(crate) fn sizes(plan: &Plan) -> EnginePlan<'_> {
     EnginePlan::parse(&plan.engine).expect("a plan's engine was checked")
 }
 

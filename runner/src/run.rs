@@ -14,14 +14,14 @@ use storage::journal::JournalOptions;
 
 use crate::clients::AnyClient;
 use crate::conduct::{Population, conduct, strike, takes_down, watch_over};
-use crate::engine::{AnyEngine, AnyOptions};
+use crate::engine::{self, AnyEngine, AnyOptions};
 use crate::judge::Judge;
 use crate::limit::{Ask, Unfinished};
 use crate::measure::{Gauges, Moment, Sample};
 use crate::minority::Minority;
 use crate::nemesis::{Ground, Nemesis, SharedAlarms, Stop, Wake};
 use crate::panics::Caught;
-use crate::plan::Plan;
+use crate::plan::{self, Plan};
 use crate::records::{Records, SharedRecords};
 use crate::replica::{self, AnyReplica};
 use crate::report::{Finding, Operations, Storage, Verdict};
@@ -40,8 +40,8 @@ type Server<R> = node::Server<R, AnyService, AnyEngine, Env<R>>;
 
 /// The size of one segment of a node's journal.
 const SEGMENT_BYTES: u64 = 256 * 1024;
-/// How many entries a node applies before it flushes its engine.
-const FLUSH_EVERY: u64 = 256;
+/// How many entries a node applies before it flushes its engine, unless the plan says.
+const FLUSH_EVERY: usize = 256;
 /// The size of one part of a snapshot.
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How many requests may wait at one node.
@@ -101,7 +101,7 @@ impl<R: Replica> Arena<R> {
             engine: self.engine.clone(),
             options: HostOptions {
                 journal: JournalOptions { segment_bytes: SEGMENT_BYTES, bugs },
-                flush_every: FLUSH_EVERY,
+                flush_every: engine::sizes(&self.plan).flush_every.unwrap_or(FLUSH_EVERY) as u64,
                 chunk_bytes: CHUNK_BYTES,
                 waiting_requests: WAITING_REQUESTS,
             },
@@ -236,6 +236,10 @@ impl<R: Replica> Population for Arena<R> {
         self.minority.look(self.plan.world.nodes, &members, reaches);
         if self.must_be_stable {
             let reaches = |from, to| self.is_up(from) && self.is_up(to) && (from == to || reaches(from, to));
+            let nodes = || (1..=self.plan.world.nodes).map(NodeId);
+            let links: Vec<bool> =
+                nodes().flat_map(|from| nodes().map(move |to| reaches(from, to))).collect();
+            let reaches = |from: NodeId, to: NodeId| links[from.slot() * self.servers.len() + to.slot()];
             self.watches[0].enter(Phase::of(nemesis, self.plan.world.nodes, reaches));
         }
     }
@@ -463,6 +467,18 @@ pub fn run_within<R: Replica>(
     Ok(named.filter(|named| named.report.digest == run.report.digest).unwrap_or(run))
 }
 
+/// Alerts the nemesis when an engine's flush reaches a condition.
+fn watch_flushes<R: Replica>(world: &World<PacketOf<R>>, watch: Rc<Watch<R>>, alarms: SharedAlarms) {
+    world.set_flush_alarm(move |node, path| {
+        if path.starts_with(node::JOURNAL_DIR) {
+            return None;
+        }
+        let reached = &mut alarms.borrow_mut().reached;
+        reached.extend(watch.reached_by(node, plan::Event::EngineFlushPending).map(|place| (place, node)));
+        (!reached.is_empty()).then(|| Wake::Alarm.encode())
+    });
+}
+
 fn run_once<R: Replica>(
     plan: &Plan,
     protocol: R::Options,
@@ -484,6 +500,9 @@ fn run_once<R: Replica>(
         .map(GroupId)
         .map(|group| Rc::new(watch_over((group, profile.log), plan, &world, &alarms, &records)));
     let watches: Vec<_> = watches.collect();
+    if plan.conditions().iter().any(|condition| condition.mentions(plan::Event::EngineFlushPending)) {
+        watch_flushes(&world, Rc::clone(&watches[0]), Rc::clone(&alarms));
+    }
     let judge = Judge::new(plan, options.keep_history);
     if judge.takes_order() {
         records.borrow_mut().history.reserve(2 * plan.expected_operations());

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use contract::{
-    Address, Batch, Control, Effect, Entry, GroupId, Index, JournalRecord, LogShape, Mark, NodeId, Observer,
-    Rejection, Replica, Role, Time, Token, View, WireSize,
+    Address, Batch, Control, Effect, Entry, Epoch, GroupId, Index, JournalRecord, LogShape, Mark, NodeId,
+    Observer, Rejection, Replica, Role, Time, Token, View, WireSize,
 };
 use timeline::{Blame, Recorder, Timeline};
 
@@ -24,6 +24,15 @@ use crate::stability::{self, Phase, Stability};
 
 /// How many lost writes a finding names.
 const LOSSES_MAX: usize = 5;
+/// The view of a node that has not recovered its state yet.
+const UNSEEN: View = View {
+    role: Role::Recovering,
+    epoch: Epoch::ZERO,
+    leader: None,
+    last: Mark::ZERO,
+    commit: Index::ZERO,
+    broken: None,
+};
 
 struct State<R: Replica> {
     /// By name.
@@ -38,6 +47,8 @@ struct State<R: Replica> {
     leaderless_since: Option<Time>,
     /// Each node's applied index, and the index below which its journal is purged.
     logs: Vec<(Index, Index)>,
+    /// Each node's latest view. It is kept only if a condition is awaited.
+    views: Vec<View>,
     /// Per node.
     promises: Vec<Promises<R>>,
     /// The latest [`LOSSES_MAX`] acknowledged writes that crashes took, oldest first.
@@ -110,6 +121,7 @@ impl<R: Replica> Watch<R> {
             leading: BTreeSet::new(),
             leaderless_since: Some(Time::ZERO),
             logs: vec![(Index::ZERO, Index::ZERO); nodes],
+            views: vec![UNSEEN; nodes],
             promises: (0..nodes).map(|_| Promises::new(log)).collect(),
             losses: Vec::new(),
             order: Some(Order::default()),
@@ -122,7 +134,7 @@ impl<R: Replica> Watch<R> {
             records,
             world: RefCell::new(Some(world)),
             recorder: observe::of_events(),
-            coverage: coverage::interest().map(|_| Replicas::new(nodes).into()),
+            coverage: coverage::interest().map(|_| Replicas::new(nodes, log).into()),
         }
     }
 
@@ -146,7 +158,7 @@ impl<R: Replica> Watch<R> {
     }
 
     #[inline]
-    fn cover(&self, tell: impl FnOnce(&mut Replicas)) {
+    pub(crate) fn cover(&self, tell: impl FnOnce(&mut Replicas)) {
         if let Some(replicas) = &self.coverage {
             tell(&mut replicas.borrow_mut());
         }
@@ -169,6 +181,7 @@ impl<R: Replica> Watch<R> {
     /// A node went down.
     pub fn went_down(&self, node: NodeId) {
         self.state.borrow_mut().promises[node.slot()].went_down(self.now());
+        self.state.borrow_mut().views[node.slot()] = UNSEEN;
         self.cover(|replicas| replicas.went_down(node));
         self.leads_no_more(node);
     }
@@ -220,6 +233,13 @@ impl<R: Replica> Watch<R> {
                 self.raise(Alert::Reached(place, node));
             }
         }
+    }
+
+    /// The awaited conditions that an event between two steps reaches.
+    pub(crate) fn reached_by(&self, node: NodeId, event: Event) -> impl Iterator<Item = usize> + use<'_, R> {
+        let view = self.state.borrow().views[node.slot()];
+        (0..self.awaited.len())
+            .filter(move |place| self.awaited[*place].is_reached(node, &view, &view, &[event]))
     }
 
     /// Updates the leadership counters.
@@ -303,10 +323,12 @@ impl<R: Replica> Observer<R> for Watch<R> {
         {
             let state = &mut *self.state.borrow_mut();
             state.logs[node.slot()].0 = applied.index;
-            state.losses.extend(state.promises[node.slot()].started(node, view, recovered));
+            state.views[node.slot()] = *view;
+            let loss = state.promises[node.slot()].started(node, view, recovered);
+            self.cover(|replicas| replicas.started(node, view, loss.is_some()));
+            state.losses.extend(loss);
             state.losses.drain(..state.losses.len().saturating_sub(LOSSES_MAX));
         }
-        self.cover(|replicas| replicas.started(node, view));
         self.ask(|monitor| monitor.started(node, view, recovered));
     }
 
@@ -331,6 +353,7 @@ impl<R: Replica> Observer<R> for Watch<R> {
         if self.awaited.is_empty() {
             return;
         }
+        self.state.borrow_mut().views[node.slot()] = *after;
         let mut events = Vec::new();
         if elected {
             events.push(Event::LeaderElected);
@@ -401,11 +424,9 @@ impl<R: Replica> Observer<R> for Watch<R> {
     }
 
     fn stopped(&self, node: NodeId) {
+        let reached = self.reached_by(node, Event::NodeStopped);
         self.went_down(node);
         self.raise(Alert::Stopped(node));
-        let stopped = Predicate::Event(Event::NodeStopped);
-        if let Some(place) = self.awaited.iter().position(|condition| *condition == stopped) {
-            self.raise(Alert::Reached(place, node));
-        }
+        reached.for_each(|place| self.raise(Alert::Reached(place, node)));
     }
 }

@@ -10,7 +10,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
 
-use contract::{DirLock, File, Fs, FsError, Holder, OpenMode};
+use contract::{Address, DirLock, File, Fs, FsError, Holder, OpenMode};
 
 use crate::config::Persistence;
 use crate::digest::{Kind, bytes_hash};
@@ -130,7 +130,15 @@ impl SimFs {
                 state.stats.disk_writes += 1;
                 state.stats.disk_bytes_written += bytes as u64;
             }
-            Access::Flush | Access::FlushMetadata => state.stats.disk_flushes += 1,
+            Access::Flush | Access::FlushMetadata => {
+                state.stats.disk_flushes += 1;
+                if let Some(alarm) = &state.flush_alarm
+                    && let Address::Node(node) = state.address(node)
+                    && let Some(what) = alarm(node, path)
+                {
+                    state.schedule(state.now, what);
+                }
+            }
         }
         let words = [state.now.0, state.code(node), access as u64, file, offset, bytes as u64, hash];
         state.digest.event(Kind::DiskRequest, words);

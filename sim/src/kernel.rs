@@ -27,6 +27,7 @@ use crate::stats::{CrashReport, WorldStats};
 use crate::tap::{Sight, Tap};
 use crate::task::{Identity, Tasks};
 use crate::timer::Timers;
+use crate::world::FlushAlarm;
 
 /// A node or a client. Nodes are indexed first, then clients.
 #[derive(Debug)]
@@ -136,6 +137,7 @@ pub(crate) struct State {
     pub(crate) acting: Option<u32>,
     sink: Option<Sink>,
     pub(crate) tap: Option<Tap>,
+    pub(crate) flush_alarm: Option<FlushAlarm>,
 }
 
 /// The part of a world that knows nothing of its messages.
@@ -176,6 +178,7 @@ impl Kernel {
             acting: None,
             sink: None,
             tap: None,
+            flush_alarm: None,
             endpoints,
         };
         Self { state: RefCell::new(state), tasks: Tasks::default(), holding: Cell::new(false) }

@@ -64,6 +64,8 @@ pub enum Event<M> {
     },
 }
 
+pub(crate) type FlushAlarm = Box<dyn Fn(NodeId, &str) -> Option<u64>>;
+
 /// A message on its way.
 struct Transit<M> {
     id: u64,
@@ -445,6 +447,12 @@ impl<M> World<M> {
         let disk = &mut state.disks[node.slot()];
         assert!(n > disk.operations, "{node} is past its disk operation {n}");
         disk.break_at = Some(n);
+    }
+
+    /// Calls `alarm` with the node and the path whenever a flush of a file or folder begins. If it returns a number, an
+    /// [`Event::Control`] follows at the same time. The alarm must not use the world.
+    pub fn set_flush_alarm(&self, alarm: impl Fn(NodeId, &str) -> Option<u64> + 'static) {
+        self.kernel().state.borrow_mut().flush_alarm = Some(Box::new(alarm));
     }
 
     /// How many disk operations a node has begun.

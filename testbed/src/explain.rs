@@ -14,7 +14,7 @@ use timeline::Keep;
 use view::story::{self, Step};
 
 use crate::plan::{Branch, Draw, Kind, Plan};
-use crate::planning::branch::{due, strikes};
+use crate::planning::branch::strikes;
 use crate::registry::{is_program, run};
 use crate::report::{Report, Verdict};
 use crate::run::RunOptions;
@@ -133,8 +133,8 @@ pub fn explain(
     };
     let mut curve: Vec<Chance> =
         evenly(Time(failure.0 + 1), u64::from(resolution.moments) * 2 / 3).map(&mut measure).collect();
-    let faults = strikes(&report.fired).into_iter().filter(|fault| fault.action.kind != Kind::Branch);
-    let edges: Vec<Time> = faults.flat_map(|fault| [due(&fault), Time(due(&fault).0 + 1)]).collect();
+    let faults = strikes(&report.fired).into_iter().filter(|strike| strike.fault.action.kind != Kind::Branch);
+    let edges: Vec<Time> = faults.flat_map(|strike| [strike.at, Time(strike.at.0 + 1)]).collect();
     while curve.len() < resolution.moments as usize
         && let Some((place, at)) = next_moment(&curve, &edges)
     {

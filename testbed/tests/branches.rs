@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::Time;
+use runner::coverage::{self, Interest, Nearness};
 use seedbed_testbed::explain::{Resolution, explain};
 use seedbed_testbed::hunt::Hunt;
 use seedbed_testbed::plan::{Branch, Kind, Plan, Trigger};
@@ -108,7 +109,8 @@ fn a_hunt_keeps_to_the_kinds_durations_and_number_of_its_swarm() {
         deepest = deepest.max(plan.branches().count());
         let Some(branch) = plan.branches().next_back() else { return false };
         let mut free = branch.at;
-        for fault in plan.faults.iter().skip_while(|fault| fault.branch() != Some(branch)).skip(1) {
+        let future = plan.faults.iter().skip_while(|fault| fault.branch() != Some(branch)).skip(1);
+        for fault in future.filter(|fault| !matches!(fault.trigger, Trigger::Nth(_))) {
             let lasts = fault.action.lasts.as_ref().expect("both kinds last");
             assert!([Kind::Kill, Kind::Loss].contains(&fault.action.kind), "{fault:?}");
             assert!(
@@ -142,6 +144,42 @@ fn a_hunted_failure_is_the_bugs_and_shrinks() {
     assert!(shrunk.after.faults < shrunk.before.faults && shrunk.after.time < shrunk.before.time);
 }
 
+/// The states of a run that are near a failure in this way.
+fn near_misses(plan: &Plan, nearness: Nearness) -> usize {
+    let interest = Interest { within: Time::ZERO..Time::FAR, enough: Time::FAR };
+    let (_, visits) = coverage::collect(interest, || run(plan, RunOptions::default()));
+    visits.iter().filter(|visit| visit.nearness == nearness).count()
+}
+
+#[test]
+fn only_a_bug_makes_a_hazard_alarming() {
+    for bug in ["vote-not-durable", "promise-forgotten", "old-term-committed", "diff-not-logged"] {
+        let plan = replay(bug).plan;
+        assert_ne!(near_misses(&plan, Nearness::Alarming), 0, "{bug}");
+        let correct = Plan { bugs: Default::default(), ..plan };
+        assert_eq!(near_misses(&correct, Nearness::Alarming), 0, "{bug}");
+        assert_ne!(near_misses(&correct, Nearness::Hazardous), 0, "{bug}");
+    }
+}
+
+#[test]
+fn a_hunt_finds_instability_in_a_siege() {
+    let scenario = swarm("raft", &[]);
+    let is_siege = |plan: &Plan, verdict: &Verdict| {
+        let last: Vec<Kind> = plan
+            .faults
+            .iter()
+            .rev()
+            .filter(|fault| !matches!(fault.trigger, Trigger::Nth(_)))
+            .take(2)
+            .map(|fault| fault.action.kind)
+            .collect();
+        matches!(verdict, Verdict::Violation(finding) if finding.check == "stability")
+            && last == [Kind::Partition, Kind::Branch]
+    };
+    assert!(hunt(Hunt::new(&scenario, Some(Bug::PreVoteTimesOutToVote), Seed(0)), 600, is_siege).is_some());
+}
+
 #[test]
 fn the_first_jump_is_at_the_fault_that_a_person_would_name() {
     for (bug, millis, what) in [
@@ -149,6 +187,7 @@ fn the_first_jump_is_at_the_fault_that_a_person_would_name() {
         ("ack-before-fsync", 161, "n2 loses power"),
         ("promise-forgotten", 249, "n1 loses power"),
         ("read-without-quorum", 545, "partition n1 | n2 n3"),
+        ("rollback-journal-not-synced", 1360, "which tears its page"),
     ] {
         let replay = replay(bug);
         let (scenario, usual) =

@@ -91,6 +91,7 @@ fn each_size_reaches_its_engine() {
         "lsm page=512",
         "lsm level=256",
         "lsm cache=4096",
+        "lsm flush-every=8",
         "btree",
         "btree page=512",
         "btree page=512 cache=4096",
@@ -99,7 +100,7 @@ fn each_size_reaches_its_engine() {
     // This bug needs a level between level 0 and the deepest.
     assert!(first_signature(&swarm("raft", &DEEP), Bug::TombstoneDroppedEarly).is_some());
     assert!(
-        ["lsm page=600", "lsm level=0", "lsm pages=512"]
+        ["lsm page=600", "lsm level=0", "lsm pages=512", "lsm flush-every=0"]
             .iter()
             .all(|wrong| EnginePlan::parse(wrong).is_none())
     );
@@ -118,6 +119,27 @@ fn first_signature(scenario: &Scenario, bug: Bug) -> Option<String> {
             _ => None,
         }
     })
+}
+
+#[test]
+fn a_crash_as_an_engine_flushes_finds_the_bugs_of_engines() {
+    let crashing = |engine: &str| {
+        let fault = r#"fault=[{ kind = "crash", when = "engine-flush-pending && node == n2", probability = 0.2, restart-after = "5ms" }]"#;
+        let engine = format!("cluster.engine={engine}");
+        let small = ["engine.memtable=2KiB", "engine.flush-every=8", "cluster.witnesses=0", "budget.time=6s"];
+        swarm("raft", &[&["swarm.on=0", fault, &engine], &small[..]].concat())
+    };
+    for (engine, bug) in
+        [("lsm", Bug::LogRemovedBeforeManifest), ("btree-rollback", Bug::RollbackJournalNotSynced)]
+    {
+        assert!(first_signature(&crashing(engine), bug).is_some(), "{bug}");
+        let report =
+            run(&crashing(engine).plan(Seed(0), None).expect("a plan"), RunOptions::default()).report;
+        assert_eq!(report.verdict, Verdict::Ok, "{engine}");
+        assert!(
+            !report.fired.is_empty() && report.fired.iter().all(|fired| fired.what.starts_with("crash n2"))
+        );
+    }
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Coverage: the abstract states that this thread's run reaches, and when it first reaches each.
 //!
-//! A state is a hash. It stands for a combination of replicas' states (`replicas.rs`), or for a situation and the
-//! magnitude of its count. Collecting states does not change the events of a run.
+//! A state is a hash. It stands for a combination of replicas' states (`replicas.rs`), for a near miss
+//! (`hazards.rs`), or for a situation and the magnitude of its count. Collecting states does not change the events of a run.
 
+mod hazards;
 mod replicas;
 
 use std::cell::RefCell;
@@ -15,6 +16,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::replicas::Replicas;
 use crate::hash;
 use crate::measure::{MEASURES, Moment};
+use crate::plan::Plan;
+use crate::records::Records;
 
 /// The first visit of a run to a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +30,19 @@ pub struct Visit {
     pub events: u64,
     /// The node whose step led there, if there is one.
     pub node: Option<NodeId>,
+    /// How near the state is to a failure.
+    pub nearness: Nearness,
+}
+
+/// How near a state is to a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Nearness {
+    /// Nothing is known about that.
+    Unknown,
+    /// A hazard of a replica group, or two at once.
+    Hazardous,
+    /// The same with a hazard that correct protocols avoid.
+    Alarming,
 }
 
 /// What a search wants from a run.
@@ -34,8 +50,18 @@ pub struct Visit {
 pub struct Interest {
     /// Only visits in this time count.
     pub within: Range<Time>,
-    /// From this time on, the run ends as soon as it has passed its check of liveness.
+    /// From this time on, the run ends as soon as its cluster answers again.
     pub enough: Time,
+}
+
+/// A cluster that has answered so many operations since the faults ended has recovered.
+const ANSWERS: u64 = 5;
+
+impl Interest {
+    pub(crate) fn is_over(&self, now: Time, plan: &Plan, records: &Records) -> bool {
+        let answers = || plan.checks.liveness.map_or(0, |liveness| liveness.operations.min(ANSWERS));
+        now >= self.enough && records.answered_in_quiet >= answers() && records.audited != Some(false)
+    }
 }
 
 struct Collector {
@@ -75,12 +101,16 @@ pub(crate) fn set_clock(clock: Option<Clock>) {
 }
 
 fn visit(state: u64, node: Option<NodeId>) {
+    visit_near(state, node, Nearness::Unknown);
+}
+
+fn visit_near(state: u64, node: Option<NodeId>, nearness: Nearness) {
     COLLECTOR.with_borrow_mut(|collector| {
         if let Some(Collector { interest, clock: Some(clock), visits }) = collector
             && let (at, events) = clock()
             && interest.within.contains(&at)
         {
-            visits.entry(state).or_insert(Visit { state, at, events, node });
+            visits.entry(state).or_insert(Visit { state, at, events, node, nearness });
         }
     });
 }

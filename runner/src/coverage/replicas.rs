@@ -4,36 +4,59 @@
 //! the monitors' laws turn, so a near miss is a rare shape. Examples are a leader of an old term, or a candidate that
 //! lacks committed entries. The states are single steps, pairs of shapes, and the outline of the whole group.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use contract::{
-    Batch, Change, Effect, Epoch, Index, JournalRecord, NodeId, Payload, Replica, Role, Token, View,
+    Batch, Change, Effect, Epoch, Index, JournalRecord, LogShape, Mark, Membership, NodeId, Payload, Replica,
+    Role, Token, View,
 };
 
-use super::visit;
+use super::hazards::{self, Before};
+use super::{visit, visit_near};
 use crate::hash;
 
+#[derive(Default)]
 pub(crate) struct Replicas {
-    nodes: Vec<Node>,
+    pub(super) nodes: Vec<Node>,
+    pub(super) is_chain: bool,
     /// The highest epoch, the highest epoch of an entry, and the highest commit index that any node has had.
-    epoch: Epoch,
-    written: Epoch,
+    pub(super) epoch: Epoch,
+    pub(super) written: Epoch,
     commit: Index,
+    /// The highest epoch that had a leader.
+    pub(super) led: Epoch,
+    /// The voters of the last committed membership.
+    pub(super) voters: BTreeSet<NodeId>,
+    /// The last entry that any node has handed to its service.
+    pub(super) committed: Mark,
+    /// The first index of each epoch after that entry's.
+    starts: BTreeMap<Epoch, Index>,
+    /// The hazards that are present.
+    hazards: u32,
     /// The highest index whose changes were seen, and their kinds.
     changed: (Index, u64),
 }
 
 #[derive(Clone, Default)]
-struct Node {
+pub(super) struct Node {
     /// Its latest view. It stays while the node is down.
-    view: Option<View>,
-    is_down: bool,
+    pub(super) view: Option<View>,
+    pub(super) is_down: bool,
     /// The epoch in which it last restarted.
-    reborn: Option<Epoch>,
+    pub(super) reborn: Option<Epoch>,
     /// Whether it came back with a lower epoch or a shorter log.
     forgot: bool,
     promising: Option<Token>,
-    installing: Option<Token>,
-    /// The index of its latest membership entry.
-    reconfigured: Index,
+    pub(super) installing: Option<Token>,
+    /// Its latest membership entry.
+    pub(super) reconfigured: Mark,
+    pub(super) before: Before,
+    /// Whether it came back without a write that others rely on, and has reached no new epoch since.
+    pub(super) has_lost: bool,
+    /// Whether another log had a later epoch when it was last elected.
+    pub(super) passed_over_newer: bool,
+    /// Whether its last commit ended with an entry of an earlier epoch.
+    pub(super) committed_old: bool,
     /// Its shape when it was last combined with the others.
     combined: u64,
 }
@@ -44,9 +67,29 @@ const OUTLINE: u64 = 0xff;
 const LASTING: u64 = 0x3fff;
 
 impl Replicas {
-    pub(crate) fn new(nodes: usize) -> Self {
-        let (epoch, commit) = (Epoch(0), Index::ZERO);
-        Self { nodes: vec![Node::default(); nodes], epoch, written: epoch, commit, changed: (commit, 0) }
+    pub(crate) fn new(nodes: usize, log: LogShape) -> Self {
+        Self { nodes: vec![Node::default(); nodes], is_chain: log == LogShape::Chain, ..Self::default() }
+    }
+
+    pub(crate) fn founded_by(&mut self, founders: Membership) {
+        self.voters = founders.voters;
+    }
+
+    /// The first index that was written in an epoch after the last committed entry's.
+    pub(super) fn start_of(&self, epoch: Epoch) -> Index {
+        self.starts.get(&epoch).copied().unwrap_or(Index(u64::MAX))
+    }
+
+    /// Each new hazard is a state, alone and together with each other one.
+    fn weigh_hazards(&mut self, id: NodeId) {
+        let now = hazards::of(self);
+        let new = now & !std::mem::replace(&mut self.hazards, now);
+        let each = |bits: u32| (0..u32::BITS).map(|bit| 1 << bit).filter(move |bit| bits & bit != 0);
+        for pair in each(new).flat_map(|one| each(now).map(move |other| one | other)) {
+            // A failure takes fewer steps in a small group, so large ones must not stand in for it.
+            let state = hash::of([5, pair.into(), u64::from(self.voters.len() > 3)]);
+            visit_near(state, Some(id), hazards::nearness(pair));
+        }
     }
 
     fn shape(&self, node: &Node) -> u64 {
@@ -58,7 +101,7 @@ impl Replicas {
             view.last.epoch < self.written,
             view.last.index < self.commit && !is_settled,
             view.last.index > self.commit && !is_settled,
-            node.reconfigured > view.commit,
+            node.reconfigured.index > view.commit,
             view.last.epoch < view.epoch,
             view.last.index > view.commit && !is_settled,
             is_reborn,
@@ -86,6 +129,7 @@ impl Replicas {
         if before == shape & LASTING {
             return;
         }
+        self.weigh_hazards(id);
         let mut outlines = Vec::with_capacity(self.nodes.len());
         for (slot, other) in self.nodes.iter().enumerate() {
             let outline = self.shape(other) & OUTLINE;
@@ -101,9 +145,25 @@ impl Replicas {
         }
     }
 
-    pub(crate) fn started(&mut self, id: NodeId, view: &View) {
+    /// `has_lost` tells whether the node lacks a write that others rely on.
+    pub(crate) fn started(&mut self, id: NodeId, view: &View, has_lost: bool) {
         let node = &mut self.nodes[id.slot()];
+        let before = node.view.map_or(node.before, |old| Before {
+            epoch: node.before.epoch.max(old.epoch),
+            durable_epoch: node.before.durable_epoch.max(if node.promising.is_none() {
+                old.epoch
+            } else {
+                Epoch::ZERO
+            }),
+            last: old.last,
+            ..node.before
+        });
         *node = Node {
+            before,
+            has_lost,
+            reconfigured: Some(node.reconfigured)
+                .filter(|mark| mark.index <= view.last.index)
+                .unwrap_or_default(),
             view: Some(*view),
             reborn: node.view.map(|_| view.epoch),
             forgot: node.view.is_some_and(|old| view.epoch < old.epoch || view.last < old.last),
@@ -132,8 +192,16 @@ impl Replicas {
         after: &View,
         effects: &[Effect<R>],
     ) {
+        let is_elected = after.role == Role::Leader && before.role != Role::Leader;
+        let is_newer = |other: &Node| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
+        let passes_over = is_elected.then(|| self.nodes.iter().any(is_newer));
         let node = &mut self.nodes[id.slot()];
         (node.view, node.is_down) = (Some(*after), false);
+        node.passed_over_newer = passes_over.unwrap_or(node.passed_over_newer);
+        if is_elected {
+            (node.before.led, self.led) = (node.before.led.max(after.epoch), self.led.max(after.epoch));
+        }
+        node.has_lost &= after.epoch <= node.before.epoch;
         let mut how = u64::from(after.last.index < before.last.index);
         for effect in effects {
             how |= 1
@@ -146,7 +214,12 @@ impl Replicas {
                         for entry in records.iter().filter_map(JournalRecord::entry) {
                             overwrites |= entry.mark.index <= before.last.index;
                             if matches!(entry.payload, Payload::Membership(_)) {
-                                node.reconfigured = entry.mark.index;
+                                node.reconfigured = entry.mark;
+                            } else if entry.mark.index <= node.reconfigured.index {
+                                node.reconfigured = Mark::ZERO;
+                            }
+                            if entry.mark.epoch > self.committed.epoch {
+                                self.starts.entry(entry.mark.epoch).or_insert(entry.mark.index);
                             }
                         }
                         1 + u8::from(overwrites)
@@ -156,7 +229,20 @@ impl Replicas {
                         3
                     }
                     Effect::Commit(entries) => {
-                        4 + u8::from(entries.last().is_some_and(|it| it.mark.epoch < after.epoch))
+                        let last = entries.last().map_or(Mark::ZERO, |entry| entry.mark);
+                        node.committed_old = last.epoch < after.epoch;
+                        if last.index > self.committed.index {
+                            for entry in
+                                entries.iter().filter(|entry| entry.mark.index > self.committed.index)
+                            {
+                                if let Payload::Membership(members) = &entry.payload {
+                                    self.voters = members.voters.clone();
+                                }
+                            }
+                            self.committed = last;
+                            self.starts.retain(|epoch, _| *epoch > last.epoch);
+                        }
+                        4 + u8::from(node.committed_old)
                     }
                     Effect::ReadAt { .. } | Effect::Reply { .. } => 6,
                     Effect::ReadChunk { .. } => 7,

@@ -265,18 +265,19 @@ impl Nemesis {
             if self.quiet || !ground.is_up(node) {
                 continue;
             }
-            let waiting = self.faults.iter().filter(|fault| !matches!(fault.trigger, Trigger::At(_)));
+            let waiting = self.faults.iter().filter(|fault| match &fault.trigger {
+                Trigger::At(_) => false,
+                Trigger::Nth(awaited) => *awaited == cause,
+                Trigger::When { condition, .. } => {
+                    *condition == cause.condition && ground.now() >= self.branched_at
+                }
+            });
             for fault in Vec::from_iter(waiting.cloned()) {
                 match &fault.trigger {
-                    Trigger::At(_) => {}
-                    Trigger::Nth(awaited) => {
-                        if *awaited == cause {
-                            let draws = self.draws(&fault, 0);
-                            self.fire(&fault, Some(&cause), draws, ground);
-                        }
+                    Trigger::At(_) | Trigger::Nth(_) => {
+                        let draws = self.draws(&fault, 0);
+                        self.fire(&fault, Some(&cause), draws, ground);
                     }
-                    Trigger::When { condition, .. } if *condition != cause.condition => {}
-                    Trigger::When { .. } if ground.now() < self.branched_at => {}
                     Trigger::When { probability, at_most, .. } => {
                         let (chance, times) = *self.chances.entry(fault.id).or_default();
                         let mut draws = self.draws(&fault, chance);

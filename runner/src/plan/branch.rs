@@ -11,7 +11,8 @@ const PREFIX: &str = "branch#";
 
 /// The moment from which a run draws from another seed.
 ///
-/// Faults with [`Trigger::When`] wait for the last branch. Earlier strikes belong to the shared past, and are timed.
+/// Faults with [`Trigger::When`] wait for the last branch. Earlier strikes belong to the shared past, and are
+/// planned one by one.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Branch {
     /// When.

@@ -16,6 +16,8 @@ pub struct EnginePlan<'a> {
     pub level: Option<usize>,
     /// The pages or blocks that are kept in memory.
     pub cache: Option<usize>,
+    /// Not a size: the entries that a server applies between two flushes of its engine.
+    pub flush_every: Option<usize>,
 }
 
 impl<'a> EnginePlan<'a> {
@@ -30,8 +32,10 @@ impl<'a> EnginePlan<'a> {
         let mut plan = Self { name: words.next()?, ..Self::default() };
         for word in words {
             let (key, bytes) = word.split_once('=')?;
-            let bytes = bytes.parse().ok().filter(|bytes| *bytes >= Self::SMALLEST)?;
+            let bytes: usize = bytes.parse().ok()?;
             match key {
+                "flush-every" if bytes > 0 => plan.flush_every = Some(bytes),
+                _ if bytes < Self::SMALLEST => return None,
                 "page" if Self::PAGES.contains(&bytes) && bytes.is_power_of_two() => plan.page = Some(bytes),
                 "level" => plan.level = Some(bytes),
                 "cache" => plan.cache = Some(bytes),
@@ -45,7 +49,12 @@ impl<'a> EnginePlan<'a> {
 impl fmt::Display for EnginePlan<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name)?;
-        let sizes = [("page", self.page), ("level", self.level), ("cache", self.cache)];
+        let sizes = [
+            ("page", self.page),
+            ("level", self.level),
+            ("cache", self.cache),
+            ("flush-every", self.flush_every),
+        ];
         sizes.iter().try_for_each(|(key, bytes)| bytes.map_or(Ok(()), |bytes| write!(f, " {key}={bytes}")))
     }
 }

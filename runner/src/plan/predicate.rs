@@ -55,11 +55,13 @@ pub enum Event {
     SnapshotInstalling,
     /// It has stopped by itself.
     NodeStopped,
+    /// Its storage engine is flushing a file or a folder.
+    EngineFlushPending,
 }
 
 impl Event {
     /// Every event with its name and one line about it.
-    pub const ALL: [(Self, &'static str, &'static str); 5] = [
+    pub const ALL: [(Self, &'static str, &'static str); 6] = [
         (Self::LeaderElected, "leader-elected", "a node has just become leader"),
         (
             Self::HardStateWritePending,
@@ -73,6 +75,11 @@ impl Event {
         ),
         (Self::SnapshotInstalling, "snapshot-installing", "a node has begun to install a snapshot"),
         (Self::NodeStopped, "node-stopped", "a node has stopped after a disk error"),
+        (
+            Self::EngineFlushPending,
+            "engine-flush-pending",
+            "a node's storage engine is flushing a file or a folder",
+        ),
     ];
 
     fn name(self) -> &'static str {
@@ -123,6 +130,16 @@ impl Predicate {
 
     fn write(&self, f: &mut fmt::Formatter<'_>, apart: bool) -> fmt::Result {
         if apart { write!(f, "({self})") } else { write!(f, "{self}") }
+    }
+
+    /// Whether it names this event.
+    pub(crate) fn mentions(&self, event: Event) -> bool {
+        match self {
+            Self::Event(own) => *own == event,
+            Self::Not(inner) => inner.mentions(event),
+            Self::And(one, other) | Self::Or(one, other) => one.mentions(event) || other.mentions(event),
+            Self::Number(..) | Self::Leader(..) | Self::Node(..) | Self::Role(..) => false,
+        }
     }
 
     /// The nodes that it names.

@@ -3,6 +3,7 @@
 //! A swarm spreads many kinds thinly over a run. A deep bug needs few kinds, close together and often on one node. So a
 //! burst picks a few kinds and chooses its own times. It keeps to the swarm's kinds, magnitudes, durations and `at-once`.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use contract::{NodeId, Seed, Time};
@@ -11,37 +12,49 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
-use crate::plan::{Draw, Drawable, Kind, Length, Plan, PlannedFault, Predicate, Target, Targets, Trigger};
-use crate::planning::branch::due;
+use crate::plan::{
+    Action, Draw, Drawable, Event, Kind, Length, Plan, PlannedFault, Predicate, Target, Targets, Trigger,
+};
+use crate::planning::branch::Strike;
 use crate::planning::schedule::{MOMENTS, make_extreme, open, thinned, usual};
 use crate::scenario::fault::SwarmSpec;
 
-/// The kinds that change who takes part. Without one of them, little happens in a replicated system.
-const DISRUPTIONS: [Kind; 12] = [
-    Kind::Partition,
-    Kind::SlowDisk,
-    Kind::Crash,
-    Kind::Crash,
-    Kind::Crash,
-    Kind::Partition,
-    Kind::Partition,
-    Kind::Clog,
-    Kind::Reorder,
-    Kind::Campaign,
-    Kind::Transfer,
-    Kind::Reconfigure,
+/// The faults that change who takes part, each with the event that it waits for, if any. Without one of them, little
+/// happens in a replicated system.
+const DISRUPTIONS: &[(Kind, Option<Event>)] = &[
+    (Kind::Crash, None),
+    (Kind::Crash, None),
+    (Kind::Crash, Some(Event::HardStateWritePending)),
+    (Kind::Crash, Some(Event::HardStateWritePending)),
+    (Kind::Crash, Some(Event::LeaderElected)),
+    (Kind::Crash, Some(Event::LeaderAboutToCommit)),
+    (Kind::Crash, Some(Event::EngineFlushPending)),
+    (Kind::Partition, None),
+    (Kind::Partition, None),
+    (Kind::Partition, Some(Event::LeaderElected)),
+    (Kind::Partition, Some(Event::LeaderAboutToCommit)),
+    (Kind::Campaign, None),
+    (Kind::Campaign, None),
+    (Kind::Reorder, None),
+    (Kind::Clog, None),
+    (Kind::SlowDisk, None),
+    (Kind::Transfer, None),
+    (Kind::Reconfigure, None),
+    (Kind::Reconfigure, Some(Event::LeaderElected)),
 ];
+/// The faults that may follow a rare state at once.
+const REFLEXES: [Kind; 5] = [Kind::Crash, Kind::Crash, Kind::Partition, Kind::Partition, Kind::Campaign];
 /// The start of the names of a swarm's faults.
 const PREFIX: &str = "swarm-";
-/// The most tactics in a burst.
-const TACTICS_MAX: usize = 6;
+/// How many tactics a burst has.
+const TACTICS: RangeInclusive<usize> = 3..=6;
 /// The chance that a tactic is inherited.
 const INHERITED: f64 = 0.7;
 /// The share of tactics that are drawn from [`DISRUPTIONS`].
-const DISRUPTIVE: f64 = 0.7;
-/// The share of tactics that wait for an event instead of a time.
+const DISRUPTIVE: f64 = 0.8;
+/// The share of the other tactics that wait for an event instead of a time.
 const WAITING: f64 = 0.4;
-/// How often such a tactic strikes at most.
+/// How often a tactic that waits strikes at most.
 const STRIKES_MAX: u32 = 40;
 
 pub(super) struct Burst<'a> {
@@ -63,7 +76,7 @@ pub(super) fn spread(min: Duration, max: Duration, rng: &mut ChaCha8Rng) -> Dura
 /// tactics spread if they reach rare states.
 pub(super) fn tactics(inherited: &[u32], rng: &mut ChaCha8Rng) -> Vec<u32> {
     let mut tactics: Vec<u32> = inherited.iter().copied().filter(|_| rng.random_bool(INHERITED)).collect();
-    let count = rng.random_range(2..=TACTICS_MAX);
+    let count = rng.random_range(TACTICS);
     tactics.resize_with(count.max(tactics.len()), || rng.random());
     tactics
 }
@@ -73,39 +86,77 @@ impl Burst<'_> {
     pub(super) fn draw(
         &self,
         tactics: &[u32],
-        past: &mut [PlannedFault],
+        past: &mut [Strike],
         rng: &mut ChaCha8Rng,
     ) -> Vec<PlannedFault> {
-        let node = self.node.unwrap_or_else(|| NodeId(rng.random_range(1..=self.plan.world.nodes)));
-        let faults = tactics.iter().flat_map(|tactic| self.follow(*tactic, node, rng)).collect();
+        let node = self.focus(rng);
+        let mut faults: Vec<_> = tactics.iter().flat_map(|tactic| self.follow(*tactic, node, rng)).collect();
+        for _ in 0..self.node.map_or(0, |_| rng.random_range(0..3)) {
+            let kind = *REFLEXES.choose(rng).expect("there are some");
+            let lasts = spread(self.shortest(kind == Kind::Crash), self.swarm.lasts.max(), rng);
+            faults.extend(self.reflex(kind, lasts, node, rng));
+        }
         thinned(faults, self.heal(past, rng), self.swarm.at_once.draw(rng))
+    }
+
+    /// Draws a siege instead: one long partition and nothing else. Instability shows only while the faults stay the same.
+    pub(super) fn siege(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
+        let partition = self.reflex(Kind::Partition, self.swarm.lasts.max(), self.focus(rng), rng);
+        thinned(Vec::from_iter(partition), self.heal(past, rng), self.swarm.at_once.draw(rng))
+    }
+
+    fn focus(&self, rng: &mut ChaCha8Rng) -> NodeId {
+        self.node.unwrap_or_else(|| NodeId(rng.random_range(1..=self.plan.world.nodes)))
+    }
+
+    fn allows(&self, kind: Kind) -> bool {
+        kind != Kind::Chance && self.swarm.kinds.contains(&kind) && self.swarm.on.max().0 > 0.0
+    }
+
+    /// A short outage is a restart. A short slowdown or partition is nothing.
+    fn shortest(&self, is_restart: bool) -> Duration {
+        let (min, max) = (self.swarm.lasts.min(), self.swarm.lasts.max());
+        if is_restart { min } else { min.max(max / 32) }
+    }
+
+    /// A single fault just after the branch, while the rare state still lasts.
+    fn reflex(
+        &self,
+        kind: Kind,
+        lasts: Duration,
+        node: NodeId,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<PlannedFault> {
+        let mut action = open(usual(kind, &Draw::Fixed(lasts), false, rng), self.plan.world.nodes).drawn(rng);
+        if rng.random_bool(0.4) {
+            aim_at(&mut action.aim, node);
+        }
+        let at = self.at + spread(Duration::ZERO, self.swarm.every.min() / 8, rng);
+        (self.allows(kind) && at < self.plan.quiet_from).then(|| fault(Trigger::At(at), action))
     }
 
     /// A tactic fixes a kind of fault, its targets, how long it lasts, and its tempo or trigger. `rng` draws the rest.
     fn follow(&self, tactic: u32, node: NodeId, rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
         let habit = &mut Keys::new(Seed(tactic.into())).stream(Purpose::new("tactic"), 0);
-        let Some(kind) = self.kind(habit) else { return Vec::new() };
+        let Some((kind, moment)) = self.kind(habit) else { return Vec::new() };
+        let awaits_flush = moment == Some(Event::EngineFlushPending);
         let lasts = match self.swarm.lasts {
-            // A short outage is a restart or a glitch. A short slowdown is nothing.
             Draw::Range { min, max } => {
-                let is_short = kind.info().length == Length::Restart && habit.random_bool(0.5);
-                let max = spread(if is_short { min } else { min.max(max / 16) }, max, habit);
+                let is_restart =
+                    kind.info().length == Length::Restart && (awaits_flush || habit.random_bool(0.5));
+                let max = spread(self.shortest(is_restart), max, habit);
                 Draw::Range { min: min.max(max / 4), max }
             }
             ref other => other.clone(),
         };
-        let waits = habit.random_bool(WAITING);
-        let mut action = open(usual(kind, &lasts, waits, habit), self.plan.world.nodes);
+        let mut action = open(usual(kind, &lasts, moment.is_some(), habit), self.plan.world.nodes);
         if habit.random_bool(self.swarm.extreme.max().0) {
             make_extreme(&mut action);
         }
-        let fault =
-            |trigger, action| PlannedFault { id: 0, name: format!("{PREFIX}{kind}"), trigger, action };
-        if waits {
-            // Elections and votes come first in the list, and are drawn most often.
-            let moment =
-                MOMENTS[habit.random_range(0..MOMENTS.len()).min(habit.random_range(0..MOMENTS.len()))];
-            let (condition, probability) = (Predicate::Event(moment), f64::between(0.1, 0.9, habit));
+        if let Some(moment) = moment {
+            // A recovery flushes too. A node that crashed at most flushes would never get further.
+            let probability = f64::between(0.025, 0.225, habit) * if awaits_flush { 1.0 } else { 4.0 };
+            let condition = Predicate::Event(moment);
             return vec![fault(
                 Trigger::When { condition, probability, at_most: habit.random_range(1..=STRIKES_MAX) },
                 action,
@@ -113,7 +164,7 @@ impl Burst<'_> {
         }
         let every = self.swarm.every.min();
         let gap =
-            spread(every / 8, every * 2, habit).max(action.lasts.as_ref().map_or(Duration::ZERO, Draw::max));
+            spread(every / 16, every * 2, habit).max(action.lasts.as_ref().map_or(Duration::ZERO, Draw::max));
         let focus = if habit.random_bool(0.3) { 0.8 } else { 0.0 };
         let mut at = self.at
             + if rng.random_bool(0.5) {
@@ -133,17 +184,19 @@ impl Burst<'_> {
         faults
     }
 
-    fn kind(&self, habit: &mut ChaCha8Rng) -> Option<Kind> {
+    /// A kind of the swarm, and the event that it waits for.
+    fn kind(&self, habit: &mut ChaCha8Rng) -> Option<(Kind, Option<Event>)> {
         let disruption = *DISRUPTIONS.choose(habit)?;
-        let is_taken = habit.random_bool(DISRUPTIVE) && self.swarm.kinds.contains(&disruption);
-        let kind = if is_taken { disruption } else { *self.swarm.kinds.choose(habit)? };
-        (kind != Kind::Chance && self.swarm.on.max().0 > 0.0).then_some(kind)
+        let is_taken = habit.random_bool(DISRUPTIVE) && self.allows(disruption.0);
+        let moment = MOMENTS.choose(habit).copied().filter(|_| habit.random_bool(WAITING));
+        let any = (*self.swarm.kinds.choose(habit)?, moment);
+        Some(if is_taken { disruption } else { any }).filter(|(kind, _)| self.allows(*kind))
     }
 
     /// Shortens some faults in force, and returns when each ends.
-    fn heal(&self, past: &mut [PlannedFault], rng: &mut ChaCha8Rng) -> Vec<Time> {
-        let end = |fault: &mut PlannedFault| {
-            let (begun, lasts) = (due(fault), fault.action.lasts.as_mut()?);
+    fn heal(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<Time> {
+        let end = |Strike { at, fault }: &mut Strike| {
+            let (begun, lasts) = (*at, fault.action.lasts.as_mut()?);
             let least = (self.at.since(begun) + Duration::from_nanos(1)).max(self.swarm.lasts.min());
             // The steps of a swizzle depend on its length, so shortening it would change the past.
             if least < lasts.max() && fault.action.kind != Kind::Swizzle && rng.random_bool(0.5) {
@@ -151,8 +204,19 @@ impl Burst<'_> {
             }
             Some(begun + lasts.max())
         };
-        past.iter_mut().filter(|fault| fault.name.starts_with(PREFIX)).filter_map(end).collect()
+        past.iter_mut().filter(|strike| strike.fault.name.starts_with(PREFIX)).filter_map(end).collect()
     }
+}
+
+fn fault(trigger: Trigger, action: Action) -> PlannedFault {
+    PlannedFault { id: 0, name: format!("{PREFIX}{}", action.kind), trigger, action }
+}
+
+/// Whether a fault takes a node down as its engine flushes. That needs many writes.
+pub(super) fn interrupts_flush(fault: &PlannedFault) -> bool {
+    let flush = Predicate::Event(Event::EngineFlushPending);
+    fault.action.kind.info().length == Length::Restart
+        && matches!(&fault.trigger, Trigger::When { condition, .. } if *condition == flush)
 }
 
 /// Turns a fault on a single node against this one.

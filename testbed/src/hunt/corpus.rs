@@ -5,24 +5,31 @@ use std::sync::Arc;
 
 use contract::Seed;
 use rand::Rng;
-use runner::coverage::Visit;
+use runner::coverage::{Nearness, Visit};
 use serde::{Deserialize, Serialize};
 
-use crate::plan::PlannedFault;
+use crate::planning::branch::Strike;
 
-/// A state that this many trials have reached or left is common. It is counted no further.
+/// A state that this many trials have reached or left is common. Only a hazard is counted further.
 const COMMON: u32 = 64;
-/// Further states are ignored, which bounds the memory.
+/// After so many trials from one trunk, any other run to the same state replaces it. It may be a dead end.
+const TRIED: u32 = 8;
+/// Further states but hazards are ignored, which bounds the memory.
 const STATES_MAX: usize = 1 << 16;
 /// The events of a typical trial after its branch.
 const FUTURE: u64 = 2000;
+
+/// The share of branches that start at a hazard. Among thousands of other states, the few hazards would get none.
+const HAZARDS: f64 = 0.85;
+/// How many other hazards an alarming one outweighs.
+const ALARMING: f64 = 16.0;
 
 /// A run from which others branch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Trunk {
     pub(super) seed: Seed,
     /// Its faults and branches, as they struck.
-    pub(super) strikes: Vec<PlannedFault>,
+    pub(super) strikes: Vec<Strike>,
     /// The tactics of its last burst.
     pub(super) tactics: Vec<u32>,
 }
@@ -31,13 +38,18 @@ struct State {
     trunk: Arc<Trunk>,
     visit: Visit,
     trials: u32,
+    /// The trials that have branched from this trunk.
+    tried: u32,
 }
+
+/// Each state after the sum of the weights up to it.
+type Lots = Vec<(f64, u64)>;
 
 #[derive(Default)]
 pub(super) struct Corpus {
     states: BTreeMap<u64, State>,
-    /// Each state after the sum of the weights up to it.
-    lots: Vec<(f64, u64)>,
+    hazards: Lots,
+    others: Lots,
 }
 
 impl Corpus {
@@ -46,14 +58,18 @@ impl Corpus {
     }
 
     pub(super) fn is_rare(&self, state: u64) -> bool {
-        self.states.get(&state).is_none_or(|known| known.trials < COMMON)
+        self.states
+            .get(&state)
+            .is_none_or(|known| known.visit.nearness != Nearness::Unknown || known.trials < COMMON)
     }
 
-    /// Whether a visit is the first to its state, or cheaper than the known one.
+    /// Whether a visit is the first to its state, or better than the known one.
     pub(super) fn gains(&self, visit: &Visit) -> bool {
         self.states
             .get(&visit.state)
-            .map_or(self.len() < STATES_MAX, |known| visit.events < known.visit.events)
+            .map_or(self.len() < STATES_MAX || visit.nearness != Nearness::Unknown, |known| {
+                visit.events < known.visit.events || known.tried >= TRIED
+            })
     }
 
     pub(super) fn add(&mut self, trunk: Trunk, visits: &[Visit]) {
@@ -61,9 +77,18 @@ impl Corpus {
         for visit in visits {
             if self.gains(visit) {
                 let trials = self.states.get(&visit.state).map_or(0, |known| known.trials);
-                self.states.insert(visit.state, State { trunk: Arc::clone(&trunk), visit: *visit, trials });
+                self.states.insert(
+                    visit.state,
+                    State { trunk: Arc::clone(&trunk), visit: *visit, trials, tried: 0 },
+                );
             }
         }
+    }
+
+    /// A trial has branched from this state.
+    pub(super) fn tried(&mut self, state: u64) {
+        self.states.entry(state).and_modify(|known| known.tried += 1);
+        self.count(&[state]);
     }
 
     pub(super) fn count(&mut self, states: &[u64]) {
@@ -74,18 +99,24 @@ impl Corpus {
 
     /// A state gets a share of the processor time that is inverse to the number of its trials, and to the cost of one.
     pub(super) fn weigh(&mut self) {
-        let mut sum = 0.0;
-        let lot = |State { visit, trials, .. }: &State| {
+        (self.hazards, self.others) = Default::default();
+        for State { visit, trials, .. } in self.states.values() {
+            let (lots, worth) = match visit.nearness {
+                Nearness::Unknown => (&mut self.others, 1.0),
+                Nearness::Hazardous => (&mut self.hazards, 1.0),
+                Nearness::Alarming => (&mut self.hazards, ALARMING),
+            };
             let cost = (visit.events + FUTURE) as f64;
-            sum += 1.0 / (f64::from(*trials).max(1.0) * cost * cost);
-            (sum, visit.state)
-        };
-        self.lots = self.states.values().map(lot).collect();
+            let weight = worth / (f64::from(*trials).max(1.0) * cost * cost);
+            lots.push((lots.last().map_or(0.0, |(sum, _)| *sum) + weight, visit.state));
+        }
     }
 
     pub(super) fn pick(&self, rng: &mut impl Rng) -> Option<(&Trunk, &Visit)> {
-        let drawn = rng.random::<f64>() * self.lots.last()?.0;
-        let state = &self.states[&self.lots[self.lots.partition_point(|(sum, _)| *sum < drawn)].1];
+        let is_hazard = rng.random_bool(HAZARDS) && !self.hazards.is_empty();
+        let lots = if is_hazard { &self.hazards } else { &self.others };
+        let drawn = rng.random::<f64>() * lots.last()?.0;
+        let state = &self.states[&lots[lots.partition_point(|(sum, _)| *sum < drawn)].1];
         Some((&state.trunk, &state.visit))
     }
 }

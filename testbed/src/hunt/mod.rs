@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use contract::{Bug, Seed, Time};
 use rand::Rng;
+use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use runner::coverage::{self, Interest, Visit};
 use runner::limit::{Ask, Unfinished};
@@ -27,7 +28,7 @@ use sim::rng::{Keys, Purpose};
 
 use self::burst::{Burst, spread};
 use self::corpus::{Corpus, Trunk};
-use crate::plan::{Branch, Draw, Plan};
+use crate::plan::{Branch, Draw, Plan, nano};
 use crate::planning::branch::{due, graft, past, strikes};
 use crate::registry::run_within;
 use crate::report::Verdict;
@@ -36,16 +37,18 @@ use crate::scenario::{Scenario, ScenarioError};
 
 /// Rounds start small, so that the search learns early. They grow, so that many workers have work.
 const ROUND: Range<u64> = 16..8192;
-/// The shares of their rate at which clients work in a branch.
-const PACES: [f64; 8] = [0.02, 0.02, 0.05, 0.05, 0.1, 0.1, 0.3, 1.0];
+/// How many operations arrive in a branch before its faults end, unless the scenario has fewer.
+const OPERATIONS: [f64; 10] = [6.0, 6.0, 8.0, 8.0, 12.0, 12.0, 20.0, 20.0, 50.0, 200.0];
 /// How long a healed cluster runs at least. Damage often shows only when nodes meet again.
-const HEALING: Duration = Duration::from_millis(300);
+const HEALING: Duration = Duration::from_millis(100);
 /// One event in so many goes to whole runs. Only they check a scenario's expectations.
 const WHOLE_RUNS: u64 = 20;
 /// The share of branches that start afresh, with new tactics in a new world.
-const AFRESH: f64 = 0.2;
+const AFRESH: f64 = 0.15;
 /// The share of the others that take their tactics to a new world.
-const ELSEWHERE: f64 = 0.25;
+const ELSEWHERE: f64 = 0.15;
+/// The share of branches that have one long partition in place of a burst.
+const SIEGES: f64 = 0.05;
 
 /// The state of a search in one scenario.
 pub struct Hunt<'a> {
@@ -162,7 +165,7 @@ impl<'a> Hunt<'a> {
             match trial.origin {
                 Origin::Plain => self.plain_events += trial.events,
                 Origin::Root => {}
-                Origin::State(state) => self.corpus.count(&[state]),
+                Origin::State(state) => self.corpus.tried(state),
             }
             trial.gains.into_iter().for_each(|(trunk, visits)| self.corpus.add(trunk, &visits));
             self.corpus.count(&trial.rare);
@@ -218,21 +221,34 @@ impl<'a> Hunt<'a> {
         let mut plan = self.scenario.plan(trunk.seed, self.bug)?;
         // Before or after the faults of that very moment.
         let at = visit.map_or(Time::ZERO, |visit| Time(visit.at.0 + rng.random_range(0..2)));
-        let branch = Branch {
-            at,
-            seed: Seed(rng.random::<u32>().into()),
-            pace: PACES[rng.random_range(0..PACES.len())],
-        };
         let (whole, tail) = (plan.quiet_from.since(Time::ZERO), plan.until.since(plan.quiet_from));
-        plan.quiet_from = plan.quiet_from.min(at + spread(whole / 4, whole, rng));
-        plan.until = plan.until.min(plan.quiet_from + tail.max(HEALING));
+        let swarm = self.scenario.swarm.as_ref();
+        let siege = swarm.filter(|_| rng.random_bool(SIEGES));
+        // A new world needs time to get anywhere. A rare state is soon gone.
+        let length = match (siege, visit) {
+            (Some(swarm), _) => swarm.lasts.max(),
+            (None, Some(_)) => spread(whole / 16, whole / 3, rng),
+            (None, None) => spread(whole / 8, whole, rng),
+        };
+        plan.quiet_from = plan.quiet_from.min(at + length);
+        plan.until = plan.until.min(plan.quiet_from + tail.max(3 * HEALING));
         // They are about whole runs.
         plan.expectations.clear();
         let mut past = past(&trunk.strikes, at);
+        let mut branch = Branch { at, seed: Seed(rng.random::<u32>().into()), pace: 1.0 };
         let mut future = self.scenario.future(&plan, &past, branch, None);
-        if let Some(swarm) = &self.scenario.swarm {
+        if let Some(swarm) = swarm {
             let burst = Burst { swarm, plan: &plan, at, node: visit.and_then(|visit| visit.node) };
-            future.extend(burst.draw(tactics, &mut past, rng));
+            future.extend(match siege {
+                Some(_) => burst.siege(&mut past, rng),
+                None => burst.draw(tactics, &mut past, rng),
+            });
+        }
+        if !future.iter().any(burst::interrupts_flush) {
+            let rate: f64 = plan.workloads.iter().map(|workload| workload.rate).sum();
+            let operations = OPERATIONS.choose(rng).expect("there are some");
+            branch.pace =
+                nano((operations / (rate * plan.quiet_from.since(at).as_secs_f64())).clamp(1e-6, 1.0));
         }
         // The nemesis ends all other faults in time, but it does not know the fault points of programs.
         for point in &mut plan.faults {

@@ -1,6 +1,7 @@
 //! From a run and a branch to a plan: the faults that had struck until then, and new ones after it.
 
 use contract::Time;
+use serde::{Deserialize, Serialize};
 use sim::rng::Keys;
 
 use super::Choices;
@@ -11,13 +12,25 @@ use crate::report::Fired;
 use crate::scenario::Scenario;
 use crate::scenario::fault::{Schedule, SwarmSpec};
 
-/// A run's strikes as timed faults. Fault points of programs are not among them.
-pub(crate) fn strikes(fired: &[Fired]) -> Vec<PlannedFault> {
-    let timed = |fired: &Fired| {
+/// A fault that has struck, planned so that it strikes in the same way again.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Strike {
+    pub(crate) at: Time,
+    pub(crate) fault: PlannedFault,
+}
+
+/// A run's strikes. Fault points of programs are not among them.
+pub(crate) fn strikes(fired: &[Fired]) -> Vec<Strike> {
+    let strike = |fired: &Fired| {
         let action = fired.action.clone().filter(|action| action.kind != Kind::Chance)?;
-        Some(PlannedFault { id: 0, name: fired.name.clone(), trigger: Trigger::At(fired.at), action })
+        // A time would not do: a node can restart and reach a condition in the same instant.
+        let trigger = fired.cause.clone().map_or(Trigger::At(fired.at), Trigger::Nth);
+        Some(Strike {
+            at: fired.at,
+            fault: PlannedFault { id: 0, name: fired.name.clone(), trigger, action },
+        })
     };
-    fired.iter().filter_map(timed).collect()
+    fired.iter().filter_map(strike).collect()
 }
 
 /// When a fault is due. A fault that waits for a state comes last.
@@ -26,19 +39,14 @@ pub(crate) fn due(fault: &PlannedFault) -> Time {
 }
 
 /// The strikes before a moment.
-pub(crate) fn past(strikes: &[PlannedFault], at: Time) -> Vec<PlannedFault> {
-    strikes.iter().take_while(|fault| due(fault) < at).cloned().collect()
+pub(crate) fn past(strikes: &[Strike], at: Time) -> Vec<Strike> {
+    strikes.iter().take_while(|strike| strike.at < at).cloned().collect()
 }
 
 /// Replaces the faults of a plan. Its fault points stay.
-pub(crate) fn graft(
-    mut plan: Plan,
-    past: Vec<PlannedFault>,
-    branch: Branch,
-    future: Vec<PlannedFault>,
-) -> Plan {
+pub(crate) fn graft(mut plan: Plan, past: Vec<Strike>, branch: Branch, future: Vec<PlannedFault>) -> Plan {
     plan.faults.retain(|fault| fault.action.kind == Kind::Chance);
-    plan.faults.extend(past.into_iter().chain([branch.into()]).chain(future));
+    plan.faults.extend(past.into_iter().map(|strike| strike.fault).chain([branch.into()]).chain(future));
     plan.faults.sort_by_key(due);
     (0..).zip(&mut plan.faults).for_each(|(id, fault)| fault.id = id);
     plan
@@ -57,7 +65,7 @@ impl Scenario {
     pub(crate) fn future(
         &self,
         plan: &Plan,
-        past: &[PlannedFault],
+        past: &[Strike],
         branch: Branch,
         swarm: Option<&SwarmSpec>,
     ) -> Vec<PlannedFault> {
@@ -72,7 +80,7 @@ impl Scenario {
         let mut future = planner.plan(&specs, swarm);
         future.retain_mut(|fault| {
             let origin = fault.name.split('#').next();
-            let mut earlier = past.iter().filter(|struck| struck.name.split('#').next() == origin);
+            let mut earlier = past.iter().filter(|struck| struck.fault.name.split('#').next() == origin);
             let schedule = specs.iter().find(|spec| Some(&*spec.name) == origin).map(|spec| &spec.schedule);
             let is_open = match (&mut fault.trigger, schedule) {
                 (Trigger::When { at_most, .. }, _) => {
@@ -80,7 +88,7 @@ impl Scenario {
                     true
                 }
                 (Trigger::At(at), Some(Schedule::Every { interval, .. })) => {
-                    earlier.next_back().is_none_or(|last| due(last) + interval.min() <= *at)
+                    earlier.next_back().is_none_or(|last| last.at + interval.min() <= *at)
                 }
                 (Trigger::At(at), Some(Schedule::At(times))) => {
                     *at = (*at).max(branch.at.min(Time::ZERO + times.max()));

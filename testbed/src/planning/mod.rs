@@ -181,6 +181,10 @@ impl Scenario {
             page,
             level,
             cache,
+            flush_every: given
+                .flush_every
+                .as_ref()
+                .map(|it| choices.make("engine.flush-every", &it.value) as usize),
         }
     }
 

@@ -23,10 +23,11 @@ use crate::scenario::fault::{FaultSpec, Schedule, SwarmSpec};
 const STATE_AWARE: f64 = 0.2;
 
 /// The events that they wait for.
-pub(crate) const MOMENTS: [Event; 4] = [
+pub(crate) const MOMENTS: [Event; 5] = [
     Event::LeaderElected,
     Event::HardStateWritePending,
     Event::LeaderAboutToCommit,
+    Event::EngineFlushPending,
     Event::SnapshotInstalling,
 ];
 
@@ -164,8 +165,11 @@ impl Faults<'_> {
 
     fn state_aware(&self, kind: Kind, name: &str, spec: &SwarmSpec) -> Option<PlannedFault> {
         let rng = &mut self.choices.stream(&format!("{name}.when"), 0);
+        // Only a swarm with extremes waits for flushes, so other scenarios draw the same plans as in 0.1.0.
+        let is_open = |moment: &Event| *moment != Event::EngineFlushPending || spec.extreme.max().0 > 0.0;
+        let moments: Vec<Event> = MOMENTS.into_iter().filter(is_open).collect();
         let trigger = Trigger::When {
-            condition: Predicate::Event(*MOMENTS.choose(rng).expect("there are events")),
+            condition: Predicate::Event(*moments.choose(rng).expect("there are events")),
             probability: f64::between(0.05, 0.5, rng),
             at_most: rng.random_range(1..=5),
         };

@@ -44,6 +44,9 @@ pub(super) fn check(file: &File, problems: &mut Problems) -> (Vec<FaultSpec>, Op
         let least = EnginePlan::SMALLEST;
         at_least(size, Size(least as u64), &format!("this size is at least {least}B"), problems);
     }
+    if let Some(entries) = &file.engine.flush_every {
+        at_least(entries, 1, "a flush follows at least one entry", problems);
+    }
     if let Some(page) = file.engine.page.as_ref().filter(|page| !is_power_of_two(page, EnginePlan::PAGES)) {
         let help = "for example \"4KiB\", or { one_of = [\"512B\", \"4KiB\"] }";
         problems.add_with_help::<()>(page.span.clone(), "a page is a power of two from 512B to 32KiB", help);

@@ -120,6 +120,8 @@ section! {
         "level" level: Option<At<Drawn<Size>>>,
         /// Memory for pages or blocks. The default is 8MiB for a B-tree and 1MiB for an LSM tree.
         "cache" cache: Option<At<Drawn<Size>>>,
+        /// Entries applied between two flushes. Only flushed entries can leave the log. The default is 256.
+        "flush-every" flush_every: Option<At<Drawn<u32>>>,
     }
 
     /// A sharded, transactional store. Each shard is a replica group.
