@@ -24,10 +24,11 @@ impl Median {
         took.sort_by(f64::total_cmp);
         let limit = gave_up.into_iter().map(|(_, took)| took).fold(f64::INFINITY, f64::min);
         let (at, outside) = (|place: usize| took.get(place).copied(), rank(planned) - 1);
+        let low = at(outside).unwrap_or(limit);
         Self {
-            value: at(planned / 2).unwrap_or(limit),
+            value: at(planned / 2).unwrap_or(limit.max(low)),
             is_bound: at(planned / 2).is_none(),
-            low: at(outside).unwrap_or(limit),
+            low,
             high: at(planned - 1 - outside),
         }
     }

@@ -41,6 +41,8 @@ const RARE: &[&str] = &[
 const APART: u64 = 1_000_000_000;
 /// A bug counts as rare if its median is beyond so many uniform seeds.
 const BEYOND: f64 = 300.0;
+/// Fewer rare bugs than this decide nothing.
+const ENOUGH: usize = 20;
 
 #[derive(clap::Args)]
 pub(crate) struct Race {
@@ -58,7 +60,7 @@ pub(crate) struct Race {
 }
 
 impl Race {
-    /// Returns whether the hunt takes at most a fifth in the median, and is clearly slower for no bug.
+    /// Returns whether the hunt takes at most a fifth in the median of enough rare bugs, and is clearly slower for no bug.
     pub(crate) fn run(&self, root: &Path) -> io::Result<bool> {
         let mut quarries = self.subject.quarries(root)?;
         quarries.retain(|it| !self.subject.only.is_empty() || RARE.contains(&it.bug.as_str()));
@@ -96,12 +98,9 @@ impl Race {
         ratios.sort_by(f64::total_cmp);
         let median =
             *ratios.get(ratios.len() / 2).ok_or_else(|| io::Error::other("none of the bugs is rare"))?;
-        println!(
-            "\n{} bugs need over {BEYOND} seeds; their median ratio is at most {median:.2}",
-            ratios.len()
-        );
+        println!("\n{} bugs need over {BEYOND} seeds; their median ratio is {median:.2}", ratios.len());
         println!("the hunt is clearly slower for {slower}");
-        Ok(median <= 0.2 && slower == 0)
+        Ok(ratios.len() >= ENOUGH && median <= 0.2 && slower == 0)
     }
 
     /// The two take turns, so that a drift in the machine's speed affects both. Hunts end early if further ones could
