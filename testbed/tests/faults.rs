@@ -267,6 +267,31 @@ fn a_history_that_is_wanted_is_kept() {
     );
 }
 
+#[test]
+fn a_fault_can_wait_for_a_node_to_stop() {
+    let text = r#"
+name = "x"
+[cluster]
+nodes = 3
+[[fault]]
+kind = "io-error"
+at = "1s"
+target = "n1"
+share = 1
+for = "500ms"
+[[fault]]
+name = "then"
+kind = "compact"
+when = "node-stopped && term >= 1"
+target = "n2"
+[budget]
+time = "2s"
+"#;
+    let fires = |set: &[&str]| report(text, set, 0).fired.iter().any(|fired| fired.name == "then");
+    assert!(fires(&[]) && fires(&["fault.then.when=node-stopped"]));
+    assert!(!fires(&["fault.then.when=node-stopped && node == n3"]));
+}
+
 /// The reference names everything that a scenario can say about faults.
 #[test]
 fn the_reference_is_complete() {

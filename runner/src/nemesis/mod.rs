@@ -42,8 +42,8 @@ use sim::{Blocking, Injected};
 
 use crate::observe;
 use crate::plan::{
-    Action, Branch, Cast, Cause, Core, Draw, Kind, Length, Limits, Plan, PlannedFault, Predicate, Roles,
-    Scope, Target, Targets, Trigger,
+    Action, Branch, Cast, Cause, Core, Draw, Event, Kind, Length, Limits, Plan, PlannedFault, Predicate,
+    Roles, Scope, Target, Targets, Trigger,
 };
 use crate::report::{Extent, Fired};
 use budget::{Budget, Withheld};
@@ -262,7 +262,9 @@ impl Nemesis {
             let nth = self.reached.entry((which, node)).or_default();
             *nth += 1;
             let cause = Cause { condition: self.conditions[which].clone(), node, nth: *nth };
-            if self.quiet || !ground.is_up(node) {
+            // A node that stopped has been taken down by now.
+            let is_gone = !ground.is_up(node) && !cause.condition.mentions(Event::NodeStopped);
+            if self.quiet || is_gone {
                 continue;
             }
             let waiting = self.faults.iter().filter(|fault| match &fault.trigger {
@@ -274,7 +276,8 @@ impl Nemesis {
             });
             for fault in Vec::from_iter(waiting.cloned()) {
                 match &fault.trigger {
-                    Trigger::At(_) | Trigger::Nth(_) => {
+                    Trigger::At(_) => unreachable!("a timed fault waits for no condition"),
+                    Trigger::Nth(_) => {
                         let draws = self.draws(&fault, 0);
                         self.fire(&fault, Some(&cause), draws, ground);
                     }
