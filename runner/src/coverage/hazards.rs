@@ -31,6 +31,7 @@ pub(super) fn of(group: &Replicas) -> u32 {
                 > group.voters.len()
     };
     let committed = group.committed;
+    let led = group.nodes.iter().map(|node| node.led).max().unwrap_or_default();
     let lacks = |view: &View| {
         let forks = view.last.epoch > committed.epoch && group.start_of(view.last.epoch) <= committed.index;
         view.last.index < committed.index || group.is_chain && (view.last.epoch < committed.epoch || forks)
@@ -42,9 +43,9 @@ pub(super) fn of(group: &Replicas) -> u32 {
     let alarming: [bool; ALARMING] = [
         // A promise is forgotten.
         up().any(|(node, view)| view.role != Role::Recovering && view.epoch < node.before.durable_epoch),
-        up().any(|(node, view)| view.role != Role::Recovering && view.epoch < node.before.led),
+        up().any(|(node, view)| view.role != Role::Recovering && view.epoch < node.led),
         up().any(|(node, _)| node.has_lost),
-        is_majority(&|view| view.epoch < group.led),
+        is_majority(&|view| view.epoch < led),
         // A committed entry is at risk.
         group.is_chain && is_majority(&lacks),
         group.is_chain && all().any(|(_, view)| lacks(view) && could_win(view)),
@@ -73,18 +74,18 @@ pub(super) fn of(group: &Replicas) -> u32 {
         }),
         // How the logs differ.
         all().any(|(_, view)| view.last.index > committed.index && view.last.epoch < committed.epoch),
-        kinds(tails().map(|last| last.epoch)) > 1,
-        kinds(tails().map(|last| last.epoch)) > 2,
+        distinct(tails().map(|last| last.epoch)) > 1,
+        distinct(tails().map(|last| last.epoch)) > 2,
         up().any(|(node, _)| node.installing.is_some()),
         all().any(|it| is_reconfiguring(&it)),
-        kinds(all().filter(is_reconfiguring).map(|(node, _)| node.reconfigured.epoch)) > 1,
+        distinct(all().filter(is_reconfiguring).map(|(node, _)| node.reconfigured.epoch)) > 1,
     ];
     let hazards = alarming.into_iter().chain(ordinary);
     (0..).zip(hazards).fold(0, |all, (bit, is)| all | u32::from(is) << bit)
 }
 
 /// How many different epochs there are, counted up to 3.
-fn kinds(epochs: impl Iterator<Item = Epoch>) -> usize {
+fn distinct(epochs: impl Iterator<Item = Epoch>) -> usize {
     let mut seen = [None; 3];
     for epoch in epochs {
         if let Some(free) = seen.iter_mut().find(|seen| seen.is_none_or(|seen| seen == epoch)) {
@@ -94,13 +95,13 @@ fn kinds(epochs: impl Iterator<Item = Epoch>) -> usize {
     seen.iter().flatten().count()
 }
 
-/// The most that a node had before its crashes.
+/// What a node had before its crashes.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Before {
+    /// Its highest epoch.
     pub(super) epoch: Epoch,
     /// The highest epoch that it had with no promise still being written.
     pub(super) durable_epoch: Epoch,
-    /// The highest epoch that it led.
-    pub(super) led: Epoch,
+    /// The end of its log at the latest crash.
     pub(super) last: Mark,
 }

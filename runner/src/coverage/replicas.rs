@@ -23,8 +23,6 @@ pub(crate) struct Replicas {
     pub(super) epoch: Epoch,
     pub(super) written: Epoch,
     commit: Index,
-    /// The highest epoch that had a leader.
-    pub(super) led: Epoch,
     /// The voters of the last committed membership.
     pub(super) voters: BTreeSet<NodeId>,
     /// The last entry that any node has handed to its service.
@@ -51,6 +49,8 @@ pub(super) struct Node {
     /// Its latest membership entry.
     pub(super) reconfigured: Mark,
     pub(super) before: Before,
+    /// The highest epoch that it has led. A crash does not erase it.
+    pub(super) led: Epoch,
     /// Whether it came back without a write that others rely on, and has reached no new epoch since.
     pub(super) has_lost: bool,
     /// Whether another log had a later epoch when it was last elected.
@@ -81,7 +81,7 @@ impl Replicas {
     }
 
     /// Each new hazard is a state, alone and together with each other one.
-    fn weigh_hazards(&mut self, id: NodeId) {
+    fn visit_hazards(&mut self, id: NodeId) {
         let now = hazards::of(self);
         let new = now & !std::mem::replace(&mut self.hazards, now);
         let each = |bits: u32| (0..u32::BITS).map(|bit| 1 << bit).filter(move |bit| bits & bit != 0);
@@ -129,7 +129,7 @@ impl Replicas {
         if before == shape & LASTING {
             return;
         }
-        self.weigh_hazards(id);
+        self.visit_hazards(id);
         let mut outlines = Vec::with_capacity(self.nodes.len());
         for (slot, other) in self.nodes.iter().enumerate() {
             let outline = self.shape(other) & OUTLINE;
@@ -156,10 +156,10 @@ impl Replicas {
                 Epoch::ZERO
             }),
             last: old.last,
-            ..node.before
         });
         *node = Node {
             before,
+            led: node.led,
             has_lost,
             reconfigured: Some(node.reconfigured)
                 .filter(|mark| mark.index <= view.last.index)
@@ -194,12 +194,11 @@ impl Replicas {
     ) {
         let is_elected = after.role == Role::Leader && before.role != Role::Leader;
         let is_newer = |other: &Node| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
-        let passes_over = is_elected.then(|| self.nodes.iter().any(is_newer));
+        let passes_over = is_elected && self.nodes.iter().any(is_newer);
         let node = &mut self.nodes[id.slot()];
         (node.view, node.is_down) = (Some(*after), false);
-        node.passed_over_newer = passes_over.unwrap_or(node.passed_over_newer);
         if is_elected {
-            (node.before.led, self.led) = (node.before.led.max(after.epoch), self.led.max(after.epoch));
+            (node.led, node.passed_over_newer) = (node.led.max(after.epoch), passes_over);
         }
         node.has_lost &= after.epoch <= node.before.epoch;
         let mut how = u64::from(after.last.index < before.last.index);
