@@ -100,6 +100,7 @@ impl Race {
             *ratios.get(ratios.len() / 2).ok_or_else(|| io::Error::other("none of the bugs is rare"))?;
         println!("\n{} bugs need over {BEYOND} seeds; their median ratio is {median:.2}", ratios.len());
         println!("the hunt is clearly slower for {slower}");
+        println!("to pass: at least {ENOUGH} such bugs, a ratio of at most 0.2, and none slower");
         Ok(ratios.len() >= ENOUGH && median <= 0.2 && slower == 0)
     }
 
