@@ -100,7 +100,7 @@ impl<Q> Request<Q> {
 }
 
 /// The answer to the request of the same `seq`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Response<A> {
     /// Which of the client's requests this answers.
     pub seq: u64,
@@ -110,7 +110,7 @@ pub struct Response<A> {
 
 /// Why a server did not serve a request. The request may be tried again elsewhere; only
 /// [`Rejection::Lost`] leaves open whether it takes effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Rejection {
     /// Another node leads, or none does.
     NotLeader {

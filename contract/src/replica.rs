@@ -336,7 +336,7 @@ impl<Rec> Recovered<Rec> {
 }
 
 /// A chunk of the service's state, sent to a replica that lags too far behind.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SnapshotChunk {
     /// The last entry that the snapshot includes.
     pub snapshot: Mark,

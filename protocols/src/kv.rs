@@ -25,11 +25,11 @@ pub struct KvService {
     pub bugs: Bugs,
 }
 
-fn user_key(key: &[u8]) -> Vec<u8> {
+pub(crate) fn user_key(key: &[u8]) -> Vec<u8> {
     key_of(b'k', key)
 }
 
-fn session_key(client: ClientId) -> Vec<u8> {
+pub(crate) fn session_key(client: ClientId) -> Vec<u8> {
     key_of(b's', &client.0.to_be_bytes())
 }
 
@@ -42,13 +42,23 @@ fn key_of(kind: u8, name: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes a value. Most values fit the initial allocation.
-fn encode(value: &impl serde::Serialize, what: &str) -> Vec<u8> {
+pub(crate) fn encode(value: &impl serde::Serialize, what: &str) -> Vec<u8> {
     postcard::to_extend(value, Vec::with_capacity(48))
         .unwrap_or_else(|error| panic!("{what} encodes into memory: {error}"))
 }
 
-fn decode<'a, T: serde::Deserialize<'a>>(bytes: &'a [u8], what: &str) -> T {
+pub(crate) fn decode<'a, T: serde::Deserialize<'a>>(bytes: &'a [u8], what: &str) -> T {
     postcard::from_bytes(bytes).unwrap_or_else(|error| panic!("{what} is what was encoded: {error}"))
+}
+
+/// The answer to command `seq`, if its session has seen that command or a later one.
+#[inline]
+pub(crate) fn repeated<R: serde::de::DeserializeOwned>(
+    session: &[u8],
+    seq: u64,
+) -> Option<Result<R, Rejection>> {
+    let (last, answer): (u64, R) = decode(session, "a session");
+    (seq <= last).then(|| if seq == last { Ok(answer) } else { Err(Rejection::Stale) })
 }
 
 async fn value(store: &impl ReadStore, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
@@ -73,7 +83,12 @@ impl KvService {
     }
 
     /// Adds a command's effect to `batch` and returns its answer.
-    async fn effect(&self, op: Op, store: &impl ReadStore, batch: &mut Batch) -> Result<Ret, EngineError> {
+    pub(crate) async fn effect(
+        &self,
+        op: Op,
+        store: &impl ReadStore,
+        batch: &mut Batch,
+    ) -> Result<Ret, EngineError> {
         Ok(match op {
             Op::Get { .. } | Op::Scan { .. } => self.query(&op, store).await?,
             Op::Put { key, value } => {
@@ -160,11 +175,9 @@ impl Service for KvService {
         assert!(seq > 0, "the operations of a session are numbered from 1");
         if let Some(session) = store.get(&session_key(client)).await?
             && !self.bugs.has(Bug::CommandAppliedTwice)
+            && let Some(answer) = repeated(&session, seq)
         {
-            let (last, answer): (u64, Ret) = decode(&session, "a session");
-            if seq <= last {
-                return Ok(if seq == last { Ok(answer) } else { Err(Rejection::Stale) });
-            }
+            return Ok(answer);
         }
         let outdated = self.bugs.has(Bug::LastWriteWinsByClock)
             && is_outdated(&op, command.proposed_at, store, batch).await?;

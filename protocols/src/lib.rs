@@ -23,6 +23,7 @@ pub mod abd;
 mod duration;
 mod keyed_journal;
 pub mod kv;
+pub mod multi;
 pub mod multi_paxos;
 pub mod mvcc;
 pub mod paxos;
@@ -34,6 +35,7 @@ pub mod zab;
 
 pub use abd::Abd;
 pub use kv::KvService;
+pub use multi::MultiService;
 pub use multi_paxos::MultiPaxos;
 pub use paxos::Paxos;
 pub use percolator::PercolatorService;

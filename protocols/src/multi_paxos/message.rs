@@ -3,11 +3,12 @@
 use std::fmt;
 
 use contract::{Entry, Epoch, Index, Mark, SnapshotChunk, WireSize};
+use serde::{Deserialize, Serialize};
 
 use super::config::Config;
 
 /// A message between two replicas.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// Asks whether the sender should stand. It binds neither side.
     Probe {

@@ -5,9 +5,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use contract::{Entry, Epoch, Index, Mark, Membership, SnapshotChunk, WireSize};
+use serde::{Deserialize, Serialize};
 
 /// A message between two replicas. Each carries its sender's term.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// Asks whether the receiver would grant its vote in the next term (dissertation §9.6). It changes no state.
     RequestPreVote {

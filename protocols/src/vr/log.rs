@@ -8,6 +8,7 @@
 use std::collections::VecDeque;
 
 use contract::{Entry, Epoch, Index, Mark, WireSize};
+use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Log {
@@ -16,7 +17,7 @@ pub(super) struct Log {
 }
 
 /// A log from some mark on, as replicas send it to each other.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Suffix {
     /// The mark before the entries. The log up to it is committed, or held by the receiver.
     pub start: Mark,

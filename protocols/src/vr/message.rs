@@ -3,13 +3,14 @@
 use std::fmt;
 
 use contract::{Entry, Epoch, Index, Mark, SnapshotChunk, WireSize};
+use serde::{Deserialize, Serialize};
 
 use super::group::Group;
 use super::log::Suffix;
 use super::starts::Starts;
 
 /// A message between two replicas.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// A primary sends operations; without any, the paper's COMMIT (§4.1).
     Prepare {

@@ -14,9 +14,10 @@
 use std::collections::BTreeMap;
 
 use contract::NodeId;
+use serde::{Deserialize, Serialize};
 
 /// A crash vector: the highest known start count of each node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Starts(BTreeMap<NodeId, u64>);
 
 impl Starts {

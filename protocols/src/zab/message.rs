@@ -3,9 +3,10 @@
 use std::fmt;
 
 use contract::{Entry, Epoch, Index, Mark, Membership, NodeId, SnapshotChunk, WireSize};
+use serde::{Deserialize, Serialize};
 
 /// How recent a history is. Election and discovery compare these.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Summary {
     /// `currentEpoch`: the last epoch whose leader's history this server took over.
     pub current: Epoch,
@@ -14,7 +15,7 @@ pub struct Summary {
 }
 
 /// A vote: a server, and what the voter knows of its history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Vote {
     /// Its history.
     pub summary: Summary,
@@ -23,7 +24,7 @@ pub struct Vote {
 }
 
 /// The state of a vote's sender.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PeerState {
     /// It looks for a leader, and votes.
     Looking,
@@ -39,7 +40,7 @@ pub enum PeerState {
 }
 
 /// A message between two replicas.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// Election: a server's vote.
     Notification {

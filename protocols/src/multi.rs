@@ -1,0 +1,231 @@
+//! The [key-value service](crate::kv), with several operations in one atomic command.
+//!
+//! Redis's commands need this: `MSET` writes many keys at once, and `DEL` tells whether its key was there. Each step
+//! sees the steps before it. Keys and sessions are stored as in [`KvService`].
+//!
+//! Sizes are limited here, and not where a request arrives, because only the state tells how large an append or an
+//! answer becomes. A command that exceeds a limit has no effect. Replicas must agree on the limits, so they are part of
+//! the wire format.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use contract::kv::{Op, Ret};
+use contract::{
+    Batch, Bytes, Change, EngineError, Entry, Family, Range, ReadStore, Rejection, Request, Service, WireSize,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::kv::{KvService, decode, encode, repeated, session_key, user_key};
+
+/// The largest value.
+pub const VALUE_BYTES_MAX: usize = 1 << 20;
+/// The largest sum of a command's answers.
+pub const ANSWER_BYTES_MAX: usize = 4 << 20;
+
+/// One step of a command.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Step {
+    /// An operation on one key. [`Op::Scan`] has no limit, so use [`Step::Keys`] instead.
+    Kv(Op),
+    /// The length of a key's value.
+    Length(Bytes),
+    /// The first keys from `from` on. This sees no earlier step, so it must not follow a write.
+    Keys {
+        /// The inclusive lower bound.
+        from: Bytes,
+        /// How many at most.
+        limit: u32,
+    },
+}
+
+/// The result of one step.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Stepped {
+    /// The result of [`Step::Kv`].
+    Kv(Ret),
+    /// `None` if the key is missing.
+    Length(Option<u64>),
+    /// In ascending order.
+    Keys(Vec<Bytes>),
+}
+
+/// Steps that take effect together.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Multi(pub Vec<Step>);
+
+/// The answer to a [`Multi`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Outcome {
+    /// One result for each step.
+    Done(Vec<Stepped>),
+    /// A value would exceed [`VALUE_BYTES_MAX`].
+    ValueTooLarge,
+    /// The answer would exceed [`ANSWER_BYTES_MAX`].
+    AnswerTooLarge,
+}
+
+/// The service.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct MultiService;
+
+/// A store as it will be after the steps so far.
+struct Pending<'a, S> {
+    store: &'a S,
+    /// `None` is a deletion.
+    changed: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+}
+
+impl<S: ReadStore> ReadStore for Pending<'_, S> {
+    async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
+        match self.changed.get(key) {
+            Some(value) => Ok(value.clone()),
+            None => self.store.get_in(family, key).await,
+        }
+    }
+
+    async fn visit(
+        &self,
+        range: Range<'_>,
+        limit: usize,
+        pair: &mut dyn FnMut(&[u8], &[u8]),
+    ) -> Result<usize, EngineError> {
+        assert!(self.changed.is_empty(), "no scan follows a write");
+        self.store.visit(range, limit, pair).await
+    }
+}
+
+impl<S: ReadStore> Pending<'_, S> {
+    async fn step(&self, step: &Step, batch: &mut Batch) -> Result<Stepped, EngineError> {
+        Ok(match step {
+            Step::Kv(op) => Stepped::Kv(KvService::default().effect(op.clone(), self, batch).await?),
+            Step::Length(key) => {
+                Stepped::Length(self.get(&user_key(key)).await?.map(|value| value.len() as u64))
+            }
+            Step::Keys { from, limit } => {
+                let (from, mut keys) = (user_key(from), Vec::new());
+                let end = [from[0] + 1];
+                let mut key = |key: &[u8], _: &[u8]| keys.push(key[1..].into());
+                self.visit(Range::between(&from, &end), *limit as usize, &mut key).await?;
+                Stepped::Keys(keys)
+            }
+        })
+    }
+}
+
+/// Runs the steps. Adds their effects to `batch` only if all stay within the limits.
+async fn run(multi: &Multi, store: &impl ReadStore, batch: &mut Batch) -> Result<Outcome, EngineError> {
+    let mut pending = Pending { store, changed: BTreeMap::new() };
+    let (mut results, mut bytes, mut own) = (Vec::with_capacity(multi.0.len()), 0, Batch::default());
+    for step in &multi.0 {
+        let result = pending.step(step, &mut own).await?;
+        bytes += result.wire_size();
+        if bytes > ANSWER_BYTES_MAX {
+            return Ok(Outcome::AnswerTooLarge);
+        }
+        results.push(result);
+        for change in own.changes.drain(..) {
+            match change {
+                Change::Put { value, .. } if value.len() > VALUE_BYTES_MAX => {
+                    return Ok(Outcome::ValueTooLarge);
+                }
+                Change::Put { key, value, .. } => pending.changed.insert(key, Some(value)),
+                Change::Delete { key, .. } => pending.changed.insert(key, None),
+                Change::DeleteRange { .. } => unreachable!("no operation deletes a range"),
+            };
+        }
+    }
+    for (key, value) in pending.changed {
+        match value {
+            Some(value) => batch.put(key, value),
+            None => batch.delete(key),
+        }
+    }
+    Ok(Outcome::Done(results))
+}
+
+impl Service for MultiService {
+    type Op = Multi;
+    type Ret = Outcome;
+
+    fn is_read(multi: &Multi) -> bool {
+        !multi.0.iter().any(|step| matches!(step, Step::Kv(op) if !op.is_read()))
+    }
+
+    fn encode(request: &Request<Multi>) -> Bytes {
+        assert!(request.seq > 0, "the operations of a session are numbered from 1");
+        encode(request, "a request").into()
+    }
+
+    fn encode_answer(answer: &Outcome) -> Bytes {
+        encode(answer, "an answer").into()
+    }
+
+    fn decode_answer(answer: &[u8]) -> Outcome {
+        decode(answer, "an answer")
+    }
+
+    async fn apply(
+        &mut self,
+        entry: &Entry,
+        store: &impl ReadStore,
+        batch: &mut Batch,
+    ) -> Result<Result<Outcome, Rejection>, EngineError> {
+        let Some(command) = entry.command() else { return Ok(Ok(Outcome::Done(Vec::new()))) };
+        let Request { client, seq, op } = decode(&command.data, "a command");
+        if let Some(session) = store.get(&session_key(client)).await?
+            && let Some(answer) = repeated(&session, seq)
+        {
+            return Ok(answer);
+        }
+        let answer = run(&op, store, batch).await?;
+        batch.put(session_key(client), encode(&(seq, &answer), "a session"));
+        Ok(Ok(answer))
+    }
+
+    async fn query(&self, multi: &Multi, store: &impl ReadStore) -> Result<Outcome, EngineError> {
+        assert!(Self::is_read(multi), "a write needs a place in the log");
+        run(multi, store, &mut Batch::default()).await
+    }
+}
+
+impl WireSize for Multi {
+    fn wire_size(&self) -> usize {
+        let size = |step: &Step| match step {
+            Step::Kv(op) => op.wire_size(),
+            Step::Length(key) | Step::Keys { from: key, .. } => 2 + key.len(),
+        };
+        self.0.iter().map(size).sum()
+    }
+}
+
+impl WireSize for Stepped {
+    fn wire_size(&self) -> usize {
+        match self {
+            Self::Kv(ret) => ret.wire_size(),
+            Self::Length(_) => 4,
+            Self::Keys(keys) => keys.iter().map(|key| 1 + key.len()).sum(),
+        }
+    }
+}
+
+impl WireSize for Outcome {
+    fn wire_size(&self) -> usize {
+        match self {
+            Self::Done(results) => results.iter().map(WireSize::wire_size).sum(),
+            Self::ValueTooLarge | Self::AnswerTooLarge => 1,
+        }
+    }
+}
+
+impl fmt::Display for Multi {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}", self.0)
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self:?}")
+    }
+}
