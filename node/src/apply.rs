@@ -136,7 +136,8 @@ where
         let (store, generation, to_flush) = match self.inner.core.borrow().as_ref() {
             Some(core) => {
                 let (applied, _) = core.host.marks();
-                (core.store.clone(), core.generation, self.is_to_flush(core).then_some(applied))
+                let is_due = self.inner.flush_wanted.take() || self.is_to_flush(core);
+                (core.store.clone(), core.generation, is_due.then_some(applied))
             }
             None => return Ok(()),
         };

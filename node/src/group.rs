@@ -47,6 +47,8 @@ pub(crate) struct Inner<R: Replica, S: Service, E: Engine, V> {
     pub(crate) writes: Queue<Write<R>>,
     pub(crate) tasks: Queue<Task>,
     pub(crate) chores: Queue<()>,
+    /// The engine is to be flushed, however few entries were applied.
+    pub(crate) flush_wanted: Cell<bool>,
     pub(crate) snapshots_installed: Cell<u64>,
 }
 
@@ -202,6 +204,7 @@ where
             writes: Queue::default(),
             tasks: Queue::default(),
             chores: Queue::default(),
+            flush_wanted: Cell::new(false),
             snapshots_installed: Cell::new(0),
         };
         let group = Self { inner: Rc::new(inner) };

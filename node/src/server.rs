@@ -160,6 +160,14 @@ where
         self.groups.iter().for_each(|group| group.control(control.clone()));
     }
 
+    /// Starts a flush of every group's engine, after which its log can be trimmed up to here.
+    pub fn flush(&self) {
+        for group in &self.groups {
+            group.inner.flush_wanted.set(true);
+            group.inner.chores.push(());
+        }
+    }
+
     /// The view of each running group's replica.
     pub fn views(&self) -> impl Iterator<Item = (GroupId, View)> {
         let groups = (0..).map(GroupId).zip(&self.groups);

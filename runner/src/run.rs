@@ -518,7 +518,7 @@ fn run_once<R: Replica>(
         names_input,
         input: None,
         options: protocol,
-        engine: AnyOptions::of(plan),
+        engine: engine::options(plan),
         world: world.clone(),
         watches,
         servers: (0..plan.world.nodes).map(|_| None).collect(),

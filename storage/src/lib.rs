@@ -22,6 +22,7 @@
 //! }
 //! ```
 
+pub mod any;
 mod batch;
 pub mod btree;
 mod encoding;
@@ -47,4 +48,4 @@ pub use journal::{
 pub use logstore::{LogStore, LogStoreOptions, LogStoreSnapshot};
 pub use lsm::{Lsm, LsmOptions, LsmSnapshot};
 pub use read::read_at;
-pub use std_fs::{StdFile, StdFs};
+pub use std_fs::{Elsewhere, Slow, StdFile, StdFs};

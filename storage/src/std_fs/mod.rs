@@ -1,8 +1,8 @@
 //! A file system on a folder of a real machine.
 //!
 //! It follows POSIX: `sync_data` is `fdatasync`, `sync_dir` is `fsync` on the directory, and `rename` replaces
-//! atomically. Calls block, since such a server has one thread and no other work. So every future is ready at its first
-//! poll. No other module in the crate opens real files.
+//! atomically. By default calls block, so every future is ready at its first poll. A server moves the slow ones to other
+//! threads with [`StdFs::slow_calls`]. No other module in the crate opens real files.
 
 pub(crate) mod lock_file;
 pub(crate) mod still_copy;
@@ -10,27 +10,56 @@ pub(crate) mod still_copy;
 use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use contract::{DirLock, File, Fs, FsError, OpenMode};
+
+/// A system call that may wait for the device.
+pub type Slow = Box<dyn FnOnce() -> io::Result<()> + Send>;
+
+/// Runs a slow call without blocking the caller's thread.
+pub type Elsewhere = fn(Slow) -> Pin<Box<dyn Future<Output = io::Result<()>>>>;
+
+/// A write of this size is a slow call. A smaller one only copies into the page cache.
+const LARGE_WRITE_BYTES: usize = 128 << 10;
+
+async fn slow(
+    elsewhere: Option<Elsewhere>,
+    call: impl FnOnce() -> io::Result<()> + Send + 'static,
+) -> io::Result<()> {
+    match elsewhere {
+        Some(elsewhere) => elsewhere(Box::new(call)).await,
+        None => call(),
+    }
+}
 
 /// A folder of a real machine as a [`contract::Fs`]. Paths are relative to it.
 #[derive(Clone, Debug)]
 pub struct StdFs {
     root: Rc<Path>,
+    elsewhere: Option<Elsewhere>,
 }
 
 /// An open file of a [`StdFs`].
 #[derive(Clone, Debug)]
 pub struct StdFile {
-    file: Rc<fs::File>,
+    file: Arc<fs::File>,
     path: Rc<str>,
+    elsewhere: Option<Elsewhere>,
 }
 
 impl StdFs {
     /// The file system below `root`, which must exist.
     pub fn new(root: impl Into<PathBuf>) -> Self {
-        Self { root: root.into().into() }
+        Self { root: root.into().into(), elsewhere: None }
+    }
+
+    /// Passes flushes, large writes, removals and renames to `elsewhere`. Reads and small writes still block.
+    #[must_use]
+    pub fn slow_calls(self, elsewhere: Elsewhere) -> Self {
+        Self { elsewhere: Some(elsewhere), ..self }
     }
 
     fn at(&self, path: &str) -> PathBuf {
@@ -66,7 +95,7 @@ impl Fs for StdFs {
             }
         }
         let file = options.open(self.at(path)).map_err(|e| refused(path, "open", &e))?;
-        Ok(StdFile { file: Rc::new(file), path: path.into() })
+        Ok(StdFile { file: Arc::new(file), path: path.into(), elsewhere: self.elsewhere })
     }
 
     async fn exists(&self, path: &str) -> Result<bool, FsError> {
@@ -78,14 +107,16 @@ impl Fs for StdFs {
     }
 
     async fn remove_dir(&self, path: &str) -> Result<(), FsError> {
-        match fs::remove_dir_all(self.at(path)) {
+        let at = self.at(path);
+        match slow(self.elsewhere, || fs::remove_dir_all(at)).await {
             Err(e) if e.kind() != io::ErrorKind::NotFound => Err(refused(path, "remove", &e)),
             _ => Ok(()),
         }
     }
 
     async fn rename(&self, from: &str, to: &str) -> Result<(), FsError> {
-        fs::rename(self.at(from), self.at(to)).map_err(|e| refused(from, "rename", &e))
+        let (old, new) = (self.at(from), self.at(to));
+        slow(self.elsewhere, || fs::rename(old, new)).await.map_err(|e| refused(from, "rename", &e))
     }
 
     async fn link(&self, from: &str, to: &str) -> Result<(), FsError> {
@@ -93,7 +124,8 @@ impl Fs for StdFs {
     }
 
     async fn remove(&self, path: &str) -> Result<(), FsError> {
-        fs::remove_file(self.at(path)).map_err(|e| refused(path, "remove", &e))
+        let at = self.at(path);
+        slow(self.elsewhere, || fs::remove_file(at)).await.map_err(|e| refused(path, "remove", &e))
     }
 
     async fn list(&self, dir: &str) -> Result<Vec<String>, FsError> {
@@ -114,7 +146,8 @@ impl Fs for StdFs {
         if cfg!(windows) {
             return Ok(());
         }
-        fs::File::open(self.at(dir)).and_then(|d| d.sync_all()).map_err(|e| refused(dir, "sync", &e))
+        let at = self.at(dir);
+        slow(self.elsewhere, || fs::File::open(at)?.sync_all()).await.map_err(|e| refused(dir, "sync", &e))
     }
 
     /// If the file system has no locks, the store opens unlocked.
@@ -125,6 +158,17 @@ impl Fs for StdFs {
             Ok(Err(holder)) => Err(FsError::locked(&folder.display().to_string(), holder)),
             Err(error) => Err(refused(&format!("{dir}/{file}"), "lock", &error)),
         }
+    }
+}
+
+impl StdFile {
+    async fn slow(
+        &self,
+        action: &'static str,
+        call: impl FnOnce(&fs::File) -> io::Result<()> + Send + 'static,
+    ) -> Result<(), FsError> {
+        let file = Arc::clone(&self.file);
+        slow(self.elsewhere, move || call(&file)).await.map_err(|e| refused(&self.path, action, &e))
     }
 }
 
@@ -144,30 +188,38 @@ impl File for StdFile {
     }
 
     async fn write_at(&self, offset: u64, buf: Vec<u8>) -> (Result<(), FsError>, Vec<u8>) {
+        if self.elsewhere.is_some() && buf.len() >= LARGE_WRITE_BYTES {
+            let buf = Arc::new(buf);
+            let lent = Arc::clone(&buf);
+            let written = self.slow("write", move |file| write_all_at(file, &lent, offset)).await;
+            return (written, Arc::unwrap_or_clone(buf));
+        }
         let written = write_all_at(&self.file, &buf, offset);
         (written.map_err(|e| refused(&self.path, "write", &e)), buf)
     }
 
     async fn sync_data(&self) -> Result<(), FsError> {
-        self.file.sync_data().map_err(|e| refused(&self.path, "sync", &e))
+        self.slow("sync", fs::File::sync_data).await
     }
 
     async fn allocate(&self, len: u64) -> Result<(), FsError> {
         // Write real zeros. If a block is allocated or converted on its first write, the next flush must also write the
-        // file system's journal.
+        // file system's journal. No caller writes beyond the file's end until this returns.
         static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
         let mut end = self.len().await?;
-        while end < len {
-            let piece = ZEROS.len().min((len - end) as usize);
-            write_all_at(&self.file, &ZEROS[..piece], end)
-                .map_err(|e| refused(&self.path, "allocate", &e))?;
-            end += piece as u64;
-        }
-        Ok(())
+        let fill = move |file: &fs::File| {
+            while end < len {
+                let piece = ZEROS.len().min((len - end) as usize);
+                write_all_at(file, &ZEROS[..piece], end)?;
+                end += piece as u64;
+            }
+            Ok(())
+        };
+        self.slow("allocate", fill).await
     }
 
     async fn set_len(&self, len: u64) -> Result<(), FsError> {
-        self.file.set_len(len).map_err(|e| refused(&self.path, "resize", &e))
+        self.slow("resize", move |file| file.set_len(len)).await
     }
 
     async fn len(&self) -> Result<u64, FsError> {
