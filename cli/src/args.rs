@@ -18,6 +18,11 @@ use crate::commands::budget::BudgetArgs;
 use crate::commands::compare;
 use crate::commands::explain::ExplainArgs;
 use crate::commands::hunt::HuntArgs;
+use crate::commands::real::calibrate::CalibrateArgs;
+use crate::commands::real::cluster::ClusterArgs;
+use crate::commands::real::kv::KvArgs;
+use crate::commands::real::serve::ServeArgs;
+use crate::commands::real::torture::TortureArgs;
 use crate::commands::sweep::args::SweepArgs;
 use crate::values::{
     bug_parser, duration, format_parser, initial, model_parser, promise, protocol_parser, size, table,
@@ -69,6 +74,16 @@ pub(crate) enum Command {
     /// Work with recorded histories
     #[command(subcommand)]
     History(HistoryCommand),
+    /// Run one real server, which speaks the Redis protocol
+    Serve(Box<ServeArgs>),
+    /// Run a cluster of real servers on this machine
+    Cluster(ClusterArgs),
+    /// Get, set, remove and list keys in a cluster or a store
+    Kv(KvArgs),
+    /// Kill and partition real servers, and check what clients saw
+    Torture(Box<TortureArgs>),
+    /// Measure this machine, and compare simulation with reality
+    Calibrate(CalibrateArgs),
     /// Inspect the files of a store
     #[command(subcommand)]
     Storage(StorageCommand),

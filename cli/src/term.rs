@@ -82,6 +82,15 @@ impl Term {
         self.verbatim(Out::Stdout, text);
     }
 
+    /// Writes a user's bytes to stdout: unchanged for a program, and as harmless text for a terminal.
+    pub(crate) fn bytes(&self, bytes: &[u8]) {
+        let mut stdout = io::stdout().lock();
+        if stdout.is_terminal() {
+            return self.verbatim(Out::Stdout, &inert(&String::from_utf8_lossy(bytes)));
+        }
+        note(stdout.write_all(bytes).and_then(|()| stdout.flush()));
+    }
+
     pub(crate) fn json(&self, document: &serde_json::Value) {
         self.data(&format!("{document:#}\n"));
     }

@@ -55,6 +55,11 @@ pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
     parts.spared(bug)
 }
 
+/// The reason that a real server cannot reach a planted bug, if there is one. Its service takes none.
+pub fn spared_by_server(protocol: &str, engine: &str, bug: Bug) -> Option<String> {
+    Parts { protocol, engines: vec![engine], service: None, has_journal: true, has_locks: false }.spared(bug)
+}
+
 impl Parts<'_> {
     fn spared(&self, bug: Bug) -> Option<String> {
         let places = places(bug);

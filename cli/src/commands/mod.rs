@@ -12,6 +12,7 @@ pub(crate) mod list;
 pub(crate) mod man;
 pub(crate) mod new;
 pub(crate) mod play;
+pub(crate) mod real;
 pub(crate) mod replay;
 mod retrace;
 pub(crate) mod run;

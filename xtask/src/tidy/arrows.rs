@@ -2,7 +2,7 @@
 
 /// Which of the workspace's crates each may depend on. Development dependencies are free: a test may
 /// use the world.
-const ARROWS: [(&str, &[&str]); 19] = [
+const ARROWS: [(&str, &[&str]); 21] = [
     ("allocator", &[]),
     ("contract", &[]),
     ("sim", &["contract"]),
@@ -21,7 +21,9 @@ const ARROWS: [(&str, &[&str]); 19] = [
         "testbed",
         &["contract", "sim", "storage", "protocols", "checker", "timeline", "view", "runner", "explore"],
     ),
-    ("cli", &["allocator", "script", "testbed"]),
+    ("server", &["contract", "storage", "protocols", "node"]),
+    ("rig", &["contract"]),
+    ("cli", &["allocator", "script", "testbed", "server", "rig"]),
     ("macros", &[]),
     ("seedbed", &["contract", "host", "sim", "storage", "program", "checker", "testbed", "cli", "macros"]),
     ("xtask", &["allocator", "contract", "host", "sim", "storage", "protocols", "testbed"]),

@@ -12,7 +12,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the workspace that hold Rust code.
-const CRATES: [&str; 19] = [
+const CRATES: [&str; 21] = [
     "allocator",
     "contract",
     "sim",
@@ -28,6 +28,8 @@ const CRATES: [&str; 19] = [
     "explore",
     "script",
     "testbed",
+    "server",
+    "rig",
     "cli",
     "macros",
     "seedbed",

@@ -1,0 +1,91 @@
+//! `seedbed cluster`: real servers on this machine, until Ctrl-C.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use clap::{ValueHint, value_parser};
+use rig::RigError;
+use rig::cluster::Cluster;
+use server::{NODES_MAX, Protocol};
+
+use super::Build;
+use crate::exit::Exit;
+use crate::interrupt::stop_on_interrupt;
+use crate::problem::Problem;
+use crate::term::{Out, Style, Term};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ClusterArgs {
+    /// How many servers
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u16).range(1..=NODES_MAX.into()))]
+    nodes: u16,
+    /// The folder for their data and logs; it is kept
+    #[arg(long, value_name = "DIR", default_value = "seedbed-data", value_hint = ValueHint::DirPath)]
+    data: PathBuf,
+    /// The first server's port on 127.0.0.1; 0 picks free ones
+    #[arg(long, value_name = "N", default_value_t = 7001, value_parser = value_parser!(u16).range(..=65_000))]
+    port: u16,
+    #[command(flatten)]
+    build: Build,
+}
+
+pub(crate) fn run(args: &ClusterArgs, term: &Term) -> Result<Exit, Problem> {
+    let stop = stop_on_interrupt();
+    let launch = args.build.launch("local", &[])?;
+    rig::block_on(async {
+        let mut cluster = Cluster::new(&args.data, args.nodes, args.port)?;
+        cluster.start_all(&launch)?;
+        let watched = watch(&mut cluster, &stop, term).await;
+        cluster.stop(&Vec::from_iter(cluster.nodes())).await;
+        watched?;
+        term.write(Out::Stdout, &format!("stopped; the data stays in {}\n", args.data.display()));
+        Ok(Exit::Holds)
+    })
+}
+
+/// Tells each change of leader. A node that ends later stays down, so that users can watch a failover.
+async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Term) -> Result<(), Problem> {
+    let say = |text: String| term.write(Out::Stdout, &format!("{text}\n"));
+    let (mut is_up, mut told) = (false, None);
+    while !stop.load(Ordering::Relaxed) {
+        match cluster.check() {
+            Err(RigError::Exited { node, status, log, .. })
+                if is_up && cluster.nodes().any(|node| cluster.process(node).is_some()) =>
+            {
+                say(format!("{node} ended ({status}); see {}", log.display()));
+            }
+            Err(error) => return Err(Problem::refused(error.to_string(), "its log tells why")),
+            Ok(()) if !is_up => is_up = introduce(cluster, term).await,
+            Ok(()) => {
+                let leader = cluster.leader().await;
+                if told.replace(leader.clone().ok()) != Some(leader.clone().ok()) {
+                    say(leader.map_or_else(|why| format!("waiting: {why}"), |node| format!("{node} leads")));
+                }
+            }
+        }
+        rig::sleep(Duration::from_millis(100)).await;
+    }
+    Ok(())
+}
+
+/// Lists the nodes, if all of them answer.
+async fn introduce(cluster: &Cluster, term: &Term) -> bool {
+    let (mut text, mut runs) = (String::new(), (String::new(), String::new()));
+    for node in cluster.nodes() {
+        let (Some(mut info), Some(process)) = (cluster.info(node).await, cluster.process(node)) else {
+            return false;
+        };
+        runs = (info.remove("protocol").unwrap_or_default(), info.remove("engine").unwrap_or_default());
+        text += &format!("{node}  {}  process {process}\n", cluster.address(node));
+    }
+    let (protocol, engine) = runs;
+    text += &format!("{protocol} on {engine}; any node takes commands; Ctrl-C stops all\n");
+    if Protocol::named(&protocol).is_some_and(|protocol| !protocol.is_durable) {
+        let warning = term.paint(Out::Stdout, Style::Yellow, "warning");
+        text += &format!("{warning}: {protocol} keeps its log in memory. Once all nodes have\n");
+        text += "  stopped, they never serve again: use a new --data then.\n";
+    }
+    term.write(Out::Stdout, &text);
+    true
+}

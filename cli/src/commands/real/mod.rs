@@ -1,0 +1,112 @@
+//! The commands for real servers, and what they share.
+
+pub(crate) mod calibrate;
+pub(crate) mod cluster;
+pub(crate) mod kv;
+pub(crate) mod serve;
+pub(crate) mod torture;
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+
+use clap::builder::PossibleValuesParser;
+use rig::RigError;
+use rig::cluster::Launch;
+use server::{PROTOCOLS, Protocol, ServerError};
+use testbed::Bug;
+use testbed::storage::any::NAMES;
+
+use crate::problem::Problem;
+use crate::values::{bug_parser, table};
+
+/// Where a server listens unless told otherwise.
+const ADDRESS: &str = "127.0.0.1:7001";
+
+/// What each server runs.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(crate) struct Build {
+    /// The replication protocol [default: the folder's own, or raft]
+    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(PROTOCOLS.map(|it| it.name)))]
+    protocol: Option<String>,
+    /// The storage engine [default: the folder's own, or lsm]
+    #[arg(long, value_name = "NAME", value_parser = engine_parser())]
+    engine: Option<String>,
+    /// The protocol's options: '{ heartbeat-interval = "100ms" }'
+    #[arg(long, value_name = "TABLE", value_parser = options)]
+    options: Option<String>,
+    /// Plant a known bug; `seedbed list bugs` shows them
+    #[arg(long, value_name = "NAME", value_parser = bug_parser(), hide_possible_values = true)]
+    bug: Option<Bug>,
+}
+
+fn engine_parser() -> PossibleValuesParser {
+    PossibleValuesParser::new(NAMES.iter().map(|(name, _)| *name))
+}
+
+/// Checks the text and keeps it, so that it can be passed on.
+fn options(text: &str) -> Result<String, String> {
+    if table(text)?.is_object() { Ok(text.to_owned()) } else { Err("write { name = value, … }".to_owned()) }
+}
+
+/// An IP address and a port. No name is looked up, so the address that is checked is the one that is used.
+fn address(text: &str) -> Result<SocketAddr, String> {
+    let text = text.trim();
+    let local = text.strip_prefix("localhost:").and_then(|port| port.parse().ok());
+    let local = local.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+    local
+        .or_else(|| text.parse().ok())
+        .ok_or_else(|| format!("give an IP address and a port, like {ADDRESS}"))
+}
+
+impl Build {
+    fn protocol(&self) -> Protocol {
+        self.protocol.as_deref().and_then(Protocol::named).unwrap_or(PROTOCOLS[0])
+    }
+
+    fn engine(&self) -> &str {
+        self.engine.as_deref().unwrap_or(NAMES[0].0)
+    }
+
+    /// How a node of a cluster on this machine is started.
+    fn launch(&self, cluster: &str, more: &[&str]) -> Result<Launch, Problem> {
+        let program = std::env::current_exe().map_err(|error| Problem::Read("seedbed".into(), error))?;
+        let usual =
+            "serve --data {data} --listen 127.0.0.1:{port} --id {id} --peers {peers} --stop-with-stdin";
+        let bug = self.bug.map(|bug| bug.to_string());
+        let given = [
+            ("protocol", &self.protocol),
+            ("engine", &self.engine),
+            ("options", &self.options),
+            ("bug", &bug),
+        ];
+        let given = given.iter().filter_map(|(name, value)| Some(format!("--{name}={}", value.as_ref()?)));
+        let words = usual.split(' ').chain(["--cluster-id", cluster]).chain(more.iter().copied());
+        Ok(Launch { program: program.into(), arguments: words.map(str::to_owned).chain(given).collect() })
+    }
+}
+
+/// A new folder in `parent`. It is removed when dropped.
+fn scratch(parent: &Path, prefix: &str) -> Result<tempfile::TempDir, Problem> {
+    let made =
+        std::fs::create_dir_all(parent).and_then(|()| tempfile::TempDir::with_prefix_in(prefix, parent));
+    made.map_err(|error| Problem::Write(parent.to_owned(), error))
+}
+
+impl From<ServerError> for Problem {
+    fn from(error: ServerError) -> Self {
+        Self::refused(error.to_string(), error.help())
+    }
+}
+
+impl From<RigError> for Problem {
+    fn from(error: RigError) -> Self {
+        let help = match &error {
+            RigError::Io { cause, .. } if cause.kind() == std::io::ErrorKind::AddrInUse => {
+                "stop what uses that port, or give another --port"
+            }
+            RigError::Io { .. } => "check the path and its permissions",
+            _ => "a server must stay in the foreground, listen on its port and answer PING",
+        };
+        Self::refused(error.to_string(), help)
+    }
+}

@@ -1,0 +1,194 @@
+//! `seedbed torture`: faults against real servers, and a verdict on what their clients saw.
+
+use std::cell::RefCell;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use clap::{ValueHint, value_parser};
+use rig::cluster::Launch;
+use rig::torture::{Torture, Tortured};
+use serde_json::json;
+use server::NODES_MAX;
+use testbed::checker::formats::{Recording, jsonl};
+use testbed::checker::{Budget, Verdict, judge_kv};
+
+use super::{Build, scratch};
+use crate::exit::Exit;
+use crate::interrupt::stop_on_interrupt;
+use crate::problem::Problem;
+use crate::term::{Out, Style, Term};
+use crate::text::{command_line, count, counted, myself, span};
+use crate::values::duration;
+
+/// The history is kept in memory, at about 1 KiB for each operation.
+const OPERATIONS_MAX: f64 = 5e6;
+/// The time between two lines of progress, unless a terminal shows each fault.
+const PROGRESS: Duration = Duration::from_secs(30);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct TortureArgs {
+    /// How many servers [default: 3, or 1 with --start]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=NODES_MAX.into()))]
+    nodes: Option<u16>,
+    #[command(flatten)]
+    build: Build,
+    /// How long faults go on
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
+    time: Duration,
+    /// Operations per second, at most
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = value_parser!(u32).range(1..=100_000))]
+    rate: u32,
+    /// The seed for faults and operations; real timing still varies
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    seed: u64,
+    /// Test another server instead: its command, with {port}, and optionally {data}, {id} and {peers}
+    #[arg(long, value_name = "COMMAND", value_parser = launch)]
+    #[arg(conflicts_with_all = ["protocol", "engine", "options", "bug", "upgrade_from"])]
+    start: Option<Launch>,
+    /// Start with this other `seedbed`, and upgrade the nodes one by one
+    #[arg(long, value_name = "PROGRAM", value_hint = ValueHint::FilePath)]
+    upgrade_from: Option<PathBuf>,
+    /// Where a run's folder is made; it is kept unless the run passes
+    #[arg(long, value_name = "DIR", default_value = "runs", value_hint = ValueHint::DirPath)]
+    out: PathBuf,
+    /// Keep the folder of a run that passes, too
+    #[arg(long)]
+    keep: bool,
+    /// Print one JSON document on stdout; other output goes to stderr
+    #[arg(long)]
+    json: bool,
+}
+
+fn launch(text: &str) -> Result<Launch, String> {
+    let words = shlex::split(text).ok_or("a quote is not closed")?;
+    match words.split_first() {
+        Some((program, arguments)) if arguments.iter().any(|word| word.contains("{port}")) => {
+            Ok(Launch { program: program.into(), arguments: arguments.to_vec() })
+        }
+        _ => Err("the server must listen on the port that is chosen for it: write {port} there".to_owned()),
+    }
+}
+
+impl TortureArgs {
+    fn nodes(&self) -> u16 {
+        self.nodes.unwrap_or(if self.start.is_some() { 1 } else { 3 })
+    }
+
+    fn check(&self) -> Result<(), Problem> {
+        let (protocol, operations) = (self.build.protocol(), self.time.as_secs_f64() * f64::from(self.rate));
+        if operations > OPERATIONS_MAX {
+            let what = format!("--time and --rate allow over {} operations", count(OPERATIONS_MAX as u64));
+            return Err(Problem::refused(what, "lower one of them"));
+        }
+        if !protocol.is_durable && self.nodes() < 3 {
+            return Err(Problem::refused(
+                format!("{} survives no kill then", protocol.name),
+                "give --nodes 3",
+            ));
+        }
+        let spared = |bug| testbed::planting::spared_by_server(protocol.name, self.build.engine(), bug);
+        match self.build.bug.and_then(spared) {
+            Some(why) => Err(Problem::InVain { what: "these servers cannot reach it".to_owned(), why }),
+            None => Ok(()),
+        }
+    }
+
+    fn torture(&self, folder: &Path) -> Result<Torture, Problem> {
+        let launch =
+            self.start.clone().map_or_else(|| self.build.launch("torture", &["--lose-unflushed"]), Ok)?;
+        let old = self.upgrade_from.as_ref().map(|old| Launch { program: old.into(), ..launch.clone() });
+        Ok(Torture {
+            folder: folder.to_owned(),
+            nodes: self.nodes(),
+            launch,
+            old,
+            is_durable: self.build.protocol().is_durable,
+            has_cas: self.start.is_none(),
+            time: self.time,
+            rate: self.rate,
+            seed: self.seed,
+        })
+    }
+}
+
+pub(crate) fn run(args: &TortureArgs, term: &Term) -> Result<Exit, Problem> {
+    args.check()?;
+    let (folder, stop) = (scratch(&args.out, "torture-")?, stop_on_interrupt());
+    let shown = args.out.join(folder.path().file_name().expect("it has a name"));
+    let log = RefCell::new((String::new(), Duration::ZERO));
+    let tell = |at: Duration, fault: &str| {
+        let (line, (text, told)) = (format!("{:8.3} s  {fault}\n", at.as_secs_f64()), &mut *log.borrow_mut());
+        *text += &line;
+        if term.watched || at >= *told + PROGRESS {
+            *told = at;
+            term.write(Out::Stderr, &line);
+        }
+    };
+    let tortured = rig::block_on(args.torture(&shown)?.run(&stop, tell))?;
+    let verdict =
+        judge_kv(&tortured.history, Budget::default()).expect("each client has one operation at a time");
+    let recording = Recording::of_kv(&tortured.history);
+    let (exit, mut text, mut document) = summary(args, &tortured, &verdict, term);
+    if exit != Exit::Holds || args.keep {
+        let (_kept, history) = (folder.keep(), shown.join("history.jsonl"));
+        for (path, text) in [(&history, jsonl::write(&recording)), (&shown.join("faults.log"), log.take().0)]
+        {
+            fs::write(path, text).map_err(|error| Problem::Write(path.clone(), error))?;
+        }
+        let again = command_line(&[myself(), "check".to_owned(), history.display().to_string()]);
+        text += &format!("kept        {}\ncheck       {again}\n", shown.display());
+        document["folder"] = json!(shown.to_string_lossy());
+    }
+    if args.json {
+        term.json(&document);
+    }
+    term.write(Term::people(args.json), &text);
+    Ok(if exit == Exit::Holds && stop.load(Ordering::Relaxed) { Exit::Interrupted } else { exit })
+}
+
+fn summary(
+    args: &TortureArgs,
+    tortured: &Tortured,
+    verdict: &Verdict,
+    term: &Term,
+) -> (Exit, String, serde_json::Value) {
+    let Tortured { history, faults, failure } = tortured;
+    let (invoked, (answered, written)) = (history.operations() as u64, tortured.answered());
+    let (exit, style, word, why) = match (verdict, failure) {
+        (Verdict::Violation(violation), _) => {
+            let window = violation.window.iter().map(|line| format!("    {line}\n"));
+            (
+                Exit::Violation,
+                Style::Red,
+                "violation",
+                format!("  {violation}\n") + &String::from_iter(window),
+            )
+        }
+        (_, Some(_)) => (Exit::Violation, Style::Red, "violation", String::new()),
+        (Verdict::Unknown(why), None) => (Exit::Inconclusive, Style::Yellow, "unknown", format!("  {why}\n")),
+        (Verdict::Ok, None) if written == 0 => {
+            (Exit::Inconclusive, Style::Yellow, "unknown", "  no write was acknowledged\n".to_owned())
+        }
+        (Verdict::Ok, None) => (Exit::Holds, Style::Green, "ok", String::new()),
+    };
+    let runs = match &args.start {
+        Some(launch) => launch.program.to_string_lossy().into_owned(),
+        None => format!("{} on {}", args.build.protocol().name, args.build.engine()),
+    };
+    let took = history.events().last().map_or(Duration::ZERO, |event| Duration::from_nanos(event.time.0));
+    let mut text =
+        format!("cluster     {} of {runs}, for {}\n", counted(args.nodes().into(), "node"), span(took));
+    for ((name, times), label) in faults.iter().zip(["faults"].into_iter().chain(std::iter::repeat(""))) {
+        text += &format!("{label:<12}{} {name}\n", count((*times).into()));
+    }
+    text += &format!("operations  {} invoked, {} answered\n", count(invoked), count(answered));
+    text += &format!("verdict     {}\n{why}", term.paint(Term::people(args.json), style, word));
+    text.extend(failure.iter().map(|failure| format!("  {failure}\n")));
+    let document = json!({
+        "verdict": word, "history": verdict, "failure": failure.as_ref().map(ToString::to_string),
+        "faults": faults, "operations": invoked, "answered": answered, "seconds": took.as_secs_f64(),
+    });
+    (exit, text, document)
+}

@@ -1,0 +1,77 @@
+//! Starts, loads and breaks real servers on this machine. It sees them from outside, as processes that speak the Redis
+//! protocol, and knows nothing of their code.
+//!
+//! **Invariant:** a signal goes only to a child of this process that has not been reaped. So its number is its own.
+//!
+//! **Invariant:** a cluster uses only loopback ports that this process holds.
+//!
+//! Reading order: [`client`], [`cluster`], then [`torture`], or [`load`] and [`calibrate`].
+
+pub mod calibrate;
+pub mod client;
+pub mod cluster;
+pub mod load;
+mod proxy;
+pub mod torture;
+
+use std::io;
+use std::path::PathBuf;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use contract::NodeId;
+use tokio::runtime::{Builder, LocalOptions};
+
+/// Why servers could not be started or used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RigError {
+    /// A call to the operating system failed.
+    #[error("cannot {what}: {cause}")]
+    Io {
+        /// What was tried.
+        what: String,
+        /// The failure.
+        cause: io::Error,
+    },
+    /// A server ended although nobody stopped it.
+    #[error("{node} ended by itself ({status}); {} ends with:\n{last_words}", log.display())]
+    Exited {
+        /// Which.
+        node: NodeId,
+        /// How.
+        status: ExitStatus,
+        /// The file with its output.
+        log: PathBuf,
+        /// The end of that output.
+        last_words: String,
+    },
+    /// The servers run, but do not serve.
+    #[error("after {waited:?}, {why}")]
+    Stuck {
+        /// How long they were given.
+        waited: Duration,
+        /// What was missing.
+        why: String,
+    },
+}
+
+impl RigError {
+    pub(crate) fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+        |cause| Self::Io { what: what.into(), cause }
+    }
+}
+
+/// Runs a future of this crate on the calling thread.
+///
+/// # Panics
+/// If the process has no file descriptor left.
+pub fn block_on<T>(future: impl Future<Output = T>) -> T {
+    let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
+    runtime.expect("a runtime needs only a few file descriptors").block_on(future)
+}
+
+/// Waits, in a future that [`block_on`] runs.
+pub async fn sleep(duration: Duration) {
+    tokio::time::sleep(duration).await;
+}

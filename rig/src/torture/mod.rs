@@ -1,0 +1,106 @@
+//! Runs clients against real servers while it breaks them, and records what the clients saw.
+//!
+//! ```text
+//! nemesis ─▶ Cluster, proxies        workload ─▶ servers ─▶ History
+//! ```
+//!
+//! At the end all faults are healed, and every key that was ever used is read. So a lost write shows in the history.
+
+mod nemesis;
+mod workload;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use contract::kv::{Op, Ret};
+use contract::{Event, EventKind, History, Outcome};
+use tokio::time::{Instant, sleep};
+
+use self::nemesis::Nemesis;
+use self::workload::Workload;
+use crate::RigError;
+use crate::cluster::{Cluster, Launch};
+
+/// How long servers have to start, or to recover from a fault.
+const RECOVERY: Duration = Duration::from_secs(30);
+
+/// What to do.
+#[derive(Clone, Debug)]
+pub struct Torture {
+    /// An empty folder for the servers' data and logs.
+    pub folder: PathBuf,
+    /// How many servers.
+    pub nodes: u16,
+    /// How each starts.
+    pub launch: Launch,
+    /// If given, servers first start this way, and are upgraded one by one during the run.
+    pub old: Option<Launch>,
+    /// Whether all servers may be killed at once.
+    pub is_durable: bool,
+    /// Whether the servers know `SET … IFEQ`.
+    pub has_cas: bool,
+    /// How long new faults begin.
+    pub time: Duration,
+    /// Operations per second, at most.
+    pub rate: u32,
+    /// Seeds the choice of faults and operations. Real timing still makes each run different.
+    pub seed: u64,
+}
+
+/// What happened.
+#[derive(Debug)]
+pub struct Tortured {
+    /// What the clients saw.
+    pub history: History<Op, Ret>,
+    /// How often each kind of fault struck.
+    pub faults: BTreeMap<&'static str, u32>,
+    /// A server ended by itself, or the cluster did not recover.
+    pub failure: Option<RigError>,
+}
+
+impl Tortured {
+    /// How many operations were answered, and how many of those were no reads.
+    pub fn answered(&self) -> (u64, u64) {
+        let count = |(all, writes), event: &Event<Op, Ret>| match &event.kind {
+            EventKind::Return(Outcome::Ok(ret)) => {
+                (all + 1, writes + u64::from(!matches!(ret, Ret::Value(_))))
+            }
+            _ => (all, writes),
+        };
+        self.history.events().iter().fold((0, 0), count)
+    }
+}
+
+impl Torture {
+    /// Runs until the time is over or `stop` is set. Tells each fault as it begins.
+    ///
+    /// # Errors
+    /// If the servers cannot be started.
+    pub async fn run(&self, stop: &AtomicBool, tell: impl Fn(Duration, &str)) -> Result<Tortured, RigError> {
+        let cluster = Cluster::new(&self.folder, self.nodes, 0)?;
+        let addresses: Vec<_> = cluster.nodes().map(|node| cluster.address(node)).collect();
+        let mut nemesis = Nemesis::start(self, cluster).await?;
+        let began = Instant::now();
+        let workload = Workload::new(self, began);
+        let faults = async {
+            while began.elapsed() < self.time && !stop.load(Ordering::Relaxed) {
+                nemesis.strike(began.elapsed(), |what| tell(began.elapsed(), what)).await?;
+            }
+            sleep(nemesis::REST).await;
+            Ok(())
+        };
+        let ended = tokio::select! {
+            biased;
+            ended = faults => ended,
+            never = workload.run(&addresses) => match never {},
+        };
+        let failure = match ended {
+            Ok(()) => workload.read_all(&addresses).await.err(),
+            Err(failure) => Some(failure),
+        };
+        let (faults, exited) = nemesis.finish().await;
+        Ok(Tortured { history: workload.into_history(), faults, failure: exited.or(failure) })
+    }
+}

@@ -1,0 +1,187 @@
+//! One fault at a time, mostly against the leader. The next begins once the cluster has recovered.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use contract::NodeId;
+use tokio::time::sleep;
+
+use super::{RECOVERY, Torture};
+use crate::RigError;
+use crate::cluster::{Cluster, Launch};
+use crate::proxy::{Proxy, State};
+
+/// The least time between a recovery and the next fault.
+pub(super) const REST: Duration = Duration::from_millis(200);
+/// How long a fault lasts, in milliseconds. Most outlast an election.
+const LASTS_MS: std::ops::Range<u64> = 100..1200;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fault {
+    KillLeader,
+    KillFollower,
+    KillAll,
+    PauseLeader,
+    IsolateLeader,
+    CutLink,
+    SlowLinks,
+}
+
+/// Faults are dealt from this deck, shuffled, so that even a short run has most kinds.
+const DECK: [Fault; 12] = {
+    use Fault::*;
+    [
+        KillLeader,
+        KillLeader,
+        KillLeader,
+        KillLeader,
+        KillFollower,
+        KillAll,
+        PauseLeader,
+        PauseLeader,
+        IsolateLeader,
+        IsolateLeader,
+        CutLink,
+        SlowLinks,
+    ]
+};
+
+impl Fault {
+    fn name(self) -> &'static str {
+        match self {
+            Self::KillLeader => "kill-leader",
+            Self::KillFollower => "kill-follower",
+            Self::KillAll => "kill-all",
+            Self::PauseLeader => "pause-leader",
+            Self::IsolateLeader => "isolate-leader",
+            Self::CutLink => "cut-link",
+            Self::SlowLinks => "slow-links",
+        }
+    }
+}
+
+pub(super) struct Nemesis<'a> {
+    torture: &'a Torture,
+    cluster: Cluster,
+    /// By the node that connects, and the node that it connects to.
+    proxies: BTreeMap<(NodeId, NodeId), Proxy>,
+    /// The nodes up to this number run the new build.
+    upgraded: u16,
+    random: fastrand::Rng,
+    deck: Vec<Fault>,
+    struck: BTreeMap<&'static str, u32>,
+}
+
+impl<'a> Nemesis<'a> {
+    /// Starts the servers behind their proxies.
+    pub(super) async fn start(torture: &'a Torture, mut cluster: Cluster) -> Result<Self, RigError> {
+        let mut proxies = BTreeMap::new();
+        if torture.launch.arguments.iter().any(|word| word.contains("{peers}")) {
+            for from in cluster.nodes() {
+                for to in cluster.nodes().filter(|to| *to != from) {
+                    let proxy =
+                        Proxy::start(cluster.address(to)).await.map_err(RigError::io("start a proxy"))?;
+                    cluster.route(from, to, proxy.address);
+                    proxies.insert((from, to), proxy);
+                }
+            }
+        }
+        let (upgraded, random) = (0, fastrand::Rng::with_seed(torture.seed));
+        let mut nemesis =
+            Self { torture, cluster, proxies, upgraded, random, deck: Vec::new(), struck: BTreeMap::new() };
+        nemesis.heal().await?;
+        Ok(nemesis)
+    }
+
+    fn launch(&self, node: NodeId) -> &'a Launch {
+        self.torture.old.as_ref().filter(|_| node.0 > self.upgraded).unwrap_or(&self.torture.launch)
+    }
+
+    fn is_possible(&self, fault: Fault) -> bool {
+        match fault {
+            Fault::KillLeader | Fault::PauseLeader => true,
+            Fault::KillFollower => self.torture.nodes > 1,
+            Fault::KillAll => self.torture.nodes > 1 && self.torture.is_durable,
+            Fault::IsolateLeader | Fault::CutLink | Fault::SlowLinks => !self.proxies.is_empty(),
+        }
+    }
+
+    fn deal(&mut self) -> Fault {
+        if self.deck.is_empty() {
+            self.deck = DECK.into_iter().filter(|fault| self.is_possible(*fault)).collect();
+            self.random.shuffle(&mut self.deck);
+        }
+        self.deck.pop().expect("a leader can always be killed")
+    }
+
+    /// Lets the cluster work a while, injects a fault, heals it, and waits for the recovery.
+    pub(super) async fn strike(&mut self, now: Duration, tell: impl Fn(&str)) -> Result<(), RigError> {
+        sleep(REST.mul_f64(1.0 + self.random.f64())).await;
+        let leader = self.cluster.settle(RECOVERY).await?;
+        let nodes = u32::from(self.torture.nodes);
+        // Upgrades are spread evenly, so that faults meet every mix of builds.
+        let next_upgrade = self.torture.time * (u32::from(self.upgraded) + 1) / (nodes + 1);
+        if self.torture.old.is_some() && u32::from(self.upgraded) < nodes && now >= next_upgrade {
+            self.upgraded += 1;
+            let node = NodeId::new(self.upgraded);
+            tell(&format!("upgrade {node}"));
+            *self.struck.entry("upgrade").or_default() += 1;
+            self.cluster.stop(&[node]).await;
+            return self.heal().await;
+        }
+        let all: Vec<_> = self.cluster.nodes().collect();
+        let others: Vec<_> = all.iter().copied().filter(|node| *node != leader).collect();
+        let (fault, follower) = (self.deal(), self.random.choice(others).unwrap_or(leader));
+        let cut = if self.random.bool() { State::Silent } else { State::Broken };
+        let slow = State::Slow(Duration::from_millis(self.random.u64(5..100)));
+        let lasts = Duration::from_millis(self.random.u64(LASTS_MS));
+        let whom = match fault {
+            Fault::KillAll | Fault::SlowLinks => String::new(),
+            Fault::KillFollower => format!(" {follower}"),
+            Fault::CutLink => format!(" {leader} {follower}"),
+            Fault::KillLeader | Fault::PauseLeader | Fault::IsolateLeader => format!(" {leader}"),
+        };
+        tell(&format!("{}{whom} for {lasts:?}", fault.name()));
+        *self.struck.entry(fault.name()).or_default() += 1;
+        match fault {
+            Fault::KillLeader => self.cluster.kill(&[leader]),
+            Fault::KillFollower => self.cluster.kill(&[follower]),
+            Fault::KillAll => self.cluster.kill(&all),
+            Fault::PauseLeader => self.cluster.pause(leader, true),
+            Fault::IsolateLeader => self.set_links(cut, &[leader]),
+            Fault::CutLink => self.set_links(cut, &[leader, follower]),
+            Fault::SlowLinks => self.set_links(slow, &[]),
+        }
+        sleep(lasts).await;
+        if fault == Fault::PauseLeader {
+            self.cluster.pause(leader, false);
+        }
+        self.heal().await
+    }
+
+    /// Sets the links that have all of `ends` among their ends.
+    fn set_links(&self, state: State, ends: &[NodeId]) {
+        for ((from, to), proxy) in &self.proxies {
+            if ends.iter().all(|end| [from, to].contains(&end)) {
+                proxy.set(state);
+            }
+        }
+    }
+
+    async fn heal(&mut self) -> Result<(), RigError> {
+        self.set_links(State::Open, &[]);
+        for node in self.cluster.nodes() {
+            if self.cluster.process(node).is_none() {
+                self.cluster.start(node, self.launch(node))?;
+            }
+        }
+        self.cluster.settle(RECOVERY).await.map(drop)
+    }
+
+    /// Stops the servers. Returns the faults by kind, and the error of a server that had ended by itself.
+    pub(super) async fn finish(mut self) -> (BTreeMap<&'static str, u32>, Option<RigError>) {
+        let exited = self.cluster.check().err();
+        self.cluster.stop(&Vec::from_iter(self.cluster.nodes())).await;
+        (self.struck, exited)
+    }
+}

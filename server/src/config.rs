@@ -1,0 +1,180 @@
+//! A server's settings, and the checks that need neither a file nor a socket.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use contract::{Bugs, NodeId};
+use node::HostOptions;
+use storage::any::AnyOptions;
+use storage::{BTreeOptions, JournalOptions, LogStoreOptions, LsmOptions};
+
+use crate::error::ServerError;
+use crate::sessions::SESSIONS;
+
+/// The largest cluster.
+pub const NODES_MAX: u16 = 9;
+/// The entries that a server applies between two flushes of its engine.
+pub const FLUSH_EVERY: u64 = 4096;
+
+/// A server's settings. A setting that is `None` comes from the folder, or has its default in a new folder.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Config {
+    /// The folder. It is created if it is missing.
+    pub data: PathBuf,
+    /// The address for both clients and peers.
+    pub listen: SocketAddr,
+    /// All nodes, this one too. Empty for a server alone.
+    pub peers: Vec<SocketAddr>,
+    /// This node's place in `peers`, from 1. By default the place of `listen`.
+    pub id: Option<u16>,
+    /// The cluster's name. By default the addresses of its nodes.
+    pub cluster: Option<String>,
+    /// One of [`PROTOCOLS`](crate::PROTOCOLS). By default `raft`.
+    pub protocol: Option<String>,
+    /// One of [`storage::any::NAMES`]. By default `lsm`.
+    pub engine: Option<String>,
+    /// The protocol's options, as in a scenario.
+    pub options: serde_json::Map<String, serde_json::Value>,
+    /// The address for OpenMetrics over HTTP.
+    pub metrics: Option<SocketAddr>,
+    /// How many clients may be connected at once.
+    pub max_clients: usize,
+    /// Allows addresses beyond loopback.
+    pub insecure: bool,
+    /// Keeps writes in memory until they are flushed, so that a kill loses what a power loss would.
+    pub lose_unflushed: bool,
+    /// The planted bug.
+    pub bugs: Bugs,
+}
+
+/// Whether only this machine can reach an address. An IPv4 address mapped into IPv6 counts as itself.
+pub fn is_loopback(address: SocketAddr) -> bool {
+    address.ip().to_canonical().is_loopback()
+}
+
+impl Config {
+    /// The default for [`Config::max_clients`], as in Redis.
+    pub const MAX_CLIENTS: usize = 10_000;
+
+    /// A server alone.
+    pub fn new(data: PathBuf, listen: SocketAddr) -> Self {
+        Self {
+            data,
+            listen,
+            peers: Vec::new(),
+            id: None,
+            cluster: None,
+            protocol: None,
+            engine: None,
+            options: serde_json::Map::new(),
+            metrics: None,
+            max_clients: Self::MAX_CLIENTS,
+            insecure: false,
+            lose_unflushed: false,
+            bugs: Bugs::NONE,
+        }
+    }
+
+    /// The address of each node.
+    pub(crate) fn nodes(&self) -> &[SocketAddr] {
+        if self.peers.is_empty() { std::slice::from_ref(&self.listen) } else { &self.peers }
+    }
+
+    /// Checks all addresses, and returns which node this is.
+    pub(crate) fn check(&self) -> Result<NodeId, ServerError> {
+        let mut all = [&self.listen].into_iter().chain(&self.metrics).chain(&self.peers);
+        if let Some(exposed) = all.find(|address| !is_loopback(**address) && !self.insecure) {
+            return Err(ServerError::Exposed(*exposed));
+        }
+        let (nodes, refuse) = (self.nodes(), |why| Err(ServerError::Peers(why)));
+        if nodes.len() > usize::from(NODES_MAX) {
+            return refuse(format!("{} nodes are more than {NODES_MAX}", nodes.len()));
+        }
+        for (place, peer) in self.peers.iter().enumerate() {
+            if self.peers[..place].contains(peer) {
+                return refuse(format!("{peer} is listed twice"));
+            }
+            if peer.port() == 0 || peer.ip().is_unspecified() {
+                return refuse(format!("nobody can connect to {peer}"));
+            }
+        }
+        let listed = (1..).zip(nodes).find(|(_, address)| **address == self.listen).map(|(id, _)| id);
+        match (self.id, listed) {
+            (Some(id), Some(listed)) if id != listed => {
+                refuse(format!("{} is node {listed}, but --id is {id}", self.listen))
+            }
+            (Some(id), _) | (_, Some(id)) if (1..=nodes.len()).contains(&id.into()) => Ok(NodeId::new(id)),
+            (Some(id), _) => refuse(format!("--id {id} is not one of the {} nodes", nodes.len())),
+            (None, _) => refuse(format!("{} is not listed, and there is no --id", self.listen)),
+        }
+    }
+
+    pub(crate) fn host_options(&self) -> HostOptions {
+        HostOptions {
+            journal: JournalOptions { bugs: self.bugs, ..JournalOptions::default() },
+            flush_every: FLUSH_EVERY,
+            chunk_bytes: 1 << 20,
+            waiting_requests: usize::from(SESSIONS) * self.nodes().len(),
+        }
+    }
+}
+
+/// An engine's options on a real machine.
+pub(crate) fn engine_options(name: &str, bugs: Bugs) -> Result<AnyOptions, ServerError> {
+    const CACHE_BYTES: usize = 32 << 20;
+    let unknown = || ServerError::Unknown { what: "engine", name: name.to_owned() };
+    Ok(match AnyOptions::named(name).ok_or_else(unknown)? {
+        AnyOptions::Lsm(usual) => {
+            AnyOptions::Lsm(LsmOptions { block_cache_bytes: CACHE_BYTES, bugs, ..usual })
+        }
+        AnyOptions::BTree(usual) => {
+            AnyOptions::BTree(BTreeOptions { pool_bytes: CACHE_BYTES, bugs, ..usual })
+        }
+        AnyOptions::LogStore(usual) => AnyOptions::LogStore(LogStoreOptions { bugs, ..usual }),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn config(listen: &str, peers: &[&str]) -> Config {
+        let parse = |text: &&str| text.parse().expect("an address");
+        Config { peers: peers.iter().map(parse).collect(), ..Config::new(PathBuf::new(), parse(&listen)) }
+    }
+
+    #[test]
+    fn only_loopback_passes_unless_insecure() {
+        for near in ["127.0.0.1:1", "127.8.9.1:1", "[::1]:1", "[::ffff:127.0.0.1]:1"] {
+            assert!(config(near, &[]).check().is_ok(), "{near}");
+        }
+        for far in ["0.0.0.0:1", "[::]:1", "192.0.2.1:1", "[::ffff:192.0.2.1]:1", "[::127.0.0.1]:1"] {
+            let metrics = Config { metrics: far.parse().ok(), ..config("127.0.0.1:1", &[]) };
+            for config in [config(far, &[]), config("127.0.0.1:1", &["127.0.0.1:1", far]), metrics] {
+                assert!(matches!(config.check(), Err(ServerError::Exposed(_))), "{config:?}");
+            }
+            assert!(Config { insecure: true, ..config(far, &[]) }.check().is_ok(), "{far}");
+        }
+    }
+
+    #[test]
+    fn a_node_finds_itself_among_its_peers() {
+        let two = ["127.0.0.1:1", "127.0.0.1:2"];
+        let check = |listen, peers: &[&str], id| {
+            Config { id, ..config(listen, peers) }.check().map(|me| me.0).map_err(|error| error.to_string())
+        };
+        assert_eq!(check(two[1], &two, None), Ok(2));
+        assert_eq!(check("127.0.0.1:3", &two, Some(1)), Ok(1));
+        for (checked, why) in [
+            (check("127.0.0.1:3", &two, None), "is not listed"),
+            (check("127.0.0.1:3", &two, Some(3)), "is not one of the 2"),
+            (check("127.0.0.1:3", &two, Some(0)), "is not one of the 2"),
+            (check(two[1], &two, Some(1)), "is node 2, but --id is 1"),
+            (check(two[0], &[two[0], two[0]], None), "listed twice"),
+            (check(two[0], &[two[0], "127.0.0.1:0"], None), "nobody can connect"),
+        ] {
+            assert!(checked.as_ref().is_err_and(|error| error.contains(why)), "{checked:?}");
+        }
+    }
+}

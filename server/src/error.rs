@@ -1,0 +1,90 @@
+//! Why a server or a store does not start, or stops.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use node::HostError;
+
+/// An error of a server or a store. [`ServerError::help`] names the remedy.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ServerError {
+    /// An address is beyond loopback, and [`Config::insecure`](crate::Config::insecure) is off.
+    #[error("{0} is not a loopback address, and this server has neither TLS nor passwords")]
+    Exposed(SocketAddr),
+    /// The list of peers cannot be used.
+    #[error("--peers: {0}")]
+    Peers(String),
+    /// The protocol rejects its options.
+    #[error("--options: {0}")]
+    Options(String),
+    /// A protocol or an engine that this build lacks.
+    #[error("there is no {what} `{name}`")]
+    Unknown {
+        /// `protocol` or `engine`.
+        what: &'static str,
+        /// The name given.
+        name: String,
+    },
+    /// The folder was made with another setting.
+    #[error("{}: its {what} is {found}, not {given}", folder.display())]
+    Mismatch {
+        /// The folder.
+        folder: PathBuf,
+        /// The setting.
+        what: &'static str,
+        /// What the folder records.
+        found: String,
+        /// What was asked for.
+        given: String,
+    },
+    /// The folder holds something else.
+    #[error("{}: {why}", folder.display())]
+    Foreign {
+        /// The folder.
+        folder: PathBuf,
+        /// What it holds.
+        why: String,
+        /// The remedy.
+        help: &'static str,
+    },
+    /// The journal, the engine or the file system failed.
+    #[error("{}: {cause}", folder.display())]
+    Storage {
+        /// The folder.
+        folder: PathBuf,
+        /// The failure.
+        cause: HostError,
+    },
+    /// An address cannot be bound.
+    #[error("cannot listen on {0}: {1}")]
+    Listen(SocketAddr, io::Error),
+    /// The runtime cannot start.
+    #[error("cannot start the runtime: {0}")]
+    Runtime(io::Error),
+}
+
+impl ServerError {
+    pub(crate) fn storage<E: Into<HostError>>(folder: impl Into<PathBuf>) -> impl FnOnce(E) -> Self {
+        |cause| Self::Storage { folder: folder.into(), cause: cause.into() }
+    }
+
+    /// What to do about it.
+    pub fn help(&self) -> &'static str {
+        match self {
+            Self::Exposed(_) => "use 127.0.0.1, or give --insecure if everyone who can reach it is trusted",
+            Self::Peers(_) => "list every node once, this one too, in the same order on all nodes",
+            Self::Options(_) => "the options are those of `cluster.options` in a scenario",
+            Self::Unknown { .. } => "`seedbed serve --help` lists the names; a newer build may know more",
+            Self::Mismatch { .. } => "give the folder's own setting, or a new folder",
+            Self::Foreign { help, .. } => help,
+            Self::Storage { cause, .. } if cause.is_corruption() => {
+                "`seedbed storage verify` shows what is damaged"
+            }
+            Self::Storage { .. } => "the folder must be writable, have free space, and be open nowhere else",
+            Self::Listen(..) => "stop what uses that port, or choose another",
+            Self::Runtime(_) => "raise the limit on open files (`ulimit -n`)",
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! What a node has yet to send to each peer. `peers` moves the bytes.
+//!
+//! A link is a [stream](contract::Env::send_stream): it never loses a frame and then delivers a later one, unless the
+//! replica was told in between. Its *generation* counts the streams that this side has ended.
+
+use std::cell::{Cell, RefCell};
+
+use contract::NodeId;
+use serde::Serialize;
+use tokio::net::TcpStream;
+use tokio::sync::Notify;
+
+use crate::wire::{self, Frame};
+
+/// A peer that leaves more unread loses its stream.
+const OUTBOX_BYTES_MAX: usize = 64 << 20;
+/// Beyond this, requests and responses are dropped instead, because their sessions retry.
+const CROWDED_BYTES: usize = 16 << 20;
+
+/// A connection after its greetings, with its wire version.
+pub(crate) type Greeted = (TcpStream, u32);
+
+#[derive(Default)]
+pub(crate) struct Link {
+    outbox: RefCell<Vec<u8>>,
+    filled: Notify,
+    generation: Cell<u64>,
+    /// Frames were dropped, and the replica does not know yet.
+    is_broken: Cell<bool>,
+    ended: Notify,
+    /// A connection that the peer opened.
+    offered: RefCell<Option<Greeted>>,
+    is_offered: Notify,
+    /// The wire version, while there is a connection.
+    pub(crate) version: Cell<Option<u32>>,
+}
+
+impl Link {
+    pub(crate) fn send<M: Serialize>(&self, to: NodeId, frame: &Frame<M>) {
+        let waiting = self.outbox.borrow().len();
+        if self.is_broken.get() || waiting > CROWDED_BYTES && !matches!(frame, Frame::Message(_)) {
+            return;
+        }
+        if waiting > OUTBOX_BYTES_MAX {
+            tracing::warn!("{to} is {} MiB behind; dropping its connection", waiting >> 20);
+            return self.lose();
+        }
+        let pushed = wire::push(&mut self.outbox.borrow_mut(), |out| frame.write(out));
+        match pushed {
+            Ok(()) if waiting == 0 => self.filled.notify_one(),
+            Ok(()) => {}
+            Err(error) => {
+                tracing::error!("cannot send to {to}: {error}");
+                self.lose();
+            }
+        }
+    }
+
+    /// Ends the stream at the replica's wish. Later frames begin the next.
+    pub(crate) fn close(&self) {
+        self.outbox.take();
+        self.is_broken.set(false);
+        self.generation.update(|generation| generation + 1);
+        self.ended.notify_one();
+    }
+
+    /// Ends the stream, and drops all frames until [`Link::take_loss`].
+    pub(crate) fn lose(&self) {
+        self.close();
+        self.is_broken.set(true);
+    }
+
+    /// Whether the replica must be told of a loss now.
+    pub(crate) fn take_loss(&self) -> bool {
+        self.is_broken.take()
+    }
+
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation.get()
+    }
+
+    /// Returns once this generation has ended.
+    pub(crate) async fn ended(&self, generation: u64) {
+        while self.generation() == generation {
+            self.ended.notified().await;
+        }
+    }
+
+    /// Returns once there is something to send.
+    pub(crate) async fn filled(&self) {
+        while self.outbox.borrow().is_empty() {
+            self.filled.notified().await;
+        }
+    }
+
+    /// Exchanges an empty buffer for the frames that wait.
+    pub(crate) fn swap(&self, buffer: &mut Vec<u8>) {
+        assert!(buffer.is_empty(), "the frames before were sent");
+        std::mem::swap(buffer, &mut self.outbox.borrow_mut());
+    }
+
+    pub(crate) fn offer(&self, connection: Greeted) {
+        self.offered.replace(Some(connection));
+        self.is_offered.notify_one();
+    }
+
+    /// Returns once the peer has opened a connection.
+    pub(crate) async fn offered(&self) {
+        while self.offered.borrow().is_none() {
+            self.is_offered.notified().await;
+        }
+    }
+
+    pub(crate) async fn accept(&self) -> Greeted {
+        self.offered().await;
+        self.offered.take().expect("it was offered just now")
+    }
+}

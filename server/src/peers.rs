@@ -1,0 +1,243 @@
+//! The connection to each peer. The node with the lower id opens it, and opens it again whenever it breaks.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use contract::NodeId;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use crate::links::{Greeted, Link};
+use crate::station::Station;
+use crate::wire::{self, Frame, GREETING_BYTES_MAX, Greeting, HEADER_BYTES, Hello, MAGIC, PAYLOAD_BYTES_MAX};
+
+/// An idle connection sends a ping this often.
+const PING: Duration = Duration::from_millis(500);
+/// A connection that is silent for so long counts as broken. A peer that lost power sends no reset.
+const SILENCE: Duration = Duration::from_secs(3);
+/// How long frames wait for a connection.
+const QUEUED: Duration = Duration::from_millis(300);
+/// The least time between two connections, and between two attempts.
+const REDIAL: Duration = Duration::from_millis(25);
+/// The time after a refusal until the next attempt.
+const REFUSED: Duration = Duration::from_secs(1);
+/// A buffer that has grown beyond this is freed after use.
+const BUFFER_BYTES: usize = 1 << 20;
+
+/// Keeps the link to a peer connected.
+pub(crate) async fn keep(station: &Station, peer: NodeId, address: SocketAddr) {
+    let link = station.world.link(peer);
+    loop {
+        let connect = async {
+            if station.world.me < peer { dial(station, peer, address).await } else { link.accept().await }
+        };
+        let (mut stream, version) = tokio::select! {
+            biased;
+            greeted = connect => greeted,
+            never = expire(station, peer) => match never {},
+        };
+        station.tell_loss(peer);
+        tracing::info!("connected to {peer}, with wire version {version}");
+        let (since, generation, (from, to)) = (Instant::now(), link.generation(), stream.split());
+        link.version.set(Some(version));
+        // The first branch keeps the others from running once the generation has ended.
+        let why = tokio::select! {
+            biased;
+            () = link.ended(generation) => io::Error::other("this node closed it"),
+            () = link.offered() => io::Error::other("it opened another"),
+            Err(error) = send(link, to) => error,
+            Err(error) = receive(station, peer, from) => error,
+        };
+        drop(stream);
+        link.version.set(None);
+        tracing::info!("lost the connection to {peer}: {why}");
+        if link.generation() == generation {
+            link.lose();
+        }
+        station.tell_loss(peer);
+        sleep_until(since + REDIAL).await;
+    }
+}
+
+/// While there is no connection: gives up on frames that have waited too long.
+async fn expire(station: &Station, peer: NodeId) -> Infallible {
+    let link = station.world.link(peer);
+    loop {
+        station.tell_loss(peer);
+        let generation = link.generation();
+        tokio::select! {
+            biased;
+            () = link.ended(generation) => {}
+            () = async { link.filled().await; sleep(QUEUED).await } => link.lose(),
+        }
+    }
+}
+
+async fn send(link: &Link, mut to: WriteHalf<'_>) -> io::Result<Infallible> {
+    let mut buffer = Vec::new();
+    loop {
+        match timeout(PING, link.filled()).await {
+            Ok(()) => link.swap(&mut buffer),
+            Err(_) => wire::push(&mut buffer, |out| Frame::<()>::Ping.write(out)).expect("a ping is short"),
+        }
+        to.write_all(&buffer).await?;
+        buffer.clear();
+        buffer.shrink_to(BUFFER_BYTES);
+    }
+}
+
+async fn receive(station: &Station, peer: NodeId, mut from: ReadHalf<'_>) -> io::Result<Infallible> {
+    let link = station.world.link(peer);
+    let (generation, mut buffer) = (link.generation(), Vec::new());
+    loop {
+        // The buffer grows with the bytes that arrive, not with the length that a header claims.
+        buffer.reserve(64 << 10);
+        if timeout(SILENCE, from.read_buf(&mut buffer)).await?? == 0 {
+            return Err(io::Error::other("it closed"));
+        }
+        let mut used = 0;
+        while let Some(frame) = wire::payload(&buffer[used..], PAYLOAD_BYTES_MAX).map_err(io::Error::other)? {
+            used += HEADER_BYTES + frame.len();
+            station.on_frame(peer, frame).map_err(io::Error::other)?;
+            if link.generation() != generation {
+                return Err(io::Error::other("this node closed it"));
+            }
+        }
+        if used > 0 {
+            buffer.drain(..used);
+            buffer.shrink_to(BUFFER_BYTES);
+        }
+        station.watch.caught_up(|| station.replica.view()).await;
+    }
+}
+
+async fn dial(station: &Station, peer: NodeId, address: SocketAddr) -> Greeted {
+    loop {
+        let attempt = async {
+            let mut stream = TcpStream::connect(address).await?;
+            stream.set_nodelay(true)?;
+            let ours = station.hello(peer).await;
+            greet(&mut stream, &Greeting::Hello(ours.clone())).await?;
+            let agreed = match greeting(&mut stream).await? {
+                Greeting::Hello(theirs) => station.admit(&ours, &theirs).await,
+                Greeting::Refused(why) => Err(why),
+            };
+            io::Result::Ok(agreed.map(|version| (stream, version)))
+        };
+        let why = match timeout(SILENCE, attempt).await {
+            Ok(Ok(Ok(greeted))) => return greeted,
+            Ok(Ok(Err(why))) => why,
+            Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => error.to_string(),
+            Ok(Err(_)) | Err(_) => {
+                sleep(REDIAL * 2).await;
+                continue;
+            }
+        };
+        station.refused(format!("{peer} at {address}"), &why);
+        sleep(REFUSED).await;
+    }
+}
+
+/// Greets a connection that claims to be a peer's, and hands it to its link.
+pub(crate) async fn welcome(station: &Station, mut stream: TcpStream) -> io::Result<()> {
+    let Greeting::Hello(theirs) = greeting(&mut stream).await? else { return Ok(()) };
+    let ours = station.hello(theirs.from).await;
+    let agreed = match ours.agree(&theirs) {
+        Ok(_) if !(1..ours.from.0).contains(&theirs.from.0) => {
+            Err(format!("{} takes connections only from lower ids, not from {}", ours.from, theirs.from))
+        }
+        _ => station.admit(&ours, &theirs).await,
+    };
+    match agreed {
+        Ok(version) => {
+            greet(&mut stream, &Greeting::Hello(ours)).await?;
+            station.world.link(theirs.from).offer((stream, version));
+            Ok(())
+        }
+        Err(why) => {
+            station.refused(format!("a peer at {}", stream.peer_addr()?.ip()), &why);
+            greet(&mut stream, &Greeting::Refused(why)).await
+        }
+    }
+}
+
+async fn greet(stream: &mut TcpStream, greeting: &Greeting) -> io::Result<()> {
+    let mut bytes = MAGIC.to_vec();
+    let json = |out: &mut Vec<u8>| serde_json::to_writer(out, greeting).expect("it is plain data");
+    wire::push(&mut bytes, json).map_err(io::Error::other)?;
+    stream.write_all(&bytes).await
+}
+
+/// Reads exactly the greeting, and nothing behind it.
+async fn greeting(stream: &mut TcpStream) -> io::Result<Greeting> {
+    fn invalid(error: impl ToString) -> io::Error {
+        io::Error::new(io::ErrorKind::InvalidData, error.to_string())
+    }
+    let (mut magic, mut header) = ([0; MAGIC.len()], [0; HEADER_BYTES]);
+    stream.read_exact(&mut magic).await?;
+    if magic != MAGIC {
+        return Err(invalid("it is not a Seedbed server"));
+    }
+    stream.read_exact(&mut header).await?;
+    let mut frame = header.to_vec();
+    frame.resize(HEADER_BYTES + wire::length(&header, GREETING_BYTES_MAX).map_err(invalid)?, 0);
+    stream.read_exact(&mut frame[HEADER_BYTES..]).await?;
+    let payload = wire::payload(&frame, GREETING_BYTES_MAX).map_err(invalid)?.expect("all of it was read");
+    serde_json::from_slice(payload).map_err(invalid)
+}
+
+impl Station {
+    async fn hello(&self, to: NodeId) -> Hello {
+        let identity = self.identity.lock().await;
+        Hello {
+            versions: wire::VERSIONS,
+            cluster: identity.cluster.clone(),
+            protocol: identity.protocol.clone(),
+            nodes: identity.nodes,
+            from: identity.node,
+            to,
+            folder: identity.folders[&identity.node].clone(),
+        }
+    }
+
+    /// Checks a peer's greeting, and records its folder's id at the first meeting. Returns the wire version.
+    async fn admit(&self, ours: &Hello, theirs: &Hello) -> Result<u32, String> {
+        let version = ours.agree(theirs)?;
+        let mut identity = self.identity.lock().await;
+        match identity.folders.get(&theirs.from) {
+            Some(known) if *known == theirs.folder => {}
+            Some(_) => {
+                let (me, peer) = (ours.from, theirs.from);
+                return Err(format!("{me} knew {peer} with another folder; without it {peer} cannot rejoin"));
+            }
+            None => {
+                let mut known = identity.clone();
+                known.folders.insert(theirs.from, theirs.folder.clone());
+                known.write(&self.fs).await.map_err(|error| error.to_string())?;
+                *identity = known;
+            }
+        }
+        Ok(version)
+    }
+
+    /// Logs a refusal, unless it repeats a recent one.
+    fn refused(&self, whom: String, why: &str) {
+        let line = format!("cannot talk to {whom}: {}", why.replace(char::is_control, "?"));
+        let mut recent = self.refusals.borrow_mut();
+        if !recent.contains(&line) {
+            tracing::warn!("{line}");
+            recent.insert(0, line);
+            recent.truncate(crate::NODES_MAX.into());
+        }
+    }
+
+    fn tell_loss(&self, peer: NodeId) {
+        if self.world.link(peer).take_loss() {
+            self.replica.on_disconnect(peer);
+        }
+    }
+}

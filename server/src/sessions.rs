@@ -1,0 +1,105 @@
+//! The sessions in which a node asks the leader on its clients' behalf.
+//!
+//! A session has one request at a time, so a retry takes effect once. Each node owns a fixed range of session ids. If
+//! all are busy, clients wait: this is the back-pressure. A request's number begins with the node's start count, so it
+//! is higher than any before a restart.
+
+use std::cell::{Cell, RefCell};
+
+use contract::{ClientId, NodeId, Rejection, Request, Response};
+use protocols::multi::{Multi, Outcome};
+use tokio::sync::{Notify, Semaphore, SemaphorePermit};
+
+/// The sessions of each node.
+pub(crate) const SESSIONS: u16 = 1024;
+/// The low bits of a request's number count within one start.
+const COUNT_BITS: u32 = 44;
+
+/// The node that owns a session.
+pub(crate) fn owner(client: ClientId) -> NodeId {
+    NodeId::new(client.0 / SESSIONS + 1)
+}
+
+pub(crate) struct Sessions {
+    first: u16,
+    slots: Vec<Slot>,
+    /// The most recently used is last, so that the store holds few sessions.
+    free: RefCell<Vec<u16>>,
+    turns: Semaphore,
+}
+
+struct Slot {
+    /// The number of the request in flight, or else of the next.
+    seq: Cell<u64>,
+    answer: RefCell<Option<Result<Outcome, Rejection>>>,
+    answered: Notify,
+}
+
+/// A session with one request. Once it is dropped, late answers are ignored.
+pub(crate) struct Session<'a> {
+    all: &'a Sessions,
+    place: u16,
+    _turn: SemaphorePermit<'a>,
+}
+
+impl Sessions {
+    pub(crate) fn new(me: NodeId, starts: u64) -> Self {
+        assert!(starts > 0 && starts.leading_zeros() >= COUNT_BITS, "a node starts at most a million times");
+        let slot = |_| Slot {
+            seq: Cell::new(starts << COUNT_BITS),
+            answer: RefCell::default(),
+            answered: Notify::new(),
+        };
+        Self {
+            first: (me.0 - 1) * SESSIONS,
+            slots: (0..SESSIONS).map(slot).collect(),
+            free: RefCell::new((0..SESSIONS).rev().collect()),
+            turns: Semaphore::new(SESSIONS.into()),
+        }
+    }
+
+    /// Waits for a free session, first come first served.
+    pub(crate) async fn take(&self) -> Session<'_> {
+        let turn = self.turns.acquire().await.expect("it is never closed");
+        let place = self.free.borrow_mut().pop().expect("each turn has a session");
+        Session { all: self, place, _turn: turn }
+    }
+
+    /// Delivers an answer, unless it comes too late.
+    pub(crate) fn answer(&self, client: ClientId, response: Response<Outcome>) {
+        let slot = self.slots.get(usize::from(client.0.wrapping_sub(self.first)));
+        let Some(slot) = slot.filter(|slot| slot.seq.get() == response.seq) else { return };
+        let mut answer = slot.answer.borrow_mut();
+        if !matches!(*answer, Some(Ok(_))) {
+            *answer = Some(response.result);
+            slot.answered.notify_one();
+        }
+    }
+}
+
+impl Session<'_> {
+    fn slot(&self) -> &Slot {
+        &self.all.slots[usize::from(self.place)]
+    }
+
+    pub(crate) fn request(&self, op: Multi) -> Request<Multi> {
+        Request { client: ClientId(self.all.first + self.place), seq: self.slot().seq.get(), op }
+    }
+
+    pub(crate) async fn answer(&self) -> Result<Outcome, Rejection> {
+        loop {
+            if let Some(answer) = self.slot().answer.take() {
+                return answer;
+            }
+            self.slot().answered.notified().await;
+        }
+    }
+}
+
+impl Drop for Session<'_> {
+    fn drop(&mut self) {
+        self.slot().seq.update(|seq| seq + 1);
+        self.slot().answer.take();
+        self.all.free.borrow_mut().push(self.place);
+    }
+}

@@ -1,0 +1,109 @@
+//! A running node, as its connections share it. It passes input to the replica, and finds the leader for a command.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use contract::{Epoch, NodeId, Request, Role};
+use futures::lock::Mutex;
+use protocols::multi::{Multi, Outcome};
+use storage::StdFs;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::identity::Identity;
+use crate::replica::Running;
+use crate::sessions::owner;
+use crate::watch::Watch;
+use crate::wire::{Frame, WireError};
+use crate::world::World;
+
+/// How long a client waits for an answer.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
+/// How often a request that waits looks for a new leader.
+const LOOK: Duration = Duration::from_millis(25);
+/// The wait after a rejection.
+const PAUSE: Duration = Duration::from_millis(5);
+/// A request to another node may be lost, so it is sent again after this time.
+const RESEND: Duration = Duration::from_millis(500);
+
+pub(crate) struct Station {
+    pub(crate) world: World,
+    pub(crate) replica: Box<dyn Running>,
+    pub(crate) watch: Rc<Watch>,
+    pub(crate) fs: StdFs,
+    /// Locked while it is written.
+    pub(crate) identity: Mutex<Identity>,
+    /// The latest refusals of peers that were logged.
+    pub(crate) refusals: RefCell<Vec<String>>,
+}
+
+impl Station {
+    /// Fires the timers that are due. This precedes all input, so that a lease ends even if the process was stopped.
+    pub(crate) fn fire_timers(&self) {
+        let now = Instant::now();
+        while let Some(timer) = self.world.timers.take_due(now) {
+            self.replica.on_timer(timer);
+        }
+    }
+
+    pub(crate) fn on_frame(&self, from: NodeId, payload: &[u8]) -> Result<(), WireError> {
+        let generation = self.world.link(from).generation();
+        self.fire_timers();
+        // A timer may have ended the stream that this frame belongs to.
+        if self.world.link(from).generation() != generation {
+            return Ok(());
+        }
+        match self.replica.on_frame(from, payload)? {
+            Some(Frame::Request(request)) if owner(request.client) == from && request.seq > 0 => {
+                self.replica.on_request(request);
+            }
+            Some(Frame::Response(client, response)) => self.world.sessions.answer(client, response),
+            Some(_) => return Err(WireError::Undecodable),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// The leader as far as this node knows, and its epoch.
+    pub(crate) fn leader(&self) -> Option<(NodeId, Epoch)> {
+        let view = self.replica.view()?;
+        let leader = if view.role == Role::Leader { Some(self.world.me) } else { view.leader };
+        Some((leader?, view.epoch))
+    }
+
+    /// Has the leader run a command, at most once. `None` if there was no answer in time; it may still take effect.
+    pub(crate) async fn call(&self, multi: Multi) -> Option<Outcome> {
+        let mut now = Instant::now();
+        let deadline = now + PATIENCE;
+        let session = timeout_at(deadline, self.world.sessions.take()).await.ok()?;
+        let mut asked = None;
+        while now < deadline {
+            self.fire_timers();
+            if let Some(leader) = self.leader() {
+                let is_lost = |at| leader.0 != self.world.me && now > at + RESEND;
+                if asked.is_none_or(|(before, at)| before != leader || is_lost(at)) {
+                    self.ask(leader.0, session.request(multi.clone()));
+                    asked = Some((leader, now));
+                }
+            }
+            match timeout(LOOK, session.answer()).await {
+                Ok(Ok(outcome)) => return Some(outcome),
+                Ok(Err(_)) => {
+                    asked = None;
+                    sleep(PAUSE).await;
+                }
+                Err(_) => {}
+            }
+            now = Instant::now();
+        }
+        None
+    }
+
+    fn ask(&self, leader: NodeId, request: Request<Multi>) {
+        if leader == self.world.me {
+            self.replica.on_request(request);
+        } else {
+            self.world.link(leader).send(leader, &Frame::<()>::Request(request));
+        }
+    }
+}

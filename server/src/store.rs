@@ -1,0 +1,114 @@
+//! An engine in a folder, without a server. Each call blocks, and each write is durable when it returns.
+
+use std::path::{Path, PathBuf};
+
+use contract::{Batch, Bugs, Durability, Engine, EngineError, Fs, FsError, Pair, Range, ReadStore};
+use futures::FutureExt;
+use storage::StdFs;
+use storage::any::{AnyEngine, NAMES};
+use storage::verify::Kind;
+
+use crate::config::engine_options;
+use crate::disk::{Disk, create_folder};
+use crate::error::ServerError;
+use crate::identity;
+
+/// A store that is open, and locked against other processes.
+pub struct Store {
+    folder: PathBuf,
+    engine: AnyEngine<Disk>,
+}
+
+/// Runs a future whose file operations all block.
+fn ready<T>(future: impl Future<Output = T>) -> T {
+    let mut future = Box::pin(future);
+    loop {
+        if let Some(done) = future.as_mut().now_or_never() {
+            return done;
+        }
+    }
+}
+
+impl Store {
+    /// Opens the store in `folder`, or creates one there. Without a name, the engine is the store's own, or `lsm`.
+    ///
+    /// # Errors
+    /// If the folder holds another engine's store or anything else, or if the store is damaged or open.
+    pub fn create(folder: &Path, engine: Option<&str>) -> Result<Self, ServerError> {
+        ready(create_folder(folder)).map_err(ServerError::storage(folder))?;
+        match Self::open(folder, engine)? {
+            Some(store) => Ok(store),
+            None => Self::with(folder, engine.unwrap_or(NAMES[0].0)),
+        }
+    }
+
+    /// Like [`Store::create`], but an empty folder stays empty and gives `None`.
+    ///
+    /// # Errors
+    /// Those of [`Store::create`], and if the folder is missing.
+    pub fn open(folder: &Path, engine: Option<&str>) -> Result<Option<Self>, ServerError> {
+        let foreign = |why: &str, help| {
+            Err(ServerError::Foreign { folder: folder.to_owned(), why: why.to_owned(), help })
+        };
+        let names = match ready(StdFs::new(folder).list("")) {
+            Err(FsError::NotFound { .. }) => {
+                return foreign("there is no such folder", "`set` creates a store");
+            }
+            listed => listed.map_err(ServerError::storage(folder))?,
+        };
+        if names.iter().any(|name| name == identity::NAME) {
+            return foreign(
+                "it is a server's folder",
+                "start `seedbed serve` on it, and give --addr instead",
+            );
+        }
+        let kind_of = |name| engine_options(name, Bugs::NONE).map(|options| options.kind());
+        let own = Kind::of(&names).and_then(|kind| {
+            NAMES.iter().map(|(name, _)| *name).find(|name| kind_of(name).is_ok_and(|of| of == kind))
+        });
+        match (own, engine) {
+            (Some(own), Some(given)) if kind_of(own)? != kind_of(given)? => {
+                let (folder, found, given) = (folder.to_owned(), own.to_owned(), given.to_owned());
+                Err(ServerError::Mismatch { folder, what: "engine", found, given })
+            }
+            (Some(own), given) => Self::with(folder, given.unwrap_or(own)).map(Some),
+            // A store that was never written to has only numbered files, such as its lock.
+            (None, _) if names.iter().all(|name| name.starts_with("0000000000.")) => Ok(None),
+            (None, _) => foreign("it holds files, but no store", "give an empty folder, or that of a store"),
+        }
+    }
+
+    fn with(folder: &Path, engine: &str) -> Result<Self, ServerError> {
+        let (disk, options) = (Disk::new(StdFs::new(folder), false), engine_options(engine, Bugs::NONE)?);
+        let engine = ready(AnyEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
+        Ok(Self { folder: folder.to_owned(), engine })
+    }
+
+    fn done<T>(&self, work: impl Future<Output = Result<T, EngineError>>) -> Result<T, ServerError> {
+        ready(work).map_err(ServerError::storage(&self.folder))
+    }
+
+    /// The value of a key.
+    pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ServerError> {
+        self.done(self.engine.get(key))
+    }
+
+    /// Sets a key, or removes it if the value is `None`.
+    pub fn set(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), ServerError> {
+        let mut batch = Batch::default();
+        match value {
+            Some(value) => batch.put(key, value),
+            None => batch.delete(key),
+        }
+        self.done(async {
+            self.engine.write(batch, Durability::Synced).await?;
+            while self.engine.maintain().await? {}
+            Ok(())
+        })
+    }
+
+    /// The first `limit` pairs from a key on.
+    pub fn scan(&self, from: &[u8], limit: usize) -> Result<Vec<Pair>, ServerError> {
+        self.done(self.engine.scan(Range { from, ..Range::all() }, limit))
+    }
+}

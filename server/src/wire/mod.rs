@@ -1,0 +1,133 @@
+//! The bytes between two nodes. `docs/wire.md` specifies them, and `server/tests/wire-1.txt` pins them.
+
+use contract::{ClientId, NodeId, Request, Response};
+use protocols::multi::{Multi, Outcome};
+use serde::{Deserialize, Serialize};
+
+/// Opens a connection between peers. No Redis command begins with its first byte.
+pub(crate) const MAGIC: [u8; 8] = *b"\xffSBpeer\n";
+/// The oldest and the newest version that this build speaks.
+pub(crate) const VERSIONS: (u32, u32) = (1, 1);
+pub(crate) const HEADER_BYTES: usize = 8;
+/// The longest payload of a greeting.
+pub(crate) const GREETING_BYTES_MAX: usize = 4 << 10;
+/// The longest payload after it. A view change of VR sends a whole log.
+pub(crate) const PAYLOAD_BYTES_MAX: usize = 256 << 20;
+
+/// The first frame in each direction. It is JSON in every version, so that any two builds can refuse each other.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Greeting {
+    Hello(Hello),
+    Refused(String),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Hello {
+    pub(crate) versions: (u32, u32),
+    pub(crate) cluster: String,
+    pub(crate) protocol: String,
+    pub(crate) nodes: u16,
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) folder: String,
+}
+
+/// Every later frame. `M` is the protocol's message.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Frame<M> {
+    /// Shows that an idle connection is alive.
+    Ping,
+    Message(M),
+    Request(Request<Multi>),
+    Response(ClientId, Response<Outcome>),
+}
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum WireError {
+    #[error("a frame of {0} bytes is too long")]
+    TooLong(usize),
+    #[error("a frame's checksum does not match")]
+    Checksum,
+    #[error("a frame does not decode")]
+    Undecodable,
+}
+
+fn checksum(length: [u8; 4], payload: &[u8]) -> [u8; 4] {
+    crc32c::crc32c_append(crc32c::crc32c(&length), payload).to_le_bytes()
+}
+
+/// Appends a frame, whose payload `write` appends.
+pub(crate) fn push(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) -> Result<(), WireError> {
+    let start = out.len();
+    out.extend([0; HEADER_BYTES]);
+    write(out);
+    let (header, payload) = out[start..].split_at_mut(HEADER_BYTES);
+    let bytes = payload.len();
+    if bytes > PAYLOAD_BYTES_MAX {
+        out.truncate(start);
+        return Err(WireError::TooLong(bytes));
+    }
+    let length = (bytes as u32).to_le_bytes();
+    header[..4].copy_from_slice(&length);
+    header[4..].copy_from_slice(&checksum(length, payload));
+    Ok(())
+}
+
+/// The length of the payload behind a header.
+pub(crate) fn length(header: &[u8; HEADER_BYTES], most: usize) -> Result<usize, WireError> {
+    let length = u32::from_le_bytes(*header.first_chunk().expect("it has eight bytes")) as usize;
+    if length > most { Err(WireError::TooLong(length)) } else { Ok(length) }
+}
+
+/// The payload of the first frame, once all of it is there.
+pub(crate) fn payload(bytes: &[u8], most: usize) -> Result<Option<&[u8]>, WireError> {
+    let Some((header, rest)) = bytes.split_first_chunk() else { return Ok(None) };
+    let Some(payload) = rest.get(..length(header, most)?) else { return Ok(None) };
+    let is_intact = header[4..] == checksum((payload.len() as u32).to_le_bytes(), payload);
+    if is_intact { Ok(Some(payload)) } else { Err(WireError::Checksum) }
+}
+
+impl<M: Serialize> Frame<M> {
+    pub(crate) fn write(&self, out: &mut Vec<u8>) {
+        postcard::to_io(self, out).expect("a frame encodes into memory");
+    }
+}
+
+impl<M: for<'de> Deserialize<'de>> Frame<M> {
+    pub(crate) fn read(payload: &[u8]) -> Result<Self, WireError> {
+        match postcard::take_from_bytes(payload) {
+            Ok((frame, [])) => Ok(frame),
+            _ => Err(WireError::Undecodable),
+        }
+    }
+}
+
+impl Hello {
+    /// Compares a peer's greeting with ours. Returns the newest version that both speak, or why they cannot talk.
+    pub(crate) fn agree(&self, theirs: &Self) -> Result<u32, String> {
+        let differ = |what, ours: &dyn std::fmt::Debug, other: &dyn std::fmt::Debug| {
+            Err(format!("{} has the {what} {ours:?}, but {} has {other:?}", self.from, theirs.from))
+        };
+        let version = self.versions.1.min(theirs.versions.1);
+        if self.cluster != theirs.cluster {
+            differ("cluster id", &self.cluster, &theirs.cluster)
+        } else if version < self.versions.0.max(theirs.versions.0) {
+            differ("wire versions", &self.versions, &theirs.versions)
+        } else if self.protocol != theirs.protocol {
+            differ("protocol", &self.protocol, &theirs.protocol)
+        } else if self.nodes != theirs.nodes {
+            differ("node count", &self.nodes, &theirs.nodes)
+        } else if (self.from, self.to) != (theirs.to, theirs.from) {
+            Err(format!(
+                "{} expected {} and met {}: --peers differ in order",
+                theirs.from, theirs.to, self.from
+            ))
+        } else {
+            Ok(version)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
