@@ -181,6 +181,21 @@ fn a_hunt_finds_instability_in_a_siege() {
 }
 
 #[test]
+fn a_hunt_finds_a_bug_of_recovery_in_a_relapse() {
+    let scenario = swarm("raft", &[]);
+    let is_relapse = |plan: &Plan, verdict: &Verdict| {
+        let last = plan.faults.iter().rev().take_while(|fault| fault.branch().is_none());
+        let timed = last.filter(|fault| matches!(fault.trigger, Trigger::At(_)));
+        let last: Vec<_> = timed.map(|fault| &fault.action).collect();
+        matches!(verdict, Verdict::Violation(_))
+            && last.iter().filter(|action| action.kind == Kind::Crash).count() > 2
+            && last.iter().any(|action| action.kind == Kind::ShortRead)
+            && last.iter().all(|action| action.aim == last[0].aim)
+    };
+    assert!(hunt(Hunt::new(&scenario, Some(Bug::ShortReadAsEnd), Seed(0)), 600, is_relapse).is_some());
+}
+
+#[test]
 fn the_first_jump_is_at_the_fault_that_a_person_would_name() {
     for (bug, millis, what) in [
         ("vote-not-durable", 267, "n3 loses power"),

@@ -13,7 +13,8 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use crate::plan::{
-    Action, Draw, Drawable, Event, Kind, Length, Plan, PlannedFault, Predicate, Target, Targets, Trigger,
+    Action, Draw, Drawable, Event, Kind, Length, Measure, Plan, PlannedFault, Predicate, Settings, Target,
+    Targets, Trigger,
 };
 use crate::planning::branch::Strike;
 use crate::planning::schedule::{MOMENTS, make_extreme, open, thinned, usual};
@@ -56,6 +57,8 @@ const DISRUPTIVE: f64 = 0.8;
 const WAITING: f64 = 0.4;
 /// How often a tactic that waits strikes at most.
 const STRIKES_MAX: u32 = 40;
+/// How many faults a relapse has at most.
+const RELAPSE_FAULTS_MAX: usize = 16;
 
 pub(super) struct Burst<'a> {
     pub(super) swarm: &'a SwarmSpec,
@@ -103,6 +106,37 @@ impl Burst<'_> {
     pub(super) fn siege(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
         let partition = self.reflex(Kind::Partition, self.swarm.lasts.max(), self.focus(rng), rng);
         thinned(Vec::from_iter(partition), self.heal(past, rng), self.swarm.at_once.draw(rng))
+    }
+
+    /// Draws a relapse instead: one node restarts again and again, while its disk is in one kind of trouble. A recovery
+    /// reads what nothing else reads, and few faults of a swarm overlap one.
+    pub(super) fn relapse(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
+        let (node, left) = (self.focus(rng), self.plan.quiet_from.since(self.at));
+        // A node that has lost durable data does not restart.
+        let is_trouble = |kind: &&Kind| kind.troubles_disk() && !kind.takes_durable(&Settings::new());
+        let troubles: Vec<_> = self.swarm.kinds.iter().filter(is_trouble).collect();
+        // A slow disk has many writes in flight when it loses power.
+        let lasting = troubles.choose(rng).map(|kind| **kind).into_iter();
+        let lasting = lasting.chain(rng.random_bool(0.5).then_some(Kind::SlowDisk));
+        let mut plan: Vec<_> = lasting.map(|kind| (kind, self.at, self.swarm.lasts.max())).collect();
+        let mut at = self.at + spread(Duration::ZERO, left / 2, rng);
+        while at < self.plan.quiet_from && plan.len() < RELAPSE_FAULTS_MAX {
+            let lasts = spread(self.shortest(true), self.shortest(false), rng);
+            plan.push((if rng.random_bool(0.8) { Kind::Crash } else { Kind::Kill }, at, lasts));
+            at = at + lasts + spread(left / 32, left / 8, rng);
+        }
+        let strike = |(kind, at, lasts)| {
+            let mut action = usual(kind, &Draw::Fixed(lasts), false, rng);
+            if rng.random_bool(self.swarm.extreme.max().0) {
+                make_extreme(&mut action);
+            }
+            // A recovery is short, so a mild trouble would miss it.
+            action.measures.entry(Measure::Share).and_modify(|share| *share = Draw::Fixed(share.max()));
+            action.aim = Targets::Nodes(vec![Target::Node(node)]);
+            fault(Trigger::At(at), action.drawn(rng))
+        };
+        let faults = plan.into_iter().filter(|(kind, ..)| self.allows(*kind)).map(strike).collect();
+        thinned(faults, self.heal(past, rng), self.swarm.at_once.draw(rng))
     }
 
     fn focus(&self, rng: &mut ChaCha8Rng) -> NodeId {

@@ -49,6 +49,8 @@ const AFRESH: f64 = 0.15;
 const ELSEWHERE: f64 = 0.15;
 /// The share of branches that have one long partition in place of a burst.
 const SIEGES: f64 = 0.05;
+/// The share of the other branches in which a node restarts on a troubled disk, in place of a burst.
+const RELAPSES: f64 = 0.05;
 
 /// The state of a search in one scenario.
 pub struct Hunt<'a> {
@@ -224,6 +226,7 @@ impl<'a> Hunt<'a> {
         let (whole, tail) = (plan.quiet_from.since(Time::ZERO), plan.until.since(plan.quiet_from));
         let swarm = self.scenario.swarm.as_ref();
         let siege = swarm.filter(|_| rng.random_bool(SIEGES));
+        let is_relapse = swarm.is_some() && siege.is_none() && rng.random_bool(RELAPSES);
         // A new world needs time to get anywhere. A rare state is soon gone.
         let length = match (siege, visit) {
             (Some(swarm), _) => swarm.lasts.max(),
@@ -241,10 +244,12 @@ impl<'a> Hunt<'a> {
             let burst = Burst { swarm, plan: &plan, at, node: visit.and_then(|visit| visit.node) };
             future.extend(match siege {
                 Some(_) => burst.siege(&mut past, rng),
+                None if is_relapse => burst.relapse(&mut past, rng),
                 None => burst.draw(tactics, &mut past, rng),
             });
         }
-        if !future.iter().any(burst::interrupts_flush) {
+        // Only a busy node has writes in flight when it crashes.
+        if !is_relapse && !future.iter().any(burst::interrupts_flush) {
             let rate: f64 = plan.workloads.iter().map(|workload| workload.rate).sum();
             let operations = OPERATIONS.choose(rng).expect("there are some");
             branch.pace =

@@ -8,12 +8,11 @@ use std::path::Path;
 use super::median::Median;
 use super::{Quarry, Searched, Subject};
 
-/// Bugs that took `kills` over 200 seeds, in one of two builds. Those that no general swarm can show are left out: they
-/// need an expectation, a single step by hand, or the restart of a node whose disk is damaged.
+/// Bugs for which sweeps needed over 300 seeds in the median, or found nothing. Those that no general swarm can show are
+/// left out: they need an expectation, a single step by hand, or the restart of a node whose disk is damaged.
 const RARE: &[&str] = &[
     "vote-not-durable",
     "old-term-committed",
-    "ack-beyond-append",
     "change-before-own-commit",
     "read-quorum-too-small",
     "short-read-as-end",
@@ -23,18 +22,18 @@ const RARE: &[&str] = &[
     "recovery-from-any-view",
     "new-leader-acked-early",
     "epoch-before-history",
-    "diff-not-logged",
-    "election-ignores-epoch",
     "lower-epoch-accepted",
-    "rollback-journal-not-synced",
-    "log-removed-before-manifest",
-    "pre-vote-times-out-to-vote",
     "ballot-reused",
     "dead-votes-counted",
     "lease-ignores-drift",
     "lease-from-answer",
     "torn-page-believed",
     "collected-before-resolved",
+    "stale-vote-counts",
+    "read-error-as-end",
+    "checksum-ignored",
+    "rename-not-synced",
+    "recovery-not-durable",
 ];
 
 /// Repetitions start this many seeds apart. None has the seeds that chose the bugs.
@@ -53,7 +52,7 @@ pub(crate) struct Race {
     #[arg(long, default_value_t = 70)]
     seeds: u64,
     /// After how many runs a hunt gives up.
-    #[arg(long, default_value_t = 1500)]
+    #[arg(long, default_value_t = 3000)]
     runs: u64,
     #[command(flatten)]
     subject: Subject,
