@@ -50,6 +50,11 @@ pub trait Env<M>: Clone + 'static {
     fn cancel_timer(&self, timer: TimerId);
     /// Spawns a task that dies with the endpoint.
     fn spawn(&self, task: impl Future<Output = ()> + 'static);
+    /// A long computation has processed so many more bytes, and other tasks may run now. The default does nothing, as
+    /// befits a world in which computing takes no time.
+    fn computed(&self, _bytes: usize) -> impl Future<Output = ()> {
+        std::future::ready(())
+    }
 }
 
 /// A network packet. It carries `M` between replicas, or a request `Q` or answer `A` between client and server.

@@ -36,7 +36,7 @@ pub fn part(snapshot: Mark, state: &[u8], offset: u64, bytes: usize) -> Snapshot
 /// The snapshot that is being sent: one at a time, held until a newer one is asked for.
 #[derive(Clone, Debug, Default)]
 pub struct Outgoing {
-    taken: Option<(Mark, Bytes)>,
+    taken: Option<(Mark, Vec<u8>)>,
 }
 
 impl Outgoing {
@@ -52,6 +52,11 @@ impl Outgoing {
 
     /// Holds a snapshot, replacing the previous one.
     pub fn take(&mut self, snapshot: Mark, state: Bytes) {
+        self.keep(snapshot, state.to_vec());
+    }
+
+    /// Like [`Outgoing::take`], but without a copy.
+    pub fn keep(&mut self, snapshot: Mark, state: Vec<u8>) {
         self.taken = Some((snapshot, state));
     }
 

@@ -39,6 +39,11 @@ impl<T> Queue<T> {
         .await
     }
 
+    /// Changes the items that wait.
+    pub(crate) fn change_each(&self, change: impl FnMut(&mut T)) {
+        self.items.borrow_mut().iter_mut().for_each(change);
+    }
+
     /// The next item, if there is one now.
     pub(crate) fn try_pop(&self) -> Option<T> {
         self.items.borrow_mut().pop_front()

@@ -9,8 +9,9 @@ use contract::{
     Batch, Bug, Durability, Engine, EngineError, Env, Family, File, Fs, FsError, GroupId, Mark, NodeId,
     OpenMode, Range, ReadStore, Replica, Service, Token,
 };
-use host::Outgoing;
+use host::{Outgoing, Work};
 
+use crate::apply::Task;
 use crate::group::{Group, PacketOf};
 use crate::setup::HostError;
 
@@ -18,6 +19,8 @@ use crate::setup::HostError;
 const APPLIED: &[u8] = b"\0applied";
 /// How many pairs an installation writes in one batch.
 const PAIRS_PER_BATCH: usize = 512;
+/// A smaller snapshot is cheap to take again. Saved replays rely on that happening.
+const LARGE_BYTES: usize = 1 << 20;
 
 /// The prefix of a group's file names.
 fn prefix(group: GroupId) -> String {
@@ -118,13 +121,27 @@ where
                 state[0].pop_if(|(key, _)| key != APPLIED);
             }
             setup.observer.holds(setup.cluster.me, applied.index, &state);
-            let bytes = state.iter().try_fold(Vec::new(), |bytes, pairs| postcard::to_extend(pairs, bytes));
-            let bytes = bytes.expect("pairs encode into memory");
-            outgoing.take(applied, bytes.into());
+            let bytes = encode_families(state, &setup.env).await;
+            if bytes.len() >= LARGE_BYTES {
+                self.answer_queued_with(applied);
+            }
+            outgoing.keep(applied, bytes);
         }
         let chunk = outgoing.part(offset, self.inner.setup.options.chunk_bytes);
         self.tell(|host, hands| host.chunk_read(to, chunk, hands));
         Ok(())
+    }
+
+    /// Points the queued requests for chunks at a snapshot that was just taken. No entry was applied since they came.
+    ///
+    /// Protocols repeat a request that is not answered soon. If each repeat took a new snapshot, and that took longer
+    /// than they wait, no transfer would get past its first chunk.
+    fn answer_queued_with(&self, taken: Mark) {
+        self.inner.tasks.change_each(|task| {
+            if let Task::Work(Work::ReadChunk { snapshot, offset, .. }) = task {
+                (*snapshot, *offset) = (Some(taken), 0);
+            }
+        });
     }
 
     /// Builds a new store from a snapshot and switches to it.
@@ -156,6 +173,27 @@ where
 async fn fs_fresh<F: Fs>(fs: &F, dir: &str) -> Result<(), FsError> {
     fs.remove_dir(dir).await?;
     fs.create_dir(dir).await
+}
+
+/// Encodes the pairs of each family as postcard would. It goes pair by pair, because a state may be large.
+async fn encode_families<P>(families: Vec<Pairs>, env: &impl Env<P>) -> Vec<u8> {
+    /// The longest varint of a length below 4 GiB.
+    const LENGTH_BYTES: usize = 5;
+    let size = |(key, value): &(Vec<u8>, Vec<u8>)| key.len() + value.len() + 2 * LENGTH_BYTES;
+    let length = |length: usize, bytes| postcard::to_extend(&length, bytes).expect("it encodes into memory");
+    let mut bytes =
+        Vec::with_capacity(families.iter().flatten().map(size).sum::<usize>() + 256 * LENGTH_BYTES);
+    for pairs in families {
+        bytes = length(pairs.len(), bytes);
+        for pair in pairs {
+            for field in [&pair.0, &pair.1] {
+                bytes = length(field.len(), bytes);
+                bytes.extend_from_slice(field);
+            }
+            env.computed(size(&pair)).await;
+        }
+    }
+    bytes
 }
 
 /// Decodes the pairs of each family, starting at family 0.

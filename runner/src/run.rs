@@ -98,7 +98,7 @@ impl<R: Replica> Arena<R> {
             cluster,
             env: self.world.env(node),
             fs: self.world.fs(node),
-            engine: self.engine.clone(),
+            engine: self.engine,
             options: HostOptions {
                 journal: JournalOptions { segment_bytes: SEGMENT_BYTES, bugs },
                 flush_every: engine::sizes(&self.plan).flush_every.unwrap_or(FLUSH_EVERY) as u64,
