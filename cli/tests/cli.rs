@@ -10,6 +10,8 @@ mod new;
 #[cfg(unix)]
 mod pages;
 mod pipeline;
+#[cfg(target_os = "linux")]
+mod real;
 #[cfg(unix)]
 mod shards;
 mod storage;

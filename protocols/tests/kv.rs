@@ -9,7 +9,8 @@ use contract::{
 };
 use futures::FutureExt;
 use proptest::prelude::*;
-use seedbed_protocols::KvService;
+use seedbed_protocols::multi::{Multi, Outcome, Step, Stepped, VALUE_BYTES_MAX};
+use seedbed_protocols::{KvService, MultiService};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Store(BTreeMap<Vec<u8>, Vec<u8>>);
@@ -38,11 +39,19 @@ fn now<T>(future: impl Future<Output = Result<T, EngineError>>) -> T {
 impl Store {
     /// Applies an entry as a host does.
     fn apply(&mut self, command_data: Option<Bytes>) -> Result<Ret, Rejection> {
+        self.apply_by(KvService::default(), command_data)
+    }
+
+    fn apply_by<S: Service>(
+        &mut self,
+        mut service: S,
+        command_data: Option<Bytes>,
+    ) -> Result<S::Ret, Rejection> {
         let command = |data| Payload::Command(Command { proposed_at: Time::ZERO, data });
         let payload = command_data.map_or(Payload::Noop, command);
         let entry = Entry { mark: Mark { epoch: Epoch(1), index: Index(1) }, payload };
         let mut batch = Batch::default();
-        let answer = now(KvService::default().apply(&entry, self, &mut batch));
+        let answer = now(service.apply(&entry, self, &mut batch));
         for change in batch.changes {
             match change {
                 Change::Put { key, value, .. } => self.0.insert(key, value),
@@ -150,6 +159,23 @@ proptest! {
             prop_assert_eq!(now(KvService::default().query(read, &store)), model.effect(read), "{}", read);
         }
     }
+
+    #[test]
+    fn steps_see_each_other_and_a_retry_changes_nothing(
+        commands in prop::collection::vec(prop::collection::vec(op(), 1..6), 1..20),
+    ) {
+        let (mut store, mut model) = (Store::default(), Model::default());
+        for (seq, mut ops) in (1..).zip(commands) {
+            ops.retain(|op| !matches!(op, Op::Scan { .. }));
+            let expected = Outcome::Done(ops.iter().map(|op| Stepped::Kv(model.effect(op))).collect());
+            let command = multi(seq, ops.into_iter().map(Step::Kv).collect());
+            for _ in 0..2 {
+                prop_assert_eq!(store.apply_by(MultiService, command.clone()), Ok(expected.clone()));
+            }
+        }
+        let keys = now(MultiService.query(&Multi(vec![Step::Keys { from: Bytes::empty(), limit: 99 }]), &store));
+        prop_assert_eq!(keys, Outcome::Done(vec![Stepped::Keys(model.map.into_keys().collect())]));
+    }
 }
 
 #[test]
@@ -168,4 +194,18 @@ fn a_repeated_command_takes_effect_once_and_a_no_op_never() {
     assert_eq!(store, before);
     let read = now(KvService::default().query(&Op::Get { key: "x".into() }, &store));
     assert_eq!(read, Ret::Value(Some("11".into())));
+}
+
+fn multi(seq: u64, steps: Vec<Step>) -> Option<Bytes> {
+    Some(MultiService::encode(&Request { client: ClientId(1), seq, op: Multi(steps) }))
+}
+
+#[test]
+fn steps_before_one_that_is_too_large_have_no_effect() {
+    let mut store = Store::default();
+    let append = |bytes| Step::Kv(Op::Append { key: "x".into(), value: vec![0; bytes].into() });
+    let too_much = multi(1, vec![append(VALUE_BYTES_MAX), append(1)]);
+    assert_eq!(store.apply_by(MultiService, too_much), Ok(Outcome::ValueTooLarge));
+    let length = store.apply_by(MultiService, multi(2, vec![Step::Length("x".into())]));
+    assert_eq!(length, Ok(Outcome::Done(vec![Stepped::Length(None)])));
 }

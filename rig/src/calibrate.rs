@@ -11,7 +11,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use crate::client::Connection;
-use crate::load::{self, VALUE_BYTES, Work};
+use crate::load::VALUE_BYTES;
 
 /// The quantiles at which a distribution is kept. The simulator takes twelve.
 pub const QUANTILES: [f64; 12] = [0.0, 0.1, 0.3, 0.5, 0.7, 0.8, 0.9, 0.95, 0.98, 0.99, 0.999, 1.0];
@@ -26,6 +26,16 @@ impl Delays {
     fn of(mut samples: Vec<Duration>) -> Self {
         samples.sort_unstable();
         Self(QUANTILES.map(|share| samples[(share * (samples.len() - 1) as f64) as usize]))
+    }
+
+    /// The median of several measurements at each quantile.
+    ///
+    /// # Panics
+    /// If there is none.
+    pub fn median(all: &[Self]) -> Self {
+        Self(std::array::from_fn(|place| {
+            Self::of(all.iter().map(|delays| delays.0[place]).collect()).at(0.5)
+        }))
     }
 
     /// The delay at one of the [`QUANTILES`].
@@ -84,10 +94,4 @@ pub async fn round_trips(server: SocketAddr, time: Duration) -> io::Result<Delay
         samples.push(began.elapsed());
     }
     Ok(Delays::of(samples))
-}
-
-/// The time that a saturated server takes for each request.
-pub async fn cost(server: SocketAddr, work: Work, time: Duration) -> io::Result<Duration> {
-    let speed = load::run(load::connect(server, 256).await?, work, time).await?;
-    Ok(Duration::from_secs_f64(1.0 / speed.rate.max(1.0)))
 }

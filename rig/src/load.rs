@@ -3,9 +3,11 @@
 use std::cell::RefCell;
 use std::io;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use contract::{EventKind, History, Outcome, Time};
 use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -67,12 +69,39 @@ pub struct Speed {
     pub p99: Duration,
 }
 
+fn histogram() -> Histogram<u64> {
+    Histogram::new(3).expect("three digits are allowed")
+}
+
+impl Speed {
+    fn of(nanos: &Histogram<u64>, time: Duration) -> Self {
+        let [p50, p90, p99] =
+            [0.5, 0.9, 0.99].map(|share| Duration::from_nanos(nanos.value_at_quantile(share)));
+        Self { rate: nanos.len() as f64 / time.as_secs_f64(), p50, p90, p99 }
+    }
+
+    /// The speed of the operations of a history that were answered within some time.
+    pub fn of_history<O, R>(history: &History<O, R>, counted: Range<Duration>) -> Self {
+        let (mut invoked, mut nanos) = (Vec::new(), histogram());
+        for event in history.events() {
+            match event.kind {
+                EventKind::Invoke(_) => invoked.push(event.time),
+                EventKind::Return(Outcome::Ok(_)) if counted.contains(&event.time.since(Time::ZERO)) => {
+                    nanos += event.time.0 - invoked[event.op.0 as usize].0;
+                }
+                EventKind::Return(_) => {}
+            }
+        }
+        Self::of(&nanos, counted.end - counted.start)
+    }
+}
+
 /// Runs the clients for so long.
 ///
 /// # Errors
 /// The first error of any client.
 pub async fn run(clients: Vec<impl Client>, work: Work, time: Duration) -> io::Result<Speed> {
-    let latencies = Rc::new(RefCell::new(Histogram::<u64>::new(3).expect("three digits are allowed")));
+    let latencies = Rc::new(RefCell::new(histogram()));
     let (began, mut tasks) = (Instant::now(), JoinSet::new());
     let counted = began + time.mul_f64(WARM_UP)..began + time;
     for (mut client, seed) in clients.into_iter().zip(0..) {
@@ -98,8 +127,5 @@ pub async fn run(clients: Vec<impl Client>, work: Work, time: Duration) -> io::R
     while let Some(ended) = tasks.join_next().await {
         ended??;
     }
-    let latencies = latencies.borrow();
-    let [p50, p90, p99] =
-        [0.5, 0.9, 0.99].map(|share| Duration::from_nanos(latencies.value_at_quantile(share)));
-    Ok(Speed { rate: latencies.len() as f64 / (counted.end - counted.start).as_secs_f64(), p50, p90, p99 })
+    Ok(Speed::of(&latencies.borrow(), counted.end - counted.start))
 }

@@ -149,7 +149,7 @@ impl Front {
                         break;
                     }
                     if output.len() > OWN_BYTES {
-                        self.flush(stream, &mut output).await?;
+                        self.flush(stream, &mut output, large.is_some()).await?;
                     }
                     continue;
                 }
@@ -160,7 +160,7 @@ impl Front {
                     break;
                 }
             };
-            self.flush(stream, &mut output).await?;
+            self.flush(stream, &mut output, large.is_some()).await?;
             busy = None;
             input.drain(..used);
             if std::mem::take(&mut used) > 0 {
@@ -183,7 +183,7 @@ impl Front {
                 return Ok(());
             }
         }
-        self.flush(stream, &mut output).await?;
+        self.flush(stream, &mut output, large.is_some()).await?;
         drop((busy, large, input));
         stream.shutdown().await?;
         let mut ignored = vec![0; OWN_BYTES];
@@ -191,9 +191,10 @@ impl Front {
         Ok(timeout(LINGER, discard).await?)
     }
 
-    /// No further command is read until this returns, so a slow reader holds one reply at most.
-    async fn flush(&self, stream: &mut TcpStream, output: &mut Vec<u8>) -> io::Result<()> {
-        if output.len() <= OWN_BYTES {
+    /// No further command is read until this returns, so a slow reader holds one reply at most. If it also holds room
+    /// for a request, it must not keep others waiting for ever.
+    async fn flush(&self, stream: &mut TcpStream, output: &mut Vec<u8>, holds_room: bool) -> io::Result<()> {
+        if output.len() <= OWN_BYTES && !holds_room {
             stream.write_all(output).await?;
             output.clear();
             return Ok(());
@@ -202,11 +203,11 @@ impl Front {
         let unread = self.room.for_reply(output.len());
         tokio::select! {
             biased;
-            written = stream.write_all(&output) => written,
-            () = unread.evicted.notified() => {
-                self.metrics.evicted_clients.inc();
-                Err(io::Error::other("it did not read its replies"))
-            }
+            written = stream.write_all(&output) => return written,
+            () = unread.evicted.notified() => {}
+            () = sleep(REQUEST_TIME), if holds_room => {}
         }
+        self.metrics.evicted_clients.inc();
+        Err(io::Error::other("it did not read its replies"))
     }
 }

@@ -49,7 +49,7 @@ pub struct Config {
 }
 
 /// Whether only this machine can reach an address. An IPv4 address mapped into IPv6 counts as itself.
-pub fn is_loopback(address: SocketAddr) -> bool {
+fn is_loopback(address: SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
 }
 

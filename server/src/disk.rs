@@ -13,6 +13,8 @@ use contract::{DirLock, File, Fs, FsError, OpenMode};
 use futures::lock::Mutex;
 use storage::{StdFile, StdFs};
 
+use crate::paced::Pace;
+
 /// The folder, with slow calls on tokio's pool of threads.
 pub(crate) fn folder(root: &Path) -> StdFs {
     StdFs::new(root).slow_calls(|call| {
@@ -33,9 +35,13 @@ pub(crate) async fn create_folder(path: &Path) -> Result<(), FsError> {
 #[derive(Clone)]
 pub(crate) struct Disk {
     fs: StdFs,
-    /// By path. `None` unless the disk is forgetful.
-    unflushed: Option<Rc<RefCell<BTreeMap<String, Rc<Unflushed>>>>>,
+    /// Reads block, so they count as work.
+    pace: Pace,
+    /// `None` unless the disk is forgetful.
+    unflushed: Option<Rc<RefCell<ByPath>>>,
 }
+
+type ByPath = BTreeMap<String, Rc<Unflushed>>;
 
 /// The writes to one file that the kernel has not seen.
 #[derive(Default)]
@@ -48,15 +54,16 @@ struct Unflushed {
 #[derive(Clone)]
 pub(crate) struct DiskFile {
     file: StdFile,
+    pace: Pace,
     unflushed: Option<Rc<Unflushed>>,
 }
 
 impl Disk {
-    pub(crate) fn new(fs: StdFs, is_forgetful: bool) -> Self {
-        Self { fs, unflushed: is_forgetful.then(Rc::default) }
+    pub(crate) fn new(fs: StdFs, pace: Pace, is_forgetful: bool) -> Self {
+        Self { fs, pace, unflushed: is_forgetful.then(Rc::default) }
     }
 
-    fn with_unflushed<T>(&self, change: impl FnOnce(&mut BTreeMap<String, Rc<Unflushed>>) -> T) -> Option<T> {
+    fn with_unflushed<T>(&self, change: impl FnOnce(&mut ByPath) -> T) -> Option<T> {
         self.unflushed.as_ref().map(|files| change(&mut files.borrow_mut()))
     }
 }
@@ -70,7 +77,7 @@ impl Fs for Disk {
         if let (Some(unflushed), OpenMode::Truncate) = (&unflushed, mode) {
             unflushed.writes.borrow_mut().clear();
         }
-        Ok(DiskFile { file, unflushed })
+        Ok(DiskFile { file, pace: self.pace.clone(), unflushed })
     }
 
     async fn exists(&self, path: &str) -> Result<bool, FsError> {
@@ -139,6 +146,7 @@ impl DiskFile {
 
 impl File for DiskFile {
     async fn read_at(&self, offset: u64, buf: Vec<u8>) -> (Result<usize, FsError>, Vec<u8>) {
+        self.pace.spend(buf.len()).await;
         let (read, mut buf) = self.file.read_at(offset, buf).await;
         let (Some(unflushed), Ok(mut read)) = (&self.unflushed, read.clone()) else { return (read, buf) };
         // `StdFile` reads short only at the end of the file. A gap before a later write reads as zeros.
@@ -199,13 +207,13 @@ mod tests {
     use super::*;
 
     fn now<T>(future: impl Future<Output = T>) -> T {
-        future.now_or_never().expect("blocking calls are ready at once")
+        future.now_or_never().expect("little work with blocking calls never waits")
     }
 
     #[test]
     fn a_forgetful_file_reads_like_any_and_keeps_only_what_was_flushed() {
         let folder = tempfile::tempdir().expect("a folder");
-        let disk = Disk::new(StdFs::new(folder.path()), true);
+        let disk = Disk::new(StdFs::new(folder.path()), Pace::default(), true);
         let (mut random, mut name) = (fastrand::Rng::with_seed(1), "a");
         let (mut written, mut flushed) = (Vec::new(), Vec::new());
         for _ in 0..2000 {

@@ -33,7 +33,7 @@ mod watch;
 mod wire;
 mod world;
 
-pub use config::{Config, FLUSH_EVERY, NODES_MAX, is_loopback};
+pub use config::{Config, FLUSH_EVERY, NODES_MAX};
 pub use error::ServerError;
 pub use replica::{PROTOCOLS, Protocol};
 pub use serve::serve;

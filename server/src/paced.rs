@@ -1,36 +1,41 @@
-//! The service, with pauses for the other tasks.
+//! Pauses in long computations, for the other tasks.
 //!
-//! An engine whose data is cached never waits. A long queue of entries or reads would then delay heartbeats, and
-//! large answers would pile up unsent.
+//! An engine whose data is cached never waits. A long queue of entries, a compaction or a snapshot would then delay
+//! heartbeats, and large answers would pile up unsent.
 
 use std::cell::Cell;
+use std::rc::Rc;
 
 use contract::{Batch, Bytes, EngineError, Entry, ReadStore, Rejection, Request, Service, WireSize};
 use protocols::MultiService;
 use protocols::multi::{Multi, Outcome};
 
-/// The work between two pauses, in bytes of commands and answers.
-const TURN_BYTES: usize = 1 << 20;
-/// What a step counts as, besides its bytes.
-const STEP_BYTES: usize = 2 << 10;
+/// The work between two pauses, in bytes.
+const TURN_BYTES: usize = 256 << 10;
+/// What a step of a command counts as, besides its bytes.
+const STEP_BYTES: usize = 512;
 
-#[derive(Default)]
-pub(crate) struct Paced {
-    spent: Cell<usize>,
-}
+/// The work since the last pause. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct Pace(Rc<Cell<usize>>);
 
-impl Paced {
-    async fn pace(&self) {
-        if self.spent.get() > TURN_BYTES {
-            self.spent.set(0);
+impl Pace {
+    /// Counts work, and lets sockets and timers have their turn if it is time.
+    pub(crate) async fn spend(&self, bytes: usize) {
+        self.0.update(|spent| spent + bytes);
+        if self.0.get() > TURN_BYTES {
+            self.0.set(0);
             tokio::task::yield_now().await;
         }
     }
+}
 
-    fn spend(&self, bytes: usize, answer: Option<&Outcome>) {
-        let steps = if let Some(Outcome::Done(results)) = answer { results.len() } else { 1 };
-        self.spent.update(|spent| spent + bytes + steps * STEP_BYTES + answer.map_or(0, WireSize::wire_size));
-    }
+/// [`MultiService`] at a pace.
+pub(crate) struct Paced(pub(crate) Pace);
+
+fn work(answer: &Outcome) -> usize {
+    let steps = if let Outcome::Done(results) = answer { results.len() } else { 1 };
+    steps * STEP_BYTES + answer.wire_size()
 }
 
 impl Service for Paced {
@@ -59,16 +64,14 @@ impl Service for Paced {
         store: &impl ReadStore,
         batch: &mut Batch,
     ) -> Result<Result<Outcome, Rejection>, EngineError> {
-        self.pace().await;
         let answer = MultiService.apply(entry, store, batch).await?;
-        self.spend(batch.bytes(), answer.as_ref().ok());
+        self.0.spend(batch.bytes() + answer.as_ref().map_or(0, work)).await;
         Ok(answer)
     }
 
     async fn query(&self, op: &Multi, store: &impl ReadStore) -> Result<Outcome, EngineError> {
-        self.pace().await;
         let answer = MultiService.query(op, store).await?;
-        self.spend(0, Some(&answer));
+        self.0.spend(work(&answer)).await;
         Ok(answer)
     }
 }

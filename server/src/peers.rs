@@ -96,7 +96,8 @@ async fn receive(station: &Station, peer: NodeId, mut from: ReadHalf<'_>) -> io:
     loop {
         // The buffer grows with the bytes that arrive, not with the length that a header claims.
         buffer.reserve(64 << 10);
-        if timeout(SILENCE, from.read_buf(&mut buffer)).await?? == 0 {
+        let read = timeout(SILENCE, from.read_buf(&mut buffer)).await;
+        if read.map_err(|_| io::Error::other(format!("it was silent for {SILENCE:?}")))?? == 0 {
             return Err(io::Error::other("it closed"));
         }
         let mut used = 0;
@@ -111,7 +112,7 @@ async fn receive(station: &Station, peer: NodeId, mut from: ReadHalf<'_>) -> io:
             buffer.drain(..used);
             buffer.shrink_to(BUFFER_BYTES);
         }
-        station.watch.caught_up(|| station.replica.view()).await;
+        station.watch.caught_up().await;
     }
 }
 

@@ -76,9 +76,10 @@ where
     options.check().and_then(|()| options.check_for(identity.nodes.into())).map_err(ServerError::Options)?;
     let cluster = Cluster { bugs: config.bugs, ..Cluster::new(identity.node, identity.nodes, options) };
     let (engine, options) = (engine_options(&identity.engine, config.bugs)?, config.host_options());
-    Ok(Box::new(move |env, fs, observer| {
+    Ok(Box::new(move |env: World, fs, observer| {
+        let service = Paced(env.pace.clone());
         let setup = Setup::<R, AnyEngine<Disk>, _> { cluster, env, fs, engine, options, observer };
-        Box::new(Server::start([(setup, Paced::default())].into_iter(), None))
+        Box::new(Server::start([(setup, service)].into_iter(), None))
     }))
 }
 

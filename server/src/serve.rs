@@ -48,7 +48,8 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
     let Identity { nodes, protocol, engine, .. } = &identity;
     tracing::info!("node {me} of {nodes}, {protocol} on {engine}, in {:?}", config.data);
     let (world, watch) = (World::new(&identity), Rc::new(Watch::default()));
-    let replica = start(world.clone(), Disk::new(fs.clone(), config.lose_unflushed), Rc::clone(&watch));
+    let disk = Disk::new(fs.clone(), world.pace.clone(), config.lose_unflushed);
+    let replica = start(world.clone(), disk, Rc::clone(&watch));
     let (identity, refusals) = (Mutex::new(identity), RefCell::default());
     let station = Rc::new(Station { world, replica, watch, fs, identity, refusals });
     let life = async {

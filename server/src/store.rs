@@ -12,6 +12,7 @@ use crate::config::engine_options;
 use crate::disk::{Disk, create_folder};
 use crate::error::ServerError;
 use crate::identity;
+use crate::paced::Pace;
 
 /// A store that is open, and locked against other processes.
 pub struct Store {
@@ -79,7 +80,8 @@ impl Store {
     }
 
     fn with(folder: &Path, engine: &str) -> Result<Self, ServerError> {
-        let (disk, options) = (Disk::new(StdFs::new(folder), false), engine_options(engine, Bugs::NONE)?);
+        let (disk, options) =
+            (Disk::new(StdFs::new(folder), Pace::default(), false), engine_options(engine, Bugs::NONE)?);
         let engine = ready(AnyEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
         Ok(Self { folder: folder.to_owned(), engine })
     }

@@ -19,6 +19,8 @@ const BACKLOG_ENTRIES_MAX: u64 = 16_384;
 #[derive(Default)]
 pub(crate) struct Watch {
     pub(crate) applied: Cell<Index>,
+    /// The last entry that was handed to the service. A view may know of later ones, which peers have yet to send.
+    handed: Cell<Index>,
     /// The sizes of the latest entries since the last early trim, and their sum.
     sizes: RefCell<(VecDeque<usize>, usize)>,
     pub(crate) overgrown: Notify,
@@ -27,23 +29,30 @@ pub(crate) struct Watch {
 
 impl Watch {
     /// Waits while the engine is far behind the log.
-    pub(crate) async fn caught_up(&self, view: impl Fn() -> Option<View>) {
-        while view().is_some_and(|view| view.commit.0 > self.applied.get().0 + BACKLOG_ENTRIES_MAX) {
+    pub(crate) async fn caught_up(&self) {
+        while self.handed.get().0 > self.applied.get().0 + BACKLOG_ENTRIES_MAX {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
 }
 
 impl<R: Replica> Observer<R> for Watch {
-    fn started(&self, _: NodeId, view: &View, recovered: &[R::Record], applied: Mark) {
+    fn started(&self, _: NodeId, _: &View, recovered: &[R::Record], applied: Mark) {
         tracing::info!("recovered {} records, with entry {} applied", recovered.len(), applied.index);
-        if view.role == Role::Recovering {
-            tracing::info!("waiting for peers, because this protocol keeps its log in memory");
+        if !R::FAILURES.stable_storage {
+            tracing::warn!("{} keeps its log in memory: a majority must never be down at once", R::NAME);
         }
         self.applied.set(applied.index);
     }
 
-    fn stepped(&self, _: NodeId, before: &View, after: &View, _: &[Effect<R>]) {
+    fn stepped(&self, _: NodeId, before: &View, after: &View, effects: &[Effect<R>]) {
+        for effect in effects {
+            if let Effect::Commit(entries) = effect
+                && let Some(last) = entries.last()
+            {
+                self.handed.set(last.mark.index);
+            }
+        }
         if (before.role, before.leader) != (after.role, after.leader) {
             match after.leader.filter(|_| after.role == Role::Follower) {
                 Some(leader) => tracing::info!("follower of {leader} in {}", after.epoch),

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use crate::identity::Identity;
 use crate::links::Link;
+use crate::paced::Pace;
 use crate::sessions::{Sessions, owner};
 use crate::timers::Timers;
 use crate::wire::Frame;
@@ -27,6 +28,7 @@ pub(crate) struct World(Rc<Parts>);
 pub(crate) struct Parts {
     pub(crate) me: NodeId,
     pub(crate) started: Instant,
+    pub(crate) pace: Pace,
     pub(crate) timers: Timers,
     pub(crate) sessions: Sessions,
     /// One for each node. This node's own stays unused.
@@ -48,6 +50,7 @@ impl World {
         Self(Rc::new(Parts {
             me: identity.node,
             started: Instant::now(),
+            pace: Pace::default(),
             timers: Timers::default(),
             sessions: Sessions::new(identity.node, identity.starts),
             links: (0..identity.nodes).map(|_| Link::default()).collect(),
@@ -127,5 +130,9 @@ impl<M: Serialize> Env<Packet<M, Multi, Outcome>> for World {
 
     fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         self.run(task);
+    }
+
+    fn computed(&self, bytes: usize) -> impl Future<Output = ()> {
+        self.pace.spend(bytes)
     }
 }

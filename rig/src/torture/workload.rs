@@ -137,7 +137,7 @@ impl<'a> Workload<'a> {
             }
             Ok(())
         };
-        join_all(nodes.iter().zip(1..).map(|node| read(node))).await.into_iter().collect()
+        join_all(nodes.iter().zip(1..).map(&read)).await.into_iter().collect()
     }
 
     pub(super) fn into_history(self) -> History<Op, Ret> {

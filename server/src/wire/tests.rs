@@ -1,1 +1,115 @@
+use std::fmt::{Debug, Write};
 
+use contract::Rejection;
+use contract::kv::{Op, Ret};
+use protocols::multi::{Step, Stepped};
+use protocols::{multi_paxos, raft, vr, zab};
+use serde::de::DeserializeOwned;
+
+use super::*;
+
+fn hello(versions: (u32, u32), from: u16, to: u16) -> Hello {
+    let (cluster, protocol, folder) = ("one".to_owned(), "raft".to_owned(), String::new());
+    Hello { versions, cluster, protocol, nodes: 3, from: NodeId(from), to: NodeId(to), folder }
+}
+
+#[test]
+fn both_sides_choose_the_newest_common_version() {
+    for (ours, theirs, version) in
+        [((1, 1), (1, 2), Some(1)), ((1, 3), (2, 4), Some(3)), ((1, 1), (2, 3), None), ((2, 2), (1, 1), None)]
+    {
+        let (ours, theirs) = (hello(ours, 1, 2), hello(theirs, 2, 1));
+        assert_eq!((ours.agree(&theirs).ok(), theirs.agree(&ours).ok()), (version, version));
+    }
+}
+
+#[test]
+fn a_stranger_is_refused_with_the_reason() {
+    let (ours, peer) = (hello(VERSIONS, 1, 2), hello(VERSIONS, 2, 1));
+    for (stranger, why) in [
+        (
+            Hello { cluster: "two".to_owned(), ..peer.clone() },
+            r#"n1 has the cluster id "one", but n2 has "two""#,
+        ),
+        (Hello { protocol: "zab".to_owned(), ..peer.clone() }, "protocol"),
+        (Hello { nodes: 5, ..peer.clone() }, "node count"),
+        (Hello { to: NodeId(3), ..peer.clone() }, "n2 expected n3 and met n1"),
+    ] {
+        assert!(ours.agree(&stranger).is_err_and(|said| said.contains(why)), "{why}");
+    }
+}
+
+#[test]
+fn no_damaged_or_partial_frame_is_delivered() {
+    let mut frame = Vec::new();
+    push(&mut frame, |out| out.extend(b"payload")).expect("it is short");
+    assert_eq!(payload(&frame, 7), Ok(Some(&b"payload"[..])));
+    assert_eq!(payload(&frame[..HEADER_BYTES], 6), Err(WireError::TooLong(7)));
+    assert!((0..frame.len()).all(|cut| payload(&frame[..cut], 7) == Ok(None)));
+    for bit in 0..frame.len() * 8 {
+        let mut damaged = [&frame[..], &[0; 200]].concat();
+        damaged[bit / 8] ^= 1 << (bit % 8);
+        assert!(payload(&damaged, 200).is_err(), "bit {bit}");
+    }
+    assert_eq!(Frame::<()>::read(&[0, 0]).err(), Some(WireError::Undecodable), "bytes are left over");
+}
+
+fn line<M: Debug + Serialize + DeserializeOwned>(frame: &Frame<M>) -> String {
+    let (mut bytes, mut line) = (Vec::new(), String::new());
+    push(&mut bytes, |out| frame.write(out)).expect("it is short");
+    let again = Frame::<M>::read(&bytes[HEADER_BYTES..]).expect("it decodes");
+    assert_eq!(format!("{again:?}"), format!("{frame:?}"));
+    bytes.iter().for_each(|byte| write!(line, "{byte:02x}").expect("a string takes everything"));
+    format!("{line} {frame:?}\n")
+}
+
+/// One message of each variant that short, small numbers decode to. So a field or a variant that moves shows.
+fn messages<M: Debug + Serialize + DeserializeOwned>() -> String {
+    let sample = |variant: u8| {
+        let mut random = fastrand::Rng::with_seed(variant.into());
+        let decoded = (0..10_000).filter_map(|_| {
+            let bytes: Vec<_> = [variant].into_iter().chain((0..60).map(|_| random.u8(..3))).collect();
+            postcard::take_from_bytes::<M>(&bytes).ok().map(|(message, rest)| (rest.len(), message))
+        });
+        decoded.take(20).min_by_key(|(rest, _)| *rest).map(|(_, message)| line(&Frame::Message(message)))
+    };
+    (0..64).filter_map(sample).collect()
+}
+
+/// Other builds rely on these bytes. If they must change, that is a new version beside this one.
+#[test]
+fn version_1_keeps_its_bytes() {
+    let (key, value) = (contract::Bytes::from("k"), contract::Bytes::from("v"));
+    let steps = [
+        Op::Get { key: key.clone() },
+        Op::Put { key: key.clone(), value: value.clone() },
+        Op::Append { key: key.clone(), value: value.clone() },
+        Op::Delete { key: key.clone() },
+        Op::Cas { key: key.clone(), expected: Some(key.clone()), value: value.clone() },
+    ];
+    let steps = steps
+        .map(Step::Kv)
+        .into_iter()
+        .chain([Step::Length(key.clone()), Step::Keys { from: key, limit: 9 }]);
+    let results = [Ret::Done, Ret::Value(Some(value.clone())), Ret::Swapped(true)].map(Stepped::Kv);
+    let results = results.into_iter().chain([Stepped::Length(Some(3)), Stepped::Keys(vec![value])]);
+    let outcomes =
+        [Outcome::Done(results.collect()), Outcome::ValueTooLarge, Outcome::AnswerTooLarge].map(Ok);
+    let not_leader = Rejection::NotLeader { leader: Some(NodeId(2)) };
+    let rejections = [not_leader, Rejection::Overloaded, Rejection::Lost, Rejection::Stale].map(Err);
+    let mut text = line(&Frame::<()>::Ping);
+    text +=
+        &line(&Frame::<()>::Request(Request { client: ClientId(1024), seq: 7, op: Multi(steps.collect()) }));
+    for result in outcomes.into_iter().chain(rejections) {
+        text += &line(&Frame::<()>::Response(ClientId(1024), Response { seq: 7, result }));
+    }
+    text += &format!("\nraft\n{}", messages::<raft::Message>());
+    text += &format!("\nmulti-paxos\n{}", messages::<multi_paxos::Message>());
+    text += &format!("\nzab\n{}", messages::<zab::Message>());
+    text += &format!("\nvr\n{}", messages::<vr::Message>());
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/wire-1.txt");
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        std::fs::write(path, &text).expect("it can be written");
+    }
+    assert_eq!(text, std::fs::read_to_string(path).expect("it is there"));
+}

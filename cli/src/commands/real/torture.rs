@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use clap::{ValueHint, value_parser};
+use rig::RigError;
 use rig::cluster::Launch;
 use rig::torture::{Torture, Tortured};
 use serde_json::json;
@@ -115,7 +116,7 @@ impl TortureArgs {
 
 pub(crate) fn run(args: &TortureArgs, term: &Term) -> Result<Exit, Problem> {
     args.check()?;
-    let (folder, stop) = (scratch(&args.out, "torture-")?, stop_on_interrupt());
+    let (mut folder, stop) = (scratch(&args.out, "torture-")?, stop_on_interrupt());
     let shown = args.out.join(folder.path().file_name().expect("it has a name"));
     let log = RefCell::new((String::new(), Duration::ZERO));
     let tell = |at: Duration, fault: &str| {
@@ -126,13 +127,20 @@ pub(crate) fn run(args: &TortureArgs, term: &Term) -> Result<Exit, Problem> {
             term.write(Out::Stderr, &line);
         }
     };
-    let tortured = rig::block_on(args.torture(&shown)?.run(&stop, tell))?;
+    let tortured = match rig::block_on(args.torture(&shown)?.run(&stop, tell)) {
+        Ok(tortured) => tortured,
+        Err(error) => {
+            // The error may name a log in it.
+            folder.disable_cleanup(!matches!(error, RigError::Io { .. }));
+            return Err(error.into());
+        }
+    };
     let verdict =
         judge_kv(&tortured.history, Budget::default()).expect("each client has one operation at a time");
-    let recording = Recording::of_kv(&tortured.history);
     let (exit, mut text, mut document) = summary(args, &tortured, &verdict, term);
     if exit != Exit::Holds || args.keep {
-        let (_kept, history) = (folder.keep(), shown.join("history.jsonl"));
+        folder.disable_cleanup(true);
+        let (history, recording) = (shown.join("history.jsonl"), Recording::of_kv(&tortured.history));
         for (path, text) in [(&history, jsonl::write(&recording)), (&shown.join("faults.log"), log.take().0)]
         {
             fs::write(path, text).map_err(|error| Problem::Write(path.clone(), error))?;

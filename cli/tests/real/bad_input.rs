@@ -1,0 +1,196 @@
+//! Clients and peers that misbehave are refused, or bounded. `--nocapture` prints the memory that each case takes.
+
+use std::io::Write;
+use std::net::{Shutdown, TcpStream};
+
+use contract::NodeId;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use super::{Client, N1, Servers, eventually, launch, request};
+
+const MIB: usize = 1 << 20;
+
+/// The server still serves, and has never held more than so many MiB.
+fn is_unharmed(servers: &Servers, what: &str, most: u64) {
+    assert_eq!(servers.client(N1).call("SET still alive"), "+OK");
+    let peak = servers.peak(N1);
+    println!("{what}: {peak} MiB");
+    assert!(peak <= most, "{what}: {peak} MiB");
+}
+
+/// Raises this process's limit on open files, and returns it.
+fn open_files() -> u64 {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).expect("up to the hard limit");
+    maximum.unwrap_or(u64::MAX)
+}
+
+#[test]
+fn garbage_and_huge_lengths_are_refused_with_the_reason() {
+    let servers = Servers::start("garbage", 1, "");
+    for (input, reply) in [
+        (&b"*1\r\n$9999999999\r\n"[..], "-ERR Protocol error: a request may have 4194304 bytes at most\r\n"),
+        (b"*9999999999\r\n", "-ERR Protocol error: invalid multibulk length"),
+        (b"*1\r\n:1\r\n", "-ERR Protocol error: expected '$', got ':'\r\n"),
+        (&[b'x'; 10_000], "-ERR Protocol error: too big inline request\r\n"),
+        (b"POST / HTTP/1.1\r\nHost: here\r\n\r\nSET page wrote\r\n", "-ERR this is not an HTTP server\r\n"),
+        (b"MULTI\r\nSET page wrote\r\nEXEC\r\nQUIT\r\n", "-ERR transactions are not supported"),
+        (b"\xffSBpeer\n\xff\xff\xff\xff\0\0\0\0", ""),
+    ] {
+        let said = servers.client(N1).send(input).rest();
+        assert!(said.starts_with(reply), "{said}");
+    }
+    let mut client = servers.client(N1);
+    assert_eq!(client.call("EXISTS page"), ":0");
+    let mut random = 1_u64;
+    for _ in 0..300 {
+        let mut byte = || {
+            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (random >> 56) as u8
+        };
+        let mut client = servers.client(N1);
+        client.send(&Vec::from_iter((0..2000).map(|_| byte())));
+        let _ = client.0.get_ref().shutdown(Shutdown::Write);
+        client.rest();
+    }
+    is_unharmed(&servers, "garbage", 40);
+}
+
+#[test]
+fn every_engine_takes_the_largest_key_and_value_and_no_more() {
+    for (engine, _) in testbed::storage::any::NAMES {
+        let mut servers = Servers::start(&format!("largest-{engine}"), 1, &format!("--engine {engine}"));
+        let (key, value, mut client) = ("k".repeat(4000), "v".repeat(MIB), servers.client(N1));
+        assert_eq!(client.call(&format!("SET {key} {value}")), "+OK");
+        for (command, what) in [
+            (format!("SET {key}k v"), "a key"),
+            (format!("MSET new 1 k {value}v"), "a value"),
+            (format!("APPEND {key} v"), "a value"),
+            (format!("MGET {key} {key} {key} {key} {key}"), "a reply"),
+        ] {
+            assert!(client.call(&command).starts_with(&format!("-ERR {what} may have")), "{what}");
+        }
+        servers.cluster.kill(&[N1]);
+        servers.restart("");
+        assert!(servers.client(N1).call(&format!("GET {key}")) == value, "{engine}");
+        assert_eq!(servers.client(N1).call("EXISTS new k"), ":0");
+    }
+}
+
+#[test]
+fn halves_of_large_requests_share_bounded_memory() {
+    let servers = Servers::start("halves", 1, "");
+    let whole = request(&[b"SET", b"half", &vec![b'v'; MIB]]);
+    let half = |_| {
+        let mut stream = TcpStream::connect(servers.cluster.address(N1)).expect("it listens");
+        stream.set_nonblocking(true).expect("a socket");
+        let _ = stream.write_all(&whole[..whole.len() - 10]);
+        stream
+    };
+    let halves: Vec<_> = (0..300).map(half).collect();
+    is_unharmed(&servers, "300 unfinished requests of 1 MiB", 80);
+    drop(halves);
+    assert_eq!(servers.client(N1).call("EXISTS half"), ":0");
+    assert_eq!(servers.client(N1).send(&whole).reply(), "+OK", "their room is free again");
+}
+
+#[test]
+fn slow_readers_are_evicted_and_others_are_served() {
+    let servers = Servers::start("slow", 1, "--metrics 127.0.0.1:0");
+    let value = "v".repeat(MIB);
+    assert_eq!(servers.client(N1).call(&format!("SET big {value}")), "+OK");
+    let slow = |_| {
+        let mut client = servers.client(N1);
+        client.send(&b"GET big\r\n".repeat(100));
+        client
+    };
+    let _slow: Vec<_> = (0..200).map(slow).collect();
+    let log = servers.log(N1);
+    let metrics = log.split("http://").nth(1).and_then(|rest| rest.split('/').next()).expect("it is logged");
+    eventually("over half are evicted", || {
+        let page =
+            Client::of(metrics.parse().expect("an address")).send(b"GET /metrics HTTP/1.1\r\n\r\n").rest();
+        assert!(page.starts_with("HTTP/1.1 200 OK\r\n") && page.ends_with("# EOF\n"), "{page}");
+        let evicted = page.lines().find_map(|line| line.strip_prefix("seedbed_evicted_clients_total "));
+        evicted.expect("it is counted").parse::<u32>().expect("a number") > 100
+    });
+    assert!(servers.client(N1).call("GET big") == value);
+    is_unharmed(&servers, "200 clients that each leave 100 MiB unread", 160);
+}
+
+#[test]
+fn ten_thousand_idle_connections_are_cheap_and_one_more_is_refused() {
+    // Other tests of this process need files too.
+    let count = open_files().saturating_sub(2500).clamp(100, 10_000) as usize;
+    let servers = Servers::start("idle", 1, &format!("--max-clients {count}"));
+    let idle = || {
+        let mut client = servers.client(N1);
+        (client.call("PING") == "+PONG").then_some(client)
+    };
+    let mut clients: Vec<_> = std::iter::repeat_with(idle).take(2 * count).flatten().take(count).collect();
+    assert_eq!(clients.len(), count);
+    assert_eq!(servers.client(N1).call("PING"), "-ERR max number of clients reached");
+    assert_eq!(clients[0].call("SET a b"), "+OK");
+    clients.truncate(count - 10);
+    eventually("there is room", || idle().is_some());
+    is_unharmed(&servers, &format!("{count} idle connections"), 80);
+}
+
+#[test]
+fn a_peer_gets_in_although_clients_fill_the_server() {
+    let (mut servers, n2) = (Servers::planned("full", 2), NodeId(2));
+    servers.cluster.start(n2, &launch("--max-clients 1")).expect("it starts");
+    eventually("it listens", || servers.log(n2).contains("listening"));
+    let mut only = servers.client(n2);
+    assert_eq!(only.call("PING"), "+PONG");
+    servers.cluster.start(N1, &launch("")).expect("it starts");
+    assert_eq!(only.call("SET a b"), "+OK");
+}
+
+fn frame(payload: &[u8]) -> Vec<u8> {
+    let length = (payload.len() as u32).to_le_bytes();
+    [&length, &crc32c::crc32c(&[&length, payload].concat()).to_le_bytes(), payload].concat()
+}
+
+/// This test plays n1, from the description in `docs/wire.md`.
+#[test]
+fn a_peer_is_refused_by_its_id_or_version_and_dropped_for_a_bad_frame() {
+    let (mut servers, n2) = (Servers::planned("peer", 2), NodeId(2));
+    servers.cluster.start(n2, &launch("")).expect("it starts");
+    eventually("it listens", || servers.log(n2).contains("listening"));
+    let greet = |cluster: &str, versions: [u32; 2], from: u16, then: &[u8]| {
+        let hello = serde_json::json!({ "hello": {
+            "versions": versions, "cluster": cluster, "protocol": "raft", "nodes": 2, "from": from, "to": 2,
+            "folder": "f", "a-later-field": true,
+        }});
+        servers
+            .client(n2)
+            .send(&[b"\xffSBpeer\n", &frame(hello.to_string().as_bytes())[..], then].concat())
+            .rest()
+    };
+    assert!(greet("other", [1, 1], 1, b"").contains(r#"{"refused":"n2 has the cluster id \"test\""#));
+    assert!(greet("test", [2, 3], 1, b"").contains("wire versions"));
+    for from in [0, 2, 9] {
+        assert!(greet("test", [1, 1], from, b"").contains("only from lower ids"));
+    }
+    for (bad, why) in [
+        (b"\xff\xff\xff\xff\0\0\0\0".to_vec(), "4294967295 bytes is too long"),
+        (b"\x01\0\0\0\0\0\0\0\0".to_vec(), "checksum does not match"),
+        (frame(b"\x01\x63"), "does not decode"),
+        (frame(&[0; 100])[..50].to_vec(), "it was silent"),
+    ] {
+        assert!(greet("test", [1, 7], 1, &bad).contains(r#"{"hello":{"versions":[1,1]"#));
+        eventually(why, || servers.log(n2).contains(why));
+    }
+    assert_eq!(servers.client(n2).call("PING"), "+PONG");
+    assert!(servers.log(n2).contains(r#"but n1 has "other""#));
+}
+
+/// `--data` is a file. So even without the check, no server would come to serve.
+#[test]
+fn a_peer_beyond_loopback_is_refused_first() {
+    let place = crate::command::Place::new("real-exposed");
+    let ran =
+        place.line("serve --data small.toml --listen 127.0.0.1:0 --id 1 --peers 127.0.0.1:1,192.0.2.1:1");
+    assert!(ran.exits(2).err.contains("192.0.2.1:1 is not a loopback address"));
+}

@@ -1,0 +1,63 @@
+//! `torture` and `calibrate`, briefly.
+
+use super::redis;
+use crate::command::Place;
+
+#[test]
+fn every_protocol_passes_while_it_is_upgraded() {
+    let place = Place::new("real-torture");
+    std::thread::scope(|scope| {
+        for (protocol, engine) in [("raft", "btree"), ("multi-paxos", "lsm"), ("zab", "btree"), ("vr", "lsm")]
+        {
+            let (place, program) = (&place, env!("CARGO_BIN_EXE_seedbed"));
+            scope.spawn(move || {
+                let line = format!(
+                    "torture --protocol {protocol} --engine {engine} --time 8s --json --upgrade-from"
+                );
+                let told = place.run(&Vec::from_iter(line.split(' ').chain([program]))).exits(0).json();
+                assert!(
+                    told["answered"].as_u64() > Some(0) && told["faults"] != serde_json::json!({}),
+                    "{told}"
+                );
+            });
+        }
+    });
+    assert_eq!(std::fs::read_dir(place.0.join("runs")).expect("a folder").count(), 0, "nothing is kept");
+}
+
+#[test]
+fn a_server_that_keeps_nothing_is_found_and_its_history_fails_again() {
+    let Some(program) = redis("redis-server") else { return };
+    let place = Place::new("real-torture-redis");
+    let torture = |more: &str| {
+        let start = format!("{program} --bind 127.0.0.1 --port {{port}} --dir {{data}} {more}");
+        place.run(&["torture", "--time", "4s", "--start", &start])
+    };
+    assert_eq!(torture("--appendonly yes --appendfsync always").exits(0).row("verdict"), "ok");
+    let found = torture("--save ''").exits(1);
+    assert_eq!(found.row("verdict"), "violation");
+    place.run(&["check", &format!("{}/history.jsonl", found.row("kept"))]).exits(1);
+    assert!(torture("--no-such-option").exits(2).err.contains("n1 ended by itself"));
+}
+
+#[test]
+fn a_torture_that_would_prove_nothing_is_refused() {
+    let place = Place::new("real-torture-refused");
+    for (line, why) in [
+        ("--start true", "write {port} there"),
+        ("--protocol zab --bug read-without-quorum", "cannot reach it"),
+        ("--protocol vr --nodes 1", "survives no kill"),
+        ("--time 100h", "operations"),
+    ] {
+        assert!(place.line(&format!("torture {line}")).exits(2).err.contains(why), "{line}");
+    }
+    assert!(!place.0.join("runs").exists());
+}
+
+#[test]
+fn calibrate_writes_a_scenario_that_runs() {
+    let place = Place::new("real-calibrate");
+    assert!(place.line("calibrate --time 200ms --runs 1").exits(0).row("flush ").starts_with("p50 "));
+    assert_eq!(place.line("run machine.toml").exits(0).row("verdict"), "Ok");
+    assert_eq!(std::fs::read_dir(&place.0).expect("a folder").count(), 2, "only the two scenarios are left");
+}
