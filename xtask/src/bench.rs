@@ -24,6 +24,8 @@ pub(crate) enum What {
     Peers,
     /// The storage engines and other projects', side by side on a real disk.
     Storage,
+    /// Real servers beside etcd and Redis, which must be installed.
+    Cluster,
     /// What it costs to record a run, and to make its page.
     Recording,
 }

@@ -146,6 +146,7 @@ fn main() -> ExitCode {
                 }
                 bench::What::Recording => pages::bench(&root, runs),
                 bench::What::Peers => peers::run(&peers, runs),
+                bench::What::Cluster => peers::cluster(&root),
                 bench::What::Storage => peers::storage(&peers, rows),
             };
             match measured {

@@ -19,6 +19,12 @@ pub(crate) fn storage(peers: &Path, rows: u64) -> io::Result<()> {
     build_and_run(&peers.join("storage"), features, &["--rows".to_owned(), rows.to_string()])
 }
 
+/// Builds `seedbed`, and runs its servers beside etcd's and Redis's.
+pub(crate) fn cluster(root: &Path) -> io::Result<()> {
+    let program = crate::against::build(root)?.canonicalize()?;
+    build_and_run(&root.join("peers/cluster"), &[], &[program.display().to_string()])
+}
+
 fn build_and_run(folder: &Path, features: &[&str], arguments: &[String]) -> io::Result<()> {
     // The folder's own cargo configuration counts only from within it.
     let mut cargo = Command::new("cargo");
