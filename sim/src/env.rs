@@ -12,6 +12,7 @@ use contract::{Address, Env, StreamId, Time, TimerId, WireSize};
 
 use crate::clock::Clock;
 use crate::kernel::{Incarnation, Kernel};
+use crate::latency::nanos;
 use crate::slab::Ticket;
 use crate::world::Inner;
 
@@ -99,6 +100,16 @@ impl<M: Clone + Hash + WireSize + 'static> Env<M> for SimEnv<M> {
 
     fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         self.inner.kernel.spawn(self.owner, task);
+    }
+
+    /// Takes time only on a [machine](crate::World::share).
+    #[inline]
+    fn computed(&self, _: usize) -> impl Future<Output = ()> {
+        let state = &mut *self.inner.kernel.state.borrow_mut();
+        if state.machine.is_some() {
+            state.spend(self.owner.endpoint, |costs| nanos(costs.per_entry));
+        }
+        std::future::ready(())
     }
 }
 

@@ -97,6 +97,20 @@ impl SimFs {
         .await;
     }
 
+    /// Begins a flush. On a [machine](crate::machine), a helper thread must run first.
+    async fn flush_operation(&self) {
+        let mut is_due = self.with(|state, _| state.machine.is_some() && state.is_alive(self.owner));
+        poll_fn(|context| {
+            if !std::mem::take(&mut is_due) {
+                return Poll::Ready(());
+            }
+            self.with(|state, _| state.hand_over(self.owner.endpoint, context.waker().clone()));
+            Poll::Pending
+        })
+        .await;
+        self.operation().await;
+    }
+
     fn with<T>(&self, change: impl FnOnce(&mut State, usize) -> T) -> T {
         change(&mut self.kernel.state.borrow_mut(), self.owner.endpoint as usize)
     }
@@ -144,8 +158,11 @@ impl SimFs {
         state.digest.event(Kind::DiskRequest, words);
         let disk = &mut state.disks[node as usize];
         let slow = disk.slow_permille();
-        let due = disk.device.submit(state.now, access, (place, bytes), slow);
+        let mut due = disk.device.submit(state.now, access, (place, bytes), slow);
         let stalled = disk.is_stalled();
+        if state.machine.is_some() {
+            due = state.share_disk((node, file), access, bytes, due);
+        }
         state.trace(|state| {
             let node = state.address(node);
             let path = if path.is_empty() { "/" } else { path };
@@ -333,6 +350,9 @@ impl Fs for SimFs {
             tree.remove(path);
             let id = file.borrow().id;
             self.record(state, Instant::Remove, id, 0, path);
+            if state.machine.is_some() {
+                state.removed((self.owner.endpoint, id), file.borrow().size());
+            }
             Ok(())
         })
     }
@@ -347,7 +367,7 @@ impl Fs for SimFs {
     }
 
     async fn sync_dir(&self, dir: &str) -> Result<(), FsError> {
-        self.operation().await;
+        self.flush_operation().await;
         let dir = normal(dir);
         let submitted = self.with(|state, node| {
             let tree = &state.disks[node].tree;
@@ -413,8 +433,12 @@ impl SimFile {
 
     fn resize(&self, what: Instant, len: u64) {
         self.fs.with(|state, _| {
+            let (id, before) = (self.inode.borrow().id, self.inode.borrow().size());
             self.inode.borrow_mut().set_len(len);
-            let id = self.inode.borrow().id;
+            if state.machine.is_some() && matches!(what, Instant::Allocate) {
+                // A real server allocates by writing zeros.
+                state.wrote((self.fs.owner.endpoint, id), len - before);
+            }
             self.fs.record(state, what, id, len, &self.path);
         });
     }
@@ -481,7 +505,7 @@ impl File for SimFile {
     }
 
     async fn sync_data(&self) -> Result<(), FsError> {
-        self.fs.operation().await;
+        self.fs.flush_operation().await;
         let submitted = self.fs.with(|state, _| {
             let access =
                 if self.inode.borrow().size_changed() { Access::FlushMetadata } else { Access::Flush };

@@ -11,6 +11,7 @@ use contract::Time;
 use crate::config::CpuConfig;
 use crate::kernel::{Incarnation, State};
 use crate::latency::nanos;
+use crate::machine::Departure;
 use crate::queue::Topic;
 use crate::slab::Ticket;
 
@@ -43,6 +44,8 @@ pub(crate) struct Gates {
     shut: usize,
     /// Computing takes time everywhere.
     costly: bool,
+    /// Events always wait, until a [machine](crate::machine) admits them. The clients then share a last gate.
+    all_shut: bool,
     gates: Vec<Gate>,
 }
 
@@ -50,7 +53,13 @@ impl Gates {
     pub(crate) fn new(cpu: CpuConfig, nodes: usize) -> Self {
         let mut gates = Vec::new();
         gates.resize_with(nodes, Gate::default);
-        Self { cpu, shut: 0, costly: !cpu.is_free(), gates }
+        Self { cpu, shut: 0, costly: !cpu.is_free(), all_shut: false, gates }
+    }
+
+    /// Hands the gates over to a machine.
+    pub(crate) fn shut_all(&mut self) {
+        (self.costly, self.all_shut) = (true, true);
+        self.gates.push(Gate::default());
     }
 
     /// Whether any gate must be looked at.
@@ -68,15 +77,17 @@ impl Gates {
         }
     }
 
-    /// Whether an endpoint's events must wait now. Clients never wait.
+    /// Whether an endpoint's events must wait now. Clients wait only on a machine.
     pub(crate) fn is_shut(&self, endpoint: u32, now: Time) -> bool {
-        self.gates.get(endpoint as usize).is_some_and(|gate| {
-            gate.paused || gate.busy_until > now.0 || !gate.inbox.is_empty() || !gate.timers.is_empty()
-        })
+        self.all_shut
+            || self.gates.get(endpoint as usize).is_some_and(|gate| {
+                gate.paused || gate.busy_until > now.0 || !gate.inbox.is_empty() || !gate.timers.is_empty()
+            })
     }
 
     /// Holds an event. Returns when to open the gate, unless that is already scheduled.
     pub(crate) fn hold(&mut self, endpoint: u32, pending: Pending, now: Time) -> Option<Time> {
+        let endpoint = endpoint.min(self.gates.len() as u32 - 1);
         let gate = &mut self.gates[endpoint as usize];
         match pending {
             Pending::Event(Topic::Timer, ticket) => gate.timers.push_back(ticket),
@@ -91,21 +102,36 @@ impl Gates {
     pub(crate) fn open(&mut self, endpoint: u32, now: Time) -> (Option<Pending>, Option<Time>) {
         let gate = &mut self.gates[endpoint as usize];
         gate.opening = false;
-        let mut first = None;
-        if !gate.paused && gate.busy_until <= now.0 {
-            let timer = gate.timers.pop_front().map(|ticket| Pending::Event(Topic::Timer, ticket));
-            first = timer.or_else(|| gate.inbox.pop_front());
-        }
-        let opens = gate.opens(now);
+        let first = if gate.busy_until <= now.0 { self.admit(endpoint) } else { None };
+        let opens = self.gates[endpoint as usize].opens(now);
         self.update(endpoint);
         (first, opens)
     }
 
-    /// Charges CPU time for a message. Returns the nanoseconds until the endpoint is free.
-    pub(crate) fn charge(&mut self, endpoint: u32, now: Time, bytes: usize) -> u64 {
-        let Some(gate) = self.gates.get_mut(endpoint as usize) else { return 0 };
+    /// How many events could pass a gate now.
+    pub(crate) fn admissible(&self, gate: u32) -> usize {
+        let going = self.gates.get(gate as usize).filter(|gate| !gate.paused);
+        going.map_or(0, |gate| gate.timers.len() + gate.inbox.len())
+    }
+
+    /// Takes the next event, unless the endpoint is paused.
+    pub(crate) fn admit(&mut self, gate: u32) -> Option<Pending> {
+        let gate = Some(&mut self.gates[gate as usize]).filter(|gate| !gate.paused)?;
+        let timer = gate.timers.pop_front().map(|ticket| Pending::Event(Topic::Timer, ticket));
+        timer.or_else(|| gate.inbox.pop_front())
+    }
+
+    /// The nanoseconds that a message costs an endpoint.
+    fn cost(&self, endpoint: u32, bytes: usize) -> u64 {
+        let nodes = &self.gates[..self.gates.len() - usize::from(self.all_shut)];
+        let Some(gate) = nodes.get(endpoint as usize) else { return 0 };
         let own = nanos(self.cpu.per_message) + bytes as u64 * self.cpu.ps_per_byte / 1000;
-        let cost = gate.slow.map_or(own, |(permille, extra)| own * permille / 1000 + extra);
+        gate.slow.map_or(own, |(permille, extra)| own * permille / 1000 + extra)
+    }
+
+    /// Keeps an endpoint busy for longer. Returns the nanoseconds until it is free.
+    fn occupy(&mut self, endpoint: u32, now: Time, cost: u64) -> u64 {
+        let Some(gate) = self.gates.get_mut(endpoint as usize) else { return 0 };
         if cost == 0 && gate.busy_until <= now.0 {
             return 0;
         }
@@ -155,6 +181,31 @@ impl Gate {
 }
 
 impl State {
+    /// Charges CPU time for a message. Returns the nanoseconds by which that delays its departure.
+    pub(crate) fn charge(&mut self, endpoint: u32, bytes: usize) -> u64 {
+        let cost = self.gates.cost(endpoint, bytes);
+        if self.machine.is_some() {
+            self.spend(endpoint, |_| cost);
+            return 0;
+        }
+        self.gates.occupy(endpoint, self.now, cost)
+    }
+
+    /// Puts a message on its way.
+    #[inline]
+    pub(crate) fn dispatch_message(
+        &mut self,
+        link: (u32, u32),
+        (arrival, tie): (Time, u32),
+        topic: Topic,
+        ticket: Ticket,
+    ) {
+        match self.machine {
+            None => self.queue.push(arrival, tie, topic, ticket),
+            Some(_) => self.depart(Departure { link, latency: arrival.0 - self.now.0, topic, ticket }),
+        }
+    }
+
     /// Holds a timer or wake-up if its endpoint's gate is shut. Returns whether it did.
     pub(crate) fn holds_back(&mut self, topic: Topic, ticket: Ticket) -> bool {
         let endpoint = match topic {
@@ -165,7 +216,8 @@ impl State {
             },
             _ => return false,
         };
-        let shut = self.gates.is_shut(endpoint, self.now);
+        // The timers of clients stand for users, who need no core.
+        let shut = (endpoint as usize) < self.disks.len() && self.gates.is_shut(endpoint, self.now);
         if shut {
             self.hold(endpoint, Pending::Event(topic, ticket));
         }
@@ -178,13 +230,18 @@ impl State {
     }
 
     pub(crate) fn gate_opens(&mut self, endpoint: u32, at: Option<Time>) {
-        if let Some(at) = at {
+        if self.machine.is_some() {
+            self.knock(endpoint);
+        } else if let Some(at) = at {
             self.queue.push(at, 0, Topic::Gate, Ticket { slot: endpoint, generation: 0 });
         }
     }
 
     /// Opens a gate and returns the admitted event.
     pub(crate) fn gate_pops(&mut self, endpoint: u32) -> Option<Pending> {
+        if self.machine.is_some() {
+            return self.step(endpoint);
+        }
         let (pending, opens) = self.gates.open(endpoint, self.now);
         self.gate_opens(endpoint, opens);
         pending

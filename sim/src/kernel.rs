@@ -18,6 +18,7 @@ use crate::fault::Faults;
 use crate::fault::swizzle::Step;
 use crate::gate::Gates;
 use crate::latency::nanos;
+use crate::machine::Shared;
 use crate::network::stream::{Connections, Way};
 use crate::network::{Network, code};
 use crate::queue::{Queue, Topic};
@@ -127,6 +128,7 @@ pub(crate) struct State {
     pub(crate) controls: Slab<u64>,
     pub(crate) held: Option<Held>,
     pub(crate) gates: Gates,
+    pub(crate) machine: Option<Box<Shared>>,
     pub(crate) connections: Connections,
     pub(crate) streams: StreamConfig,
     pub(crate) steps: Slab<Step>,
@@ -169,6 +171,7 @@ impl Kernel {
             controls: Slab::default(),
             held: None,
             gates: Gates::new(config.cpu, node_count),
+            machine: None,
             connections: Connections::default(),
             streams: config.streams,
             steps: Slab::default(),
@@ -186,6 +189,12 @@ impl Kernel {
 
     pub(crate) fn is_alive(&self, incarnation: Incarnation) -> bool {
         self.state.borrow().is_alive(incarnation)
+    }
+
+    /// Whether ready tasks wait for the rest of a thread's turn.
+    #[inline]
+    pub(crate) fn is_amid_turn(&self) -> bool {
+        self.state.borrow().machine.as_ref().is_some_and(|machine| machine.is_amid_turn())
     }
 
     /// Spawns a task, or drops it if its incarnation has ended.
@@ -290,6 +299,7 @@ impl State {
         }
         self.timers.reseed(self.now, &mut self.queue, |endpoint| self.endpoints[endpoint as usize].timer_key);
         self.network.reseed(keys);
+        self.machine.iter_mut().for_each(|machine| machine.reseed(&keys));
         self.faults.keys = keys;
         (1..).zip(&mut self.disks).for_each(|(node, disk)| disk.reseed(&keys, node));
     }

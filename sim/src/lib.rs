@@ -82,7 +82,12 @@
 //! timers, wake-ups and disk completions. Afterwards the timers fire first, and the rest follows in order. If the clock
 //! stopped too, timers are postponed by the length of the pause. The configuration or a fault can charge CPU time per
 //! message and byte; a node works serially. Clients do not crash and use no CPU time. *Not modelled:* memory limits,
-//! several cores, the cost of tasks and timers.
+//! the cost of timers.
+//!
+//! **Machine.** By default each node has a machine of its own. [`World::share`] puts all nodes and clients on one.
+//! Their threads then compete for its cores, and messages travel in batches. Links keep their order. Entries, files
+//! and flushes cost CPU time. *Not modelled:* preemption within a turn of an event loop, caches, page faults, and the
+//! computing of a compaction.
 //!
 //! **Order.** Events are ordered by time, then by a tie-break drawn from the seed. Tasks that one event makes ready
 //! also run in a drawn order.
@@ -123,7 +128,7 @@
 //!
 //! [`config`], [`rng`] and `queue`; then [`World`] with `kernel`, `network` (`passage`: one message over
 //! one link, `blocks`: partitions and clogs, `stream`: connections), `stream`, `timer`, `clock`, `gate`
-//! (pauses and computing) and `task`; then `disk` (`device` and `arm`: time, `inode`:
+//! (pauses and computing), `machine` and `task`; then `disk` (`device` and `arm`: time, `inode`:
 //! content, `loss`: what a crash does to it, `tree`: to names, `trouble` and `sector_faults`: faults), `fs`,
 //! `crash_states` and `platter`; then [`fault`].
 //!
@@ -159,6 +164,7 @@ mod fs;
 mod gate;
 mod kernel;
 mod latency;
+mod machine;
 mod network;
 mod platter;
 mod queue;

@@ -31,6 +31,10 @@ impl Purpose {
     pub(crate) const PLACE: Self = Self("place");
     /// A disk's slow spells; the entity is a node.
     pub(crate) const SPELL: Self = Self("spell");
+    /// How long the cores of a shared machine take to wake; there is one entity.
+    pub(crate) const WAKE_UP: Self = Self("wake-up");
+    /// That machine's speed in each spell; there is one entity.
+    pub(crate) const SPEED: Self = Self("speed");
     /// What a disk's faults hit; the entity is a node.
     pub(crate) const TROUBLE: Self = Self("trouble");
     /// Delays of timers; the entity is an endpoint.

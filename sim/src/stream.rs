@@ -87,7 +87,7 @@ impl<M: Hash + WireSize> Inner<M> {
         let ticket = self.segments.borrow_mut().insert(segment);
         // Opening takes one round trip before the first segment may leave.
         let handshake = if opens && !is_handshake { state.round_trip(from, to) } else { 0 };
-        let computing = if state.gates.any() { state.gates.charge(from, state.now, bytes) } else { 0 };
+        let computing = if state.gates.any() { state.charge(from, bytes) } else { 0 };
         self.transmit(state, ticket, handshake + computing);
     }
 }
@@ -113,7 +113,7 @@ impl<M> Inner<M> {
         match passage.fate {
             Fate::Arrives => {
                 segment.phase = Phase::Flying;
-                state.queue.push(arrival, passage.tie, Topic::Stream, ticket);
+                state.dispatch_message((from, to), (arrival, passage.tie), Topic::Stream, ticket);
             }
             fate => {
                 state.lose(segment.id, fate);
@@ -279,7 +279,7 @@ impl<M> Inner<M> {
         state.stats.messages_delivered += 1;
         state.show(|_| Sight::Delivered { id, to: to_address });
         if state.gates.any() {
-            state.gates.charge(to, state.now, bytes);
+            state.charge(to, bytes);
         }
         Some(Event::Message { to: to_address, from: from_address, message })
     }

@@ -171,7 +171,7 @@ impl<M> World<M> {
     pub fn next(&self, until: Time) -> Option<Event<M>> {
         let kernel = self.kernel();
         loop {
-            if !kernel.tasks.is_idle() || kernel.holding.get() {
+            if !kernel.tasks.is_idle() && !kernel.is_amid_turn() || kernel.holding.get() {
                 kernel.run_tasks();
                 if kernel.holding.get()
                     && let Some((node, n)) = kernel.break_reached()
@@ -486,7 +486,7 @@ impl<M: Clone + Hash + WireSize> Inner<M> {
         let hash = content_hash(&message);
         state.stats.messages_sent += 1;
         state.stats.message_bytes_sent += bytes as u64;
-        let computing = if state.gates.any() { state.gates.charge(from, state.now, bytes) } else { 0 };
+        let computing = if state.gates.any() { state.charge(from, bytes) } else { 0 };
         let leaves = state.now.0 + computing;
         let arrival = Time(leaves.saturating_add(passage.latency));
         let fate = match passage.fate {
@@ -520,7 +520,7 @@ impl<M: Clone + Hash + WireSize> Inner<M> {
         }
         if passage.fate == Fate::Arrives {
             let ticket = self.transit.borrow_mut().insert(Transit { id, from, to, hash, bytes, message });
-            state.queue.push(arrival, passage.tie, Topic::Message, ticket);
+            state.dispatch_message((from, to.endpoint), (arrival, passage.tie), Topic::Message, ticket);
         } else {
             state.lose(id, passage.fate);
         }
@@ -583,7 +583,7 @@ impl<M> Inner<M> {
             state.acting = Some(to.endpoint);
             state.show(|state| Sight::Delivered { id, to: state.address(to.endpoint) });
             if state.gates.any() {
-                state.gates.charge(to.endpoint, state.now, bytes);
+                state.charge(to.endpoint, bytes);
             }
         }
         // Moved last, and so only once: it is by far the largest part.

@@ -4,6 +4,7 @@ mod crash_states;
 mod disk;
 mod disk_faults;
 mod keyed;
+mod machine;
 mod network;
 mod process;
 mod streams;

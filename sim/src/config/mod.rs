@@ -2,6 +2,7 @@
 
 mod disk;
 mod latency;
+mod machine;
 mod net;
 
 use std::time::Duration;
@@ -15,6 +16,7 @@ pub use self::disk::{
     Submission, Volume, disk_profile,
 };
 pub use self::latency::{Latency, NotQuantiles, Quantiles};
+pub use self::machine::Machine;
 pub use self::net::{
     Bandwidth, LinkRule, Links, NET_PROFILES, NetConfig, StreamConfig, Weather, net_profile,
 };

@@ -53,6 +53,7 @@ impl State {
         }
         request.done = true;
         let (node, number, waker) = (request.node, request.number, request.waker.take());
+        let is_flush = matches!(request.work, Work::Flush { .. } | Work::SyncDir { .. });
         request.work.take_effect(&mut disk.tree);
         if request.abandoned {
             self.requests.remove(ticket);
@@ -65,8 +66,10 @@ impl State {
         self.trace(|state| format!("done {} disk request {number}", state.address(node)));
         self.show(|state| Sight::DiskDone(state.address(node)));
         if self.gates.any() && self.gates.is_shut(node, self.now) {
-            if let Some(waker) = waker {
-                self.hold(node, Pending::Wake(waker));
+            match waker {
+                Some(waker) if is_flush && self.machine.is_some() => self.flushed(node, waker),
+                Some(waker) => self.hold(node, Pending::Wake(waker)),
+                None => {}
             }
             return None;
         }

@@ -1,0 +1,199 @@
+//! Nodes and clients on one machine. Only the cost that a test names takes time.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use contract::{Address, ClientId, Env, File, Fs, NodeId, OpenMode, Seed, Time, WireSize};
+use seedbed_sim::config::{DiskConfig, Latency, Machine, NetConfig};
+use seedbed_sim::fault::Pause;
+use seedbed_sim::{Event, Fault, World, WorldConfig};
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Number(u64);
+
+impl WireSize for Number {
+    fn wire_size(&self) -> usize {
+        8
+    }
+}
+
+const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const CLIENTS: [ClientId; 2] = [ClientId(1), ClientId(2)];
+const MS: Duration = Duration::from_millis(1);
+const SCATTERED: Latency = Latency::Uniform { min: MS, max: Duration::from_millis(40) };
+
+fn world_of(config: WorldConfig, cores: u16, costs: impl FnOnce(&mut Machine)) -> World<Number> {
+    let (world, mut machine) =
+        (World::new(&WorldConfig { nodes: 3, clients: 2, ..config }), Machine::new(cores));
+    costs(&mut machine);
+    world.share(machine);
+    world
+}
+
+fn world(cores: u16, costs: impl FnOnce(&mut Machine)) -> World<Number> {
+    world_of(WorldConfig::default(), cores, costs)
+}
+
+/// Runs to the end. Returns the numbers that arrive, each with its millisecond.
+fn arrivals(world: &World<Number>) -> Vec<(u64, u64)> {
+    let number = |event| match event {
+        Event::Message { message: Number(number), .. } => (number, world.now().0 / 1_000_000),
+        other => panic!("{other:?} is no message"),
+    };
+    std::iter::from_fn(|| world.next(Time::FAR).map(number)).collect()
+}
+
+/// Each node writes so many KiB and flushes them. Returns the nanoseconds at which the flushes end.
+fn flushes(world: &World<Number>, kibs: &[u64], allocates: bool) -> Vec<u64> {
+    let ends = Rc::<RefCell<Vec<u64>>>::default();
+    for (node, kib) in NODES.into_iter().zip(kibs.iter().copied()) {
+        let (env, fs, ends) = (world.env(node), world.fs(node), Rc::clone(&ends));
+        world.env(node).spawn(async move {
+            let file = fs.open("file", OpenMode::Create).await.expect("it opens");
+            let written = match allocates {
+                true => file.allocate(kib << 10).await,
+                false => file.write_at(0, vec![1; (kib << 10) as usize]).await.0,
+            };
+            written.and(file.sync_data().await).expect("nothing fails");
+            ends.borrow_mut().push(env.now().0);
+        });
+    }
+    arrivals(world);
+    ends.take()
+}
+
+#[test]
+fn threads_take_turns_on_too_few_cores() {
+    let last = |cores| {
+        let world = world(cores, |machine| machine.per_packet = MS);
+        NODES.into_iter().for_each(|node| world.env(node).send(CLIENTS[0].into(), Number(0)));
+        arrivals(&world)[2].1
+    };
+    assert_eq!([1, 2, 3].map(last), [3, 2, 1]);
+}
+
+#[test]
+fn all_clients_are_one_thread() {
+    let world = world(8, |machine| machine.per_packet = MS);
+    CLIENTS.into_iter().for_each(|client| world.env(client).send(NODES[0].into(), Number(client.0.into())));
+    assert_eq!(arrivals(&world), [(1, 1), (2, 2)]);
+}
+
+#[test]
+fn messages_of_a_turn_share_a_packet_for_each_receiver() {
+    let world = world(8, |machine| machine.per_packet = MS);
+    (0..4).for_each(|number| world.env(NODES[0]).send(NODES[1 + number % 2].into(), Number(number as u64)));
+    assert_eq!(arrivals(&world), [(0, 1), (2, 1), (1, 2), (3, 2)]);
+}
+
+#[test]
+fn packets_keep_their_order() {
+    let world = world_of(
+        WorldConfig { net: NetConfig::with_latency(SCATTERED), ..WorldConfig::default() },
+        2,
+        |_| {},
+    );
+    for number in 0..50 {
+        world.env(NODES[0]).send(NODES[1].into(), Number(number));
+        assert_eq!(world.next(world.now() + MS / 100), None);
+    }
+    assert!(arrivals(&world).iter().map(|(number, _)| *number).eq(0..50));
+}
+
+#[test]
+fn tasks_wait_for_the_whole_turn_and_delay_its_packets() {
+    let world = world(2, |machine| machine.per_entry = MS);
+    (0..5).for_each(|number| world.env(NODES[0]).send(NODES[1].into(), Number(number)));
+    let handled = Rc::new(RefCell::new(0));
+    for _ in 0..5 {
+        world.next(Time::FAR).expect("a message");
+        *handled.borrow_mut() += 1;
+        let (env, handled) = (world.env(NODES[1]), Rc::clone(&handled));
+        world.env(NODES[1]).spawn(async move {
+            env.computed(0).await;
+            env.send(NODES[0].into(), Number(*handled.borrow()));
+        });
+    }
+    assert_eq!(arrivals(&world), [(5, 5); 5]);
+}
+
+#[test]
+fn a_busy_thread_does_not_starve_another() {
+    let world = world(1, |machine| machine.per_packet = MS);
+    let [busy, other, _] = NODES.map(|node| world.env(node));
+    busy.send(NODES[0].into(), Number(0));
+    other.send(NODES[2].into(), Number(1));
+    while let Some(Event::Message { to, .. }) = world.next(Time::ZERO + 100 * MS) {
+        if to == Address::from(NODES[2]) {
+            return;
+        }
+        busy.send(to, Number(0));
+    }
+    panic!("the other never ran");
+}
+
+#[test]
+fn only_a_core_that_sleeps_must_wake_up() {
+    let world = world(1, |machine| (machine.wake_up, machine.per_switch) = (Latency::Constant(10 * MS), MS));
+    let took = |idle: Duration| {
+        assert_eq!(world.next(world.now() + idle), None);
+        let sent = world.now().0 / 1_000_000;
+        world.env(NODES[0]).send(NODES[1].into(), Number(0));
+        arrivals(&world)[0].1 - sent
+    };
+    assert_eq!([Duration::ZERO, MS, Duration::ZERO].map(took), [2, 12, 2]);
+}
+
+#[test]
+fn cpu_times_vary_in_spells() {
+    let world = world(2, |machine| (machine.per_packet, machine.slowdown) = (MS, 4.0));
+    let took = |spell: u32| {
+        let sent = Time::ZERO + 50 * spell * MS;
+        assert_eq!(world.next(sent), None);
+        world.env(NODES[0]).send(NODES[1].into(), Number(0));
+        world.next(Time::FAR).expect("it arrives");
+        world.now().since(sent).as_secs_f64() * 1e3
+    };
+    let mut factors = Vec::from_iter((0..4000).map(took));
+    factors.sort_by(f64::total_cmp);
+    assert!(
+        (0.95..1.05).contains(&factors[2000]) && (3.5..4.5).contains(&factors[3960]),
+        "{}",
+        factors[3960]
+    );
+}
+
+#[test]
+fn files_cost_cpu_time_and_queue_for_one_disk() {
+    let millis = |ends: Vec<u64>| Vec::from_iter(ends.into_iter().map(|end| end / 1_000_000));
+    for allocates in [false, true] {
+        let ends = |costs: fn(&mut Machine)| millis(flushes(&world(8, costs), &[4, 4], allocates));
+        assert_eq!(ends(|machine| machine.per_file_kib = MS), [4, 4]);
+        assert_eq!(ends(|machine| machine.per_flushed_kib = MS), [4, 8]);
+        assert_eq!(ends(|machine| (machine.per_flushed_kib, machine.per_flush) = (MS, 3 * MS)), [7, 11]);
+    }
+}
+
+#[test]
+fn flushes_that_overlap_are_slow_together() {
+    let config = |seed| {
+        let usual = WorldConfig::default();
+        WorldConfig { seed: Seed(seed), disk: DiskConfig { flush: SCATTERED, ..usual.disk }, ..usual }
+    };
+    let ends =
+        (0..20).map(|seed| BTreeSet::from_iter(flushes(&world_of(config(seed), 8, |_| {}), &[0; 3], true)));
+    let ends = BTreeSet::from_iter(ends);
+    assert!(ends.len() == 20 && ends.iter().all(|ends| ends.len() == 1), "{ends:?}");
+}
+
+#[test]
+fn a_paused_node_takes_no_turn_and_holds_no_core() {
+    let world = world(1, |machine| machine.per_packet = MS);
+    let pause = world.inject(&Fault::Pause(Pause { node: NODES[1], clock_stops: false }));
+    [1, 2].into_iter().for_each(|to| world.env(NODES[0]).send(NODES[to].into(), Number(to as u64)));
+    assert_eq!(arrivals(&world), [(2, 2)]);
+    world.recover(pause);
+    assert_eq!(arrivals(&world), [(1, 2)]);
+}
