@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use contract::{
     Batch, Durability, Engine, Entry, Env, Mark, Packet, Replica, Request, RequestId, Service, Standing,
+    WireSize,
 };
 use host::{Outgoing, Work};
 
@@ -59,9 +60,11 @@ where
             let answer = service.apply(entry, &store, &mut batch).await?;
             self.inner.setup.observer.writes(self.inner.setup.cluster.me, entry.mark.index, &batch);
             snapshot::put_applied_mark(&mut batch, entry.mark);
+            let bytes = entry.wire_size() + batch.bytes() + answer.as_ref().map_or(0, WireSize::wire_size);
             store.write(batch, Durability::Lazy).await?;
             self.inner.setup.observer.applied(self.inner.setup.cluster.me, entry);
             self.applied(entry.mark, answer);
+            self.inner.setup.env.computed(bytes).await;
         }
         self.after_applying();
         Ok(())
@@ -95,7 +98,9 @@ where
         };
         self.inner.setup.observer.queried(self.inner.setup.cluster.me, from, seq, applied);
         let answer = service.query(&op, &store).await?;
+        let bytes = op.wire_size() + answer.wire_size();
         self.inner.respond(from, seq, Ok(answer));
+        self.inner.setup.env.computed(bytes).await;
         Ok(())
     }
 

@@ -3,4 +3,5 @@
 mod alone;
 mod coalesce;
 mod common;
+mod snapshot;
 mod streams;

@@ -13,7 +13,7 @@ use contract::{DirLock, File, Fs, FsError, OpenMode};
 use futures::lock::Mutex;
 use storage::{StdFile, StdFs};
 
-use crate::paced::Pace;
+use crate::pace::Pace;
 
 /// The folder, with slow calls on tokio's pool of threads.
 pub(crate) fn folder(root: &Path) -> StdFs {

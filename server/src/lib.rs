@@ -19,7 +19,7 @@ mod error;
 mod identity;
 mod links;
 mod metrics;
-mod paced;
+mod pace;
 mod peers;
 mod redis;
 mod replica;

@@ -8,7 +8,7 @@ use contract::{
 };
 use node::{HostError, HostStats, Server, Setup};
 use protocols::multi::Multi;
-use protocols::{MultiPaxos, Raft, Vr, Zab};
+use protocols::{MultiPaxos, MultiService, Raft, Vr, Zab};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -18,7 +18,6 @@ use crate::config::{Config, engine_options};
 use crate::disk::Disk;
 use crate::error::ServerError;
 use crate::identity::Identity;
-use crate::paced::Paced;
 use crate::watch::Watch;
 use crate::wire::{Frame, WireError};
 use crate::world::World;
@@ -77,9 +76,8 @@ where
     let cluster = Cluster { bugs: config.bugs, ..Cluster::new(identity.node, identity.nodes, options) };
     let (engine, options) = (engine_options(&identity.engine, config.bugs)?, config.host_options());
     Ok(Box::new(move |env: World, fs, observer| {
-        let service = Paced(env.pace.clone());
         let setup = Setup::<R, AnyEngine<Disk>, _> { cluster, env, fs, engine, options, observer };
-        Box::new(Server::start([(setup, service)].into_iter(), None))
+        Box::new(Server::start([(setup, MultiService)].into_iter(), None))
     }))
 }
 
@@ -97,7 +95,9 @@ pub(crate) trait Running {
     fn stats(&self) -> HostStats;
 }
 
-impl<R: Replica<Message: Serialize + DeserializeOwned>> Running for Server<R, Paced, AnyEngine<Disk>, World> {
+impl<R: Replica<Message: Serialize + DeserializeOwned>> Running
+    for Server<R, MultiService, AnyEngine<Disk>, World>
+{
     fn on_frame(&self, from: NodeId, payload: &[u8]) -> Result<Option<Frame<()>>, WireError> {
         Ok(match Frame::read(payload)? {
             Frame::Message(message) => {

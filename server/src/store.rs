@@ -12,7 +12,7 @@ use crate::config::engine_options;
 use crate::disk::{Disk, create_folder};
 use crate::error::ServerError;
 use crate::identity;
-use crate::paced::Pace;
+use crate::pace::Pace;
 
 /// A store that is open, and locked against other processes.
 pub struct Store {

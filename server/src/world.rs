@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use crate::identity::Identity;
 use crate::links::Link;
-use crate::paced::Pace;
+use crate::pace::{Pace, STEP_BYTES};
 use crate::sessions::{Sessions, owner};
 use crate::timers::Timers;
 use crate::wire::Frame;
@@ -133,6 +133,6 @@ impl<M: Serialize> Env<Packet<M, Multi, Outcome>> for World {
     }
 
     fn computed(&self, bytes: usize) -> impl Future<Output = ()> {
-        self.pace.spend(bytes)
+        self.pace.spend(STEP_BYTES + bytes)
     }
 }

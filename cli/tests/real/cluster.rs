@@ -10,7 +10,6 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::{Client, N1, Servers, eventually, launch};
 use crate::command::{Place, ROOT};
 
-/// Heartbeats are so frequent that a request for the snapshot is repeated while it is being taken.
 #[test]
 fn a_node_that_lags_gets_a_snapshot_while_clients_write() {
     for (protocol, engine, beat) in [

@@ -1,0 +1,27 @@
+//! Pauses in long computations, for the other tasks.
+//!
+//! An engine whose data is cached never waits. A long queue of entries, a compaction or a snapshot would then delay
+//! heartbeats, and large answers would pile up unsent.
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+/// The work between two pauses, in bytes.
+const TURN_BYTES: usize = 256 << 10;
+/// What an entry, a read or a pair of a snapshot counts as, besides its bytes.
+pub(crate) const STEP_BYTES: usize = 512;
+
+/// The work since the last pause. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct Pace(Rc<Cell<usize>>);
+
+impl Pace {
+    /// Counts work, and lets sockets and timers have their turn if it is time.
+    pub(crate) async fn spend(&self, bytes: usize) {
+        self.0.update(|spent| spent + bytes);
+        if self.0.get() > TURN_BYTES {
+            self.0.set(0);
+            tokio::task::yield_now().await;
+        }
+    }
+}
