@@ -71,7 +71,7 @@ pub(crate) fn report(
             "{} of {} on {}, {}",
             counted(world.nodes.into(), "node"),
             plan.protocol,
-            plan.engine,
+            plan.engine_alone(),
             counted(world.clients.into(), "client")
         ),
     );

@@ -38,8 +38,8 @@ type PacketOf<R> = node::PacketOf<R, AnyService>;
 type Env<R> = SimEnv<PacketOf<R>>;
 type Server<R> = node::Server<R, AnyService, AnyEngine, Env<R>>;
 
-/// The size of one segment of a node's journal.
-const SEGMENT_BYTES: u64 = 256 * 1024;
+/// The size of one segment of a node's journal, unless the plan says.
+const SEGMENT_BYTES: usize = 256 * 1024;
 /// How many entries a node applies before it flushes its engine, unless the plan says.
 const FLUSH_EVERY: usize = 256;
 /// The size of one part of a snapshot.
@@ -89,7 +89,7 @@ impl<R: Replica> Arena<R> {
         group: GroupId,
         watch: &Rc<Watch<R>>,
     ) -> (Setup<R, AnyEngine, Env<R>>, AnyService) {
-        let bugs = self.plan.bugs;
+        let (bugs, sizes) = (self.plan.bugs, engine::sizes(&self.plan));
         let mut cluster = Cluster::new(node, self.plan.world.nodes, self.options.clone());
         cluster.group = group;
         cluster.founders = self.plan.founders();
@@ -100,8 +100,11 @@ impl<R: Replica> Arena<R> {
             fs: self.world.fs(node),
             engine: self.engine,
             options: HostOptions {
-                journal: JournalOptions { segment_bytes: SEGMENT_BYTES, bugs },
-                flush_every: engine::sizes(&self.plan).flush_every.unwrap_or(FLUSH_EVERY) as u64,
+                journal: JournalOptions {
+                    segment_bytes: sizes.journal.unwrap_or(SEGMENT_BYTES) as u64,
+                    bugs,
+                },
+                flush_every: sizes.flush_every.unwrap_or(FLUSH_EVERY) as u64,
                 chunk_bytes: CHUNK_BYTES,
                 waiting_requests: WAITING_REQUESTS,
             },
@@ -489,6 +492,9 @@ fn run_once<R: Replica>(
     let profile = R::profile(&protocol);
     let operators = u16::try_from(chores(plan).len()).expect("a database has a few chores");
     let world = World::new(&WorldConfig { clients: plan.world.clients + operators, ..plan.world.clone() });
+    if let Some(machine) = plan.machine() {
+        world.share(machine);
+    }
     if let Some(trace) = options.trace {
         world.set_trace(trace);
     }

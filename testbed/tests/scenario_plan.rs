@@ -284,6 +284,7 @@ fn the_schema_knows_every_key_and_requires_none_but_the_name() {
             "expect",
             "fault",
             "faults",
+            "machine",
             "name",
             "net",
             "row",

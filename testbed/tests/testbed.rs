@@ -8,6 +8,7 @@ mod explored;
 mod fault_errors;
 mod faults;
 mod limits;
+mod machine;
 mod matrix;
 mod monitors;
 mod released;

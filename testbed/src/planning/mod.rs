@@ -14,7 +14,7 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use runner::cost::COSTS;
-use sim::config::{self, Bandwidth, CpuConfig, DiskConfig, LinkRule, NetConfig, WorldConfig};
+use sim::config::{self, Bandwidth, CpuConfig, DiskConfig, LinkRule, Machine, NetConfig, WorldConfig};
 use sim::rng::{Keys, Purpose};
 
 use schedule::Faults;
@@ -172,9 +172,13 @@ impl Scenario {
 
     fn engine(&self, choices: Choices) -> EnginePlan<'static> {
         let given = &self.file.engine;
-        let sizes =
-            [("engine.page", &given.page), ("engine.level", &given.level), ("engine.cache", &given.cache)];
-        let [page, level, cache] =
+        let sizes = [
+            ("engine.page", &given.page),
+            ("engine.level", &given.level),
+            ("engine.cache", &given.cache),
+            ("engine.journal", &given.journal),
+        ];
+        let [page, level, cache, journal] =
             sizes.map(|(path, size)| Some(choices.make(path, &size.as_ref()?.value).0 as usize));
         EnginePlan {
             name: choices.make("cluster.engine", &self.file.cluster.engine).text,
@@ -185,7 +189,30 @@ impl Scenario {
                 .flush_every
                 .as_ref()
                 .map(|it| choices.make("engine.flush-every", &it.value) as usize),
+            journal,
+            machine: self.machine(choices),
         }
+    }
+
+    fn machine(&self, choices: Choices) -> Option<Machine> {
+        let given = &self.file.machine.as_ref()?.value;
+        let mut machine = Machine::new(choices.make("machine.cores", &given.cores.value));
+        let costs = [
+            ("machine.per-switch", &given.per_switch, &mut machine.per_switch),
+            ("machine.per-packet", &given.per_packet, &mut machine.per_packet),
+            ("machine.per-entry", &given.per_entry, &mut machine.per_entry),
+            ("machine.per-flush", &given.per_flush, &mut machine.per_flush),
+            ("machine.per-file-kib", &given.per_file_kib, &mut machine.per_file_kib),
+            ("machine.per-flushed-kib", &given.per_flushed_kib, &mut machine.per_flushed_kib),
+        ];
+        for (path, given, field) in costs {
+            *field = choices.make(path, &given.value);
+        }
+        if let Some(given) = &given.wake_up {
+            machine.wake_up = latency("machine.wake-up", &given.value, choices);
+        }
+        machine.slowdown = choices.make("machine.slowdown", &given.slowdown.value).0;
+        Some(machine)
     }
 
     fn transactions(&self, choices: Choices) -> Option<TransactionPlan> {

@@ -3,11 +3,13 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use sim::config::Machine;
+
 use super::decode::At;
 use super::diagnostic::Problems;
 use super::fault::{self, FaultSpec, SwarmSpec};
 use super::latency::Latency;
-use super::scalar::{Drawn, Scalar, Size};
+use super::scalar::{Drawn, Factor, Scalar, Size};
 use super::sections::{Cluster, File, Workload};
 use crate::Recorded;
 use crate::limits::{self, Load};
@@ -47,6 +49,12 @@ pub(super) fn check(file: &File, problems: &mut Problems) -> (Vec<FaultSpec>, Op
     if let Some(entries) = &file.engine.flush_every {
         at_least(entries, 1, "a flush follows at least one entry", problems);
     }
+    if let Some(journal) = &file.engine.journal {
+        let [least, most] =
+            [EnginePlan::JOURNALS.start(), EnginePlan::JOURNALS.end()].map(|it| Size(*it as u64));
+        within(journal, least..=most, "a journal's segment has 1KiB to 64MiB", problems);
+    }
+    check_machine(file, problems);
     if let Some(page) = file.engine.page.as_ref().filter(|page| !is_power_of_two(page, EnginePlan::PAGES)) {
         let help = "for example \"4KiB\", or { one_of = [\"512B\", \"4KiB\"] }";
         problems.add_with_help::<()>(page.span.clone(), "a page is a power of two from 512B to 32KiB", help);
@@ -185,6 +193,33 @@ fn at_least<T: Scalar>(field: &At<Drawn<T>>, least: T, law: &str, problems: &mut
     if field.value.min() < least {
         problems.add::<()>(field.span.clone(), law);
     }
+}
+
+fn within<T: Scalar>(given: &At<Drawn<T>>, allowed: RangeInclusive<T>, law: &str, problems: &mut Problems) {
+    if !allowed.contains(&given.value.min()) || !allowed.contains(&given.value.max()) {
+        problems.add::<()>(given.span.clone(), law);
+    }
+}
+
+fn check_machine(file: &File, problems: &mut Problems) {
+    let Some(At { value: given, span }) = &file.machine else { return };
+    if registry::is_program(file.cluster.protocol.text) {
+        let help = "remove [machine]; [cpu] gives a program's messages a cost";
+        problems.add_with_help::<()>(span.clone(), "only protocols can share a machine", help);
+    }
+    at_least(&given.cores, 1, "a machine has at least one core", problems);
+    let of_cpu =
+        [&given.per_switch, &given.per_packet, &given.per_entry, &given.per_flush, &given.per_file_kib];
+    for cost in of_cpu.into_iter().chain([&given.per_flushed_kib]) {
+        within(cost, Duration::ZERO..=Machine::COST_MAX, "a machine's cost is at most 1s", problems);
+    }
+    within(
+        &given.slowdown,
+        Factor(1.0)..=Factor(Machine::SLOWDOWN_MAX),
+        "a slowdown is from 1 to 100",
+        problems,
+    );
+    given.wake_up.iter().for_each(|latency| check_latency(latency, problems));
 }
 
 fn check_latency(latency: &At<Latency>, problems: &mut Problems) {

@@ -40,6 +40,8 @@ section! {
         "clock" clock: Clock = "{}",
         /// CPU cost of messages. Zero by default.
         "cpu" cpu: Cpu = "{}",
+        /// One machine for all nodes and clients. Without it, each has a machine of its own.
+        "machine" machine: Option<At<Machine>>,
         /// The client workloads. By default there is one, with default settings.
         "workload" workloads: Vec<At<Workload>> = "[{}]",
         /// Faults triggered by time or state.
@@ -122,6 +124,8 @@ section! {
         "cache" cache: Option<At<Drawn<Size>>>,
         /// Entries applied between two flushes. Only flushed entries can leave the log. The default is 256.
         "flush-every" flush_every: Option<At<Drawn<u32>>>,
+        /// Size of a segment of the server's journal, from 1KiB to 64MiB. The default is 256KiB.
+        "journal" journal: Option<At<Drawn<Size>>>,
     }
 
     /// A sharded, transactional store. Each shard is a replica group.
@@ -225,6 +229,28 @@ section! {
         "per-message" per_message: Drawn<Duration> = "0s",
         /// CPU time per KiB sent or received.
         "per-kib" per_kib: Drawn<Duration> = "0s",
+    }
+
+    /// A shared machine. Each cost is at most 1s.
+    Machine {
+        /// Number of cores.
+        "cores" cores: At<Drawn<u16>> = "2",
+        /// Delay until a sleeping core runs again. None by default.
+        "wake-up" wake_up: Option<At<Latency>>,
+        /// CPU time whenever a thread gets a core.
+        "per-switch" per_switch: At<Drawn<Duration>> = "0s",
+        /// CPU time per packet. Messages that leave together for one receiver share a packet.
+        "per-packet" per_packet: At<Drawn<Duration>> = "0s",
+        /// CPU time to apply a log entry or serve a read.
+        "per-entry" per_entry: At<Drawn<Duration>> = "0s",
+        /// CPU time per flush.
+        "per-flush" per_flush: At<Drawn<Duration>> = "0s",
+        /// CPU time per KiB of files written or allocated. Removing costs a quarter.
+        "per-file-kib" per_file_kib: At<Drawn<Duration>> = "0s",
+        /// Disk time per KiB flushed. All nodes queue for one disk.
+        "per-flushed-kib" per_flushed_kib: At<Drawn<Duration>> = "0s",
+        /// Multiplier of all CPU times in the slowest of 100 spells, from 1 to 100. A spell lasts 50ms.
+        "slowdown" slowdown: At<Drawn<Factor>> = "1",
     }
 
     /// A client workload.

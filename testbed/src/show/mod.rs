@@ -73,7 +73,7 @@ pub fn chapter(plan: &Plan, report: &Report, reproduce: String) -> Chapter {
     }
     chapter.reproduce = reproduce;
     let has_engine = crate::registry::by_name(&plan.protocol).is_some_and(|known| known.replicates);
-    let engine = if has_engine { format!(" on {}", plan.engine) } else { String::new() };
+    let engine = if has_engine { format!(" on {}", plan.engine_alone()) } else { String::new() };
     chapter.facts = vec![
         ("Nodes", format!("{} × {}{engine}", plan.world.nodes, plan.protocol)),
         ("Answered", format!("{} of {}", report.operations.answered, report.operations.invoked)),

@@ -204,5 +204,6 @@ fn world(plan: &Plan) -> Vec<Plan> {
     steps.push(changed(plan, |plan| plan.world.clock_skew = Duration::ZERO));
     steps.push(changed(plan, |plan| plan.world.clock_drift_ppm = 0));
     steps.push(changed(plan, |plan| plan.world.cpu = CpuConfig::default()));
+    steps.extend(plan.machine().map(|_| Plan { engine: plan.engine_alone().to_owned(), ..plan.clone() }));
     steps
 }

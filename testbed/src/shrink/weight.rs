@@ -90,7 +90,8 @@ fn world(plan: &Plan) -> u64 {
         + world.links.len() as u64
         + u64::from(!world.clock_skew.is_zero())
         + u64::from(world.clock_drift_ppm > 0)
-        + u64::from(!world.cpu.is_free());
+        + u64::from(!world.cpu.is_free())
+        + u64::from(plan.machine().is_some());
     let options = plan.options.as_object().map_or(0, |options| options.len() as u64);
     u64::from(world.nodes) * NODE + (irregular + plan.zones.len() as u64) * IRREGULAR + options * CHOICE
 }
