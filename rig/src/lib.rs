@@ -5,13 +5,14 @@
 //!
 //! **Invariant:** a cluster uses only loopback ports that this process holds.
 //!
-//! Reading order: [`client`], [`cluster`], then [`torture`], or [`load`] and [`calibrate`].
+//! Reading order: [`client`], [`cluster`], then [`torture`], or [`load`], [`disk`] and [`sample`].
 
-pub mod calibrate;
 pub mod client;
 pub mod cluster;
+pub mod disk;
 pub mod load;
 mod proxy;
+pub mod sample;
 pub mod torture;
 
 use std::io;

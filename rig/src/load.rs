@@ -3,16 +3,15 @@
 use std::cell::RefCell;
 use std::io;
 use std::net::SocketAddr;
-use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{EventKind, History, Outcome, Time};
-use hdrhistogram::Histogram;
+use cpu_time::ProcessTime;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use crate::client::{Connection, Reply};
+use crate::sample::Sample;
 
 /// The keys of a load, chosen uniformly.
 pub const KEYS: u32 = 1000;
@@ -20,6 +19,8 @@ pub const KEYS: u32 = 1000;
 pub const VALUE_BYTES: usize = 256;
 /// Operations in this first share of the time are not counted.
 const WARM_UP: f64 = 0.1;
+/// Longer than an idle core polls: up to 200 µs in a guest (Linux, `Documentation/virt/guest-halt-polling.rst`).
+const PAUSE: Duration = Duration::from_micros(300);
 
 /// What the clients do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +48,32 @@ impl Client for Connection {
     }
 }
 
+/// A client that only sends `PING`, whatever the work.
+#[derive(Debug)]
+pub struct Pinger(pub Connection);
+
+impl Client for Pinger {
+    async fn call(&mut self, _: Work, _: &[u8], _: &[u8]) -> io::Result<()> {
+        self.0.call(&[b"PING"]).await.map(drop)
+    }
+}
+
+impl Pinger {
+    /// Pings for so long, and blocks the thread before each ping, so that idle cores go to sleep.
+    pub async fn between_pauses(&mut self, time: Duration) -> io::Result<Sample> {
+        let (began, mut sample) = (Instant::now(), Sample::default());
+        while sample.time < time {
+            #[expect(clippy::disallowed_methods, reason = "tokio sleeps whole milliseconds")]
+            std::thread::sleep(PAUSE);
+            let sent = Instant::now();
+            self.0.call(&[b"PING"]).await?;
+            sample.record(sent.elapsed());
+            sample.time = began.elapsed();
+        }
+        Ok(sample)
+    }
+}
+
 /// Opens a connection for each client.
 pub async fn connect(address: SocketAddr, clients: usize) -> io::Result<Vec<Connection>> {
     let mut connections = Vec::with_capacity(clients);
@@ -56,76 +83,36 @@ pub async fn connect(address: SocketAddr, clients: usize) -> io::Result<Vec<Conn
     Ok(connections)
 }
 
-/// The speed under a load.
-#[derive(Clone, Copy, Debug)]
-pub struct Speed {
-    /// Operations per second.
-    pub rate: f64,
-    /// The median latency.
-    pub p50: Duration,
-    /// The 90th percentile.
-    pub p90: Duration,
-    /// The 99th percentile.
-    pub p99: Duration,
-}
-
-fn histogram() -> Histogram<u64> {
-    Histogram::new(3).expect("three digits are allowed")
-}
-
-impl Speed {
-    fn of(nanos: &Histogram<u64>, time: Duration) -> Self {
-        let [p50, p90, p99] =
-            [0.5, 0.9, 0.99].map(|share| Duration::from_nanos(nanos.value_at_quantile(share)));
-        Self { rate: nanos.len() as f64 / time.as_secs_f64(), p50, p90, p99 }
-    }
-
-    /// The speed of the operations of a history that were answered within some time.
-    pub fn of_history<O, R>(history: &History<O, R>, counted: Range<Duration>) -> Self {
-        let (mut invoked, mut nanos) = (Vec::new(), histogram());
-        for event in history.events() {
-            match event.kind {
-                EventKind::Invoke(_) => invoked.push(event.time),
-                EventKind::Return(Outcome::Ok(_)) if counted.contains(&event.time.since(Time::ZERO)) => {
-                    nanos += event.time.0 - invoked[event.op.0 as usize].0;
-                }
-                EventKind::Return(_) => {}
-            }
-        }
-        Self::of(&nanos, counted.end - counted.start)
-    }
-}
-
-/// Runs the clients for so long.
+/// Runs the clients for so long. They stay connected.
 ///
 /// # Errors
 /// The first error of any client.
-pub async fn run(clients: Vec<impl Client>, work: Work, time: Duration) -> io::Result<Speed> {
-    let latencies = Rc::new(RefCell::new(histogram()));
+pub async fn run(clients: &mut Vec<impl Client>, work: Work, time: Duration) -> io::Result<Sample> {
+    let sample = Rc::new(RefCell::new(Sample::default()));
     let (began, mut tasks) = (Instant::now(), JoinSet::new());
     let counted = began + time.mul_f64(WARM_UP)..began + time;
-    for (mut client, seed) in clients.into_iter().zip(0..) {
-        let (latencies, counted) = (Rc::clone(&latencies), counted.clone());
+    for mut client in clients.drain(..) {
+        let (sample, counted) = (Rc::clone(&sample), counted.clone());
         tasks.spawn_local(async move {
-            let mut random = fastrand::Rng::with_seed(seed);
-            let value: Vec<u8> = (0..VALUE_BYTES).map(|_| random.alphanumeric() as u8).collect();
+            let value: Vec<u8> = (0..VALUE_BYTES).map(|_| fastrand::alphanumeric() as u8).collect();
             let mut sent = Instant::now();
             while sent < counted.end {
-                client.call(work, format!("k{}", random.u32(..KEYS)).as_bytes(), &value).await?;
+                client.call(work, format!("k{}", fastrand::u32(..KEYS)).as_bytes(), &value).await?;
                 let answered = Instant::now();
                 if counted.contains(&answered) {
-                    latencies
-                        .borrow_mut()
-                        .record((answered - sent).as_nanos() as u64)
-                        .map_err(io::Error::other)?;
+                    sample.borrow_mut().record(answered - sent);
                 }
                 sent = answered;
             }
-            io::Result::Ok(())
+            io::Result::Ok(client)
         });
     }
+    sleep_until(counted.start).await;
+    let cpu = ProcessTime::try_now()?;
     while let Some(ended) = tasks.join_next().await {
-        ended??;
+        clients.push(ended??);
     }
-    Ok(Speed::of(&latencies.borrow(), counted.end - counted.start))
+    let mut sample = sample.take();
+    (sample.time, sample.cpu) = (counted.end - counted.start, cpu.try_elapsed()?);
+    Ok(sample)
 }

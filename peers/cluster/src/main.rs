@@ -12,9 +12,10 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use etcd::Etcd;
-use rig::calibrate::{self, Flush};
+use rig::disk::{self, Flush};
 use rig::cluster::{Cluster, Launch};
-use rig::load::{self, KEYS, Speed, VALUE_BYTES, Work};
+use rig::load::{self, KEYS, VALUE_BYTES, Work};
+use rig::sample::Speed;
 use tempfile::TempDir;
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
@@ -53,11 +54,11 @@ impl Table {
 fn main() -> ExitCode {
     let seedbed = std::env::args_os().nth(1).unwrap_or_else(|| "seedbed".into());
     let done = rig::block_on(async {
-        let flushes = calibrate::flushes(folder()?.path(), Flush::Data, 1, TIME).await?;
+        let flushes = disk::flushes(folder()?.path(), Flush::Data, 1, TIME).await?;
         let (p50, p99) = (flushes.at(0.5), flushes.at(0.99));
         println!(
-            "one write and fdatasync: p50 {p50:.0?}, p99 {p99:.0?}, {:.0} a second",
-            1.0 / p50.as_secs_f64()
+            "one write and fdatasync: {:.0} a second; the disk takes p50 {p50:.0?}, p99 {p99:.0?}",
+            flushes.speed().rate
         );
         println!("medians of {ROUNDS} rounds, with values of {VALUE_BYTES} bytes");
         beside_etcd(&seedbed).await?.print();
@@ -100,7 +101,7 @@ async fn beside_etcd(seedbed: &OsStr) -> Outcome<Table> {
                 name,
                 clients,
                 "Seedbed",
-                load::run(load::connect(leader, clients).await?, work, TIME).await?,
+                load::run(&mut load::connect(leader, clients).await?, work, TIME).await?.speed(),
             );
         }
         drop(cluster);
@@ -110,11 +111,11 @@ async fn beside_etcd(seedbed: &OsStr) -> Outcome<Table> {
             for _ in 0..clients {
                 own.push(Etcd::connect(leader).await?);
             }
-            table.add(name, clients, "etcd", load::run(own, work, TIME).await?);
+            table.add(name, clients, "etcd", load::run(&mut own, work, TIME).await?.speed());
             // gRPC can batch the clients of one connection, which the Redis protocol cannot.
             if clients > 1 {
-                let shared = vec![Etcd::connect(leader).await?; clients];
-                table.add(name, clients, "etcd, one connection", load::run(shared, work, TIME).await?);
+                let mut shared = vec![Etcd::connect(leader).await?; clients];
+                table.add(name, clients, "etcd, one connection", load::run(&mut shared, work, TIME).await?.speed());
             }
         }
     }

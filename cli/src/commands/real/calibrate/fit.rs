@@ -1,0 +1,72 @@
+//! Newton's method, for a function that is costly, noisy and nearly linear.
+
+type Vector = [f64; 3];
+
+const STEPS: usize = 3;
+
+fn determinant([a, b, c]: [Vector; 3]) -> f64 {
+    (0..3).map(|i| a[i] * (b[(i + 1) % 3] * c[(i + 2) % 3] - b[(i + 2) % 3] * c[(i + 1) % 3])).sum()
+}
+
+/// Searches for the arguments at which `of` gives `aim`, and returns the best that it tried.
+///
+/// The slopes are taken once, over `strides` from `start`. Each argument stays between 0 and ten strides, or its start.
+pub(super) fn fit<E>(
+    (start, strides): (Vector, Vector),
+    aim: Vector,
+    mut of: impl FnMut(Vector) -> Result<Vector, E>,
+) -> Result<Vector, E> {
+    let error = |value: Vector| (0..3).map(|i| (value[i] / aim[i] - 1.0).powi(2)).sum::<f64>();
+    let (mut at, mut value, mut slopes) = (start, of(start)?, [[0.0; 3]; 3]);
+    for (place, slope) in slopes.iter_mut().enumerate() {
+        let mut further = start;
+        further[place] += strides[place];
+        let there = of(further)?;
+        *slope = std::array::from_fn(|i| (there[i] - value[i]) / strides[place]);
+    }
+    let mut best = (error(value), start);
+    for _ in 0..STEPS {
+        for place in 0..3 {
+            // Cramer's rule.
+            let mut columns = slopes;
+            columns[place] = std::array::from_fn(|i| aim[i] - value[i]);
+            let step = determinant(columns) / determinant(slopes);
+            if step.is_finite() {
+                at[place] = (at[place] + step).clamp(0.0, start[place].max(10.0 * strides[place]));
+            }
+        }
+        value = of(at)?;
+        if error(value) < best.0 {
+            best = (error(value), at);
+        }
+    }
+    Ok(best.1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fitted(aim: Vector, of: fn(Vector) -> Vector) -> Vector {
+        fit(([1.0; 3], [1.0; 3]), aim, |at| Ok::<_, ()>(of(at))).expect("nothing fails")
+    }
+
+    fn bent([x, y, z]: Vector) -> Vector {
+        [9.0 + 4.0 * x + y + 0.05 * x * x, 20.0 + x + 5.0 * y, 7.0 + 2.0 * x + 3.0 * z]
+    }
+
+    #[test]
+    fn it_finds_arguments_that_act_together() {
+        let found = fitted(bent([3.0, 0.5, 6.0]), bent);
+        assert!(found.iter().zip([3.0, 0.5, 6.0]).all(|(found, it)| (found - it).abs() < 0.01), "{found:?}");
+    }
+
+    #[test]
+    fn an_aim_out_of_reach_leaves_costs_within_bounds() {
+        assert_eq!(
+            fitted(bent([-1.0, 2.0, 99.0]), bent).map(|it| it == 0.0 || it == 10.0),
+            [true, false, true]
+        );
+        assert_eq!(fitted([5.0; 3], |_| [2.0; 3]), [1.0; 3], "nothing has an effect");
+    }
+}
