@@ -46,7 +46,8 @@ fn entries_and_journal_segments_cost_time() {
     };
     let on = |cores| answered(&[&format!("machine={{ cores = {cores}, per-entry = '2ms' }}")]);
     let (one, three) = (on(1), on(3));
-    assert!((250..333).contains(&one) && (one * 3 / 2..1000).contains(&three), "{one}, {three}");
+    // A write costs 2 ms on each of three nodes. So 2 s hold 333 writes on one core, and 1000 on three.
+    assert!((250..333).contains(&one) && (334..1000).contains(&three), "{one}, {three}");
     let with = |journal| answered(&["machine.per-file-kib=20us", &format!("engine.journal={journal}")]);
     assert!(with("64MiB") < with("64KiB") / 2, "filling such a segment takes 1.3 s");
 }
