@@ -16,13 +16,13 @@ mod sort;
 
 // What `seedbed new` writes has its tests inside.
 #[expect(dead_code, reason = "a template is a program, too")]
-#[path = "../../cli/templates/one-value/src/main.rs"]
+#[path = "../templates/one-value/src/main.rs"]
 mod one_value;
 #[expect(dead_code, reason = "a template is a program, too")]
-#[path = "../../cli/templates/short-raft/src/main.rs"]
+#[path = "../templates/short-raft/src/main.rs"]
 mod short_raft;
 #[expect(dead_code, reason = "a template is a program, too")]
-#[path = "../../cli/templates/ticket-office/src/main.rs"]
+#[path = "../templates/ticket-office/src/main.rs"]
 mod ticket_office;
 
 #[seedbed::test(nodes = 4, time = "3s")]

@@ -1,6 +1,6 @@
 //! Raft in a few lines, on the small trait, holds where everything breaks; what is planted in it shows.
 
-#[path = "../../cli/templates/short-raft/src/raft.rs"]
+#[path = "../templates/short-raft/src/raft.rs"]
 mod raft;
 
 use std::sync::Once;
@@ -12,7 +12,7 @@ use seedbed::testbed::registry;
 use seedbed::testbed::scenario::Scenario;
 use seedbed::testbed::{Report, RunOptions, Seed, Verdict, run};
 
-const SWARM: &str = include_str!("../../cli/templates/short-raft/scenario.toml");
+const SWARM: &str = include_str!("../templates/short-raft/scenario.toml");
 
 /// One node is down while the others go on, and forget what it lacks.
 const LAGGING: &str = r#"

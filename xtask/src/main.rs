@@ -137,7 +137,7 @@ fn main() -> ExitCode {
         Chore::Laws { of } => ExitCode::from(u8::from(!laws::run(of))),
         Chore::Cost { write } => told("cost", cost::run(&root, write)),
         Chore::Bench { what, runs, rows, against } => {
-            let peers = root.join("peers");
+            let peers = root.join("xtask/peers");
             let measured = match what {
                 _ if let Some(revision) = &against => against::run(&root, revision, runs),
                 bench::What::World => {

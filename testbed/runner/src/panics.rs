@@ -101,7 +101,7 @@ mod tests {
         let failed =
             |index: u64| catch(|| assert!(index > 90, "entry {index} is gone")).expect_err("it fails");
         let (one, other) = (failed(7), failed(89));
-        assert_eq!(one.signature(), "assertion/runner/src/panics.rs: entry # is gone");
+        assert_eq!(one.signature(), "assertion/testbed/runner/src/panics.rs: entry # is gone");
         assert_eq!(one.signature(), other.signature(), "numbers differ");
         let elsewhere = catch(|| assert_eq!(1, 2, "one is two")).expect_err("it fails");
         assert!(
