@@ -20,6 +20,7 @@
 //! ```
 
 pub mod abd;
+pub mod any;
 mod duration;
 mod keyed_journal;
 pub mod kv;
