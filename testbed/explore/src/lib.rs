@@ -89,7 +89,7 @@ pub use search::{Found, Order, Outcome, Progress, Running, Search};
 pub use trace::{Ending, Followed, Step, Trace};
 
 use model::System;
-use runner::replica::{AnyOptions, AnyReplica};
+use protocols::any::{AnyOptions, AnyReplica};
 
 /// A protocol that is ready to be explored.
 pub trait Explored {

@@ -225,8 +225,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use contract::{Bug, Bugs};
+    use protocols::any::{AnyOptions, AnyReplica};
     use protocols::raft;
-    use runner::replica::{AnyOptions, AnyReplica};
     use stateright::Model;
 
     use super::*;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use contract::kv::Op;
 use contract::{Channel, Effect, NodeId, Replica, Request, View};
-use runner::replica::{AnyMessage, AnyReplica};
+use protocols::any::{AnyMessage, AnyReplica};
 use timeline::Stage;
 
 use crate::by_hand::{Fx, Host, Outgoing};

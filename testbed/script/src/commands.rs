@@ -12,15 +12,14 @@ use contract::{
 };
 use host::Write;
 use protocols::KvService;
-use runner::replica::AnyReplica;
+use protocols::any::{AnyReplica, TimerCommand};
 use runner::watch::Watch;
 use timeline::Stage;
 
 use crate::Setting;
 use crate::by_hand::{Fx, Host};
 use crate::cluster::{Link, Script};
-use crate::output::{Flying, joined};
-use crate::protocol::log;
+use crate::output::{Flying, Shown, joined};
 
 /// A result with the error type that `goldenscript` expects.
 pub(crate) type Outcome<T = ()> = Result<T, Box<dyn Error>>;
@@ -59,14 +58,14 @@ impl Script {
         let bug = options.remove("bug").map(str::parse).transpose()?;
         let mut part = |name| options.remove(name).map(|text| Nodes(nodes).set(text)).transpose();
         let (voters, learners, witnesses) = (part("voters")?, part("learners")?, part("witnesses")?);
-        for (option, value) in setting.protocol.options {
+        for (option, value) in setting.protocol.kind.script_options() {
             options.entry(option).or_insert(value);
         }
         // The options as a scenario has them, where small ones make short scripts.
         let value = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| serde_json::Value::from(text));
         let tuned: serde_json::Map<_, _> =
             options.iter().map(|(option, text)| ((*option).to_owned(), value(text))).collect();
-        let options = (setting.protocol.tuned)(tuned.into())?;
+        let options = setting.protocol.kind.read_options(serde_json::Value::Object(tuned))?;
         options.check()?;
         let (profile, stage) = (AnyReplica::profile(&options), Stage::new(setting.protocol.name, nodes));
         let watch = Rc::new(Watch::by_hand(profile.log, setting.monitors, nodes.into(), &stage.recorder));
@@ -258,8 +257,8 @@ impl Script {
             }
             "log" => {
                 let id = target()?;
-                let (start, entries) = log(self.hosts[&id].replica()).ok_or("there is no log")?;
-                let entries = joined(entries.into_iter());
+                let (start, entries) = self.hosts[&id].replica().log().ok_or("there is no log")?;
+                let entries = joined(entries.into_iter().map(|entry| Shown(entry).to_string()));
                 writeln!(self.output, "{id} behind {start}: {entries}")?;
             }
             "records" => {
@@ -275,12 +274,12 @@ impl Script {
                 }
             }
             _ => {
-                let (timer, what) = self.protocol.timer(name)?;
+                let TimerCommand { timer, output, .. } = self.protocol.timer_command(name)?;
                 let id = up()?;
                 if !self.hosts[&id].timers.contains(&timer) {
                     return Err(format!("the timer {timer:?} of {id} is not armed").into());
                 }
-                self.prompted(id, (what, &format!("wakes on its timer `{timer:?}`")), |host| {
+                self.prompted(id, (output, &format!("wakes on its timer `{timer:?}`")), |host| {
                     host.fire(timer)
                 });
             }

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use contract::{Effect, Entry, Payload, Service};
 use protocols::KvService;
-use runner::replica::AnyReplica;
+use protocols::any::AnyReplica;
 
 use crate::by_hand::Outgoing;
 

@@ -4,9 +4,8 @@ use std::path::Path;
 use std::{fs, io};
 
 use contract::Replica;
-use protocols::{Abd, MultiPaxos, Paxos, Raft, Solo, Vr, Zab};
 use serde_json::{Value, json};
-use testbed::{limits, registry, scenario};
+use testbed::{limits, scenario};
 
 const HEAD: &str = "| Key | Default | Meaning |\n|---|---|---|\n";
 
@@ -20,7 +19,7 @@ pub(super) fn named(root: &Path, name: &str) -> io::Result<String> {
     }
 }
 
-fn row(key: &str, default: &Value, about: &str) -> String {
+fn table_line(key: &str, default: &Value, about: &str) -> String {
     let default = toml::Value::try_from(default).map_or("–".to_owned(), |value| format!("`{value}`"));
     format!("| `{key}` | {default} | {} |\n", about.replace('\n', " "))
 }
@@ -38,12 +37,12 @@ fn section(definitions: &Value, schema: &Value, prefix: &str) -> String {
         let reference =
             [field, &field["items"], &field["anyOf"][0]].into_iter().find_map(|it| it["$ref"].as_str());
         let definition = reference.map(|name| &definitions[name.trim_start_matches("#/$defs/")]);
-        let about = field["description"].as_str().expect("every key is documented");
-        // The limits have their own table.
+        let about = field["description"].as_str().expect("every scenario key should have a doc comment");
+        // Drop the sentence about the key's maximum: the table of limits lists it.
         let about = about.rsplit_once(" At most ").map_or(about, |(about, _)| about);
         let path = format!("{prefix}{key}");
         match definition.filter(|definition| definition["properties"].is_object()) {
-            // Faults have their own page, and `expect` has its table at the top level.
+            // Faults have their own page, and `[row.expect]` has the same keys as the top-level `[expect]`.
             Some(definition) if !["fault", "row.expect"].contains(&path.as_str()) => {
                 let heading =
                     if field["items"].is_object() { format!("[[{path}]]") } else { format!("[{path}]") };
@@ -52,7 +51,7 @@ fn section(definitions: &Value, schema: &Value, prefix: &str) -> String {
                     section(definitions, definition, &format!("{path}."))
                 );
             }
-            _ => own += &row(key, &field["default"], about),
+            _ => own += &table_line(key, &field["default"], about),
         }
     }
     own + &inner
@@ -60,36 +59,40 @@ fn section(definitions: &Value, schema: &Value, prefix: &str) -> String {
 
 /// The options of every protocol: defaults from `Default`, and the first sentence of each field's documentation.
 fn options(root: &Path) -> io::Result<String> {
-    fn of<R: Replica>(file: &str) -> (&str, &str, Value) {
-        (R::NAME, file, json!(R::Options::default()))
+    fn defaults<R: Replica>() -> (&'static str, Value) {
+        (R::NAME, json!(R::Options::default()))
     }
-    let protocols: [_; registry::PROTOCOLS.len()] = [
-        of::<Raft>("raft/options.rs"),
-        of::<MultiPaxos>("multi_paxos/options.rs"),
-        of::<Zab>("zab/options.rs"),
-        of::<Vr>("vr/options.rs"),
-        of::<Paxos>("paxos/options.rs"),
-        of::<Abd>("abd.rs"),
-        of::<Solo>("solo.rs"),
-    ];
     let mut text = String::new();
-    for (name, file, defaults) in protocols {
-        let source = fs::read_to_string(root.join("protocols/src").join(file))?;
-        let fields = defaults.as_object().expect("options are a table").iter();
-        let rows: String = fields.map(|(key, default)| row(key, default, &summary(&source, key))).collect();
-        if !rows.is_empty() {
-            text += &format!("\n### `{name}`\n\n{HEAD}{rows}");
+    for (name, defaults) in protocols::map_protocols!(defaults) {
+        let source = options_source(root, name)?;
+        let fields =
+            defaults.as_object().expect("a protocol's options should serialize to a JSON object").iter();
+        let lines: String =
+            fields.map(|(key, default)| table_line(key, default, &summary(&source, key))).collect();
+        if !lines.is_empty() {
+            text += &format!("\n### `{name}`\n\n{HEAD}{lines}");
         }
     }
     Ok(text)
 }
 
+/// The file that defines a protocol's options: `options.rs` in the protocol's folder, or else its only file.
+fn options_source(root: &Path, protocol: &str) -> io::Result<String> {
+    let module = root.join("protocols/src").join(protocol.replace('-', "_"));
+    fs::read_to_string(if module.is_dir() { module.join("options.rs") } else { module.with_extension("rs") })
+}
+
+/// The first sentence of the documentation of the option `key`.
 fn summary(source: &str, key: &str) -> String {
     let field = format!("\n    pub {}:", key.replace('-', "_"));
     let (before, _) =
-        source.split_once(&field).unwrap_or_else(|| panic!("the option {key} is a public field"));
+        source.split_once(&field).unwrap_or_else(|| panic!("found no public field for the option {key}"));
     let above = before.lines().rev().map(str::trim).skip_while(|line| line.starts_with("#["));
     let lines = above.map_while(|line| line.strip_prefix("///"));
     let text = lines.fold(String::new(), |below, line| line.to_owned() + &below);
-    text.split_inclusive(". ").next().expect("every option is documented").trim().to_owned()
+    text.split_inclusive(". ")
+        .next()
+        .expect("every protocol option should have a doc comment")
+        .trim()
+        .to_owned()
 }

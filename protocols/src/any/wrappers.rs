@@ -1,32 +1,22 @@
-//! One type for all built-in protocols, so that hosts, clients, nemesis and explorer are compiled only once.
-//!
-//! A protocol from another crate is not included (`testbed::registry::protocol`). Its program compiles its own copy of
-//! those parts.
+//! The enums that wrap the replicas, messages, timers, records and options of all built-in protocols.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use contract::{
-    Channel, Cluster, Command, Control, Effect, Effects, Entry, FailureModel, Index, JournalRecord, Mark,
-    Membership, NodeId, Profile, ProtocolOptions, Recovered, Replica, RequestId, SnapshotChunk, Token, View,
-    WireSize,
+    Channel, Cluster, Command, Control, Effects, Entry, FailureModel, Index, JournalRecord, Mark, Membership,
+    NodeId, Profile, ProtocolOptions, Recovered, Replica, RequestId, SnapshotChunk, Token, View, WireSize,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{Abd, MultiPaxos, Paxos, Raft, Solo, Vr, Zab};
+use super::kind::BuiltIn;
+use super::table::with_table;
 
-/// A protocol that is one of [`AnyReplica`]'s.
-pub trait BuiltIn: Replica {
-    /// Wraps the protocol's options.
-    fn any_options(options: Self::Options) -> AnyOptions;
-    /// Wraps one of the protocol's effects.
-    fn any_effect(effect: Effect<Self>) -> Effect<AnyReplica>;
-}
-
+/// Evaluates one expression for whichever variant `$any` holds.
 macro_rules! each {
-    ($any:expr, $it:pat => $does:expr; $($name:ident)*) => {
+    ($any:expr, $it:pat => $body:expr; $($name:ident)*) => {
         match $any {
-            $(Self::$name($it) => $does,)*
+            $(Self::$name($it) => $body,)*
         }
     };
 }
@@ -54,59 +44,61 @@ macro_rules! transparent {
 
 /// How the enum stores a message. Each message is as large as the largest variant and is moved several times, so large
 /// ones are boxed.
-trait Held<M>: From<M> {
-    fn release(self) -> M;
+trait MessageStorage<M>: From<M> {
+    fn into_message(self) -> M;
 }
 
-type Plain<M> = M;
+type Inline<M> = M;
 
-impl<M> Held<M> for Plain<M> {
+impl<M> MessageStorage<M> for Inline<M> {
     #[inline]
-    fn release(self) -> M {
+    fn into_message(self) -> M {
         self
     }
 }
 
-impl<M> Held<M> for Box<M> {
+impl<M> MessageStorage<M> for Box<M> {
     #[inline]
-    fn release(self) -> M {
+    fn into_message(self) -> M {
         *self
     }
 }
 
-macro_rules! protocols {
-    ($($name:ident $held:ident)*) => {
+macro_rules! define_wrappers {
+    ($($module:ident::$name:ident { message: $storage:ident, $($other_fields:tt)* })*) => {
+        $(use crate::$module::$name;)*
+
         /// A replica of any protocol.
         #[derive(Clone, PartialEq, Eq)]
-        #[expect(missing_docs, reason = "each is the protocol of its name")]
+        #[expect(missing_docs, reason = "each variant is named after its protocol")]
         pub enum AnyReplica {
             $($name(Acting<$name>),)*
         }
 
         /// A message of any protocol.
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-        #[expect(missing_docs, reason = "each is the protocol of its name")]
+        #[expect(missing_docs, reason = "each variant is named after its protocol")]
         pub enum AnyMessage {
-            $($name($held<<$name as Replica>::Message>),)*
+            $($name($storage<<$name as Replica>::Message>),)*
         }
 
         /// A timer of any protocol.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        #[expect(missing_docs, reason = "each is the protocol of its name")]
+        #[expect(missing_docs, reason = "each variant is named after its protocol")]
         pub enum AnyTimer {
             $($name(<$name as Replica>::Timer),)*
         }
 
         /// A journal record of any protocol.
         #[derive(Clone, PartialEq, Eq)]
-        #[expect(missing_docs, reason = "each is the protocol of its name")]
+        #[expect(missing_docs, reason = "each variant is named after its protocol")]
         pub enum AnyRecord {
             $($name(<$name as Replica>::Record),)*
         }
 
         /// Which protocol, and how it is tuned.
         #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-        #[expect(missing_docs, reason = "each is the protocol of its name")]
+        #[expect(missing_docs, reason = "each variant is named after its protocol")]
         pub enum AnyOptions {
             $($name(<$name as Replica>::Options),)*
         }
@@ -138,6 +130,10 @@ macro_rules! protocols {
 
             fn log_start(&self) -> Option<Mark> {
                 each!(self, it => it.log_start(); $($name)*)
+            }
+
+            fn clears_log(&self) -> bool {
+                each!(self, it => it.clears_log(); $($name)*)
             }
 
             fn is_hard_state(&self) -> bool {
@@ -185,31 +181,18 @@ macro_rules! protocols {
             }
         }
 
-        $(
-            impl BuiltIn for $name {
-                fn any_options(options: Self::Options) -> AnyOptions {
-                    AnyOptions::$name(options)
-                }
-
-                #[inline(always)]
-                fn any_effect(effect: Effect<Self>) -> Effect<AnyReplica> {
-                    effect.translate(|message| AnyMessage::$name(message.into()), AnyRecord::$name, AnyTimer::$name)
-                }
-            }
-        )*
-
         impl AnyReplica {
             /// Passes an event to the wrapped replica.
             fn act(&mut self, fx: &mut Effects<Self>, event: Event) {
-                each!(self, it => it.act(fx, |replica, fx| event.happens_to(replica, fx)); $($name)*);
+                each!(self, it => it.act(fx, |replica, fx| event.deliver_to(replica, fx)); $($name)*);
             }
         }
 
         impl Replica for AnyReplica {
-            // What these are depends on the options. To ask for one of them does not compile: `profile` tells.
-            const NAME: &'static str = panic!("each protocol has a name of its own");
-            const CHANNEL: Channel = panic!("each protocol has links of its own");
-            const FAILURES: FailureModel = panic!("each protocol survives what it can");
+            // These constants depend on the wrapped protocol, so any use of them fails to compile. Call `profile`.
+            const NAME: &'static str = panic!("AnyReplica has no NAME: it depends on the wrapped protocol");
+            const CHANNEL: Channel = panic!("AnyReplica has no CHANNEL: call `profile`");
+            const FAILURES: FailureModel = panic!("AnyReplica has no FAILURES: call `profile`");
             type Options = AnyOptions;
             type Message = AnyMessage;
             type Timer = AnyTimer;
@@ -240,27 +223,27 @@ macro_rules! protocols {
                 let Recovered { records, applied } = durable;
                 match options {
                     $(AnyOptions::$name(options) => {
-                        let own = |record| match record {
+                        let unwrap = |record| match record {
                             AnyRecord::$name(record) => record,
-                            other => unreachable!("{other:?} is another protocol's"),
+                            other => unreachable!("recovered a record of another protocol: {other:?}"),
                         };
-                        let records = records.into_iter().map(own).collect();
+                        let records = records.into_iter().map(unwrap).collect();
                         let cluster = Cluster { group, me, founders, options, bugs };
-                        let mut theirs = Effects::default();
+                        let mut buffer = Effects::default();
                         let start = |fx: &mut _| $name::start(&cluster, Recovered { records, applied }, fx);
-                        let replica = fx.take_over(&mut theirs, start, $name::any_effect);
-                        Self::$name(Acting { replica, fx: theirs })
+                        let replica = fx.take_over(&mut buffer, start, $name::any_effect);
+                        Self::$name(Acting { replica, fx: buffer })
                     })*
                 }
             }
 
-            #[expect(unused_variables, reason = "a server alone hears of nobody")]
+            #[expect(unused_variables, reason = "Solo has no messages, so its arm never uses the sender")]
             fn on_message(&mut self, from: NodeId, message: AnyMessage, fx: &mut Effects<Self>) {
                 match (self, message) {
                     $((Self::$name(replica), AnyMessage::$name(message)) => {
-                        replica.act(fx, |replica, fx| replica.on_message(from, message.release(), fx));
+                        replica.act(fx, |replica, fx| replica.on_message(from, message.into_message(), fx));
                     })*
-                    (_, message) => unreachable!("{message} is another protocol's"),
+                    (_, message) => unreachable!("received a message of another protocol: {message}"),
                 }
             }
 
@@ -269,7 +252,7 @@ macro_rules! protocols {
                     $((Self::$name(replica), AnyTimer::$name(timer)) => {
                         replica.act(fx, |replica, fx| replica.on_timer(timer, fx));
                     })*
-                    (_, timer) => unreachable!("{timer:?} is another protocol's"),
+                    (_, timer) => unreachable!("a timer of another protocol fired: {timer:?}"),
                 }
             }
 
@@ -316,9 +299,9 @@ macro_rules! protocols {
     };
 }
 
-protocols!(Raft Plain MultiPaxos Box Zab Box Vr Box Paxos Plain Abd Plain Solo Plain);
+with_table!(define_wrappers);
 
-/// A replica with a buffer for its effects. The buffer is empty between steps, so it is not part of the state.
+/// A replica with a buffer for its effects. The buffer is empty between events, so it is not part of the state.
 pub struct Acting<R: Replica> {
     replica: R,
     fx: Effects<R>,
@@ -326,8 +309,8 @@ pub struct Acting<R: Replica> {
 
 impl<R: BuiltIn> Acting<R> {
     fn act(&mut self, fx: &mut Effects<AnyReplica>, event: impl FnOnce(&mut R, &mut Effects<R>)) {
-        let Self { replica, fx: theirs } = self;
-        fx.take_over(theirs, |fx| event(replica, fx), R::any_effect);
+        let Self { replica, fx: buffer } = self;
+        fx.take_over(buffer, |fx| event(replica, fx), R::any_effect);
     }
 }
 
@@ -376,7 +359,7 @@ enum Event {
 }
 
 impl Event {
-    fn happens_to<R: Replica>(self, replica: &mut R, fx: &mut Effects<R>) {
+    fn deliver_to<R: Replica>(self, replica: &mut R, fx: &mut Effects<R>) {
         match self {
             Self::Disconnect(peer) => replica.on_disconnect(peer, fx),
             Self::Durable(token) => replica.on_durable(token, fx),
@@ -400,10 +383,13 @@ impl Default for AnyOptions {
 impl<'de> Deserialize<'de> for AnyRecord {
     /// Always fails, because a record does not name its protocol. Use [`Replica::read_record`].
     fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
-        Err(serde::de::Error::custom("a record is read by the protocol that wrote it"))
+        Err(serde::de::Error::custom("a record does not name its protocol: decode it with `read_record`"))
     }
 }
 
 /// Moving a larger value takes a function call, and every packet is moved several times.
-const MOVED_INLINE: usize = 128;
-const _: () = assert!(size_of::<AnyMessage>() < MOVED_INLINE - 16, "large messages are boxed");
+const INLINE_MOVE_BYTES_MAX: usize = 128;
+const _: () = assert!(
+    size_of::<AnyMessage>() < INLINE_MOVE_BYTES_MAX - 16,
+    "AnyMessage is too large: set `message: Box` in the table"
+);
