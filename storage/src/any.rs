@@ -1,10 +1,42 @@
-//! One type for all engines, so that their users are not compiled again for each. The table is at the end.
+//! The table of engines, and one type for all of them, so that their users are not compiled again for each.
+//!
+//! The table is at the end of this file. The simulator, the real server, [`crate::verify`], [`crate::inspect`] and the
+//! manual all follow it. To add an engine, write its module and add one entry. The module provides:
+//!
+//! - the engine, a cloneable [`Engine`] that is generic over its [`Fs`];
+//! - its options, which implement `Tune`;
+//! - a constant `FORMAT`, which describes its files.
 
-use contract::{Batch, Durability, Engine, EngineError, EngineStats, Family, Fs, Range, ReadStore, TornTail};
+use contract::{
+    Batch, Bugs, Durability, Engine, EngineError, EngineStats, Family, Fs, Range, ReadStore, TornTail,
+};
 
+use crate::format::Format;
 use crate::lsm::Compaction;
-use crate::verify::Kind;
-use crate::{BTree, BTreeOptions, LogStore, LogStoreOptions, Lsm, LsmOptions, Mode};
+use crate::{BTreeOptions, LsmOptions, Mode, journal};
+
+/// Settings that apply to any engine, through [`AnyOptions::tuned`].
+///
+/// A size of `None` leaves the engine's option as it is. An engine ignores sizes that it has no use for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Tuning {
+    /// The bytes of writes that fill a memtable, a B-tree's write-ahead log, or a segment.
+    pub memtable_bytes: Option<usize>,
+    /// The size of a B-tree's page, or of a block in an LSM's table.
+    pub page_bytes: Option<usize>,
+    /// The capacity of an LSM's uppermost level below level 0. It also sets the size of tables.
+    pub level_bytes: Option<usize>,
+    /// The bytes of pages or blocks that are kept in memory.
+    pub cache_bytes: Option<usize>,
+    /// The planted bugs. They replace those in the options.
+    pub bugs: Bugs,
+}
+
+/// Maps a [`Tuning`] to one engine's options.
+pub(crate) trait Tune {
+    fn tuned(self, tuning: &Tuning) -> Self;
+}
 
 macro_rules! each {
     ($any:expr, $it:ident => $does:expr; $($store:ident)*) => {
@@ -15,7 +47,7 @@ macro_rules! each {
 }
 
 macro_rules! engines {
-    ($($store:ident($options:ty) { $($name:literal: $about:literal, $usual:expr;)* })*) => {
+    ($($module:ident::$store:ident($options:ident) { $($name:literal: $about:literal, $default:expr;)* })*) => {
         /// The name of each engine, and a line about it.
         pub const NAMES: &[(&str, &str)] = &[$($(($name, $about),)*)*];
 
@@ -24,29 +56,65 @@ macro_rules! engines {
         #[non_exhaustive]
         #[expect(missing_docs, reason = "each is the engine of its name")]
         pub enum AnyEngine<F: Fs> {
-            $($store($store<F>),)*
+            $($store(crate::$module::$store<F>),)*
         }
 
         /// Which engine, and how it is tuned.
         #[derive(Clone, Copy, Debug)]
         #[expect(missing_docs, reason = "each is the engine of its name")]
         pub enum AnyOptions {
-            $($store($options),)*
+            $($store(crate::$module::$options),)*
         }
 
         /// A snapshot of any engine.
         #[non_exhaustive]
         #[expect(missing_docs, reason = "each is the engine of its name")]
         pub enum AnySnapshot<F: Fs> {
-            $($store(<$store<F> as Engine>::Snapshot),)*
+            $($store(<crate::$module::$store<F> as Engine>::Snapshot),)*
+        }
+
+        /// The kind of a store.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Kind {
+            $(#[doc = concat!("A store of [`crate::", stringify!($module), "::", stringify!($store), "`].")] $store,)*
+            /// The journal.
+            Journal,
+        }
+
+        impl Kind {
+            /// All kinds, in the order of the table.
+            pub(crate) const ALL: &[Self] = &[$(Self::$store,)* Self::Journal];
+
+            pub(crate) fn format(self) -> &'static Format {
+                match self {
+                    $(Self::$store => &crate::$module::FORMAT,)*
+                    Self::Journal => &journal::FORMAT,
+                }
+            }
+
+            /// The default options of the engine that opens such a store. The journal is not an engine.
+            pub(crate) fn default_options(self) -> Option<AnyOptions> {
+                match self {
+                    $(Self::$store => Some(AnyOptions::$store(Default::default())),)*
+                    Self::Journal => None,
+                }
+            }
         }
 
         impl AnyOptions {
             /// The default options of one of the [`NAMES`].
             pub fn named(name: &str) -> Option<Self> {
                 match name {
-                    $($($name => Some(Self::$store($usual)),)*)*
+                    $($($name => Some(Self::$store($default)),)*)*
                     _ => None,
+                }
+            }
+
+            /// These options, with the sizes and bugs of `tuning`.
+            #[must_use]
+            pub fn tuned(self, tuning: &Tuning) -> Self {
+                match self {
+                    $(Self::$store(options) => Self::$store(Tune::tuned(options, tuning)),)*
                 }
             }
 
@@ -68,7 +136,9 @@ macro_rules! engines {
 
             async fn open(fs: &F, dir: &str, options: &AnyOptions) -> Result<Self, EngineError> {
                 Ok(match options {
-                    $(AnyOptions::$store(options) => Self::$store($store::open(fs, dir, options).await?),)*
+                    $(AnyOptions::$store(options) => {
+                        Self::$store(crate::$module::$store::open(fs, dir, options).await?)
+                    })*
                 })
             }
 
@@ -129,19 +199,71 @@ macro_rules! engines {
     };
 }
 
-// Each engine with the names by which users call it: a line about each, and its options.
+// An entry names an engine's module, type and options. Each line in it gives a name for users, a description and the
+// default options of that name. The first name is the default engine.
 engines! {
-    Lsm(LsmOptions) {
-        "lsm": "log-structured merge tree with leveled compaction", LsmOptions::default();
+    lsm::Lsm(LsmOptions) {
+        "lsm": "log-structured merge tree with leveled compaction", Default::default();
         "lsm-tiered": "log-structured merge tree with size-tiered compaction",
             LsmOptions { compaction: Compaction::Tiered, ..LsmOptions::default() };
     }
-    BTree(BTreeOptions) {
-        "btree": "B+tree with a write-ahead log", BTreeOptions::default();
+    btree::BTree(BTreeOptions) {
+        "btree": "B+tree with a write-ahead log", Default::default();
         "btree-rollback": "B+tree with a rollback journal",
             BTreeOptions { mode: Mode::Rollback, ..BTreeOptions::default() };
     }
-    LogStore(LogStoreOptions) {
-        "log": "log-structured store with an index in memory", LogStoreOptions::default();
+    logstore::LogStore(LogStoreOptions) {
+        "log": "log-structured store with an index in memory", Default::default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use contract::Bug;
+
+    use super::*;
+
+    /// The sizes that a tuning may change, and the bugs.
+    fn sizes(name: &str, tuning: &Tuning) -> (Vec<usize>, Bugs) {
+        match AnyOptions::named(name).expect("the engine should be registered").tuned(tuning) {
+            AnyOptions::Lsm(lsm) => {
+                let (level, cache) = (lsm.level_bytes as usize, lsm.block_cache_bytes);
+                (vec![lsm.memtable_bytes, lsm.block_bytes, level, lsm.table_bytes, cache], lsm.bugs)
+            }
+            AnyOptions::BTree(btree) => {
+                (vec![btree.wal_bytes as usize, btree.page_bytes, btree.pool_bytes], btree.bugs)
+            }
+            AnyOptions::LogStore(log) => (vec![log.segment_bytes as usize], log.bugs),
+        }
+    }
+
+    #[test]
+    fn default_tuning_leaves_options_unchanged() {
+        for (name, _) in NAMES {
+            let options = AnyOptions::named(name).expect("every listed name should have options");
+            assert_eq!(format!("{:?}", options.tuned(&Tuning::default())), format!("{options:?}"));
+        }
+    }
+
+    #[test]
+    fn tuning_sets_sizes_and_bugs_of_each_engine() {
+        let bugs = Bugs(Some(Bug::RenameNotSynced));
+        let tuning = Tuning {
+            memtable_bytes: Some(10_000),
+            page_bytes: Some(512),
+            level_bytes: Some(80_000),
+            cache_bytes: Some(30_000),
+            bugs,
+        };
+        assert_eq!(sizes("lsm", &tuning), (vec![10_000, 512, 80_000, 20_000, 30_000], bugs));
+        assert_eq!(sizes("btree", &tuning), (vec![10_000, 512, 30_000], bugs));
+        assert_eq!(sizes("log", &tuning), (vec![10_000], bugs));
+    }
+
+    #[test]
+    fn tuning_keeps_tables_and_btree_logs_above_a_minimum() {
+        let tuning = Tuning { memtable_bytes: Some(1000), level_bytes: Some(2000), ..Tuning::default() };
+        assert_eq!(sizes("lsm", &tuning).0[3], 1000, "a table must be at least as large as a memtable");
+        assert_eq!(sizes("btree", &tuning).0[0], 16 * 4096, "a B-tree's log must hold 16 pages");
     }
 }

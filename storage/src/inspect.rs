@@ -5,10 +5,11 @@
 
 use std::fmt::Write;
 
+use crate::any::Kind;
 use crate::batch::{self, Mutation};
-use crate::log::{HEADER_BYTES, LogIdentity, LogReader};
+use crate::format::LogFormat;
+use crate::log::{HEADER_BYTES, LogReader};
 use crate::std_fs::lock_file;
-use crate::{btree, lsm};
 
 /// What a file holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,63 +27,29 @@ pub struct Dump {
 #[error("not a store file: it has no known magic number")]
 pub struct NotOurs;
 
-/// Describes a record of one kind of log.
-type Tell = fn(tag: u32, payload: &[u8]) -> Option<String>;
-
-/// Every kind of log.
-const LOGS: [(&[u8; 8], &str, Tell); 8] = [
-    (b"SBjournl", "segment of a journal", |stream, payload| {
-        Some(format!("stream {stream}, {} bytes", payload.len()))
-    }),
-    (b"SBlsmwl2", "write-ahead log of an LSM", tell_batch),
-    (b"SBlsmmf2", "manifest of an LSM", |_, payload| lsm::tell_edit(payload)),
-    (b"SBlogseg", "segment of a log-structured store", tell_batch),
-    (b"SBlogmg2", "merged segment of a log-structured store", |tag, payload| match tag {
-        u32::MAX => Some(format!("trailer, {} bytes", payload.len())),
-        tag => tell_batch(tag, payload),
-    }),
-    (b"SBloghin", "hint of a log-structured store", |tag, payload| match tag {
-        u32::MAX => Some("end".to_owned()),
-        entries => Some(format!("{entries} entries, {} bytes", payload.len())),
-    }),
-    (b"SBbtrwal", "write-ahead log of a B-tree", |pages, payload| {
-        let group = u64::from_le_bytes(*payload.first_chunk()?);
-        Some(if pages == 0 { "a mark".to_owned() } else { format!("group {group}, {pages} pages") })
-    }),
-    (b"SBbtjrnl", "rollback journal of a B-tree", |pages, _| Some(format!("{pages} pages as they were"))),
-];
-
 /// Describes a file, given its name and content.
 ///
 /// # Errors
 /// If no store writes such a file.
 pub fn dump(name: &str, bytes: &[u8]) -> Result<Dump, NotOurs> {
-    if lock_file::NAMES.contains(&name) {
+    if lock_file::names().any(|lock| lock == name) {
         return Ok(lock_file::dump(bytes));
     }
-    let magic = bytes.first_chunk::<8>();
-    if let Some((magic, kind, tell)) = LOGS.iter().find(|(known, ..)| Some(*known) == magic) {
-        return Ok(dump_log(**magic, kind, *tell, bytes));
+    let formats = || Kind::ALL.iter().map(|kind| kind.format());
+    let mut logs = formats().flat_map(|format| format.logs);
+    // Logs go first: a log's last payload could look like a table's footer.
+    match logs.find(|log| bytes.starts_with(&(log.identity)(0).magic)) {
+        Some(log) => Ok(dump_log(log, bytes)),
+        None => formats().find_map(|format| (format.dump_other)(name, bytes)).ok_or(NotOurs),
     }
-    if let Some(dump) = btree::dump_pages(bytes).or_else(|| btree::dump_spent_journal(name, bytes)) {
-        return Ok(dump);
-    }
-    if magic == Some(b"SBlsmcur") {
-        return Ok(lsm::dump_current(bytes));
-    }
-    number_in(name).and_then(|number| lsm::dump_table(number, bytes)).ok_or(NotOurs)
 }
 
-fn number_in(name: &str) -> Option<u64> {
-    let digits = name.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?;
-    digits.parse().ok()
-}
-
-fn dump_log(magic: [u8; 8], kind: &'static str, tell: Tell, bytes: &[u8]) -> Dump {
+fn dump_log(format: &LogFormat, bytes: &[u8]) -> Dump {
+    let kind = format.name;
     let Some(number) = bytes.get(16..24).and_then(|number| number.first_chunk()) else {
         return Dump { kind, lines: Vec::new(), flaw: Some((0, "header is cut short")) };
     };
-    let identity = LogIdentity { magic, number: u64::from_le_bytes(*number) };
+    let identity = (format.identity)(u64::from_le_bytes(*number));
     let previous_end = match LogReader::header(identity, bytes) {
         Ok(previous_end) => previous_end,
         Err(flaw) => return Dump { kind, lines: Vec::new(), flaw: Some((flaw.offset, flaw.what)) },
@@ -95,9 +62,9 @@ fn dump_log(magic: [u8; 8], kind: &'static str, tell: Tell, bytes: &[u8]) -> Dum
         assert!(at as usize >= HEADER_BYTES, "records stand behind the header");
         let Some(record) = reader.next() else { break };
         let length = reader.position() - at;
-        let told = tell(record.tag, record.payload);
-        let told = told.unwrap_or_else(|| "a payload that does not decode".to_owned());
-        lines.push(format!("{at}: {length} bytes, durable before {}: {told}", record.durable));
+        let text = (format.describe)(record.tag, record.payload);
+        let text = text.unwrap_or_else(|| "a payload that does not decode".to_owned());
+        lines.push(format!("{at}: {length} bytes, durable before {}: {text}", record.durable));
     }
     let flaw = match reader.end() {
         Ok(None) => {
@@ -110,7 +77,8 @@ fn dump_log(magic: [u8; 8], kind: &'static str, tell: Tell, bytes: &[u8]) -> Dum
     Dump { kind, lines, flaw }
 }
 
-fn tell_batch(changes: u32, payload: &[u8]) -> Option<String> {
+/// Describes a record that holds a batch.
+pub(crate) fn describe_batch(changes: u32, payload: &[u8]) -> Option<String> {
     let (seq, mutations) = batch::decode(changes, payload, |_| ())?;
     let mut text = format!("batch {seq}:");
     for mutation in mutations {

@@ -5,50 +5,23 @@ use std::path::Path;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use contract::{Engine, TornTail};
+use contract::{Engine, Fs, TornTail};
 
+use crate::any::AnyEngine;
+pub use crate::any::Kind;
 pub use crate::std_fs::lock_file::holder;
 pub use crate::std_fs::still_copy::copy;
-use crate::{
-    BTree, BTreeOptions, Journal, JournalOptions, LogStore, LogStoreOptions, Lsm, LsmOptions, StdFs,
-};
-
-/// The kind of a store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// The log-structured merge tree.
-    Lsm,
-    /// The B-tree.
-    BTree,
-    /// The log-structured store.
-    LogStore,
-    /// The journal.
-    Journal,
-}
+use crate::{Journal, JournalOptions, StdFs};
 
 impl Kind {
     /// The display name.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Lsm => "LSM",
-            Self::BTree => "B-tree",
-            Self::LogStore => "log-structured store",
-            Self::Journal => "journal",
-        }
+        self.format().name
     }
 
     /// Detects the kind from a folder's file names.
     pub fn of(names: &[String]) -> Option<Self> {
-        let ends = |suffix: &str| names.iter().any(|name| name.ends_with(suffix));
-        if names.iter().any(|name| name == "CURRENT") {
-            Some(Self::Lsm)
-        } else if names.iter().any(|name| name == "data") {
-            Some(Self::BTree)
-        } else if ends(".segment") || ends(".merged") {
-            Some(Self::LogStore)
-        } else {
-            ends(".journal").then_some(Self::Journal)
-        }
+        Self::ALL.iter().copied().find(|kind| names.iter().any(|name| (kind.format().is_marker)(name)))
     }
 }
 
@@ -66,25 +39,25 @@ pub struct Sound {
 ///
 /// # Errors
 /// If the store is damaged.
+// Inlined so that only programs that call it compile the engines for `StdFs`.
+#[inline]
 pub fn verify(root: &Path, folder: &str, kind: Kind) -> Result<Sound, Box<dyn Error>> {
-    let fs = StdFs::new(root);
-    match kind {
-        Kind::Lsm => ready(read_all::<Lsm<StdFs>>(&fs, folder, &LsmOptions::default())),
-        Kind::BTree => ready(read_all::<BTree<StdFs>>(&fs, folder, &BTreeOptions::default())),
-        Kind::LogStore => ready(read_all::<LogStore<StdFs>>(&fs, folder, &LogStoreOptions::default())),
-        Kind::Journal => {
-            let (_, recovery) = ready(Journal::open(fs, folder, JournalOptions::default()))?;
-            Ok(Sound { torn: recovery.torn.into_iter().collect(), records: Some(recovery.entries.len()) })
-        }
-    }
+    ready(verify_on(&StdFs::new(root), folder, kind))
 }
 
-async fn read_all<E: Engine>(
-    fs: &E::Fs,
-    folder: &str,
-    options: &E::Options,
-) -> Result<Sound, Box<dyn Error>> {
-    let store = E::open(fs, folder, options).await?;
+/// Like [`verify`], on any file system. A program that already runs engines on `F` compiles no second copy of them.
+///
+/// # Errors
+/// If the store is damaged.
+pub async fn verify_on<F: Fs>(fs: &F, folder: &str, kind: Kind) -> Result<Sound, Box<dyn Error>> {
+    let Some(options) = kind.default_options() else {
+        let (_, recovery) = Journal::open(fs.clone(), folder, JournalOptions::default()).await?;
+        return Ok(Sound {
+            torn: recovery.torn.into_iter().collect(),
+            records: Some(recovery.entries.len()),
+        });
+    };
+    let store = AnyEngine::open(fs, folder, &options).await?;
     store.verify().await?;
     Ok(Sound { torn: store.torn_tails().to_vec(), records: None })
 }

@@ -1,12 +1,39 @@
-//! Text dumps of a B-tree's pages.
+//! Text dumps of a B-tree's files.
 
 use super::header::page_size_in;
 use super::page::{Kind, Page, PageNo, SMALLEST};
-use super::rollback::SECTOR;
+use super::rollback::{self, SECTOR};
+use super::wal;
+use crate::format::{Format, LogFormat};
 use crate::inspect::Dump;
 
+const ROLLBACK_JOURNAL: &str = "rollback journal of a B-tree";
+
+/// The files of a B-tree.
+pub(crate) const FORMAT: Format = Format {
+    name: "B-tree",
+    lock_file: "0000000000.wal.new",
+    is_marker: |name| name == "data",
+    logs: &[
+        LogFormat {
+            name: "write-ahead log of a B-tree",
+            identity: wal::identity,
+            describe: |pages, payload| {
+                let group = u64::from_le_bytes(*payload.first_chunk()?);
+                Some(if pages == 0 { "a mark".to_owned() } else { format!("group {group}, {pages} pages") })
+            },
+        },
+        LogFormat {
+            name: ROLLBACK_JOURNAL,
+            identity: rollback::identity,
+            describe: |pages, _| Some(format!("{pages} pages as they were")),
+        },
+    ],
+    dump_other: |name, bytes| dump_pages(bytes).or_else(|| dump_spent_journal(name, bytes)),
+};
+
 /// Dumps a whole data file. Returns `None` if the bytes are not a data file.
-pub(crate) fn dump_pages(bytes: &[u8]) -> Option<Dump> {
+fn dump_pages(bytes: &[u8]) -> Option<Dump> {
     let page_bytes = page_size_in(bytes.get(..SMALLEST)?)?;
     let mut dump = Dump { kind: "data file of a B-tree", lines: Vec::new(), flaw: None };
     for (no, content) in (0..).map(PageNo).zip(bytes.chunks_exact(page_bytes)) {
@@ -16,9 +43,12 @@ pub(crate) fn dump_pages(bytes: &[u8]) -> Option<Dump> {
             continue;
         }
         match Page::check(content, no) {
-            Ok(page) => {
-                dump.lines.push(format!("{offset}: page {}, group {}: {}", no.0, page.group(), tell(&page)))
-            }
+            Ok(page) => dump.lines.push(format!(
+                "{offset}: page {}, group {}: {}",
+                no.0,
+                page.group(),
+                describe_page(&page)
+            )),
             // A free page may hold anything: only the map can tell.
             Err(what) => {
                 dump.lines.push(format!("{offset}: page {}: {what}", no.0));
@@ -30,13 +60,13 @@ pub(crate) fn dump_pages(bytes: &[u8]) -> Option<Dump> {
 }
 
 /// Dumps an invalidated rollback journal. Only its name identifies it.
-pub(crate) fn dump_spent_journal(name: &str, bytes: &[u8]) -> Option<Dump> {
+fn dump_spent_journal(name: &str, bytes: &[u8]) -> Option<Dump> {
     let is_spent = name == "journal" && bytes.get(..SECTOR)?.iter().all(|byte| *byte == 0);
     let lines = vec!["0: zeros: there is nothing to roll back".to_owned()];
-    is_spent.then_some(Dump { kind: "rollback journal of a B-tree", lines, flaw: None })
+    is_spent.then_some(Dump { kind: ROLLBACK_JOURNAL, lines, flaw: None })
 }
 
-fn tell(page: &Page) -> String {
+fn describe_page(page: &Page) -> String {
     let cells = |what: &str| {
         format!("{what} of family {} at level {}, {} cells", page.family().0, page.level(), page.cells())
     };

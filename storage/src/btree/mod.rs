@@ -91,12 +91,13 @@ use contract::{
 use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
+use crate::any::{Tune, Tuning};
 use crate::poison::Poison;
 use crate::turn::yield_once;
 use commit::Bell;
 use header::Header;
 use history::History;
-pub(crate) use inspect::{dump_pages, dump_spent_journal};
+pub(crate) use inspect::FORMAT;
 use load::{DataFile, Loads};
 use page::{Page, PageNo};
 use pool::Pool;
@@ -143,6 +144,22 @@ impl Default for BTreeOptions {
             mode: Mode::default(),
             wal_bytes: 4 << 20,
             bugs: Bugs::NONE,
+        }
+    }
+}
+
+impl Tune for BTreeOptions {
+    fn tuned(self, tuning: &Tuning) -> Self {
+        /// A tuned write-ahead log holds at least this many pages, which is a few batches.
+        const WAL_PAGES_MIN: usize = 16;
+        let page_bytes = tuning.page_bytes.unwrap_or(self.page_bytes);
+        let wal_bytes = tuning.memtable_bytes.map(|bytes| bytes.max(WAL_PAGES_MIN * page_bytes) as u64);
+        Self {
+            page_bytes,
+            pool_bytes: tuning.cache_bytes.unwrap_or(self.pool_bytes),
+            mode: self.mode,
+            wal_bytes: wal_bytes.unwrap_or(self.wal_bytes),
+            bugs: tuning.bugs,
         }
     }
 }

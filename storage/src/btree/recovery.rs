@@ -22,11 +22,10 @@ use super::pool::Pool;
 use super::rollback::{self, Before, Found, Rollback};
 use super::vacuum::Sweep;
 use super::wal::{self, Recorded, Wals};
-use super::{BTree, BTreeOptions, Mode, Shared, State};
+use super::{BTree, BTreeOptions, FORMAT, Mode, Shared, State};
 use crate::log::{LogReader, read_whole};
 use crate::paths::{self, NEW, numbered};
 use crate::poison::Poison;
-use crate::std_fs::lock_file;
 
 /// Pages per request when reading the whole file.
 const PAGES_AT_ONCE: u32 = 64;
@@ -37,7 +36,7 @@ pub(super) async fn open<F: Fs>(
     mut options: BTreeOptions,
 ) -> Result<BTree<F>, EngineError> {
     tracing::info!(target: "btree", dir, "opens");
-    let (lock, names) = paths::enter(fs, dir, lock_file::BTREE, options.bugs, |name| {
+    let (lock, names) = paths::enter(fs, dir, FORMAT.lock_file, options.bugs, |name| {
         let name = name.strip_suffix(NEW).unwrap_or(name);
         name == "data" || name == "journal" || numbered(name, ".wal").is_some()
     })

@@ -32,7 +32,7 @@ pub(super) fn path(dir: &str) -> String {
     format!("{dir}/journal")
 }
 
-fn identity(group: u64) -> LogIdentity {
+pub(super) fn identity(group: u64) -> LogIdentity {
     LogIdentity { magic: *b"SBbtjrnl", number: group }
 }
 

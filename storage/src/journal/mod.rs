@@ -35,10 +35,23 @@ use contract::{Bugs, DirLock, Fs, FsError, TornTail};
 use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
+use crate::format::{Format, LogFormat};
 use crate::log::{HEADER_BYTES, LogIdentity};
 use crate::paths;
-use crate::std_fs::lock_file;
 use commit::{Active, Request, Slot};
+
+/// The files of a journal.
+pub(crate) const FORMAT: Format = Format {
+    name: "journal",
+    lock_file: "0000000000.journal.new",
+    is_marker: |name| name.ends_with(".journal"),
+    logs: &[LogFormat {
+        name: "segment of a journal",
+        identity: |number| SegmentId(number).identity(),
+        describe: |stream, payload| Some(format!("stream {stream}, {} bytes", payload.len())),
+    }],
+    dump_other: |_, _| None,
+};
 
 /// A segment of a journal, numbered from 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -219,7 +232,7 @@ impl<F: Fs> Journal<F> {
         assert!(u32::try_from(options.segment_bytes).is_ok(), "a segment is below 4 GiB");
         assert!(options.segment_bytes >= HEADER_BYTES as u64, "a segment holds its header");
         paths::create_dir_durably(&fs, dir).await?;
-        let (lock, names) = paths::lock(&fs, dir, lock_file::JOURNAL, options.bugs).await?;
+        let (lock, names) = paths::lock(&fs, dir, FORMAT.lock_file, options.bugs).await?;
         let found = recovery::recover(&fs, dir, &names, options.bugs).await?;
         assert!(found.oldest <= found.next, "a fresh segment stands behind all others");
         let active = Active::create(&fs, dir, found.next, options.segment_bytes, found.previous_end).await?;

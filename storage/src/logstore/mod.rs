@@ -31,6 +31,7 @@
 
 mod checkpoint;
 mod index;
+mod inspect;
 mod merge;
 mod merged;
 mod recovery;
@@ -47,11 +48,13 @@ use contract::{
 use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
+use crate::any::{Tune, Tuning};
 use crate::batch::{self, Mutations};
 use crate::log_file;
 use crate::poison::Poison;
 use crate::turn::yield_once;
 use index::{Index, Place};
+pub(crate) use inspect::FORMAT;
 use merge::Running;
 use segment::{Kind, Segment};
 pub use snapshot::LogStoreSnapshot;
@@ -73,6 +76,13 @@ pub struct LogStoreOptions {
 impl Default for LogStoreOptions {
     fn default() -> Self {
         Self { segment_bytes: 1 << 20, step_bytes: 256 << 10, bugs: Bugs::NONE }
+    }
+}
+
+impl Tune for LogStoreOptions {
+    fn tuned(self, tuning: &Tuning) -> Self {
+        let segment_bytes = tuning.memtable_bytes.map_or(self.segment_bytes, |bytes| bytes as u64);
+        Self { segment_bytes, bugs: tuning.bugs, ..self }
     }
 }
 

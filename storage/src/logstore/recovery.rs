@@ -10,13 +10,12 @@ use futures::lock::Mutex;
 use super::index::{Index, Place};
 use super::merged::{HintEntry, TRAILER, Trailer, hint_name, read_hint};
 use super::segment::{Kind, Segment, name};
-use super::{LogStore, LogStoreOptions, Shared, State};
+use super::{FORMAT, LogStore, LogStoreOptions, Shared, State};
 use crate::batch::{self, Mutation};
 use crate::log::{LogReader, RECORD_HEADER_BYTES, read_whole};
 use crate::paths;
 use crate::poison::Poison;
 use crate::replay::{Found, Log, Replay};
-use crate::std_fs::lock_file;
 
 const SUFFIXES: [&str; 5] = [".segment", ".merged", ".hint", ".merging", ".segment.new"];
 
@@ -57,7 +56,7 @@ pub(super) async fn open<F: Fs>(
     options: LogStoreOptions,
 ) -> Result<LogStore<F>, EngineError> {
     tracing::info!(target: "logstore", dir, "opens");
-    let (lock, names) = paths::enter(fs, dir, lock_file::LOG_STORE, options.bugs, |name| {
+    let (lock, names) = paths::enter(fs, dir, FORMAT.lock_file, options.bugs, |name| {
         SUFFIXES.iter().any(|suffix| paths::numbered(name, suffix).is_some())
     })
     .await?;

@@ -1,11 +1,32 @@
 //! Text dumps of an LSM's files.
 
-use super::manifest;
-use super::table;
-use crate::inspect::{Dump, shown};
+use super::{manifest, table, wal};
+use crate::format::{Format, LogFormat};
+use crate::inspect::{Dump, describe_batch, shown};
 
-/// The edit in a record of a manifest.
-pub(crate) fn tell_edit(payload: &[u8]) -> Option<String> {
+/// The files of an LSM.
+pub(crate) const FORMAT: Format = Format {
+    name: "LSM",
+    lock_file: "0000000000.manifest",
+    is_marker: |name| name == "CURRENT",
+    logs: &[
+        LogFormat { name: "write-ahead log of an LSM", identity: wal::identity, describe: describe_batch },
+        LogFormat {
+            name: "manifest of an LSM",
+            identity: manifest::identity,
+            describe: |_, payload| describe_edit(payload),
+        },
+    ],
+    dump_other: |name, bytes| {
+        if bytes.starts_with(manifest::CURRENT_MAGIC) {
+            return Some(dump_current(bytes));
+        }
+        table::dump(first_number_in(name)?, bytes)
+    },
+};
+
+/// Describes the edit in a record of a manifest.
+fn describe_edit(payload: &[u8]) -> Option<String> {
     let edit = manifest::Edit::decode(payload)?;
     let added = edit.added.iter().map(|(level, meta)| {
         let (from, to) = (shown(&meta.smallest), shown(&meta.end));
@@ -20,8 +41,8 @@ pub(crate) fn tell_edit(payload: &[u8]) -> Option<String> {
     ))
 }
 
-/// The file `CURRENT`.
-pub(crate) fn dump_current(bytes: &[u8]) -> Dump {
+/// Dumps the file `CURRENT`.
+fn dump_current(bytes: &[u8]) -> Dump {
     let kind = "name of the manifest of an LSM";
     match manifest::parse_current(bytes) {
         Some(number) => Dump { kind, lines: vec![format!("manifest {number}")], flaw: None },
@@ -29,7 +50,7 @@ pub(crate) fn dump_current(bytes: &[u8]) -> Dump {
     }
 }
 
-/// Dumps table `number`. Returns `None` if the bytes are not a table.
-pub(crate) fn dump_table(number: u64, bytes: &[u8]) -> Option<Dump> {
-    table::dump(number, bytes)
+fn first_number_in(name: &str) -> Option<u64> {
+    let digits = name.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?;
+    digits.parse().ok()
 }

@@ -36,7 +36,7 @@ use crate::read::read_at;
 
 /// A fresh manifest begins once this many bytes are used, or four times its first record.
 const CAPACITY_BYTES: u64 = 8 << 10;
-const CURRENT_MAGIC: &[u8; 8] = b"SBlsmcur";
+pub(super) const CURRENT_MAGIC: &[u8; 8] = b"SBlsmcur";
 
 /// A change of the list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -98,7 +98,7 @@ impl Edit {
     }
 }
 
-fn identity(number: u64) -> LogIdentity {
+pub(super) fn identity(number: u64) -> LogIdentity {
     LogIdentity { magic: *b"SBlsmmf2", number }
 }
 

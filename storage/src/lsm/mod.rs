@@ -53,6 +53,7 @@ use contract::{
 use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
+use crate::any::{Tune, Tuning};
 use crate::batch::{self, Mutations};
 use crate::log_file;
 use crate::poison::Poison;
@@ -60,7 +61,7 @@ use crate::turn::yield_once;
 use cache::BlockCache;
 use compaction::Choice;
 use counters::Counters;
-pub(crate) use inspect::{dump_current, dump_table, tell_edit};
+pub(crate) use inspect::FORMAT;
 use maintain::Upkeep;
 use memtable::{Memtable, View};
 pub use snapshot::LsmSnapshot;
@@ -142,6 +143,22 @@ impl Default for LsmOptions {
             compression: Compression::None,
             compaction: Compaction::Leveled,
             bugs: Bugs::NONE,
+        }
+    }
+}
+
+impl Tune for LsmOptions {
+    fn tuned(self, tuning: &Tuning) -> Self {
+        let memtable_bytes = tuning.memtable_bytes.unwrap_or(self.memtable_bytes);
+        Self {
+            memtable_bytes,
+            block_bytes: tuning.page_bytes.unwrap_or(self.block_bytes),
+            level_bytes: tuning.level_bytes.map_or(self.level_bytes, |bytes| bytes as u64),
+            // The level holds four tables, as it does by default. Tiny tables would stall writes: each costs a flush.
+            table_bytes: tuning.level_bytes.map_or(self.table_bytes, |bytes| (bytes / 4).max(memtable_bytes)),
+            block_cache_bytes: tuning.cache_bytes.unwrap_or(self.block_cache_bytes),
+            bugs: tuning.bugs,
+            ..self
         }
     }
 }

@@ -15,11 +15,10 @@ use super::manifest::{self, Edit, Manifest};
 use super::memtable::Memtable;
 use super::table::{self, Table, TableBuilder};
 use super::version::{Change, LEVELS, Version};
-use super::{Generation, Lsm, LsmOptions, Shared, State, wal};
+use super::{FORMAT, Generation, Lsm, LsmOptions, Shared, State, wal};
 use crate::paths;
 use crate::poison::Poison;
 use crate::replay::{Log, Replay};
-use crate::std_fs::lock_file;
 
 const SUFFIXES: [&str; 3] = [".table", ".wal", ".manifest"];
 
@@ -46,7 +45,7 @@ impl Files {
 
 pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Result<Lsm<F>, EngineError> {
     tracing::info!(target: "lsm", dir, "opens");
-    let (lock, names) = paths::enter(fs, dir, lock_file::LSM, options.bugs, |name| {
+    let (lock, names) = paths::enter(fs, dir, FORMAT.lock_file, options.bugs, |name| {
         let numbered = SUFFIXES.iter().any(|suffix| paths::numbered(name, suffix).is_some());
         numbered || name == "CURRENT" || name == "CURRENT.next"
     })

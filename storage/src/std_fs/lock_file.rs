@@ -23,15 +23,13 @@ use std::path::Path;
 use contract::{DirLock, Holder};
 
 use super::write_all_at;
+use crate::any::Kind;
 use crate::inspect::Dump;
 
-pub(crate) const JOURNAL: &str = "0000000000.journal.new";
-pub(crate) const LSM: &str = "0000000000.manifest";
-pub(crate) const LOG_STORE: &str = "0000000000.merging";
-pub(crate) const BTREE: &str = "0000000000.wal.new";
-
-/// All lock file names.
-pub(crate) const NAMES: [&str; 4] = [JOURNAL, LSM, LOG_STORE, BTREE];
+/// The lock file names of all kinds of store.
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    Kind::ALL.iter().map(|kind| kind.format().lock_file)
+}
 
 /// How often an open retries while other processes only probe the lock. A probe is very short.
 const PATIENCE: u32 = 100_000;
@@ -68,8 +66,8 @@ pub(crate) fn take(folder: &Path, name: &str) -> io::Result<Result<DirLock, Hold
 /// The process that has the store in `folder` open. Also returns `None` if that cannot be determined, because the
 /// holder's version or the file system has no locking.
 pub fn holder(folder: &Path) -> Option<Holder> {
-    let open = |name: &&str| File::open(folder.join(name)).ok().filter(|file| is_held(file).unwrap_or(false));
-    NAMES.iter().find_map(open).map(signer)
+    let open = |name: &str| File::open(folder.join(name)).ok().filter(|file| is_held(file).unwrap_or(false));
+    names().find_map(open).map(signer)
 }
 
 /// Opens the lock file read-only, or the folder itself if the file is missing.

@@ -61,7 +61,7 @@ fn names(folder: &Path) -> io::Result<BTreeSet<OsString>> {
     let mut names = BTreeSet::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        let is_lock = lock_file::NAMES.iter().any(|lock| entry.file_name() == *lock);
+        let is_lock = lock_file::names().any(|lock| entry.file_name() == lock);
         if !is_lock && entry.path().is_file() {
             names.insert(entry.file_name());
         }
@@ -110,7 +110,7 @@ mod tests {
     }
 
     fn lock(folder: &Path) {
-        fs::write(folder.join(lock_file::LSM), "process 1").expect("the folder is ours");
+        fs::write(folder.join(crate::lsm::FORMAT.lock_file), "process 1").expect("the folder is ours");
     }
 
     #[test]
