@@ -1,193 +1,46 @@
-//! Chores of the repository: checks that the compiler cannot make, measurements and packaging.
+//! `cargo xtask`: runs `tidy` itself, and passes every other chore to the package in `chores/`.
 //!
-//! `cargo xtask --help` lists them.
+//! That package links the product, which takes minutes to build. This one builds in seconds.
 
-mod against;
-mod bench;
-mod bugs;
-mod cost;
-mod dist;
-#[cfg(target_os = "linux")]
-mod fleet;
-mod histories;
-mod labs;
-mod laws;
-mod manual;
-mod matrix;
-mod pages;
-mod peers;
-mod published;
-mod scenarios;
-mod search;
 mod tidy;
 
-use std::path::PathBuf;
-use std::process::ExitCode;
+use std::env;
+use std::ffi::OsString;
+use std::io;
+use std::path::Path;
+use std::process::{Command, ExitCode};
 
-use clap::{Parser, Subcommand};
-
-// As `seedbed` has it: what is measured here is what its users get.
-use allocator as _;
-
-#[derive(Parser)]
-#[command(about = "Chores of the repository")]
-struct Arguments {
-    #[command(subcommand)]
-    chore: Chore,
-}
-
-#[derive(Subcommand)]
-enum Chore {
-    /// Check what the compiler cannot.
-    Tidy,
-    /// Compare the simulated devices, or the storage engines, with their known properties.
-    Laws {
-        /// What to compare.
-        #[arg(value_enum, default_value_t)]
-        of: laws::Of,
-    },
-    /// Check that each kind of fault exposes a planted bug and spares correct code.
-    Matrix {
-        /// How many seeds.
-        #[arg(long, default_value_t = 500)]
-        seeds: u64,
-        /// Which kinds; all by default.
-        kinds: Vec<String>,
-    },
-    /// Measure the speed of the simulator.
-    Bench {
-        /// What to measure; by default this simulator alone.
-        #[arg(value_enum, default_value_t)]
-        what: bench::What,
-        /// How often each figure is measured; the median is printed.
-        #[arg(long, default_value_t = 7)]
-        runs: usize,
-        /// Build another commit too, and compare the whole program with it in one run.
-        #[arg(long, value_name = "REV", conflicts_with = "what")]
-        against: Option<String>,
-        /// How many rows the storage engines have.
-        #[arg(long, default_value_t = 1_000_000)]
-        rows: u64,
-    },
-    /// Count the instructions of three fixed runs of the release build, and compare them with those recorded.
-    Cost {
-        /// Record them instead.
-        #[arg(long)]
-        write: bool,
-    },
-    /// Count the seeds that it takes to find each planted bug in its replay's scenario.
-    Bugs {
-        /// How many seeds are tried at most, in each of five ranges.
-        #[arg(long, default_value_t = 10_000)]
-        seeds: u64,
-        /// Only bugs with this in their names; all by default.
-        only: Vec<String>,
-    },
-    /// Count the planted bugs that the general swarms find, with seeds and processor seconds for each.
-    Kills {
-        /// How many seeds are tried at most; a third of it with transactions.
-        #[arg(long, default_value_t = 300)]
-        seeds: u64,
-        #[command(flatten)]
-        subject: search::Subject,
-    },
-    /// Compare `hunt` with uniform seeds on rare bugs. This takes hours.
-    Race(search::race::Race),
-    /// Print each test of the courses, its scenario, and a bug that makes it fail.
-    Scenarios {
-        #[command(flatten)]
-        judging: labs::Judging,
-    },
-    /// Run the examples of the manual, and check its outputs, tables and links.
-    Manual(manual::Options),
-    /// Try sharded sweeps under a private Slurm, against schemas, and with a million seeds.
-    #[cfg(target_os = "linux")]
-    Fleet {
-        /// Which trial.
-        #[arg(value_enum, default_value_t)]
-        trial: fleet::Trial,
-    },
-    /// Make the picture of a report page that the manual shows.
-    Picture,
-    /// Record the replays again after their digests have changed.
-    Replays,
-    /// Pack the program as an archive and as a Debian package.
-    Dist(dist::Options),
-    /// Reproduce published results and compare.
-    Published,
-    /// Judge the histories of a folder and compare the verdicts with its expected.tsv.
-    Histories {
-        /// The folder.
-        folder: PathBuf,
-    },
-}
+/// The package that holds all chores but `tidy`.
+const CHORES: &str = "chores";
 
 fn main() -> ExitCode {
-    let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
-    match Arguments::parse().chore {
-        Chore::Tidy => {
-            let complaints = tidy::check(&root);
-            for complaint in &complaints {
-                eprintln!("tidy: {complaint}");
-            }
-            println!("tidy: {} complaints", complaints.len());
-            ExitCode::from(u8::from(!complaints.is_empty()))
-        }
-        Chore::Matrix { seeds, kinds } => matrix::run(&root, seeds, &kinds),
-        Chore::Laws { of } => ExitCode::from(u8::from(!laws::run(of))),
-        Chore::Cost { write } => told("cost", cost::run(&root, write)),
-        Chore::Bench { what, runs, rows, against } => {
-            let peers = root.join("xtask/peers");
-            let measured = match what {
-                _ if let Some(revision) = &against => against::run(&root, revision, runs),
-                bench::What::World => {
-                    bench::run(runs);
-                    Ok(())
-                }
-                bench::What::Recording => pages::bench(&root, runs),
-                bench::What::Peers => peers::run(&peers, runs),
-                bench::What::Cluster => peers::cluster(&root),
-                bench::What::Storage => peers::storage(&peers, rows),
-            };
-            match measured {
-                Ok(()) => ExitCode::SUCCESS,
-                Err(error) => {
-                    eprintln!("bench: {error}");
-                    ExitCode::from(2)
-                }
-            }
-        }
-        Chore::Bugs { seeds, only } => told("bugs", bugs::run_all(&root, seeds, &only)),
-        Chore::Kills { seeds, subject } => {
-            told("kills", search::kills::run(&root, &subject, seeds).map(|()| true))
-        }
-        Chore::Race(race) => told("race", race.run(&root)),
-        Chore::Scenarios { judging } if judging.judge => told("scenarios", labs::judge(&root, &judging)),
-        Chore::Scenarios { .. } => told(
-            "scenarios",
-            scenarios::document(&root).map(|text| {
-                print!("{text}");
-                true
-            }),
-        ),
-        Chore::Manual(options) => told("manual", manual::run(&root, &options)),
-        #[cfg(target_os = "linux")]
-        Chore::Fleet { trial } => told("fleet", fleet::run(&root, trial).map(|()| true)),
-        Chore::Picture => told("picture", pages::picture(&root)),
-        Chore::Dist(options) => told("dist", dist::run(&root, &options)),
-        Chore::Replays => told("replays", bugs::renew(&root)),
-        Chore::Published => ExitCode::from(u8::from(!published::run())),
-        Chore::Histories { folder } => told("histories", histories::judge(&folder)),
-    }
+    let arguments: Vec<OsString> = env::args_os().skip(1).collect();
+    let outcome = match &arguments[..] {
+        [chore] if chore == "tidy" => run_tidy(),
+        [chore, ..] if chore == "tidy" => Err(io::Error::other("`tidy` takes no arguments")),
+        _ => run_chore(&arguments),
+    };
+    outcome.unwrap_or_else(|error| {
+        eprintln!("xtask: {error}");
+        ExitCode::from(2)
+    })
 }
 
-/// 0 if all is well, 1 if not, 2 if it cannot be told.
-fn told(chore: &str, done: Result<bool, impl std::fmt::Display>) -> ExitCode {
-    match done {
-        Ok(well) => ExitCode::from(u8::from(!well)),
-        Err(error) => {
-            eprintln!("{chore}: {error}");
-            ExitCode::from(2)
-        }
+fn run_tidy() -> io::Result<ExitCode> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask/ lies in the repository's root");
+    let complaints = tidy::check(root)?;
+    for complaint in &complaints {
+        eprintln!("tidy: {complaint}");
     }
+    println!("tidy: {} complaints", complaints.len());
+    Ok(ExitCode::from(u8::from(!complaints.is_empty())))
+}
+
+/// Builds and runs a chore, and returns its exit code.
+fn run_chore(arguments: &[OsString]) -> io::Result<ExitCode> {
+    let mut cargo = Command::new("cargo");
+    let status =
+        cargo.args(["run", "--release", "--quiet", "--package", CHORES, "--"]).args(arguments).status()?;
+    let code = status.code().and_then(|code| u8::try_from(code).ok());
+    code.map(ExitCode::from).ok_or_else(|| io::Error::other(format!("the chore ended with {status}")))
 }

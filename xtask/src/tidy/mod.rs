@@ -1,101 +1,67 @@
-//! What the compiler cannot check. Each rule is a pure function from text to complaints, with a test
-//! that plants what it forbids; [`check`] feeds them the repository.
+//! Rules that the compiler cannot check. Each rule is a pure function from text to complaints, with a test
+//! that plants a violation. [`check`] feeds the repository to the rules.
+//!
+//! Rules that need the product are tests, in `chores/src/repository_tests/`.
 
-mod arrows;
-mod bugs;
+mod dependencies;
+mod folders;
 mod layers;
 mod names;
 mod ratchet;
-mod scenarios;
+mod workspace;
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::{fs, io};
 
-/// The folders of the workspace that hold Rust code.
-const CRATES: [&str; 21] = [
-    "allocator",
-    "contract",
-    "sim",
-    "storage",
-    "protocols",
-    "program",
-    "host",
-    "node",
-    "checker",
-    "timeline",
-    "view",
-    "runner",
-    "explore",
-    "script",
-    "testbed",
-    "server",
-    "rig",
-    "cli",
-    "macros",
-    "seedbed",
-    "xtask",
-];
-
-/// Everything in the repository that breaks a rule, one line each.
-pub(crate) fn check(root: &Path) -> Vec<String> {
-    let mut complaints = Vec::new();
-    for name in CRATES {
-        complaints.extend(arrows::check(name, &read(&root.join(name).join("Cargo.toml"))));
-    }
-    let ratchet = ratchet::limits(&read(&root.join("xtask/ratchet.toml")));
-    for name in CRATES {
-        for path in files(&root.join(name), "rs") {
-            let text = read(&path);
-            let shown = path.strip_prefix(root).unwrap_or(&path).display().to_string();
-            complaints.extend(names::check(name, &shown, &text));
-            complaints.extend(layers::check(name, &shown, &text));
-            complaints.extend(ratchet::check(&ratchet, &shown, &text));
+/// Returns one line for each violation in the repository.
+pub(crate) fn check(root: &Path) -> io::Result<Vec<String>> {
+    let members = workspace::members(root)?;
+    let files = files(root)?;
+    let limits =
+        read_toml(root, ratchet::FILE)?.try_into().map_err(|error| invalid(ratchet::FILE, &error))?;
+    let layers = read_toml(root, layers::FILE)?.try_into().map_err(|error| invalid(layers::FILE, &error))?;
+    let mut complaints = Vec::from_iter(folders::check(&files));
+    complaints.extend(members.iter().flat_map(dependencies::check));
+    for path in files.iter().filter(|path| path.ends_with(".rs")) {
+        let text = read(root, path)?;
+        complaints.extend(ratchet::check(&limits, path, &text));
+        // Tests, benches and examples may use clocks, real files and any module.
+        if let Some(source) = members.iter().find_map(|member| member.source(path, &text)) {
+            complaints.extend(names::check(&source));
+            complaints.extend(layers::check(&layers, &source));
         }
     }
-    let scenarios = files(&root.join("scenarios"), "toml");
-    for path in &scenarios {
-        let shown = path.strip_prefix(root).unwrap_or(path).display().to_string();
-        complaints.extend(scenarios::check(&shown, &read(path)));
-    }
-    if scenarios.is_empty() {
-        complaints.push("scenarios/: there is none".to_owned());
-    }
-    let proofs = CRATES.iter().flat_map(|name| files(&root.join(name).join("tests"), "rs"));
-    let scripts = every_file(&root.join("protocols/testscripts"));
-    // A test runs every line of the table.
-    let planted = read(&root.join("scenarios/course/planted.tsv"));
-    let planted = planted.lines().filter_map(|line| Some(format!("bug={}", line.split('\t').nth(2)?)));
-    let tests: Vec<String> = proofs.chain(scripts).map(|path| read(&path)).chain(planted).collect();
-    complaints.extend(crate::scenarios::document(root).err());
-    let replays = files(&root.join("replays"), "json");
-    complaints.extend(bugs::check(&replays, &tests));
-    complaints
+    Ok(complaints)
 }
 
-fn read(path: &Path) -> String {
-    fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+/// The paths of all files that git does not ignore, from the root.
+fn files(root: &Path) -> io::Result<Vec<String>> {
+    let list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--deduplicate"];
+    let paths = output(Command::new("git").current_dir(root).args(list))?;
+    // Git lists a deleted file until the deletion is staged.
+    Ok(paths.split('\0').filter(|path| root.join(path).is_file()).map(str::to_owned).collect())
 }
 
-/// The files of an extension below a folder, sorted; build output is passed over.
-fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
-    let mut found = every_file(folder);
-    found.retain(|path| path.extension().is_some_and(|found| found == extension));
-    found
-}
-
-fn every_file(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    let mut folders = vec![folder.to_path_buf()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
-            let path = entry.path();
-            if path.is_dir() && path.file_name().is_some_and(|name| name != "target") {
-                folders.push(path);
-            } else if path.is_file() {
-                found.push(path);
-            }
-        }
+/// Runs a command that must succeed, and returns its standard output.
+fn output(command: &mut Command) -> io::Result<String> {
+    let spawned = command.stderr(Stdio::inherit()).output();
+    let output = spawned.map_err(|error| io::Error::new(error.kind(), format!("{command:?}: {error}")))?;
+    if !output.status.success() {
+        return Err(io::Error::other(format!("{command:?}: {}", output.status)));
     }
-    found.sort();
-    found
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+fn read(root: &Path, path: &str) -> io::Result<String> {
+    fs::read_to_string(root.join(path))
+        .map_err(|error| io::Error::new(error.kind(), format!("{path}: {error}")))
+}
+
+fn read_toml(root: &Path, path: &str) -> io::Result<toml::Table> {
+    read(root, path)?.parse().map_err(|error| invalid(path, &error))
+}
+
+fn invalid(path: &str, error: &toml::de::Error) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("{path}: {error}"))
 }

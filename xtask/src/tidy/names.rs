@@ -1,8 +1,9 @@
-//! Names that have no place in a crate: what would make two runs of one plan differ, and what a crate
-//! must not know of.
+//! Names that are banned from a crate's sources, because they break determinism or the layering.
 
-/// What differs from run to run or from machine to machine.
-const UNREPEATABLE: &[&str] = &[
+use super::workspace::SourceFile;
+
+/// These give different results between runs or machines.
+const NONDETERMINISTIC: &[&str] = &[
     "HashMap",
     "HashSet",
     "RandomState",
@@ -19,15 +20,15 @@ const UNREPEATABLE: &[&str] = &[
     ".sin()",
     ".cos()",
 ];
-/// What reaches the machine. `storage/src/std_fs` alone opens real files.
+/// These access the real machine. Only `storage/src/std_fs` opens real files.
 const MACHINE: &[&str] = &["std::fs", "std::net", "std::process", "std::env", "tokio"];
-/// What a pure state machine has no use for.
+/// A pure state machine neither waits, draws random numbers nor does I/O.
 const IMPURE: &[&str] = &["futures::", "Rng", "rand::", "SimFs", "Env<"];
-/// What a server must not know.
-const WORLDS: &[&str] = &["sim::", "SimFs", "Raft", "raft", "Paxos", "Zab"];
+/// Generic server code names neither the simulator nor a protocol.
+const IMPLEMENTATIONS: &[&str] = &["sim::", "SimFs", "Raft", "raft", "Paxos", "Zab"];
 
 /// The banned names of a crate's sources.
-fn banned(name: &str, path: &str) -> Vec<&'static str> {
+fn banned(name: &str, module: &str) -> Vec<&'static str> {
     let mut banned = Vec::new();
     if [
         "contract",
@@ -40,39 +41,35 @@ fn banned(name: &str, path: &str) -> Vec<&'static str> {
         "timeline",
         "view",
         "script",
+        "run",
         "runner",
         "explore",
         "testbed",
     ]
     .contains(&name)
     {
-        banned.extend(UNREPEATABLE);
+        banned.extend(NONDETERMINISTIC);
     }
-    if ["contract", "sim", "storage", "protocols", "host", "node"].contains(&name)
-        && !path.contains("/std_fs/")
-    {
+    if ["contract", "sim", "storage", "protocols", "host", "node"].contains(&name) && module != "std_fs" {
         banned.extend(MACHINE);
     }
     if ["protocols", "host"].contains(&name) {
         banned.extend(IMPURE);
     }
     if ["host", "node"].contains(&name) {
-        banned.extend(WORLDS);
+        banned.extend(IMPLEMENTATIONS);
     }
     banned
 }
 
-pub(crate) fn check(name: &str, path: &str, text: &str) -> Vec<String> {
-    // Tests and examples may measure and may use a real folder; what they run is held by the rule.
-    if !path.starts_with(&format!("{name}/src/")) {
-        return Vec::new();
-    }
-    let banned = banned(name, path);
+pub(super) fn check(source: &SourceFile<'_>) -> Vec<String> {
+    let &SourceFile { crate_name, path, module, text } = source;
+    let banned = banned(crate_name, module);
     let mut complaints = Vec::new();
     for (line, code) in (1..).zip(text.lines()) {
         let code = code.split("//").next().unwrap_or_default();
         for word in banned.iter().filter(|word| code.contains(*word)) {
-            complaints.push(format!("{path}:{line}: `{word}` has no place in `{name}`"));
+            complaints.push(format!("{path}:{line}: `{word}` is banned in `{crate_name}`"));
         }
     }
     complaints
@@ -81,41 +78,42 @@ pub(crate) fn check(name: &str, path: &str, text: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tidy::workspace::apply;
 
     #[test]
-    fn what_makes_runs_differ_is_found() {
+    fn nondeterministic_names_are_reported() {
         let text = "use std::collections::HashMap;\nlet x = y.ln();";
-        let complaints = check("sim", "sim/src/net.rs", text);
+        let complaints = apply(check, "sim/src/net.rs", text);
         assert_eq!(
             complaints,
             [
-                "sim/src/net.rs:1: `HashMap` has no place in `sim`",
-                "sim/src/net.rs:2: `.ln()` has no place in `sim`",
+                "sim/src/net.rs:1: `HashMap` is banned in `sim`",
+                "sim/src/net.rs:2: `.ln()` is banned in `sim`",
             ]
         );
     }
 
     #[test]
-    fn a_protocol_that_draws_or_waits_is_found() {
-        let complaints = check("protocols", "protocols/src/raft/mod.rs", "use rand::Rng;");
+    fn random_generator_in_a_protocol_is_reported() {
+        let complaints = apply(check, "protocols/src/raft/mod.rs", "use rand::Rng;");
         assert_eq!(complaints.len(), 2, "{complaints:?}");
     }
 
     #[test]
-    fn a_host_that_knows_its_world_is_found() {
-        assert_eq!(check("node", "node/src/host.rs", "use sim::World;").len(), 1);
-        assert_eq!(check("node", "node/src/host.rs", "let r: Raft;").len(), 1);
+    fn node_may_not_name_simulator_or_protocol() {
+        assert_eq!(apply(check, "node/src/host.rs", "use sim::World;").len(), 1);
+        assert_eq!(apply(check, "node/src/host.rs", "let r: Raft;").len(), 1);
     }
 
     #[test]
-    fn only_one_file_opens_real_files() {
-        assert_eq!(check("storage", "storage/src/lsm/mod.rs", "use std::fs::File;").len(), 1);
-        assert_eq!(check("storage", "storage/src/std_fs/mod.rs", "use std::fs::File;").len(), 0);
+    fn only_std_fs_may_open_real_files() {
+        assert_eq!(apply(check, "storage/src/lsm/mod.rs", "use std::fs::File;").len(), 1);
+        assert_eq!(apply(check, "storage/src/std_fs/mod.rs", "use std::fs::File;").len(), 0);
     }
 
     #[test]
-    fn comments_and_tests_are_free() {
-        assert_eq!(check("sim", "sim/src/net.rs", "// no HashMap here").len(), 0);
-        assert_eq!(check("sim", "sim/examples/speed.rs", "Instant::now()").len(), 0);
+    fn comments_and_examples_may_use_banned_names() {
+        assert_eq!(apply(check, "sim/src/net.rs", "// no HashMap here").len(), 0);
+        assert_eq!(apply(check, "sim/examples/speed.rs", "Instant::now()").len(), 0);
     }
 }

@@ -206,7 +206,7 @@ mod tests {
 
     #[test]
     fn every_kind_has_one_row_and_a_scenario() {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/faults");
+        let folder = crate::root().join("scenarios/faults");
         let rows = rows(&folder).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(rows.len(), KINDS.iter().filter(|info| info.kind.is_of_world()).count());
     }

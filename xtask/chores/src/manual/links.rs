@@ -30,7 +30,7 @@ mod tests {
 
     #[test]
     fn broken_links_are_found() {
-        let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../README.md");
+        let page = crate::root().join("README.md");
         assert!(check(&page, "[a](#limits) [b](docs/faults.md#the-fault-budget)").is_ok());
         assert!(check(&page, "[a](docs/gone.md)").is_err());
         assert!(check(&page, "[a](docs/faults.md#gone)").is_err());

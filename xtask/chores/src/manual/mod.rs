@@ -108,9 +108,8 @@ mod tests {
     use super::*;
 
     fn update(page: &str) -> Result<String, String> {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let session = Session::new(Path::new("/bin/sh"), PathBuf::new()).expect("a folder can be made");
-        updated(&root, page, session).map_err(|error| error.to_string())
+        updated(crate::root(), page, session).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -1,0 +1,195 @@
+//! The chores that need the product: measurements, the manual and packaging.
+//!
+//! `cargo xtask --help` lists them.
+
+mod against;
+mod bench;
+mod bugs;
+mod cost;
+mod dist;
+#[cfg(target_os = "linux")]
+mod fleet;
+mod histories;
+mod labs;
+mod laws;
+mod manual;
+mod matrix;
+mod pages;
+mod peers;
+mod published;
+#[cfg(test)]
+mod repository_tests;
+mod scenarios;
+mod search;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+
+// Measure with the allocator that the `seedbed` binary uses.
+use allocator as _;
+
+#[derive(Parser)]
+#[command(about = "Chores of the repository", bin_name = "cargo xtask")]
+#[command(
+    after_help = "`cargo xtask tidy` checks the rules that the compiler cannot. It builds none of the product."
+)]
+struct Arguments {
+    #[command(subcommand)]
+    chore: Chore,
+}
+
+#[derive(Subcommand)]
+enum Chore {
+    /// Compare the simulated devices, or the storage engines, with their known properties.
+    Laws {
+        /// What to compare.
+        #[arg(value_enum, default_value_t)]
+        of: laws::Of,
+    },
+    /// Check that each kind of fault exposes a planted bug and spares correct code.
+    Matrix {
+        /// How many seeds.
+        #[arg(long, default_value_t = 500)]
+        seeds: u64,
+        /// Which kinds; all by default.
+        kinds: Vec<String>,
+    },
+    /// Measure the speed of the simulator.
+    Bench {
+        /// What to measure; by default this simulator alone.
+        #[arg(value_enum, default_value_t)]
+        what: bench::What,
+        /// How often each figure is measured; the median is printed.
+        #[arg(long, default_value_t = 7)]
+        runs: usize,
+        /// Build another commit too, and compare the whole program with it in one run.
+        #[arg(long, value_name = "REV", conflicts_with = "what")]
+        against: Option<String>,
+        /// How many rows the storage engines have.
+        #[arg(long, default_value_t = 1_000_000)]
+        rows: u64,
+    },
+    /// Count the instructions of three fixed runs of the release build, and compare them with those recorded.
+    Cost {
+        /// Record them instead.
+        #[arg(long)]
+        write: bool,
+    },
+    /// Count the seeds that it takes to find each planted bug in its replay's scenario.
+    Bugs {
+        /// How many seeds are tried at most, in each of five ranges.
+        #[arg(long, default_value_t = 10_000)]
+        seeds: u64,
+        /// Only bugs with this in their names; all by default.
+        only: Vec<String>,
+    },
+    /// Count the planted bugs that the general swarms find, with seeds and processor seconds for each.
+    Kills {
+        /// How many seeds are tried at most; a third of it with transactions.
+        #[arg(long, default_value_t = 300)]
+        seeds: u64,
+        #[command(flatten)]
+        subject: search::Subject,
+    },
+    /// Compare `hunt` with uniform seeds on rare bugs. This takes hours.
+    Race(search::race::Race),
+    /// Print each test of the courses, its scenario, and a bug that makes it fail.
+    Scenarios {
+        #[command(flatten)]
+        judging: labs::Judging,
+    },
+    /// Run the examples of the manual, and check its outputs, tables and links.
+    Manual(manual::Options),
+    /// Try sharded sweeps under a private Slurm, against schemas, and with a million seeds.
+    #[cfg(target_os = "linux")]
+    Fleet {
+        /// Which trial.
+        #[arg(value_enum, default_value_t)]
+        trial: fleet::Trial,
+    },
+    /// Make the picture of a report page that the manual shows.
+    Picture,
+    /// Record the replays again after their digests have changed.
+    Replays,
+    /// Pack the program as an archive and as a Debian package.
+    Dist(dist::Options),
+    /// Reproduce published results and compare.
+    Published,
+    /// Judge the histories of a folder and compare the verdicts with its expected.tsv.
+    Histories {
+        /// The folder.
+        folder: PathBuf,
+    },
+}
+
+fn main() -> ExitCode {
+    let root = root();
+    match Arguments::parse().chore {
+        Chore::Matrix { seeds, kinds } => matrix::run(root, seeds, &kinds),
+        Chore::Laws { of } => ExitCode::from(u8::from(!laws::run(of))),
+        Chore::Cost { write } => exit_code("cost", cost::run(root, write)),
+        Chore::Bench { what, runs, rows, against } => {
+            let peers = root.join("xtask/peers");
+            let measured = match what {
+                _ if let Some(revision) = &against => against::run(root, revision, runs),
+                bench::What::World => {
+                    bench::run(runs);
+                    Ok(())
+                }
+                bench::What::Recording => pages::bench(root, runs),
+                bench::What::Peers => peers::run(&peers, runs),
+                bench::What::Cluster => peers::cluster(root),
+                bench::What::Storage => peers::storage(&peers, rows),
+            };
+            match measured {
+                Ok(()) => ExitCode::SUCCESS,
+                Err(error) => {
+                    eprintln!("bench: {error}");
+                    ExitCode::from(2)
+                }
+            }
+        }
+        Chore::Bugs { seeds, only } => exit_code("bugs", bugs::run_all(root, seeds, &only)),
+        Chore::Kills { seeds, subject } => {
+            exit_code("kills", search::kills::run(root, &subject, seeds).map(|()| true))
+        }
+        Chore::Race(race) => exit_code("race", race.run(root)),
+        Chore::Scenarios { judging } if judging.judge => exit_code("scenarios", labs::judge(root, &judging)),
+        Chore::Scenarios { .. } => exit_code(
+            "scenarios",
+            scenarios::document(root).map(|text| {
+                print!("{text}");
+                true
+            }),
+        ),
+        Chore::Manual(options) => exit_code("manual", manual::run(root, &options)),
+        #[cfg(target_os = "linux")]
+        Chore::Fleet { trial } => exit_code("fleet", fleet::run(root, trial).map(|()| true)),
+        Chore::Picture => exit_code("picture", pages::picture(root)),
+        Chore::Dist(options) => exit_code("dist", dist::run(root, &options)),
+        Chore::Replays => exit_code("replays", bugs::renew(root)),
+        Chore::Published => ExitCode::from(u8::from(!published::run())),
+        Chore::Histories { folder } => exit_code("histories", histories::judge(&folder)),
+    }
+}
+
+/// The repository's root folder.
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .nth(2)
+        .expect("xtask/chores lies two levels below the root")
+}
+
+/// Returns 0 if the chore passed and 1 if it failed. Prints an error and returns 2.
+fn exit_code(chore: &str, done: Result<bool, impl std::fmt::Display>) -> ExitCode {
+    match done {
+        Ok(passed) => ExitCode::from(u8::from(!passed)),
+        Err(error) => {
+            eprintln!("{chore}: {error}");
+            ExitCode::from(2)
+        }
+    }
+}

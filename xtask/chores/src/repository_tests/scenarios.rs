@@ -1,0 +1,28 @@
+//! Every scenario file parses, and the courses' tables agree with the scenarios.
+
+use testbed::scenario::Scenario;
+
+use super::{files_with_extension, read};
+
+fn parse_error(path: &str, text: &str) -> Option<String> {
+    Scenario::parse_all(path, text, &[]).err().map(|error| error.to_string())
+}
+
+#[test]
+fn every_scenario_file_parses() {
+    let paths = files_with_extension("scenarios", "toml");
+    assert!(!paths.is_empty(), "scenarios/ holds no scenario");
+    let errors = paths.iter().filter_map(|path| parse_error(&path.display().to_string(), &read(path)));
+    assert_eq!(errors.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn scenario_with_unregistered_protocol_is_reported() {
+    let error = parse_error("scenarios/x.toml", "name = \"x\"\n[cluster]\nprotocol = \"rafft\"\n");
+    assert!(error.as_ref().is_some_and(|error| error.contains("rafft")), "{error:?}");
+}
+
+#[test]
+fn course_tables_name_only_existing_rows() {
+    assert_eq!(crate::scenarios::document(crate::root()).err(), None);
+}
