@@ -1,27 +1,37 @@
-//! Real bugs that can be planted by name, to measure how well the testbed finds bugs.
+//! The list of built-in bugs.
 //!
-//! A new bug needs a row in the list, one `if` where it takes effect, and a test that fails with it. Add the row at the
-//! end, because programs may compare bugs by their order. List a storage engine's bug in [`Bug::OF_ENGINES`] too: the
+//! A new bug needs an entry in the list, one `if` where it takes effect, and a test that fails with it. Add the entry at
+//! the end, because programs may compare bugs by their order. List a storage engine's bug in [`Bug::OF_ENGINES`] too: the
 //! storage crate's suites find those without a cluster.
 
-use std::fmt;
-use std::str::FromStr;
-use std::sync::atomic::{AtomicBool, Ordering};
-
-use serde::{Deserialize, Serialize};
+use super::DeclaredBug;
 
 macro_rules! bugs {
     ($($(#[doc = $doc:literal])+ $bug:ident $name:literal $about:literal;)+) => {
-        /// A documented bug of real systems that can be planted with `--bug`.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        /// A bug that can be planted with `--bug`: a documented bug of real systems, or a [declared](Bug::declare) one.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Bug {
-            $($(#[doc = $doc])+ #[serde(rename = $name)] $bug,)+
+            $($(#[doc = $doc])+ $bug,)+
+            /// A bug from [`Bug::declare`].
+            Declared(DeclaredBug),
         }
 
         impl Bug {
-            /// Each bug with its name on the command line, where it lives and what it breaks.
+            /// Each built-in bug with its name on the command line, where it lives and what it breaks. [`Bug::all`]
+            /// includes the declared bugs.
             pub const ALL: &'static [(Self, &'static str, &'static str)] =
                 &[$((Self::$bug, $name, $about),)+];
+
+            /// A number that no other bug has. A built-in bug has its index in [`Bug::ALL`], and declared bugs follow.
+            pub(super) fn index(self) -> usize {
+                enum Index {
+                    $($bug,)+
+                }
+                match self {
+                    $(Self::$bug => Index::$bug as usize,)+
+                    Self::Declared(declared) => Self::ALL.len() + declared.slot(),
+                }
+            }
         }
     };
 }
@@ -458,60 +468,4 @@ impl Bug {
         Self::SnapshotPageLost,
         Self::StoreNotLocked,
     ];
-
-    /// The name on the command line.
-    pub fn name(self) -> &'static str {
-        Self::ALL.iter().find(|(bug, ..)| *bug == self).expect("every bug is listed").1
-    }
-}
-
-impl fmt::Display for Bug {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-/// No planted bug has this name.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("unknown bug `{0}`")]
-pub struct UnknownBug(pub String);
-
-impl FromStr for Bug {
-    type Err = UnknownBug;
-
-    fn from_str(name: &str) -> Result<Self, UnknownBug> {
-        let found = Self::ALL.iter().find(|(_, n, _)| *n == name);
-        found.map(|(bug, ..)| *bug).ok_or_else(|| UnknownBug(name.to_owned()))
-    }
-}
-
-/// Which bugs are planted in this run: none or one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Bugs(pub Option<Bug>);
-
-impl Bugs {
-    /// Nothing planted.
-    pub const NONE: Self = Self(None);
-
-    /// Whether `bug` is planted.
-    #[inline]
-    pub fn has(self, bug: Bug) -> bool {
-        let is_planted = self.0 == Some(bug);
-        if is_planted && !bug.was_consulted() {
-            CONSULTED[bug as usize].store(true, Ordering::Relaxed);
-        }
-        is_planted
-    }
-}
-
-/// Indexed by bug. No run depends on it.
-static CONSULTED: [AtomicBool; Bug::ALL.len()] = [const { AtomicBool::new(false) }; Bug::ALL.len()];
-
-impl Bug {
-    /// Whether any run in this process planted the bug and reached its code. If none did, passing runs say nothing
-    /// about the bug.
-    #[inline]
-    pub fn was_consulted(self) -> bool {
-        CONSULTED[self as usize].load(Ordering::Relaxed)
-    }
 }
