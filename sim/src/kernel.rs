@@ -9,7 +9,7 @@ use std::time::Duration;
 use contract::{Address, NodeId, Time, TimerId};
 
 use crate::clock::Clock;
-use crate::config::{StreamConfig, WorldConfig};
+use crate::config::{StreamConfig, WorldConfig, WorldSettings};
 use crate::crash_states::{CrashStates, Image};
 use crate::digest::{Kind, Rolling};
 use crate::disk::inode::SECTOR;
@@ -151,7 +151,8 @@ pub(crate) struct Kernel {
 }
 
 impl Kernel {
-    pub(crate) fn new(config: &WorldConfig) -> Self {
+    /// Builds the network, the disks, the streams and the machine.
+    pub(crate) fn new(config: &WorldConfig, settings: &WorldSettings) -> Self {
         let keys = Keys::new(config.seed);
         let nodes = (1..=config.nodes).map(|node| Address::Node(NodeId(node)));
         let clients = (1..=config.clients).map(|client| Address::Client(contract::ClientId(client)));
@@ -159,7 +160,7 @@ impl Kernel {
             nodes.chain(clients).map(|address| Endpoint::new(address, config, &keys)).collect();
         let addresses = endpoints.iter().map(|endpoint| endpoint.address).collect();
         let node_count = usize::from(config.nodes);
-        let state = State {
+        let mut state = State {
             now: Time::ZERO,
             queue: Queue::default(),
             network: Network::new(&config.net, &config.links, keys, addresses),
@@ -184,6 +185,9 @@ impl Kernel {
             flush_alarm: None,
             endpoints,
         };
+        if let Some(machine) = settings.machine {
+            state.install_machine(machine);
+        }
         Self { state: RefCell::new(state), tasks: Tasks::default(), holding: Cell::new(false) }
     }
 

@@ -84,10 +84,10 @@
 //! message and byte; a node works serially. Clients do not crash and use no CPU time. *Not modelled:* memory limits,
 //! the cost of timers.
 //!
-//! **Machine.** By default each node has a machine of its own. [`World::share`] puts all nodes and clients on one.
-//! Their threads then compete for its cores, and messages travel in batches. Links keep their order. Entries, files
-//! and flushes cost CPU time. *Not modelled:* preemption within a turn of an event loop, caches, page faults, and the
-//! computing of a compaction.
+//! **Machine.** By default each node has a machine of its own. [`WorldSettings::machine`] puts all nodes and clients
+//! on one. Their threads then compete for its cores, and messages travel in batches. Links keep their order. Entries,
+//! files and flushes cost CPU time. *Not modelled:* preemption within a turn of an event loop, caches, page faults, and
+//! the computing of a compaction.
 //!
 //! **Order.** Events are ordered by time, then by a tie-break drawn from the seed. Tasks that one event makes ready
 //! also run in a drawn order.
@@ -119,8 +119,8 @@
 //!
 //! # The laws
 //!
-//! - A run is a function of its [`WorldConfig`] and of what the caller does. [`World::digest`] covers
-//!   every event, so two runs that differ show it.
+//! - A run is a function of its [`WorldConfig`], its [`WorldSettings`] and the caller's actions. [`World::digest`]
+//!   covers every event, so two runs that differ show it.
 //! - Draws are keyed ([`rng`]): an entity's draws do not depend on the number or behaviour of other entities.
 //! - A fault that is off costs nothing, and a trace that nobody reads is not formatted.
 //!
@@ -156,6 +156,7 @@
 mod clock;
 pub mod config;
 mod crash_states;
+mod datagram;
 mod digest;
 mod disk;
 mod env;
@@ -179,7 +180,7 @@ mod world;
 
 pub use config::{
     DISK_PROFILES, DiskConfig, Groups, Latency, LinkRule, Links, NET_PROFILES, NetConfig, Persistence,
-    WorldConfig, disk_profile, net_profile,
+    WorldConfig, WorldSettings, disk_profile, net_profile,
 };
 pub use crash_states::{Choices, CrashStates, Image};
 pub use digest::{Digest, NotADigest};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use contract::{Address, ClientId, Env, File, Fs, NodeId, OpenMode, Seed, Time, WireSize};
 use seedbed_sim::config::{DiskConfig, Latency, Machine, NetConfig};
 use seedbed_sim::fault::Pause;
-use seedbed_sim::{Event, Fault, World, WorldConfig};
+use seedbed_sim::{Event, Fault, World, WorldConfig, WorldSettings};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Number(u64);
@@ -25,11 +25,15 @@ const MS: Duration = Duration::from_millis(1);
 const SCATTERED: Latency = Latency::Uniform { min: MS, max: Duration::from_millis(40) };
 
 fn world_of(config: WorldConfig, cores: u16, costs: impl FnOnce(&mut Machine)) -> World<Number> {
-    let (world, mut machine) =
-        (World::new(&WorldConfig { nodes: 3, clients: 2, ..config }), Machine::new(cores));
+    let mut machine = Machine::new(cores);
     costs(&mut machine);
-    world.share(machine);
-    world
+    World::with_settings(&WorldConfig { nodes: 3, clients: 2, ..config }, &settings(machine))
+}
+
+fn settings(machine: Machine) -> WorldSettings {
+    let mut settings = WorldSettings::default();
+    settings.machine = Some(machine);
+    settings
 }
 
 fn world(cores: u16, costs: impl FnOnce(&mut Machine)) -> World<Number> {
@@ -196,4 +200,30 @@ fn a_paused_node_takes_no_turn_and_holds_no_core() {
     assert_eq!(arrivals(&world), [(2, 2)]);
     world.recover(pause);
     assert_eq!(arrivals(&world), [(1, 2)]);
+}
+
+#[test]
+fn share_and_settings_give_the_same_run() {
+    let config = WorldConfig { nodes: 3, ..WorldConfig::default() };
+    let mut machine = Machine::new(1);
+    (machine.per_packet, machine.slowdown) = (MS, 4.0);
+    let shared = World::new(&config);
+    shared.share(machine);
+    let worlds = [shared, World::with_settings(&config, &settings(machine)), World::new(&config)];
+    let [shared, configured, plain] = worlds.map(|world| {
+        NODES.into_iter().for_each(|node| world.env(node).send(NODES[0].into(), Number(0)));
+        (arrivals(&world), world.digest())
+    });
+    assert_eq!(shared, configured);
+    assert_ne!(shared, plain);
+}
+
+#[test]
+fn settings_serialize_only_when_on() {
+    let write = |settings| serde_json::to_string(&settings).expect("settings should serialize");
+    let read = |json: &str| serde_json::from_str::<WorldSettings>(json).ok();
+    assert_eq!(write(WorldSettings::default()), "{}");
+    assert_eq!(read("{}"), Some(WorldSettings::default()));
+    assert_eq!(read(&write(settings(Machine::new(2)))), Some(settings(Machine::new(2))));
+    assert_eq!(read(r#"{"unknown-setting": 1}"#), None);
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Latency;
 
-/// The cores and costs of a [shared machine](crate::World::share).
+/// The cores and costs of a [shared machine](super::WorldSettings::machine).
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

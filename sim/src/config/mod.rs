@@ -22,6 +22,8 @@ pub use self::net::{
 };
 
 /// A world's configuration. Features that [`WorldConfig::default`] omits are off and cost nothing.
+///
+/// Further settings are in [`WorldSettings`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WorldConfig {
     /// The seed that keys every draw.
@@ -66,6 +68,30 @@ impl Default for WorldConfig {
             cpu: CpuConfig::default(),
         }
     }
+}
+
+/// The optional settings of a world, for [`World::with_settings`](crate::World::with_settings).
+///
+/// Every new setting of disks, streams or the network goes here. Programs build [`WorldConfig`] and its parts with
+/// struct literals, so those structs cannot gain fields.
+///
+/// Each setting is off by default, and is serialized only when it is on. So a replay from before a setting existed runs
+/// without it. An unknown setting is an error, because ignoring it would simulate a different run.
+///
+/// ```
+/// # use seedbed_sim::config::{Machine, WorldSettings};
+/// # use seedbed_sim::{World, WorldConfig};
+/// let mut settings = WorldSettings::default();
+/// settings.machine = Some(Machine::new(4));
+/// let world = World::<()>::with_settings(&WorldConfig { nodes: 3, ..WorldConfig::default() }, &settings);
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct WorldSettings {
+    /// The machine that all nodes and clients share. Without it, each node has a machine of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub machine: Option<Machine>,
 }
 
 /// CPU costs. A node works serially, and events wait while it is busy.

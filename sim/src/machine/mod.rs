@@ -116,20 +116,26 @@ impl Shared {
 }
 
 impl<M> World<M> {
-    /// Puts all nodes and clients on one machine.
+    /// Puts all nodes and clients on one machine, as [`WorldSettings::machine`](crate::WorldSettings::machine) does.
     ///
     /// # Panics
-    /// If the machine is not [valid](Machine::is_valid), or the run has begun.
+    /// If the machine is not [valid](Machine::is_valid), the world already has one, or the run has begun.
     pub fn share(&self, machine: Machine) {
         let state = &mut *self.kernel().state.borrow_mut();
-        assert!(machine.is_valid(), "there is no such machine: {machine:?}");
         let is_new = state.now == Time::ZERO && state.queue.first().is_none() && state.machine.is_none();
-        assert!(is_new, "a world has one machine, from its start");
-        let (nodes, threads) = (state.disks.len() as u32, 2 * state.disks.len() + 1);
-        state.gates.shut_all();
-        state.machine = Some(Box::new(Shared {
+        assert!(is_new, "a shared machine can be set only once, before the run begins");
+        state.install_machine(machine);
+    }
+}
+
+impl State {
+    pub(crate) fn install_machine(&mut self, machine: Machine) {
+        assert!(machine.is_valid(), "invalid machine: {machine:?}");
+        let (nodes, threads) = (self.disks.len() as u32, 2 * self.disks.len() + 1);
+        self.gates.shut_all();
+        self.machine = Some(Box::new(Shared {
             costs: machine,
-            cores: Cores::new(&machine, threads, &state.faults.keys),
+            cores: Cores::new(&machine, threads, &self.faults.keys),
             disk: Disk::default(),
             nodes,
             threads: (0..threads).map(|_| Thread::default()).collect(),
