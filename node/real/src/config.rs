@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use contract::{Bugs, NodeId};
 use node::HostOptions;
-use storage::any::AnyOptions;
-use storage::{BTreeOptions, JournalOptions, LogStoreOptions, LsmOptions};
+use storage::JournalOptions;
+use storage::any::{AnyOptions, Tuning};
 
 use crate::error::ServerError;
 use crate::sessions::SESSIONS;
@@ -124,15 +124,9 @@ impl Config {
 pub(crate) fn engine_options(name: &str, bugs: Bugs) -> Result<AnyOptions, ServerError> {
     const CACHE_BYTES: usize = 32 << 20;
     let unknown = || ServerError::Unknown { what: "engine", name: name.to_owned() };
-    Ok(match AnyOptions::named(name).ok_or_else(unknown)? {
-        AnyOptions::Lsm(usual) => {
-            AnyOptions::Lsm(LsmOptions { block_cache_bytes: CACHE_BYTES, bugs, ..usual })
-        }
-        AnyOptions::BTree(usual) => {
-            AnyOptions::BTree(BTreeOptions { pool_bytes: CACHE_BYTES, bugs, ..usual })
-        }
-        AnyOptions::LogStore(usual) => AnyOptions::LogStore(LogStoreOptions { bugs, ..usual }),
-    })
+    let mut tuning = Tuning::default();
+    (tuning.cache_bytes, tuning.bugs) = (Some(CACHE_BYTES), bugs);
+    Ok(AnyOptions::named(name).ok_or_else(unknown)?.tuned(&tuning))
 }
 
 #[cfg(test)]

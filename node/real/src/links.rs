@@ -6,7 +6,6 @@
 use std::cell::{Cell, RefCell};
 
 use contract::NodeId;
-use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
@@ -36,7 +35,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    pub(crate) fn send<M: Serialize>(&self, to: NodeId, frame: &Frame<M>) {
+    pub(crate) fn send(&self, to: NodeId, frame: &Frame) {
         let waiting = self.outbox.borrow().len();
         if self.is_broken.get() || waiting > CROWDED_BYTES && !matches!(frame, Frame::Message(_)) {
             return;

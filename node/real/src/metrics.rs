@@ -47,7 +47,7 @@ impl Metrics {
 
 fn text(front: &Front) -> String {
     let (own, station, mut all) = (&front.metrics, &front.station, Registry::with_prefix("seedbed"));
-    let (view, stats) = (station.replica.view(), station.replica.stats());
+    let (view, stats) = (station.view(), station.replica.stats());
     all.register_with_unit("read", "Time to answer a read", Unit::Seconds, own.reads.clone());
     all.register_with_unit("write", "Time to answer a write", Unit::Seconds, own.writes.clone());
     for (name, help, count) in [

@@ -40,7 +40,7 @@ pub(crate) async fn keep(station: &Station, peer: NodeId, address: SocketAddr) {
             greeted = connect => greeted,
             never = expire(station, peer) => match never {},
         };
-        station.tell_loss(peer);
+        station.report_loss(peer);
         tracing::info!("connected to {peer}, with wire version {version}");
         let (since, generation, (from, to)) = (Instant::now(), link.generation(), stream.split());
         link.version.set(Some(version));
@@ -58,7 +58,7 @@ pub(crate) async fn keep(station: &Station, peer: NodeId, address: SocketAddr) {
         if link.generation() == generation {
             link.lose();
         }
-        station.tell_loss(peer);
+        station.report_loss(peer);
         sleep_until(since + REDIAL).await;
     }
 }
@@ -67,7 +67,7 @@ pub(crate) async fn keep(station: &Station, peer: NodeId, address: SocketAddr) {
 async fn expire(station: &Station, peer: NodeId) -> Infallible {
     let link = station.world.link(peer);
     loop {
-        station.tell_loss(peer);
+        station.report_loss(peer);
         let generation = link.generation();
         tokio::select! {
             biased;
@@ -82,7 +82,7 @@ async fn send(link: &Link, mut to: WriteHalf<'_>) -> io::Result<Infallible> {
     loop {
         match timeout(PING, link.filled()).await {
             Ok(()) => link.swap(&mut buffer),
-            Err(_) => wire::push(&mut buffer, |out| Frame::<()>::Ping.write(out)).expect("a ping is short"),
+            Err(_) => wire::push(&mut buffer, |out| Frame::Ping.write(out)).expect("a ping is short"),
         }
         to.write_all(&buffer).await?;
         buffer.clear();
@@ -233,12 +233,6 @@ impl Station {
             tracing::warn!("{line}");
             recent.insert(0, line);
             recent.truncate(crate::NODES_MAX.into());
-        }
-    }
-
-    fn tell_loss(&self, peer: NodeId) {
-        if self.world.link(peer).take_loss() {
-            self.replica.on_disconnect(peer);
         }
     }
 }

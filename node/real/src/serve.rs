@@ -17,7 +17,7 @@ use crate::config::Config;
 use crate::disk::{self, Disk};
 use crate::error::ServerError;
 use crate::identity::Identity;
-use crate::replica::Protocol;
+use crate::replica::ReplicaSettings;
 use crate::station::Station;
 use crate::watch::Watch;
 use crate::world::World;
@@ -44,16 +44,21 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
     let listener = listen(config.listen)?;
     let scrapes = config.metrics.map(listen).transpose()?;
     let fs = disk::folder(&config.data);
-    let (identity, start) = Identity::start(&fs, config, me, |it| Protocol::prepare(config, it)).await?;
+    let (identity, settings) =
+        Identity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
     let Identity { nodes, protocol, engine, .. } = &identity;
     tracing::info!("node {me} of {nodes}, {protocol} on {engine}, in {:?}", config.data);
+    if !settings.protocol.is_durable {
+        tracing::warn!("{protocol} keeps its log in memory: a majority must never be down at once");
+    }
     let (world, watch) = (World::new(&identity), Rc::new(Watch::default()));
     let disk = Disk::new(fs.clone(), world.pace.clone(), config.lose_unflushed);
-    let replica = start(world.clone(), disk, Rc::clone(&watch));
+    let (protocol, channel) = (settings.protocol.kind, settings.channel());
+    let replica = settings.start(world.clone(), disk, Rc::clone(&watch));
     let (identity, refusals) = (Mutex::new(identity), RefCell::default());
-    let station = Rc::new(Station { world, replica, watch, fs, identity, refusals });
+    let station = Rc::new(Station { world, replica, protocol, channel, watch, fs, identity, refusals });
     let life = async {
-        until(|| station.replica.view().is_some()).await;
+        until(|| station.view().is_some()).await;
         let front = open(config, &station, listener, scrapes);
         while !stop.load(Ordering::Relaxed) {
             sleep(Duration::from_millis(50)).await;

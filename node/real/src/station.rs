@@ -4,14 +4,15 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Epoch, NodeId, Request, Role};
+use contract::{Channel, Epoch, NodeId, Packet, Request, Role, StreamId, View};
 use futures::lock::Mutex;
+use protocols::any::ProtocolKind;
 use protocols::multi::{Multi, Outcome};
 use storage::StdFs;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::identity::Identity;
-use crate::replica::Running;
+use crate::replica::{GROUP, ReplicaServer};
 use crate::sessions::owner;
 use crate::watch::Watch;
 use crate::wire::{Frame, WireError};
@@ -28,7 +29,10 @@ const RESEND: Duration = Duration::from_millis(500);
 
 pub(crate) struct Station {
     pub(crate) world: World,
-    pub(crate) replica: Box<dyn Running>,
+    pub(crate) replica: ReplicaServer,
+    /// Decodes the messages of peers.
+    pub(crate) protocol: ProtocolKind,
+    pub(crate) channel: Channel,
     pub(crate) watch: Rc<Watch>,
     pub(crate) fs: StdFs,
     /// Locked while it is written.
@@ -53,20 +57,41 @@ impl Station {
         if self.world.link(from).generation() != generation {
             return Ok(());
         }
-        match self.replica.on_frame(from, payload)? {
-            Some(Frame::Request(request)) if owner(request.client) == from && request.seq > 0 => {
-                self.replica.on_request(request);
+        match Frame::read(payload, self.protocol)? {
+            Frame::Ping => {}
+            Frame::Message(message) => {
+                self.replica.on_packet(from.into(), Packet::Peer { group: GROUP, message })
             }
-            Some(Frame::Response(client, response)) => self.world.sessions.answer(client, response),
-            Some(_) => return Err(WireError::Undecodable),
-            None => {}
+            Frame::Request(request) if owner(request.client) == from && request.seq > 0 => {
+                self.on_request(request)
+            }
+            // A peer may only use its own sessions, and sequence numbers start above 0.
+            Frame::Request(_) => return Err(WireError::Undecodable),
+            Frame::Response(client, response) => self.world.sessions.answer(client, response),
         }
         Ok(())
     }
 
+    fn on_request(&self, request: Request<Multi>) {
+        self.replica.on_packet(request.client.into(), Packet::Request { group: GROUP, request });
+    }
+
+    /// Reports to the replica that frames to a peer were lost, if any were since the last call.
+    pub(crate) fn report_loss(&self, peer: NodeId) {
+        // A protocol on datagrams tolerates lost messages, so only a protocol on streams is notified.
+        if self.world.link(peer).take_loss() && self.channel == Channel::Stream {
+            self.replica.on_disconnect(peer, StreamId::from(GROUP));
+        }
+    }
+
+    /// The replica's view; `None` while it recovers or after it failed.
+    pub(crate) fn view(&self) -> Option<View> {
+        self.replica.view(GROUP)
+    }
+
     /// The leader as far as this node knows, and its epoch.
     pub(crate) fn leader(&self) -> Option<(NodeId, Epoch)> {
-        let view = self.replica.view()?;
+        let view = self.view()?;
         let leader = if view.role == Role::Leader { Some(self.world.me) } else { view.leader };
         Some((leader?, view.epoch))
     }
@@ -101,9 +126,9 @@ impl Station {
 
     fn ask(&self, leader: NodeId, request: Request<Multi>) {
         if leader == self.world.me {
-            self.replica.on_request(request);
+            self.on_request(request);
         } else {
-            self.world.link(leader).send(leader, &Frame::<()>::Request(request));
+            self.world.link(leader).send(leader, &Frame::Request(request));
         }
     }
 }

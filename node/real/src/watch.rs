@@ -5,8 +5,9 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use contract::{
-    Address, Control, Effect, Entry, Index, Mark, NodeId, Observer, Rejection, Replica, Role, View, WireSize,
+    Address, Control, Effect, Entry, Index, Mark, NodeId, Observer, Rejection, Role, View, WireSize,
 };
+use protocols::any::{AnyRecord, AnyReplica};
 use tokio::sync::Notify;
 
 use crate::replica::LOG_ENTRIES;
@@ -36,16 +37,13 @@ impl Watch {
     }
 }
 
-impl<R: Replica> Observer<R> for Watch {
-    fn started(&self, _: NodeId, _: &View, recovered: &[R::Record], applied: Mark) {
+impl Observer<AnyReplica> for Watch {
+    fn started(&self, _: NodeId, _: &View, recovered: &[AnyRecord], applied: Mark) {
         tracing::info!("recovered {} records, with entry {} applied", recovered.len(), applied.index);
-        if !R::FAILURES.stable_storage {
-            tracing::warn!("{} keeps its log in memory: a majority must never be down at once", R::NAME);
-        }
         self.applied.set(applied.index);
     }
 
-    fn stepped(&self, _: NodeId, before: &View, after: &View, effects: &[Effect<R>]) {
+    fn stepped(&self, _: NodeId, before: &View, after: &View, effects: &[Effect<AnyReplica>]) {
         for effect in effects {
             if let Effect::Commit(entries) = effect
                 && let Some(last) = entries.last()

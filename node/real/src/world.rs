@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use contract::{Address, Env, NodeId, Packet, StreamId, Time, TimerId};
 use futures::FutureExt;
+use protocols::any::AnyMessage;
 use protocols::multi::{Multi, Outcome};
-use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -92,12 +92,12 @@ impl World {
     }
 }
 
-impl<M: Serialize> Env<Packet<M, Multi, Outcome>> for World {
+impl Env<Packet<AnyMessage, Multi, Outcome>> for World {
     fn now(&self) -> Time {
         Time::ZERO + self.started.elapsed()
     }
 
-    fn send(&self, to: Address, packet: Packet<M, Multi, Outcome>) {
+    fn send(&self, to: Address, packet: Packet<AnyMessage, Multi, Outcome>) {
         let (peer, frame) = match (to, packet) {
             (Address::Node(peer), Packet::Peer { message, .. }) => (peer, Frame::Message(message)),
             (Address::Client(client), Packet::Response { response, .. }) if owner(client) == self.me => {
@@ -111,7 +111,7 @@ impl<M: Serialize> Env<Packet<M, Multi, Outcome>> for World {
         self.link(peer).send(peer, &frame);
     }
 
-    fn send_stream(&self, to: Address, packet: Packet<M, Multi, Outcome>) {
+    fn send_stream(&self, to: Address, packet: Packet<AnyMessage, Multi, Outcome>) {
         self.send(to, packet);
     }
 

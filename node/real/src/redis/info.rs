@@ -14,7 +14,7 @@ fn role(front: &Front) -> &'static str {
 pub(super) async fn info(front: &Front, wanted: &[&[u8]]) -> String {
     let (station, world) = (&front.station, &front.station.world);
     let identity = station.identity.lock().await.clone();
-    let view = station.replica.view();
+    let view = station.view();
     let none = || "none".to_owned();
     let mut cluster = vec![
         format!("role:{}", role(front)),

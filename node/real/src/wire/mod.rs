@@ -1,6 +1,7 @@
-//! The bytes between two nodes. `docs/wire.md` specifies them, and `server/tests/wire-1.txt` pins them.
+//! The bytes between two nodes. `docs/wire.md` specifies them, and `tests/wire-1.txt` pins them.
 
 use contract::{ClientId, NodeId, Request, Response};
+use protocols::any::{AnyMessage, ProtocolKind};
 use protocols::multi::{Multi, Outcome};
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +36,7 @@ pub(crate) struct Hello {
 
 /// Every later frame. `M` is the protocol's message.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Frame<M> {
+pub(crate) enum Frame<M = AnyMessage> {
     /// Shows that an idle connection is alive.
     Ping,
     Message(M),
@@ -88,15 +89,25 @@ pub(crate) fn payload(bytes: &[u8], most: usize) -> Result<Option<&[u8]>, WireEr
     if is_intact { Ok(Some(payload)) } else { Err(WireError::Checksum) }
 }
 
-impl<M: Serialize> Frame<M> {
+impl Frame {
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
-        postcard::to_io(self, out).expect("a frame encodes into memory");
+        postcard::to_io(self, out).expect("encoding a frame into a Vec cannot fail");
     }
-}
 
-impl<M: for<'de> Deserialize<'de>> Frame<M> {
-    pub(crate) fn read(payload: &[u8]) -> Result<Self, WireError> {
-        match postcard::take_from_bytes(payload) {
+    /// Decodes a whole payload. A message does not name its protocol, so the caller does.
+    pub(crate) fn read(payload: &[u8], protocol: ProtocolKind) -> Result<Self, WireError> {
+        let decode = || {
+            let mut from = postcard::Deserializer::from_bytes(payload);
+            // `()` takes no bytes, so this stops just before a message.
+            let frame = match Frame::<()>::deserialize(&mut from)? {
+                Frame::Ping => Self::Ping,
+                Frame::Message(()) => Self::Message(protocol.read_message(&mut from)?),
+                Frame::Request(request) => Self::Request(request),
+                Frame::Response(client, response) => Self::Response(client, response),
+            };
+            postcard::Result::Ok((frame, from.finalize()?))
+        };
+        match decode() {
             Ok((frame, [])) => Ok(frame),
             _ => Err(WireError::Undecodable),
         }

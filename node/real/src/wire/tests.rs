@@ -1,10 +1,8 @@
-use std::fmt::{Debug, Write};
+use std::fmt::Write;
 
 use contract::Rejection;
 use contract::kv::{Op, Ret};
 use protocols::multi::{Step, Stepped};
-use protocols::{multi_paxos, raft, vr, zab};
-use serde::de::DeserializeOwned;
 
 use super::*;
 
@@ -51,27 +49,36 @@ fn no_damaged_or_partial_frame_is_delivered() {
         damaged[bit / 8] ^= 1 << (bit % 8);
         assert!(payload(&damaged, 200).is_err(), "bit {bit}");
     }
-    assert_eq!(Frame::<()>::read(&[0, 0]).err(), Some(WireError::Undecodable), "bytes are left over");
+    assert_eq!(
+        Frame::read(&[0, 0], ProtocolKind::Raft).err(),
+        Some(WireError::Undecodable),
+        "bytes are left over"
+    );
 }
 
-fn line<M: Debug + Serialize + DeserializeOwned>(frame: &Frame<M>) -> String {
+/// A line of the golden file: the frame's bytes in hexadecimal, and its content. Checks the round trip too.
+fn line(frame: &Frame, protocol: ProtocolKind) -> String {
     let (mut bytes, mut line) = (Vec::new(), String::new());
-    push(&mut bytes, |out| frame.write(out)).expect("it is short");
-    let again = Frame::<M>::read(&bytes[HEADER_BYTES..]).expect("it decodes");
-    assert_eq!(format!("{again:?}"), format!("{frame:?}"));
-    bytes.iter().for_each(|byte| write!(line, "{byte:02x}").expect("a string takes everything"));
+    push(&mut bytes, |out| frame.write(out)).expect("the sample frame should fit the size limit");
+    let decoded = Frame::read(&bytes[HEADER_BYTES..], protocol).expect("an encoded frame should decode");
+    assert_eq!(format!("{decoded:?}"), format!("{frame:?}"));
+    bytes.iter().for_each(|byte| write!(line, "{byte:02x}").expect("writing to a String cannot fail"));
     format!("{line} {frame:?}\n")
 }
 
-/// One message of each variant that short, small numbers decode to. So a field or a variant that moves shows.
-fn messages<M: Debug + Serialize + DeserializeOwned>() -> String {
+/// One sample line for each variant of a protocol's message. The samples are decoded from seeded random bytes, so
+/// moving a field or a variant changes them.
+fn messages(protocol: ProtocolKind) -> String {
     let sample = |variant: u8| {
         let mut random = fastrand::Rng::with_seed(variant.into());
         let decoded = (0..10_000).filter_map(|_| {
             let bytes: Vec<_> = [variant].into_iter().chain((0..60).map(|_| random.u8(..3))).collect();
-            postcard::take_from_bytes::<M>(&bytes).ok().map(|(message, rest)| (rest.len(), message))
+            let mut from = postcard::Deserializer::from_bytes(&bytes);
+            let message = protocol.read_message(&mut from).ok()?;
+            Some((from.finalize().ok()?.len(), message))
         });
-        decoded.take(20).min_by_key(|(rest, _)| *rest).map(|(_, message)| line(&Frame::Message(message)))
+        let longest = decoded.take(20).min_by_key(|(unread, _)| *unread);
+        longest.map(|(_, message)| line(&Frame::Message(message), protocol))
     };
     (0..64).filter_map(sample).collect()
 }
@@ -97,16 +104,16 @@ fn version_1_keeps_its_bytes() {
         [Outcome::Done(results.collect()), Outcome::ValueTooLarge, Outcome::AnswerTooLarge].map(Ok);
     let not_leader = Rejection::NotLeader { leader: Some(NodeId(2)) };
     let rejections = [not_leader, Rejection::Overloaded, Rejection::Lost, Rejection::Stale].map(Err);
-    let mut text = line(&Frame::<()>::Ping);
-    text +=
-        &line(&Frame::<()>::Request(Request { client: ClientId(1024), seq: 7, op: Multi(steps.collect()) }));
+    // Frames other than messages are the same in every protocol.
+    let line = |frame| line(&frame, ProtocolKind::Raft);
+    let mut text = line(Frame::Ping);
+    text += &line(Frame::Request(Request { client: ClientId(1024), seq: 7, op: Multi(steps.collect()) }));
     for result in outcomes.into_iter().chain(rejections) {
-        text += &line(&Frame::<()>::Response(ClientId(1024), Response { seq: 7, result }));
+        text += &line(Frame::Response(ClientId(1024), Response { seq: 7, result }));
     }
-    text += &format!("\nraft\n{}", messages::<raft::Message>());
-    text += &format!("\nmulti-paxos\n{}", messages::<multi_paxos::Message>());
-    text += &format!("\nzab\n{}", messages::<zab::Message>());
-    text += &format!("\nvr\n{}", messages::<vr::Message>());
+    for protocol in crate::PROTOCOLS {
+        text += &format!("\n{}\n{}", protocol.name, messages(protocol.kind));
+    }
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/wire-1.txt");
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(path, &text).expect("it can be written");
