@@ -21,8 +21,8 @@ use crate::by_hand::{Fx, Host};
 use crate::cluster::{Link, Script};
 use crate::output::{Flying, Shown, joined};
 
-/// A result with the error type that `goldenscript` expects.
-pub(crate) type Outcome<T = ()> = Result<T, Box<dyn Error>>;
+/// The result of a command. Its error is shown to the script's author.
+pub(crate) type CommandResult<T = ()> = Result<T, Box<dyn Error>>;
 
 const NODES_MAX: u16 = 64;
 /// Replicas that exchange this many messages without a timer are taken to be in a livelock.
@@ -33,23 +33,23 @@ const STABILIZE_MAX: usize = 100_000;
 struct Nodes(u16);
 
 impl Nodes {
-    fn one(self, text: &str) -> Outcome<NodeId> {
+    fn one(self, text: &str) -> CommandResult<NodeId> {
         let number = text.trim_start_matches('n').parse().ok().filter(|number| (1..=self.0).contains(number));
         Ok(NodeId(number.ok_or_else(|| format!("`{text}` is no node: write a number from 1 to {}", self.0))?))
     }
 
-    fn link(self, text: &str) -> Outcome<Link> {
+    fn link(self, text: &str) -> CommandResult<Link> {
         let (from, to) = text.split_once('-').ok_or_else(|| format!("`{text}` is not a link: write A-B"))?;
         Ok((self.one(from)?, self.one(to)?))
     }
 
-    fn set(self, text: &str) -> Outcome<BTreeSet<NodeId>> {
+    fn set(self, text: &str) -> CommandResult<BTreeSet<NodeId>> {
         text.split(',').map(|text| self.one(text)).collect()
     }
 }
 
 impl Script {
-    pub(crate) fn start(setting: &Setting<'_>, mut options: BTreeMap<&str, &str>) -> Outcome<Self> {
+    pub(crate) fn start(setting: &Setting<'_>, mut options: BTreeMap<&str, &str>) -> CommandResult<Self> {
         let nodes = options
             .remove("nodes")
             .and_then(|nodes| nodes.parse().ok())
@@ -97,13 +97,13 @@ impl Script {
         RequestId(self.requests)
     }
 
-    pub(crate) fn run_command(&mut self, name: &str, args: &[&str]) -> Outcome {
+    pub(crate) fn run_command(&mut self, name: &str, args: &[&str]) -> CommandResult {
         let count = |place: usize| args.get(place).map_or(Ok(usize::MAX), |count| count.parse());
         let first = args.first().copied();
         let (nodes, down) = (Nodes(self.hosts.len() as u16), self.down.clone());
         let target = || nodes.one(first.ok_or("which node?")?);
         let up = || match target()? {
-            id if down.contains(&id) => Outcome::Err(format!("{id} is down: restart it first").into()),
+            id if down.contains(&id) => CommandResult::Err(format!("{id} is down: restart it first").into()),
             id => Ok(id),
         };
         match name {

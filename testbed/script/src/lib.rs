@@ -1,25 +1,31 @@
 //! Protocols driven by hand: the language of golden scripts (`docs/scripts.md`).
 //!
-//! [`play`] carries out a script. Each of its clusters (`cluster.rs`) is a few [hosts](by_hand) that do nothing until a command
-//! (`commands.rs`) says so. The tests of the protocols and `seedbed play` both use it.
+//! [`play`] parses a script (`syntax.rs`), runs it, and returns it with its output (`transcript.rs`). Each of its clusters
+//! (`cluster.rs`) is a few [hosts](by_hand) that act only on a command (`commands.rs`).
+//!
+//! The default feature `goldenscript` lets that crate drive a [`Runner`], which the tests of the protocols use to compare
+//! and update golden files. `seedbed play` does not need it.
 
 pub mod by_hand;
 mod cluster;
 mod commands;
+#[cfg(feature = "goldenscript")]
+mod golden;
 mod output;
 mod protocol;
+mod syntax;
+mod transcript;
 
-use std::collections::BTreeMap;
 use std::io;
 
 use contract::Bug;
-use goldenscript::{Argument, Command, Context};
 use runner::panics;
 use timeline::{Blame, Timeline};
 
 use crate::cluster::Script;
-use crate::commands::Outcome;
+use crate::commands::CommandResult;
 pub use crate::protocol::{PROTOCOLS, Protocol};
+use crate::syntax::Argument;
 
 /// The settings that come from outside a script.
 #[derive(Clone, Copy, Debug)]
@@ -54,7 +60,7 @@ pub struct Played {
 /// Carries out a script.
 pub fn play(setting: Setting<'_>, text: &str) -> Played {
     let mut runner = Runner::new(setting);
-    let done = panics::catch(|| goldenscript::generate(&mut runner, text).map_err(Stopped::Command));
+    let done = panics::catch(|| transcript::generate(&mut runner, text).map_err(Stopped::Command));
     let mut timelines: Vec<Timeline> =
         runner.clusters.iter().map(|cluster| cluster.stage.recorder.take()).collect();
     let text = done.unwrap_or_else(|panic| {
@@ -67,10 +73,10 @@ pub fn play(setting: Setting<'_>, text: &str) -> Played {
     Played { text, timelines }
 }
 
-/// Executes the commands that `goldenscript` parses.
+/// Executes the commands of a script. With the feature `goldenscript`, it implements that crate's `Runner`.
 pub struct Runner<'a> {
     setting: Setting<'a>,
-    /// Commands go to the last one.
+    /// Commands go to the last cluster.
     clusters: Vec<Script>,
 }
 
@@ -79,33 +85,23 @@ impl<'a> Runner<'a> {
     pub fn new(setting: Setting<'a>) -> Self {
         Self { setting, clusters: Vec::new() }
     }
-}
 
-impl goldenscript::Runner for Runner<'_> {
-    type Command = Command;
-
-    fn run(&mut self, command: &Command, _context: &Context) -> Outcome<String> {
-        let mut options = BTreeMap::new();
-        let mut texts = Vec::new();
-        for argument in &command.args {
-            match argument {
-                Argument::KeyValue(key, value) if command.name == "cluster" => {
-                    options.insert(key.as_str(), value.as_str());
-                }
-                // A proposal such as `x=1` is data.
-                Argument::KeyValue(key, value) => texts.push(format!("{key}={value}")),
-                Argument::Positional(value) => texts.push(value.clone()),
-                other => texts.push(other.to_string()),
-            }
-        }
-        let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
-        if command.name == "cluster" {
-            self.clusters.push(Script::start(&self.setting, options)?);
+    /// Executes one command, and returns its output.
+    fn execute(&mut self, name: &str, arguments: &[Argument]) -> CommandResult<String> {
+        if name == "cluster" {
+            let options = arguments.iter().filter_map(|it| Some((it.key.as_deref()?, it.value.as_str())));
+            self.clusters.push(Script::start(&self.setting, options.collect())?);
             return Ok(String::new());
         }
+        // Only `cluster` has options. In other commands, `x=1` is one word of data.
+        let word = |Argument { key, value }: &Argument| match key {
+            Some(key) => format!("{key}={value}"),
+            None => value.clone(),
+        };
+        let words: Vec<String> = arguments.iter().map(word).collect();
         let cluster =
             self.clusters.last_mut().ok_or("there is no cluster yet: begin with `cluster nodes=3`")?;
-        cluster.run_command(&command.name, &texts)?;
+        cluster.run_command(name, &words.iter().map(String::as_str).collect::<Vec<_>>())?;
         Ok(std::mem::take(&mut cluster.output))
     }
 }
