@@ -9,46 +9,46 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::local_node::LocalNode;
+use crate::memory::{ClientMemory, OWN_BYTES};
 use crate::metrics::Metrics;
 use crate::peers;
-use crate::redis::resp::{self, Parsed, Reply};
-use crate::redis::{Client, Cursors};
-use crate::room::{OWN_BYTES, Room};
-use crate::station::Station;
+use crate::redis::resp::{self, ParseOutcome, Reply};
+use crate::redis::{ClientState, ScanCursors};
 use crate::wire::MAGIC;
 
 /// How many connections beyond the limit on clients may be open, so that peers still get in.
 pub(crate) const SPARE_CONNECTIONS: usize = 64;
-/// How long such a connection has to show that it is a peer's.
+/// How long a spare connection has to send the first byte of a peer's greeting.
 const SPARE_TIME: Duration = Duration::from_millis(250);
 /// How long a peer's greeting may take.
 const GREETING_TIME: Duration = Duration::from_secs(3);
-/// How long a large request may take to arrive, once there is room for it.
+/// How long a large request may take to arrive, once its memory is reserved.
 const REQUEST_TIME: Duration = Duration::from_secs(10);
-/// How long a refused client may go on sending, so that it gets to read why.
+/// How long input is discarded before a close. Closing with unread input could lose the last reply.
 const LINGER: Duration = Duration::from_secs(1);
 /// The first size of a connection's buffer.
 const FIRST_BYTES: usize = 512;
 
-/// What all clients share.
-pub(crate) struct Front {
-    pub(crate) station: Rc<Station>,
+/// The state that all client connections share.
+pub(crate) struct Frontend {
+    pub(crate) node: Rc<LocalNode>,
     pub(crate) metrics: Metrics,
-    pub(crate) cursors: Cursors,
-    pub(crate) clients: Count,
+    pub(crate) cursors: ScanCursors,
+    pub(crate) clients: GuardCount,
     pub(crate) max_clients: usize,
     /// The connections that are between a command and the end of its reply.
-    pub(crate) busy: Count,
+    pub(crate) busy: GuardCount,
     pub(crate) is_stopping: Cell<bool>,
-    spare: Count,
-    room: Room,
+    spare: GuardCount,
+    memory: ClientMemory,
 }
 
 /// Counts the guards that exist.
 #[derive(Default)]
-pub(crate) struct Count(Rc<()>);
+pub(crate) struct GuardCount(Rc<()>);
 
-impl Count {
+impl GuardCount {
     pub(crate) fn get(&self) -> usize {
         Rc::strong_count(&self.0) - 1
     }
@@ -62,18 +62,18 @@ impl Count {
     }
 }
 
-impl Front {
-    pub(crate) fn new(station: Rc<Station>, max_clients: usize) -> Self {
+impl Frontend {
+    pub(crate) fn new(node: Rc<LocalNode>, max_clients: usize) -> Self {
         Self {
-            station,
+            node,
             metrics: Metrics::new(),
-            cursors: Cursors::new(),
-            clients: Count::default(),
+            cursors: ScanCursors::new(),
+            clients: GuardCount::default(),
             max_clients,
-            busy: Count::default(),
+            busy: GuardCount::default(),
             is_stopping: Cell::new(false),
-            spare: Count::default(),
-            room: Room::new(),
+            spare: GuardCount::default(),
+            memory: ClientMemory::new(),
         }
     }
 
@@ -87,24 +87,24 @@ impl Front {
                     continue;
                 }
             };
-            let seat = self.clients.enter_below(self.max_clients);
-            let is_client = seat.is_some();
-            let Some(seat) = seat.or_else(|| self.spare.enter_below(SPARE_CONNECTIONS)) else {
-                self.turn_away(stream);
+            let guard = self.clients.enter_below(self.max_clients);
+            let is_client = guard.is_some();
+            let Some(guard) = guard.or_else(|| self.spare.enter_below(SPARE_CONNECTIONS)) else {
+                self.refuse(stream);
                 continue;
             };
-            let front = Rc::clone(&self);
-            self.station.world.run(async move {
-                if let Err(error) = front.meet(stream, is_client).await {
+            let frontend = Rc::clone(&self);
+            self.node.env.run(async move {
+                if let Err(error) = frontend.serve_connection(stream, is_client).await {
                     tracing::debug!("a connection ended: {error}");
                 }
-                drop(seat);
+                drop(guard);
             });
         }
     }
 
-    /// The words are those of Redis, which clients know.
-    fn turn_away(&self, stream: TcpStream) {
+    /// Refuses a connection with the error text of Redis, which clients recognise.
+    fn refuse(&self, stream: TcpStream) {
         self.metrics.refused_connections.inc();
         let _ = stream.into_std().and_then(|mut stream| {
             // Closing with unread input would reset the connection, and could lose the reply.
@@ -113,7 +113,8 @@ impl Front {
         });
     }
 
-    async fn meet(&self, mut stream: TcpStream, is_client: bool) -> io::Result<()> {
+    /// Serves a new connection. Its first byte distinguishes a peer from a Redis client.
+    async fn serve_connection(&self, mut stream: TcpStream, is_client: bool) -> io::Result<()> {
         stream.set_nodelay(true)?;
         let mut first = [0];
         if is_client {
@@ -121,31 +122,31 @@ impl Front {
         } else {
             let _ = timeout(SPARE_TIME, stream.peek(&mut first)).await;
         }
-        // Boxed, so that an idle connection stays small.
+        // Box both futures, so that a connection that has sent nothing takes little memory.
         if first[0] == MAGIC[0] {
-            timeout(GREETING_TIME, Box::pin(peers::welcome(&self.station, stream))).await?
+            timeout(GREETING_TIME, Box::pin(peers::accept_peer(&self.node, stream))).await?
         } else if is_client {
-            Box::pin(self.converse(&mut stream)).await
+            Box::pin(self.serve_client(&mut stream)).await
         } else {
-            self.turn_away(stream);
+            self.refuse(stream);
             Ok(())
         }
     }
 
-    async fn converse(&self, stream: &mut TcpStream) -> io::Result<()> {
-        let (mut input, mut output, mut client) = (Vec::new(), Vec::new(), Client::default());
-        // The room for a large request: its permit, its size and its deadline.
+    async fn serve_client(&self, stream: &mut TcpStream) -> io::Result<()> {
+        let (mut input, mut output, mut client) = (Vec::new(), Vec::new(), ClientState::default());
+        // The shared memory reserved for a large request: the permit, its size in bytes, and the request's deadline.
         let mut large = None;
         let (mut used, mut busy) = (0, None);
         while !self.is_stopping.get() {
             let at_most = match resp::parse(&input[used..]) {
-                Ok(Parsed::Command(words, bytes)) => {
+                Ok(ParseOutcome::Command(words, bytes)) => {
                     busy.get_or_insert_with(|| self.busy.enter());
                     if !words.is_empty() {
                         client.run(self, &words).await.write(client.version, &mut output);
                     }
                     used += bytes;
-                    if client.is_leaving {
+                    if client.should_close {
                         break;
                     }
                     if output.len() > OWN_BYTES {
@@ -153,7 +154,7 @@ impl Front {
                     }
                     continue;
                 }
-                Ok(Parsed::Partial { at_most }) => at_most,
+                Ok(ParseOutcome::Partial { at_most }) => at_most,
                 Err(error) => {
                     self.metrics.protocol_errors.inc();
                     Reply::error(format!("ERR Protocol error: {error}")).write(client.version, &mut output);
@@ -164,15 +165,20 @@ impl Front {
             busy = None;
             input.drain(..used);
             if std::mem::take(&mut used) > 0 {
+                // A request ended. Keep the reservation, with a new deadline, only if the next one is large too.
                 input.shrink_to(input.len().max(OWN_BYTES));
                 large = large.filter(|_| input.len() >= OWN_BYTES);
-                large = large.map(|(room, bytes, _)| (room, bytes, Instant::now() + REQUEST_TIME));
+                large = large.map(|(permit, bytes, _)| (permit, bytes, Instant::now() + REQUEST_TIME));
             }
             if large.is_none() && input.len() >= OWN_BYTES {
-                large = Some((self.room.for_request(at_most).await, at_most, Instant::now() + REQUEST_TIME));
+                large =
+                    Some((self.memory.for_request(at_most).await, at_most, Instant::now() + REQUEST_TIME));
             }
             let limit = large.as_ref().map_or(OWN_BYTES, |(_, bytes, _)| at_most.min(*bytes));
-            assert!(input.len() < limit, "a request that is incomplete has room to grow");
+            assert!(
+                input.len() < limit,
+                "the buffer limit must leave space for the rest of a partial request"
+            );
             input.reserve_exact(input.len().max(FIRST_BYTES).min(limit - input.len()));
             let mut allowed = (&mut *stream).take((limit - input.len()) as u64);
             let read = match &large {
@@ -191,21 +197,26 @@ impl Front {
         Ok(timeout(LINGER, discard).await?)
     }
 
-    /// No further command is read until this returns, so a slow reader holds one reply at most. If it also holds room
-    /// for a request, it must not keep others waiting for ever.
-    async fn flush(&self, stream: &mut TcpStream, output: &mut Vec<u8>, holds_room: bool) -> io::Result<()> {
-        if output.len() <= OWN_BYTES && !holds_room {
+    /// No further command is read until this returns, so a slow reader holds one reply at most. A client that also
+    /// holds request memory is dropped after a timeout, because other clients wait for that memory.
+    async fn flush(
+        &self,
+        stream: &mut TcpStream,
+        output: &mut Vec<u8>,
+        holds_memory: bool,
+    ) -> io::Result<()> {
+        if output.len() <= OWN_BYTES && !holds_memory {
             stream.write_all(output).await?;
             output.clear();
             return Ok(());
         }
         let output = std::mem::take(output);
-        let unread = self.room.for_reply(output.len());
+        let unread = self.memory.for_reply(output.len());
         tokio::select! {
             biased;
             written = stream.write_all(&output) => return written,
             () = unread.evicted.notified() => {}
-            () = sleep(REQUEST_TIME), if holds_room => {}
+            () = sleep(REQUEST_TIME), if holds_memory => {}
         }
         self.metrics.evicted_clients.inc();
         Err(io::Error::other("it did not read its replies"))

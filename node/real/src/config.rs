@@ -24,9 +24,9 @@ pub struct Config {
     pub data: PathBuf,
     /// The address for both clients and peers.
     pub listen: SocketAddr,
-    /// All nodes, this one too. Empty for a server alone.
+    /// All nodes, this one too. Empty for a single server.
     pub peers: Vec<SocketAddr>,
-    /// This node's place in `peers`, from 1. By default the place of `listen`.
+    /// This node's position in `peers`, from 1. By default the position of `listen`.
     pub id: Option<u16>,
     /// The cluster's name. By default the addresses of its nodes.
     pub cluster: Option<String>,
@@ -57,7 +57,7 @@ impl Config {
     /// The default for [`Config::max_clients`], as in Redis.
     pub const MAX_CLIENTS: usize = 10_000;
 
-    /// A server alone.
+    /// The default settings of a single server.
     pub fn new(data: PathBuf, listen: SocketAddr) -> Self {
         Self {
             data,
@@ -91,8 +91,8 @@ impl Config {
         if nodes.len() > usize::from(NODES_MAX) {
             return refuse(format!("{} nodes are more than {NODES_MAX}", nodes.len()));
         }
-        for (place, peer) in self.peers.iter().enumerate() {
-            if self.peers[..place].contains(peer) {
+        for (index, peer) in self.peers.iter().enumerate() {
+            if self.peers[..index].contains(peer) {
                 return refuse(format!("{peer} is listed twice"));
             }
             if peer.port() == 0 || peer.ip().is_unspecified() {
@@ -134,26 +134,32 @@ mod tests {
     use super::*;
 
     fn config(listen: &str, peers: &[&str]) -> Config {
-        let parse = |text: &&str| text.parse().expect("an address");
+        let parse = |text: &&str| text.parse().expect("the test address should parse");
         Config { peers: peers.iter().map(parse).collect(), ..Config::new(PathBuf::new(), parse(&listen)) }
     }
 
     #[test]
-    fn only_loopback_passes_unless_insecure() {
+    fn non_loopback_addresses_require_insecure_flag() {
         for near in ["127.0.0.1:1", "127.8.9.1:1", "[::1]:1", "[::ffff:127.0.0.1]:1"] {
-            assert!(config(near, &[]).check().is_ok(), "{near}");
+            assert!(config(near, &[]).check().is_ok(), "the loopback address {near} was refused");
         }
         for far in ["0.0.0.0:1", "[::]:1", "192.0.2.1:1", "[::ffff:192.0.2.1]:1", "[::127.0.0.1]:1"] {
             let metrics = Config { metrics: far.parse().ok(), ..config("127.0.0.1:1", &[]) };
             for config in [config(far, &[]), config("127.0.0.1:1", &["127.0.0.1:1", far]), metrics] {
-                assert!(matches!(config.check(), Err(ServerError::Exposed(_))), "{config:?}");
+                assert!(
+                    matches!(config.check(), Err(ServerError::Exposed(_))),
+                    "an exposed address was not refused: {config:?}"
+                );
             }
-            assert!(Config { insecure: true, ..config(far, &[]) }.check().is_ok(), "{far}");
+            assert!(
+                Config { insecure: true, ..config(far, &[]) }.check().is_ok(),
+                "{far} was refused despite `insecure`"
+            );
         }
     }
 
     #[test]
-    fn a_node_finds_itself_among_its_peers() {
+    fn node_id_is_derived_from_peer_list() {
         let two = ["127.0.0.1:1", "127.0.0.1:2"];
         let check = |listen, peers: &[&str], id| {
             Config { id, ..config(listen, peers) }.check().map(|me| me.0).map_err(|error| error.to_string())
@@ -168,7 +174,10 @@ mod tests {
             (check(two[0], &[two[0], two[0]], None), "listed twice"),
             (check(two[0], &[two[0], "127.0.0.1:0"], None), "nobody can connect"),
         ] {
-            assert!(checked.as_ref().is_err_and(|error| error.contains(why)), "{checked:?}");
+            assert!(
+                checked.as_ref().is_err_and(|error| error.contains(why)),
+                "expected an error with `{why}`, got {checked:?}"
+            );
         }
     }
 }

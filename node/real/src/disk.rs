@@ -1,7 +1,7 @@
 //! A server's folder. Slow calls run on other threads.
 //!
-//! A killed process loses nothing that the kernel has. So a kill alone cannot show a missing flush. A disk that is
-//! *forgetful* keeps writes in the process until their file is flushed. Names and sizes still change at once.
+//! A killed process loses nothing that the kernel has, so a kill alone cannot expose a missing flush. With
+//! `lose_unflushed`, writes stay in the process until their file is flushed. Names and sizes still change at once.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -13,7 +13,7 @@ use contract::{DirLock, File, Fs, FsError, OpenMode};
 use futures::lock::Mutex;
 use storage::{StdFile, StdFs};
 
-use crate::pace::Pace;
+use crate::pace::Pacer;
 
 /// The folder, with slow calls on tokio's pool of threads.
 pub(crate) fn folder(root: &Path) -> StdFs {
@@ -36,34 +36,34 @@ pub(crate) async fn create_folder(path: &Path) -> Result<(), FsError> {
 pub(crate) struct Disk {
     fs: StdFs,
     /// Reads block, so they count as work.
-    pace: Pace,
-    /// `None` unless the disk is forgetful.
-    unflushed: Option<Rc<RefCell<ByPath>>>,
+    pacer: Pacer,
+    /// `None` unless a kill should lose unflushed writes.
+    unflushed: Option<Rc<RefCell<PendingWritesByPath>>>,
 }
 
-type ByPath = BTreeMap<String, Rc<Unflushed>>;
+type PendingWritesByPath = BTreeMap<String, Rc<PendingWrites>>;
 
 /// The writes to one file that the kernel has not seen.
 #[derive(Default)]
-struct Unflushed {
+struct PendingWrites {
     /// Offsets and bytes, oldest first.
     writes: RefCell<VecDeque<(u64, Vec<u8>)>>,
-    handing_over: Mutex<()>,
+    write_back_lock: Mutex<()>,
 }
 
 #[derive(Clone)]
 pub(crate) struct DiskFile {
     file: StdFile,
-    pace: Pace,
-    unflushed: Option<Rc<Unflushed>>,
+    pacer: Pacer,
+    unflushed: Option<Rc<PendingWrites>>,
 }
 
 impl Disk {
-    pub(crate) fn new(fs: StdFs, pace: Pace, is_forgetful: bool) -> Self {
-        Self { fs, pace, unflushed: is_forgetful.then(Rc::default) }
+    pub(crate) fn new(fs: StdFs, pacer: Pacer, lose_unflushed: bool) -> Self {
+        Self { fs, pacer, unflushed: lose_unflushed.then(Rc::default) }
     }
 
-    fn with_unflushed<T>(&self, change: impl FnOnce(&mut ByPath) -> T) -> Option<T> {
+    fn with_unflushed<T>(&self, change: impl FnOnce(&mut PendingWritesByPath) -> T) -> Option<T> {
         self.unflushed.as_ref().map(|files| change(&mut files.borrow_mut()))
     }
 }
@@ -77,7 +77,7 @@ impl Fs for Disk {
         if let (Some(unflushed), OpenMode::Truncate) = (&unflushed, mode) {
             unflushed.writes.borrow_mut().clear();
         }
-        Ok(DiskFile { file, pace: self.pace.clone(), unflushed })
+        Ok(DiskFile { file, pacer: self.pacer.clone(), unflushed })
     }
 
     async fn exists(&self, path: &str) -> Result<bool, FsError> {
@@ -131,9 +131,9 @@ impl Fs for Disk {
 
 impl DiskFile {
     /// Passes the writes so far to the kernel. Each stays visible to reads until the kernel has it.
-    async fn hand_over(&self) -> Result<(), FsError> {
+    async fn write_back(&self) -> Result<(), FsError> {
         let Some(unflushed) = &self.unflushed else { return Ok(()) };
-        let _turn = unflushed.handing_over.lock().await;
+        let _guard = unflushed.write_back_lock.lock().await;
         let count = unflushed.writes.borrow().len();
         for _ in 0..count {
             let Some((offset, bytes)) = unflushed.writes.borrow().front().cloned() else { break };
@@ -146,21 +146,24 @@ impl DiskFile {
 
 impl File for DiskFile {
     async fn read_at(&self, offset: u64, buf: Vec<u8>) -> (Result<usize, FsError>, Vec<u8>) {
-        self.pace.spend(buf.len()).await;
+        self.pacer.spend(buf.len()).await;
         let (read, mut buf) = self.file.read_at(offset, buf).await;
         let (Some(unflushed), Ok(mut read)) = (&self.unflushed, read.clone()) else { return (read, buf) };
         // `StdFile` reads short only at the end of the file. A gap before a later write reads as zeros.
         buf[read..].fill(0);
-        let place = |at: u64| at.saturating_sub(offset).min(buf.len() as u64) as usize;
-        let places: Vec<_> = {
+        let index_in_buf = |at: u64| at.saturating_sub(offset).min(buf.len() as u64) as usize;
+        let ranges: Vec<_> = {
             let writes = unflushed.writes.borrow();
-            writes.iter().map(|(at, bytes)| place(*at)..place(at + bytes.len() as u64)).collect()
+            writes
+                .iter()
+                .map(|(at, bytes)| index_in_buf(*at)..index_in_buf(at + bytes.len() as u64))
+                .collect()
         };
-        for (place, (at, bytes)) in places.into_iter().zip(&*unflushed.writes.borrow()) {
-            read = read.max(place.end);
-            if !place.is_empty() {
+        for (range, (at, bytes)) in ranges.into_iter().zip(&*unflushed.writes.borrow()) {
+            read = read.max(range.end);
+            if !range.is_empty() {
                 let skipped = offset.saturating_sub(*at) as usize;
-                buf[place.clone()].copy_from_slice(&bytes[skipped..skipped + place.len()]);
+                buf[range.clone()].copy_from_slice(&bytes[skipped..skipped + range.len()]);
             }
         }
         (Ok(read), buf)
@@ -175,21 +178,21 @@ impl File for DiskFile {
     }
 
     async fn sync_data(&self) -> Result<(), FsError> {
-        self.hand_over().await?;
+        self.write_back().await?;
         self.file.sync_data().await
     }
 
     async fn allocate(&self, len: u64) -> Result<(), FsError> {
-        // The zeros must not overtake a write that is being handed over.
-        let _turn = match &self.unflushed {
-            Some(unflushed) => Some(unflushed.handing_over.lock().await),
+        // Wait for writes on their way to the kernel, so that the allocation's zeros cannot overwrite them.
+        let _guard = match &self.unflushed {
+            Some(unflushed) => Some(unflushed.write_back_lock.lock().await),
             None => None,
         };
         self.file.allocate(len).await
     }
 
     async fn set_len(&self, len: u64) -> Result<(), FsError> {
-        self.hand_over().await?;
+        self.write_back().await?;
         self.file.set_len(len).await
     }
 
@@ -207,44 +210,48 @@ mod tests {
     use super::*;
 
     fn now<T>(future: impl Future<Output = T>) -> T {
-        future.now_or_never().expect("little work with blocking calls never waits")
+        future.now_or_never().expect("a small blocking file operation should complete on its first poll")
     }
 
     #[test]
-    fn a_forgetful_file_reads_like_any_and_keeps_only_what_was_flushed() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let disk = Disk::new(StdFs::new(folder.path()), Pace::default(), true);
+    fn unflushed_writes_are_readable_but_not_on_disk() {
+        let folder = tempfile::tempdir().expect("creating a temporary folder should succeed");
+        let disk = Disk::new(StdFs::new(folder.path()), Pacer::default(), true);
         let (mut random, mut name) = (fastrand::Rng::with_seed(1), "a");
         let (mut written, mut flushed) = (Vec::new(), Vec::new());
         for _ in 0..2000 {
-            let file = now(disk.open(name, OpenMode::Create)).expect("it opens");
+            let file = now(disk.open(name, OpenMode::Create)).expect("opening the test file should succeed");
             let (at, count) = (random.usize(..300), random.usize(1..60));
             match random.u8(..12) {
                 0 => {
-                    now(file.sync_data()).expect("it flushes");
+                    now(file.sync_data()).expect("flushing the test file should succeed");
                     flushed = written.clone();
                 }
                 1 => {
-                    now(disk.open(name, OpenMode::Truncate)).expect("it opens");
+                    now(disk.open(name, OpenMode::Truncate)).expect("opening the test file should succeed");
                     (written, flushed) = (Vec::new(), Vec::new());
                 }
                 2 => {
                     let to = if name == "a" { "b" } else { "a" };
-                    now(disk.rename(std::mem::replace(&mut name, to), to)).expect("it is renamed");
+                    now(disk.rename(std::mem::replace(&mut name, to), to))
+                        .expect("renaming the test file should succeed");
                 }
                 _ => {
                     let bytes = vec![random.u8(1..); count];
                     written.resize(written.len().max(at + count), 0);
                     written[at..at + count].copy_from_slice(&bytes);
-                    now(file.write_at(at as u64, bytes)).0.expect("it is written");
+                    now(file.write_at(at as u64, bytes)).0.expect("writing the test file should succeed");
                 }
             }
             let from = random.usize(..400);
             let (read, buf) = now(file.read_at(from as u64, vec![9; count]));
             let expected: Vec<u8> = written.iter().copied().skip(from).take(count).collect();
-            assert_eq!(buf[..read.expect("it is read")], expected);
+            assert_eq!(buf[..read.expect("reading the test file should succeed")], expected);
             assert_eq!(now(file.len()), Ok(written.len() as u64));
-            assert_eq!(std::fs::read(folder.path().join(name)).expect("it exists"), flushed);
+            assert_eq!(
+                std::fs::read(folder.path().join(name)).expect("the test file should exist on disk"),
+                flushed
+            );
         }
     }
 }

@@ -35,10 +35,10 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// What a new folder would record.
+    /// The identity of a new folder.
     pub(crate) fn new(config: &Config, node: NodeId) -> Self {
         let addresses: Vec<_> = config.nodes().iter().map(ToString::to_string).collect();
-        let or = |given: &Option<String>, usual: &str| given.clone().unwrap_or_else(|| usual.to_owned());
+        let or = |given: &Option<String>, default: &str| given.clone().unwrap_or_else(|| default.to_owned());
         Self {
             format: FORMAT,
             cluster: or(&config.cluster, &addresses.join(",")),
@@ -65,7 +65,7 @@ impl Identity {
             identity.check(config, me)?;
             accept(&identity).map(|accepted| (identity, accepted))
         };
-        // The first look leaves no lock file in a folder that is not ours.
+        // Check once before locking, so that a refused folder gets no lock file. Check again under the lock.
         find().await?;
         crate::disk::create_folder(&config.data).await.map_err(failed())?;
         let _lock = fs.lock("", LOCK).await.map_err(failed())?;
@@ -123,7 +123,8 @@ impl Identity {
 
     /// Replaces the file atomically and durably.
     pub(crate) async fn write(&self, fs: &StdFs) -> Result<(), FsError> {
-        let text = serde_json::to_string_pretty(self).expect("it is plain data") + "\n";
+        let text =
+            serde_json::to_string_pretty(self).expect("serializing the identity to JSON cannot fail") + "\n";
         let file = fs.open(DRAFT, OpenMode::Truncate).await?;
         file.write_at(0, text.into_bytes()).await.0?;
         file.sync_data().await?;

@@ -1,37 +1,37 @@
-//! The second world of [`node::Server`]: TCP, a folder and the machine's clock. Clients speak the Redis protocol.
+//! Runs [`node::Server`] on TCP, a folder and the machine's clock. Clients speak the Redis protocol.
 //!
 //! ```text
-//! client ─▶ clients ─▶ redis ─▶ Station::call ─┬─▶ node::Server ─▶ World ─▶ timers, links, sessions
-//!                                              └─▶ links ─▶ the leader's peers ─▶ its node::Server
+//! client ─▶ clients ─▶ redis ─▶ LocalNode::call ─┬─▶ node::Server ─▶ RealEnv ─▶ timers, links, sessions
+//!                                                └─▶ links ─▶ the leader's peers ─▶ its node::Server
 //! ```
 //!
 //! One thread runs everything, as in the simulator, so the server's code needs no locks. Only slow file operations run
 //! on other threads. The runtime is tokio: it has both a single-threaded scheduler and such a pool, on every platform.
 //! A runtime on io_uring would save that hand-over, but containers often forbid io_uring.
 //!
-//! Reading order: `config`, `identity`, `serve`, `station`, `world`; then `wire`, `links` and `peers`; then `clients`
-//! and `redis`. [`Store`] uses an engine without a server.
+//! Reading order: `config`, `identity`, `serve`, `replica`, `local_node`, `env`; then `wire`, `links` and `peers`;
+//! then `clients` and `redis`. [`Store`] uses an engine without a server.
 
 mod clients;
 mod config;
 mod disk;
+mod env;
 mod error;
 mod identity;
 mod links;
+mod local_node;
+mod memory;
 mod metrics;
+mod observer;
 mod pace;
 mod peers;
 mod redis;
 mod replica;
-mod room;
 mod serve;
 mod sessions;
-mod station;
 mod store;
 mod timers;
-mod watch;
 mod wire;
-mod world;
 
 pub use config::{Config, FLUSH_EVERY, NODES_MAX};
 pub use error::ServerError;

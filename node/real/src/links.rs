@@ -1,7 +1,7 @@
-//! What a node has yet to send to each peer. `peers` moves the bytes.
+//! The queue of unsent frames for each peer. `peers` moves the bytes.
 //!
 //! A link is a [stream](contract::Env::send_stream): it never loses a frame and then delivers a later one, unless the
-//! replica was told in between. Its *generation* counts the streams that this side has ended.
+//! replica was notified in between. Its *generation* counts the streams that this side has ended.
 
 use std::cell::{Cell, RefCell};
 
@@ -11,13 +11,13 @@ use tokio::sync::Notify;
 
 use crate::wire::{self, Frame};
 
-/// A peer that leaves more unread loses its stream.
+/// If the outbox grows beyond this, the stream is broken.
 const OUTBOX_BYTES_MAX: usize = 64 << 20;
 /// Beyond this, requests and responses are dropped instead, because their sessions retry.
 const CROWDED_BYTES: usize = 16 << 20;
 
 /// A connection after its greetings, with its wire version.
-pub(crate) type Greeted = (TcpStream, u32);
+pub(crate) type PeerConnection = (TcpStream, u32);
 
 #[derive(Default)]
 pub(crate) struct Link {
@@ -28,7 +28,7 @@ pub(crate) struct Link {
     is_broken: Cell<bool>,
     ended: Notify,
     /// A connection that the peer opened.
-    offered: RefCell<Option<Greeted>>,
+    offered: RefCell<Option<PeerConnection>>,
     is_offered: Notify,
     /// The wire version, while there is a connection.
     pub(crate) version: Cell<Option<u32>>,
@@ -46,6 +46,7 @@ impl Link {
         }
         let pushed = wire::push(&mut self.outbox.borrow_mut(), |out| frame.write(out));
         match pushed {
+            // The sending task waits only while the outbox is empty.
             Ok(()) if waiting == 0 => self.filled.notify_one(),
             Ok(()) => {}
             Err(error) => {
@@ -55,7 +56,7 @@ impl Link {
         }
     }
 
-    /// Ends the stream at the replica's wish. Later frames begin the next.
+    /// Ends the stream at the replica's request. Later frames start a new stream.
     pub(crate) fn close(&self) {
         self.outbox.take();
         self.is_broken.set(false);
@@ -69,7 +70,7 @@ impl Link {
         self.is_broken.set(true);
     }
 
-    /// Whether the replica must be told of a loss now.
+    /// Whether frames were lost since the last call. The caller must notify the replica.
     pub(crate) fn take_loss(&self) -> bool {
         self.is_broken.take()
     }
@@ -94,11 +95,11 @@ impl Link {
 
     /// Exchanges an empty buffer for the frames that wait.
     pub(crate) fn swap(&self, buffer: &mut Vec<u8>) {
-        assert!(buffer.is_empty(), "the frames before were sent");
+        assert!(buffer.is_empty(), "the send buffer must be empty before it is swapped with the outbox");
         std::mem::swap(buffer, &mut self.outbox.borrow_mut());
     }
 
-    pub(crate) fn offer(&self, connection: Greeted) {
+    pub(crate) fn offer(&self, connection: PeerConnection) {
         self.offered.replace(Some(connection));
         self.is_offered.notify_one();
     }
@@ -110,8 +111,8 @@ impl Link {
         }
     }
 
-    pub(crate) async fn accept(&self) -> Greeted {
+    pub(crate) async fn accept(&self) -> PeerConnection {
         self.offered().await;
-        self.offered.take().expect("it was offered just now")
+        self.offered.take().expect("`offered` returns only once a connection is stored")
     }
 }

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
-use crate::clients::Front;
+use crate::clients::Frontend;
 
 /// From the OpenMetrics 1.0 specification, "Overall Structure".
 const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -45,9 +45,9 @@ impl Metrics {
     }
 }
 
-fn text(front: &Front) -> String {
-    let (own, station, mut all) = (&front.metrics, &front.station, Registry::with_prefix("seedbed"));
-    let (view, stats) = (station.view(), station.replica.stats());
+fn text(frontend: &Frontend) -> String {
+    let (own, node, mut all) = (&frontend.metrics, &frontend.node, Registry::with_prefix("seedbed"));
+    let (view, stats) = (node.view(), node.replica.stats());
     all.register_with_unit("read", "Time to answer a read", Unit::Seconds, own.reads.clone());
     all.register_with_unit("write", "Time to answer a write", Unit::Seconds, own.writes.clone());
     for (name, help, count) in [
@@ -65,22 +65,22 @@ fn text(front: &Front) -> String {
         ("is_leader", "Whether this node leads", view.is_some_and(|view| view.role == Role::Leader).into()),
         ("epoch", "The latest term, ballot or view", view.map_or(0, |view| view.epoch.0)),
         ("commit_index", "The last committed entry", view.map_or(0, |view| view.commit.0)),
-        ("applied_index", "The last applied entry", station.watch.applied.get().0),
-        ("connected_peers", "Peers with a connection", station.world.connected().count() as u64),
-        ("connected_clients", "Clients with a connection", front.clients.get() as u64),
+        ("applied_index", "The last applied entry", node.observer.applied.get().0),
+        ("connected_peers", "Peers with a connection", node.env.connected().count() as u64),
+        ("connected_clients", "Clients with a connection", frontend.clients.get() as u64),
     ] {
         all.register(name, help, ConstGauge::new(value as i64));
     }
     let mut text = String::new();
-    prometheus_client::encoding::text::encode(&mut text, &all).expect("a string takes everything");
+    prometheus_client::encoding::text::encode(&mut text, &all).expect("writing to a String cannot fail");
     text
 }
 
-pub(crate) async fn serve(front: Rc<Front>, listener: TcpListener) {
-    let front = &*front;
+pub(crate) async fn serve(frontend: Rc<Frontend>, listener: TcpListener) {
+    let frontend = &*frontend;
     let scrape = |accepted: io::Result<(TcpStream, _)>| async move {
         match accepted {
-            Ok((stream, _)) => drop(timeout(SCRAPE_TIME, answer(front, stream)).await),
+            Ok((stream, _)) => drop(timeout(SCRAPE_TIME, answer(frontend, stream)).await),
             Err(_) => sleep(SCRAPE_TIME).await,
         }
     };
@@ -88,7 +88,7 @@ pub(crate) async fn serve(front: Rc<Front>, listener: TcpListener) {
     accepted.for_each_concurrent(SCRAPES_AT_ONCE, scrape).await;
 }
 
-async fn answer(front: &Front, stream: TcpStream) -> io::Result<()> {
+async fn answer(frontend: &Frontend, stream: TcpStream) -> io::Result<()> {
     let (mut stream, mut head) = (stream.take(HEAD_BYTES_MAX), Vec::new());
     let (status, kind, body) = loop {
         if stream.read_buf(&mut head).await? == 0 {
@@ -100,7 +100,7 @@ async fn answer(front: &Front, stream: TcpStream) -> io::Result<()> {
         let path = request.path.and_then(|path| path.split('?').next());
         match (parsed, request.method, path) {
             (Ok(httparse::Status::Partial), ..) => {}
-            (Ok(_), Some("GET"), Some("/metrics")) => break ("200 OK", CONTENT_TYPE, text(front)),
+            (Ok(_), Some("GET"), Some("/metrics")) => break ("200 OK", CONTENT_TYPE, text(frontend)),
             (Ok(_), ..) => {
                 break ("404 Not Found", "text/plain", "Only GET /metrics is served.\n".to_owned());
             }

@@ -8,15 +8,15 @@ use std::rc::Rc;
 
 /// The work between two pauses, in bytes.
 const TURN_BYTES: usize = 256 << 10;
-/// What an entry, a read or a pair of a snapshot counts as, besides its bytes.
-pub(crate) const STEP_BYTES: usize = 512;
+/// The fixed cost, in bytes, of an entry, a read or a key-value pair of a snapshot.
+pub(crate) const ITEM_BYTES: usize = 512;
 
 /// The work since the last pause. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct Pace(Rc<Cell<usize>>);
+pub(crate) struct Pacer(Rc<Cell<usize>>);
 
-impl Pace {
-    /// Counts work, and lets sockets and timers have their turn if it is time.
+impl Pacer {
+    /// Counts work, and yields to sockets and timers after each [`TURN_BYTES`].
     pub(crate) async fn spend(&self, bytes: usize) {
         self.0.update(|spent| spent + bytes);
         if self.0.get() > TURN_BYTES {

@@ -11,8 +11,8 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::links::{Greeted, Link};
-use crate::station::Station;
+use crate::links::{Link, PeerConnection};
+use crate::local_node::LocalNode;
 use crate::wire::{self, Frame, GREETING_BYTES_MAX, Greeting, HEADER_BYTES, Hello, MAGIC, PAYLOAD_BYTES_MAX};
 
 /// An idle connection sends a ping this often.
@@ -29,45 +29,45 @@ const REFUSED: Duration = Duration::from_secs(1);
 const BUFFER_BYTES: usize = 1 << 20;
 
 /// Keeps the link to a peer connected.
-pub(crate) async fn keep(station: &Station, peer: NodeId, address: SocketAddr) {
-    let link = station.world.link(peer);
+pub(crate) async fn keep_connected(node: &LocalNode, peer: NodeId, address: SocketAddr) {
+    let link = node.env.link(peer);
     loop {
-        let connect = async {
-            if station.world.me < peer { dial(station, peer, address).await } else { link.accept().await }
-        };
+        let connect =
+            async { if node.env.me < peer { dial(node, peer, address).await } else { link.accept().await } };
         let (mut stream, version) = tokio::select! {
             biased;
             greeted = connect => greeted,
-            never = expire(station, peer) => match never {},
+            never = expire_frames(node, peer) => match never {},
         };
-        station.report_loss(peer);
+        node.report_loss(peer);
         tracing::info!("connected to {peer}, with wire version {version}");
         let (since, generation, (from, to)) = (Instant::now(), link.generation(), stream.split());
         link.version.set(Some(version));
-        // The first branch keeps the others from running once the generation has ended.
+        // `biased` polls `ended` first, so no frame is sent or received after this stream has ended.
         let why = tokio::select! {
             biased;
             () = link.ended(generation) => io::Error::other("this node closed it"),
             () = link.offered() => io::Error::other("it opened another"),
             Err(error) = send(link, to) => error,
-            Err(error) = receive(station, peer, from) => error,
+            Err(error) = receive(node, peer, from) => error,
         };
         drop(stream);
         link.version.set(None);
         tracing::info!("lost the connection to {peer}: {why}");
+        // The connection failed while its stream was still open, so frames may be lost.
         if link.generation() == generation {
             link.lose();
         }
-        station.report_loss(peer);
+        node.report_loss(peer);
         sleep_until(since + REDIAL).await;
     }
 }
 
 /// While there is no connection: gives up on frames that have waited too long.
-async fn expire(station: &Station, peer: NodeId) -> Infallible {
-    let link = station.world.link(peer);
+async fn expire_frames(node: &LocalNode, peer: NodeId) -> Infallible {
+    let link = node.env.link(peer);
     loop {
-        station.report_loss(peer);
+        node.report_loss(peer);
         let generation = link.generation();
         tokio::select! {
             biased;
@@ -82,7 +82,8 @@ async fn send(link: &Link, mut to: WriteHalf<'_>) -> io::Result<Infallible> {
     loop {
         match timeout(PING, link.filled()).await {
             Ok(()) => link.swap(&mut buffer),
-            Err(_) => wire::push(&mut buffer, |out| Frame::Ping.write(out)).expect("a ping is short"),
+            Err(_) => wire::push(&mut buffer, |out| Frame::Ping.write(out))
+                .expect("a ping frame is below the size limit"),
         }
         to.write_all(&buffer).await?;
         buffer.clear();
@@ -90,11 +91,11 @@ async fn send(link: &Link, mut to: WriteHalf<'_>) -> io::Result<Infallible> {
     }
 }
 
-async fn receive(station: &Station, peer: NodeId, mut from: ReadHalf<'_>) -> io::Result<Infallible> {
-    let link = station.world.link(peer);
+async fn receive(node: &LocalNode, peer: NodeId, mut from: ReadHalf<'_>) -> io::Result<Infallible> {
+    let link = node.env.link(peer);
     let (generation, mut buffer) = (link.generation(), Vec::new());
     loop {
-        // The buffer grows with the bytes that arrive, not with the length that a header claims.
+        // Grow the buffer as bytes arrive. The length in a header is not trusted for allocation.
         buffer.reserve(64 << 10);
         let read = timeout(SILENCE, from.read_buf(&mut buffer)).await;
         if read.map_err(|_| io::Error::other(format!("it was silent for {SILENCE:?}")))?? == 0 {
@@ -103,7 +104,7 @@ async fn receive(station: &Station, peer: NodeId, mut from: ReadHalf<'_>) -> io:
         let mut used = 0;
         while let Some(frame) = wire::payload(&buffer[used..], PAYLOAD_BYTES_MAX).map_err(io::Error::other)? {
             used += HEADER_BYTES + frame.len();
-            station.on_frame(peer, frame).map_err(io::Error::other)?;
+            node.on_frame(peer, frame).map_err(io::Error::other)?;
             if link.generation() != generation {
                 return Err(io::Error::other("this node closed it"));
             }
@@ -112,19 +113,19 @@ async fn receive(station: &Station, peer: NodeId, mut from: ReadHalf<'_>) -> io:
             buffer.drain(..used);
             buffer.shrink_to(BUFFER_BYTES);
         }
-        station.watch.caught_up().await;
+        node.observer.caught_up().await;
     }
 }
 
-async fn dial(station: &Station, peer: NodeId, address: SocketAddr) -> Greeted {
+async fn dial(node: &LocalNode, peer: NodeId, address: SocketAddr) -> PeerConnection {
     loop {
         let attempt = async {
             let mut stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
-            let ours = station.hello(peer).await;
-            greet(&mut stream, &Greeting::Hello(ours.clone())).await?;
-            let agreed = match greeting(&mut stream).await? {
-                Greeting::Hello(theirs) => station.admit(&ours, &theirs).await,
+            let ours = node.hello(peer).await;
+            write_greeting(&mut stream, &Greeting::Hello(ours.clone())).await?;
+            let agreed = match read_greeting(&mut stream).await? {
+                Greeting::Hello(theirs) => node.admit(&ours, &theirs).await,
                 Greeting::Refused(why) => Err(why),
             };
             io::Result::Ok(agreed.map(|version| (stream, version)))
@@ -138,43 +139,45 @@ async fn dial(station: &Station, peer: NodeId, address: SocketAddr) -> Greeted {
                 continue;
             }
         };
-        station.refused(format!("{peer} at {address}"), &why);
+        node.log_refusal(format!("{peer} at {address}"), &why);
         sleep(REFUSED).await;
     }
 }
 
 /// Greets a connection that claims to be a peer's, and hands it to its link.
-pub(crate) async fn welcome(station: &Station, mut stream: TcpStream) -> io::Result<()> {
-    let Greeting::Hello(theirs) = greeting(&mut stream).await? else { return Ok(()) };
-    let ours = station.hello(theirs.from).await;
+pub(crate) async fn accept_peer(node: &LocalNode, mut stream: TcpStream) -> io::Result<()> {
+    let Greeting::Hello(theirs) = read_greeting(&mut stream).await? else { return Ok(()) };
+    let ours = node.hello(theirs.from).await;
     let agreed = match ours.agree(&theirs) {
         Ok(_) if !(1..ours.from.0).contains(&theirs.from.0) => {
             Err(format!("{} takes connections only from lower ids, not from {}", ours.from, theirs.from))
         }
-        _ => station.admit(&ours, &theirs).await,
+        _ => node.admit(&ours, &theirs).await,
     };
     match agreed {
         Ok(version) => {
-            greet(&mut stream, &Greeting::Hello(ours)).await?;
-            station.world.link(theirs.from).offer((stream, version));
+            write_greeting(&mut stream, &Greeting::Hello(ours)).await?;
+            node.env.link(theirs.from).offer((stream, version));
             Ok(())
         }
         Err(why) => {
-            station.refused(format!("a peer at {}", stream.peer_addr()?.ip()), &why);
-            greet(&mut stream, &Greeting::Refused(why)).await
+            node.log_refusal(format!("a peer at {}", stream.peer_addr()?.ip()), &why);
+            write_greeting(&mut stream, &Greeting::Refused(why)).await
         }
     }
 }
 
-async fn greet(stream: &mut TcpStream, greeting: &Greeting) -> io::Result<()> {
+async fn write_greeting(stream: &mut TcpStream, greeting: &Greeting) -> io::Result<()> {
     let mut bytes = MAGIC.to_vec();
-    let json = |out: &mut Vec<u8>| serde_json::to_writer(out, greeting).expect("it is plain data");
+    let json = |out: &mut Vec<u8>| {
+        serde_json::to_writer(out, greeting).expect("serializing a greeting to JSON cannot fail")
+    };
     wire::push(&mut bytes, json).map_err(io::Error::other)?;
     stream.write_all(&bytes).await
 }
 
-/// Reads exactly the greeting, and nothing behind it.
-async fn greeting(stream: &mut TcpStream) -> io::Result<Greeting> {
+/// Reads exactly the greeting, and nothing after it.
+async fn read_greeting(stream: &mut TcpStream) -> io::Result<Greeting> {
     fn invalid(error: impl ToString) -> io::Error {
         io::Error::new(io::ErrorKind::InvalidData, error.to_string())
     }
@@ -187,11 +190,13 @@ async fn greeting(stream: &mut TcpStream) -> io::Result<Greeting> {
     let mut frame = header.to_vec();
     frame.resize(HEADER_BYTES + wire::length(&header, GREETING_BYTES_MAX).map_err(invalid)?, 0);
     stream.read_exact(&mut frame[HEADER_BYTES..]).await?;
-    let payload = wire::payload(&frame, GREETING_BYTES_MAX).map_err(invalid)?.expect("all of it was read");
+    let payload = wire::payload(&frame, GREETING_BYTES_MAX)
+        .map_err(invalid)?
+        .expect("the whole greeting frame was read above");
     serde_json::from_slice(payload).map_err(invalid)
 }
 
-impl Station {
+impl LocalNode {
     async fn hello(&self, to: NodeId) -> Hello {
         let identity = self.identity.lock().await;
         Hello {
@@ -226,8 +231,8 @@ impl Station {
     }
 
     /// Logs a refusal, unless it repeats a recent one.
-    fn refused(&self, whom: String, why: &str) {
-        let line = format!("cannot talk to {whom}: {}", why.replace(char::is_control, "?"));
+    fn log_refusal(&self, peer: String, why: &str) {
+        let line = format!("cannot talk to {peer}: {}", why.replace(char::is_control, "?"));
         let mut recent = self.refusals.borrow_mut();
         if !recent.contains(&line) {
             tracing::warn!("{line}");

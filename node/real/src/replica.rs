@@ -13,10 +13,10 @@ use storage::any::AnyEngine;
 
 use crate::config::{Config, engine_options};
 use crate::disk::Disk;
+use crate::env::RealEnv;
 use crate::error::ServerError;
 use crate::identity::Identity;
-use crate::watch::Watch;
-use crate::world::World;
+use crate::observer::ReplicaObserver;
 
 /// The default for `snapshot-entries`. Half as many are kept after a trim, so that a short lag needs no snapshot.
 pub(crate) const LOG_ENTRIES: u64 = 40_000;
@@ -24,7 +24,7 @@ pub(crate) const LOG_ENTRIES: u64 = 40_000;
 pub(crate) const GROUP: GroupId = GroupId(0);
 
 /// The replica with its journal, engine and service.
-pub(crate) type ReplicaServer = Server<AnyReplica, MultiService, AnyEngine<Disk>, World>;
+pub(crate) type ReplicaServer = Server<AnyReplica, MultiService, AnyEngine<Disk>, RealEnv>;
 
 /// A protocol that a server can run.
 #[derive(Clone, Copy, Debug)]
@@ -105,7 +105,7 @@ impl ReplicaSettings {
     }
 
     /// Starts the replica's recovery from its disk.
-    pub(crate) fn start(self, env: World, fs: Disk, observer: Rc<Watch>) -> ReplicaServer {
+    pub(crate) fn start(self, env: RealEnv, fs: Disk, observer: Rc<ReplicaObserver>) -> ReplicaServer {
         let setup =
             Setup { cluster: self.cluster, env, fs, engine: self.engine, options: self.host, observer };
         Server::start([(setup, MultiService)].into_iter(), None)

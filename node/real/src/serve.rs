@@ -1,4 +1,4 @@
-//! A server's life: check, recover, serve, stop.
+//! Runs a server: checks its settings, recovers, serves and stops.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -12,15 +12,15 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::time::{sleep, timeout};
 
-use crate::clients::{Front, SPARE_CONNECTIONS};
+use crate::clients::{Frontend, SPARE_CONNECTIONS};
 use crate::config::Config;
 use crate::disk::{self, Disk};
+use crate::env::RealEnv;
 use crate::error::ServerError;
 use crate::identity::Identity;
+use crate::local_node::LocalNode;
+use crate::observer::ReplicaObserver;
 use crate::replica::ReplicaSettings;
-use crate::station::Station;
-use crate::watch::Watch;
-use crate::world::World;
 use crate::{metrics, peers};
 
 /// How long a stop waits for the commands in flight.
@@ -51,35 +51,35 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
     if !settings.protocol.is_durable {
         tracing::warn!("{protocol} keeps its log in memory: a majority must never be down at once");
     }
-    let (world, watch) = (World::new(&identity), Rc::new(Watch::default()));
-    let disk = Disk::new(fs.clone(), world.pace.clone(), config.lose_unflushed);
+    let (env, observer) = (RealEnv::new(&identity), Rc::new(ReplicaObserver::default()));
+    let disk = Disk::new(fs.clone(), env.pacer.clone(), config.lose_unflushed);
     let (protocol, channel) = (settings.protocol.kind, settings.channel());
-    let replica = settings.start(world.clone(), disk, Rc::clone(&watch));
+    let replica = settings.start(env.clone(), disk, Rc::clone(&observer));
     let (identity, refusals) = (Mutex::new(identity), RefCell::default());
-    let station = Rc::new(Station { world, replica, protocol, channel, watch, fs, identity, refusals });
-    let life = async {
-        until(|| station.view().is_some()).await;
-        let front = open(config, &station, listener, scrapes);
+    let node = Rc::new(LocalNode { env, replica, protocol, channel, observer, fs, identity, refusals });
+    let serving = async {
+        until(|| node.view().is_some()).await;
+        let frontend = open(config, &node, listener, scrapes);
         while !stop.load(Ordering::Relaxed) {
             sleep(Duration::from_millis(50)).await;
         }
-        close(&front).await;
+        close(&frontend).await;
     };
     tokio::select! {
         biased;
-        panic = station.world.panic() => std::panic::resume_unwind(panic),
-        () = station.watch.stopped.notified() => {
-            let cause = station.replica.failure().expect("a server that stopped has a reason");
+        panic = node.env.panic() => std::panic::resume_unwind(panic),
+        () = node.observer.stopped.notified() => {
+            let cause = node.replica.failure().expect("a stopped server must have recorded its failure");
             Err(ServerError::Storage { folder: config.data.clone(), cause })
         }
-        () = life => Ok(()),
+        () = serving => Ok(()),
     }
 }
 
 fn listen(address: SocketAddr) -> Result<TcpListener, ServerError> {
     let bind = || {
         let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        // On Windows the option would let another program take the port over.
+        // Set SO_REUSEADDR only on Unix: on Windows it would let another program take over the port.
         socket.set_reuseaddr(cfg!(unix))?;
         socket.bind(address)?;
         socket.listen(4096)
@@ -90,51 +90,51 @@ fn listen(address: SocketAddr) -> Result<TcpListener, ServerError> {
 /// Starts the tasks that feed a recovered replica.
 fn open(
     config: &Config,
-    station: &Rc<Station>,
+    node: &Rc<LocalNode>,
     listener: TcpListener,
     scrapes: Option<TcpListener>,
-) -> Rc<Front> {
-    let (world, front) = (&station.world, Rc::new(Front::new(Rc::clone(station), clients_allowed(config))));
-    let (timed, trimmed) = (Rc::clone(station), Rc::clone(station));
-    world.run(async move {
+) -> Rc<Frontend> {
+    let (env, frontend) = (&node.env, Rc::new(Frontend::new(Rc::clone(node), clients_allowed(config))));
+    let (timer_node, trim_node) = (Rc::clone(node), Rc::clone(node));
+    env.run(async move {
         loop {
-            timed.fire_timers();
-            timed.world.timers.wait().await;
+            timer_node.fire_timers();
+            timer_node.env.timers.wait().await;
         }
     });
-    world.run(async move {
+    env.run(async move {
         loop {
-            trimmed.watch.overgrown.notified().await;
-            // This drops what the flush before made durable.
-            trimmed.replica.control(&Control::Compact);
-            trimmed.replica.flush();
+            trim_node.observer.overgrown.notified().await;
+            // Compaction drops the entries that the previous flush made durable. The new flush prepares the next one.
+            trim_node.replica.control(&Control::Compact);
+            trim_node.replica.flush();
         }
     });
-    for peer in world.peers() {
-        let (station, address) = (Rc::clone(station), config.nodes()[peer.slot()]);
-        world.run(async move { peers::keep(&station, peer, address).await });
+    for peer in env.peers() {
+        let (node, address) = (Rc::clone(node), config.nodes()[peer.slot()]);
+        env.run(async move { peers::keep_connected(&node, peer, address).await });
     }
     if let Some(scrapes) = scrapes {
         let _ = scrapes.local_addr().inspect(|address| tracing::info!("metrics at http://{address}/metrics"));
-        world.run(metrics::serve(Rc::clone(&front), scrapes));
+        env.run(metrics::serve(Rc::clone(&frontend), scrapes));
     }
     let _ = listener.local_addr().inspect(|address| tracing::info!("listening on {address}"));
-    world.run(Rc::clone(&front).accept(listener));
-    front
+    env.run(Rc::clone(&frontend).accept(listener));
+    frontend
 }
 
-/// Answers the commands in flight, then hands the lead over. All that was acknowledged is durable already.
-async fn close(front: &Front) {
-    let station = &front.station;
+/// Answers the commands in flight, then transfers leadership. Acknowledged writes are already durable.
+async fn close(frontend: &Frontend) {
+    let node = &frontend.node;
     tracing::info!("stopping");
-    front.is_stopping.set(true);
-    let _ = timeout(DRAIN, until(|| front.busy.get() == 0)).await;
-    let leader = || station.leader().map(|(leader, _)| leader);
-    if leader() == Some(station.world.me)
-        && let Some(to) = station.world.connected().next()
+    frontend.is_stopping.set(true);
+    let _ = timeout(DRAIN, until(|| frontend.busy.get() == 0)).await;
+    let leader = || node.leader().map(|(leader, _)| leader);
+    if leader() == Some(node.env.me)
+        && let Some(to) = node.env.connected().next()
     {
-        station.replica.control(&Control::Transfer { to });
-        let _ = timeout(HANDOVER, until(|| leader().is_some_and(|leader| leader != station.world.me))).await;
+        node.replica.control(&Control::Transfer { to });
+        let _ = timeout(HANDOVER, until(|| leader().is_some_and(|leader| leader != node.env.me))).await;
     }
 }
 

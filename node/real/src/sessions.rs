@@ -20,15 +20,15 @@ pub(crate) fn owner(client: ClientId) -> NodeId {
     NodeId::new(client.0 / SESSIONS + 1)
 }
 
-pub(crate) struct Sessions {
+pub(crate) struct SessionPool {
     first: u16,
-    slots: Vec<Slot>,
+    slots: Vec<SessionSlot>,
     /// The most recently used is last, so that the store holds few sessions.
     free: RefCell<Vec<u16>>,
-    turns: Semaphore,
+    permits: Semaphore,
 }
 
-struct Slot {
+struct SessionSlot {
     /// The number of the request in flight, or else of the next.
     seq: Cell<u64>,
     answer: RefCell<Option<Result<Outcome, Rejection>>>,
@@ -37,15 +37,18 @@ struct Slot {
 
 /// A session with one request. Once it is dropped, late answers are ignored.
 pub(crate) struct Session<'a> {
-    all: &'a Sessions,
-    place: u16,
-    _turn: SemaphorePermit<'a>,
+    pool: &'a SessionPool,
+    index: u16,
+    _permit: SemaphorePermit<'a>,
 }
 
-impl Sessions {
+impl SessionPool {
     pub(crate) fn new(me: NodeId, starts: u64) -> Self {
-        assert!(starts > 0 && starts.leading_zeros() >= COUNT_BITS, "a node starts at most a million times");
-        let slot = |_| Slot {
+        assert!(
+            starts > 0 && starts.leading_zeros() >= COUNT_BITS,
+            "the start count {starts} must be from 1 to 2^20 - 1"
+        );
+        let slot = |_| SessionSlot {
             seq: Cell::new(starts << COUNT_BITS),
             answer: RefCell::default(),
             answered: Notify::new(),
@@ -54,15 +57,15 @@ impl Sessions {
             first: (me.0 - 1) * SESSIONS,
             slots: (0..SESSIONS).map(slot).collect(),
             free: RefCell::new((0..SESSIONS).rev().collect()),
-            turns: Semaphore::new(SESSIONS.into()),
+            permits: Semaphore::new(SESSIONS.into()),
         }
     }
 
     /// Waits for a free session, first come first served.
     pub(crate) async fn take(&self) -> Session<'_> {
-        let turn = self.turns.acquire().await.expect("it is never closed");
-        let place = self.free.borrow_mut().pop().expect("each turn has a session");
-        Session { all: self, place, _turn: turn }
+        let permit = self.permits.acquire().await.expect("the session semaphore is never closed");
+        let index = self.free.borrow_mut().pop().expect("a semaphore permit guarantees a free session");
+        Session { pool: self, index, _permit: permit }
     }
 
     /// Delivers an answer, unless it comes too late.
@@ -70,6 +73,7 @@ impl Sessions {
         let slot = self.slots.get(usize::from(client.0.wrapping_sub(self.first)));
         let Some(slot) = slot.filter(|slot| slot.seq.get() == response.seq) else { return };
         let mut answer = slot.answer.borrow_mut();
+        // A rejection of a retry must not replace a success.
         if !matches!(*answer, Some(Ok(_))) {
             *answer = Some(response.result);
             slot.answered.notify_one();
@@ -78,12 +82,12 @@ impl Sessions {
 }
 
 impl Session<'_> {
-    fn slot(&self) -> &Slot {
-        &self.all.slots[usize::from(self.place)]
+    fn slot(&self) -> &SessionSlot {
+        &self.pool.slots[usize::from(self.index)]
     }
 
     pub(crate) fn request(&self, op: Multi) -> Request<Multi> {
-        Request { client: ClientId(self.all.first + self.place), seq: self.slot().seq.get(), op }
+        Request { client: ClientId(self.pool.first + self.index), seq: self.slot().seq.get(), op }
     }
 
     pub(crate) async fn answer(&self) -> Result<Outcome, Rejection> {
@@ -100,6 +104,6 @@ impl Drop for Session<'_> {
     fn drop(&mut self) {
         self.slot().seq.update(|seq| seq + 1);
         self.slot().answer.take();
-        self.all.free.borrow_mut().push(self.place);
+        self.pool.free.borrow_mut().push(self.index);
     }
 }

@@ -12,7 +12,7 @@ use crate::config::engine_options;
 use crate::disk::{Disk, create_folder};
 use crate::error::ServerError;
 use crate::identity;
-use crate::pace::Pace;
+use crate::pace::Pacer;
 
 /// A store that is open, and locked against other processes.
 pub struct Store {
@@ -21,7 +21,7 @@ pub struct Store {
 }
 
 /// Runs a future whose file operations all block.
-fn ready<T>(future: impl Future<Output = T>) -> T {
+fn poll_to_end<T>(future: impl Future<Output = T>) -> T {
     let mut future = Box::pin(future);
     loop {
         if let Some(done) = future.as_mut().now_or_never() {
@@ -36,10 +36,10 @@ impl Store {
     /// # Errors
     /// If the folder holds another engine's store or anything else, or if the store is damaged or open.
     pub fn create(folder: &Path, engine: Option<&str>) -> Result<Self, ServerError> {
-        ready(create_folder(folder)).map_err(ServerError::storage(folder))?;
+        poll_to_end(create_folder(folder)).map_err(ServerError::storage(folder))?;
         match Self::open(folder, engine)? {
             Some(store) => Ok(store),
-            None => Self::with(folder, engine.unwrap_or(NAMES[0].0)),
+            None => Self::open_engine(folder, engine.unwrap_or(NAMES[0].0)),
         }
     }
 
@@ -51,7 +51,7 @@ impl Store {
         let foreign = |why: &str, help| {
             Err(ServerError::Foreign { folder: folder.to_owned(), why: why.to_owned(), help })
         };
-        let names = match ready(StdFs::new(folder).list("")) {
+        let names = match poll_to_end(StdFs::new(folder).list("")) {
             Err(FsError::NotFound { .. }) => {
                 return foreign("there is no such folder", "`set` creates a store");
             }
@@ -72,27 +72,28 @@ impl Store {
                 let (folder, found, given) = (folder.to_owned(), own.to_owned(), given.to_owned());
                 Err(ServerError::Mismatch { folder, what: "engine", found, given })
             }
-            (Some(own), given) => Self::with(folder, given.unwrap_or(own)).map(Some),
-            // A store that was never written to has only numbered files, such as its lock.
+            (Some(own), given) => Self::open_engine(folder, given.unwrap_or(own)).map(Some),
+            // A store that was never written has only files with the number 0, such as its lock. Treat it as empty.
             (None, _) if names.iter().all(|name| name.starts_with("0000000000.")) => Ok(None),
             (None, _) => foreign("it holds files, but no store", "give an empty folder, or that of a store"),
         }
     }
 
-    fn with(folder: &Path, engine: &str) -> Result<Self, ServerError> {
+    fn open_engine(folder: &Path, engine: &str) -> Result<Self, ServerError> {
         let (disk, options) =
-            (Disk::new(StdFs::new(folder), Pace::default(), false), engine_options(engine, Bugs::NONE)?);
-        let engine = ready(AnyEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
+            (Disk::new(StdFs::new(folder), Pacer::default(), false), engine_options(engine, Bugs::NONE)?);
+        let engine =
+            poll_to_end(AnyEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
         Ok(Self { folder: folder.to_owned(), engine })
     }
 
-    fn done<T>(&self, work: impl Future<Output = Result<T, EngineError>>) -> Result<T, ServerError> {
-        ready(work).map_err(ServerError::storage(&self.folder))
+    fn block_on<T>(&self, work: impl Future<Output = Result<T, EngineError>>) -> Result<T, ServerError> {
+        poll_to_end(work).map_err(ServerError::storage(&self.folder))
     }
 
     /// The value of a key.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ServerError> {
-        self.done(self.engine.get(key))
+        self.block_on(self.engine.get(key))
     }
 
     /// Sets a key, or removes it if the value is `None`.
@@ -102,7 +103,7 @@ impl Store {
             Some(value) => batch.put(key, value),
             None => batch.delete(key),
         }
-        self.done(async {
+        self.block_on(async {
             self.engine.write(batch, Durability::Synced).await?;
             while self.engine.maintain().await? {}
             Ok(())
@@ -111,6 +112,6 @@ impl Store {
 
     /// The first `limit` pairs from a key on.
     pub fn scan(&self, from: &[u8], limit: usize) -> Result<Vec<Pair>, ServerError> {
-        self.done(self.engine.scan(Range { from, ..Range::all() }, limit))
+        self.block_on(self.engine.scan(Range { from, ..Range::all() }, limit))
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 #[derive(Default)]
 pub(crate) struct Timers {
     deadlines: RefCell<Vec<Option<Instant>>>,
-    /// No deadline is earlier. Most timers are postponed long before they fire, which leaves this alone.
+    /// No deadline is earlier. Most timers are postponed long before they fire, and postponing does not update this.
     earliest: Cell<Option<Instant>>,
     moved_up: Notify,
 }
@@ -32,9 +32,9 @@ impl Timers {
     }
 
     fn replace(&self, timer: TimerId, deadline: Option<Instant>) {
-        let (deadlines, place) = (&mut *self.deadlines.borrow_mut(), timer.0 as usize);
-        deadlines.resize(deadlines.len().max(place + 1), None);
-        deadlines[place] = deadline;
+        let (deadlines, index) = (&mut *self.deadlines.borrow_mut(), timer.0 as usize);
+        deadlines.resize(deadlines.len().max(index + 1), None);
+        deadlines[index] = deadline;
     }
 
     /// Disarms and returns the earliest timer that is due at `now`.

@@ -6,16 +6,17 @@ use std::sync::Arc;
 use contract::{Channel, NodeId, Replica, RequestId, Role};
 
 use crate::bounds::Request;
-use crate::model::System;
+use crate::model::SystemModel;
 use crate::network::Packet;
 use crate::node::Input;
-use crate::state::{Action, Site, State};
+use crate::state::{Action, NodeState, State};
 
-impl<R: Replica> System<R> {
+impl<R: Replica> SystemModel<R> {
     /// Lists the enabled actions, in an order that depends only on the state.
-    pub(crate) fn possible(&self, state: &State<R>, actions: &mut Vec<Action<R>>) {
-        let writing = |node: &NodeId| state.sites[node.slot()].node.is_writing();
-        if state.left.overtakes == 0
+    pub(crate) fn enabled_actions(&self, state: &State<R>, actions: &mut Vec<Action<R>>) {
+        let writing = |node: &NodeId| state.nodes[node.slot()].node.is_writing();
+        // With no overtakes left, a pending write must complete or be lost before anything else happens (rule 8).
+        if state.remaining.overtakes == 0
             && let Some(node) = self.nodes().find(writing)
         {
             actions.push(Action::Written { node });
@@ -27,9 +28,11 @@ impl<R: Replica> System<R> {
             self.node_actions(state, node, actions);
         }
         self.request_actions(state, actions);
+        // Interchangeable nodes take their first step in numerical order.
         if self.bounds.symmetric {
-            actions.retain(|action| action.node().is_none_or(|node| node.0 <= state.awake + 1));
+            actions.retain(|action| action.node().is_none_or(|node| node.0 <= state.active_nodes + 1));
         }
+        // After an invisible input, only the same node may act. A crash would merely erase that input (rule 9).
         if let Some(invisible) = &state.invisible {
             let crash = |action: &Action<R>| matches!(action, Action::Crash { .. });
             actions.retain(|action| action.node() == Some(invisible.node) && !crash(action));
@@ -37,38 +40,38 @@ impl<R: Replica> System<R> {
     }
 
     fn network_actions(&self, state: &State<R>, actions: &mut Vec<Action<R>>) {
-        for place in state.network.next(self.hosting.profile.channel) {
-            let flight = &state.network.flights()[place];
-            let (from, to) = (flight.from, flight.to);
-            let Packet::Message(message) = &flight.packet else {
-                actions.push(Action::Hangup { place: Some(place), from, to });
+        for index in state.network.next(self.config.profile.channel) {
+            let envelope = &state.network.envelopes()[index];
+            let (from, to) = (envelope.from, envelope.to);
+            let Packet::Message(message) = &envelope.packet else {
+                actions.push(Action::Hangup { index: Some(index), from, to });
                 continue;
             };
-            let deliver = |stays| Action::Deliver { place, from, to, message: message.clone(), stays };
-            if state.left.duplicates > 0 {
+            let deliver = |stays| Action::Deliver { index, from, to, message: message.clone(), stays };
+            if state.remaining.duplicates > 0 {
                 actions.push(deliver(true));
             }
             actions.push(deliver(false));
         }
-        let impatient = state.network.impatient().into_iter();
-        actions.extend(impatient.map(|(from, to)| Action::Hangup { place: None, from, to }));
-        if state.left.disconnects > 0 {
+        let overtakable_links = state.network.overtakable_links().into_iter();
+        actions.extend(overtakable_links.map(|(from, to)| Action::Hangup { index: None, from, to }));
+        if state.remaining.disconnects > 0 {
             actions.extend(state.network.open().map(|(one, other)| Action::Disconnect { one, other }));
         }
     }
 
     fn node_actions(&self, state: &State<R>, node: NodeId, actions: &mut Vec<Action<R>>) {
-        let server = &state.sites[node.slot()].node;
+        let server = &state.nodes[node.slot()].node;
         if server.is_writing() {
             actions.push(Action::Written { node });
         }
         if server.is_working() {
             actions.push(Action::Worked { node });
         }
-        if state.left.timers > 0 {
+        if state.remaining.timers > 0 {
             actions.extend(server.timers().map(|timer| Action::Fire { node, timer }));
         }
-        if state.left.flushes > 0 && !server.is_flushed() {
+        if state.remaining.flushes > 0 && !server.is_flushed() {
             actions.push(Action::Flushed { node });
         }
         actions.extend(self.crash(state, node));
@@ -77,35 +80,36 @@ impl<R: Replica> System<R> {
     /// The crash action of a node, if enabled. Without stable storage, no more nodes may be recovering at once than the
     /// protocol tolerates.
     fn crash(&self, state: &State<R>, node: NodeId) -> Option<Action<R>> {
-        let lost = |site: &Arc<Site<R>>| site.view.role == Role::Recovering;
-        let survives = self.hosting.profile.failures.stable_storage || lost(&state.sites[node.slot()]) || {
-            let lost = state.sites.iter().filter(|site| lost(site)).count();
-            lost < self.hosting.profile.failures.tolerated(state.sites.len())
-        };
-        (state.left.crashes > 0 && survives).then_some(Action::Crash { node })
+        let recovering = |node_state: &Arc<NodeState<R>>| node_state.view.role == Role::Recovering;
+        let is_tolerated =
+            self.config.profile.failures.stable_storage || recovering(&state.nodes[node.slot()]) || {
+                let count = state.nodes.iter().filter(|node_state| recovering(node_state)).count();
+                count < self.config.profile.failures.tolerated(state.nodes.len())
+            };
+        (state.remaining.crashes > 0 && is_tolerated).then_some(Action::Crash { node })
     }
 
     fn request_actions(&self, state: &State<R>, actions: &mut Vec<Action<R>>) {
-        // Writers are interchangeable, and so are readers, so each kind starts in order.
-        let mut begun = [false; 2];
+        // Writers are interchangeable, and so are readers. Offer only the first unstarted client of each kind.
+        let mut is_offered = [false; 2];
         let clients = &state.clients.value;
-        for (id, request) in (1..).map(RequestId).zip(&self.hosting.requests) {
+        for (id, request) in (1..).map(RequestId).zip(&self.config.requests) {
             let again = clients.has_invoked(id);
-            if clients.has_returned(id) || (again && state.left.retries == 0) {
+            if clients.has_returned(id) || (again && state.remaining.retries == 0) {
                 continue;
             }
-            let alike = match request {
+            let kind = match request {
                 Request::Client(op) => Some(usize::from(op.is_read())),
                 Request::Operator(_) => None,
             };
-            if let Some(alike) = alike.filter(|_| !again)
-                && std::mem::replace(&mut begun[alike], true)
+            if let Some(kind) = kind.filter(|_| !again)
+                && std::mem::replace(&mut is_offered[kind], true)
             {
                 continue;
             }
-            let asked = self.bounds.asked.map_or(state.sites.len(), usize::from);
+            let asked = self.bounds.asked.map_or(state.nodes.len(), usize::from);
             for node in self.nodes().take(asked) {
-                if !state.sites[node.slot()].node.waits_for(id) {
+                if !state.nodes[node.slot()].node.waits_for(id) {
                     actions.push(Action::Ask { id, request: request.clone(), node, again });
                 }
             }
@@ -113,53 +117,56 @@ impl<R: Replica> System<R> {
     }
 
     /// The successor state, unless the action changes nothing or is pruned.
-    pub(crate) fn after(&self, state: &State<R>, action: Action<R>) -> Option<State<R>> {
+    pub(crate) fn successor(&self, state: &State<R>, action: Action<R>) -> Option<State<R>> {
         let mut next = state.clone();
         next.depth += 1;
         if let Some(node) = action.node() {
-            let overtakes = state.sites[node.slot()].node.is_writing() && !action.is_of_writes();
-            next.left.overtakes -= u8::from(overtakes);
+            let overtakes = state.nodes[node.slot()].node.is_writing() && !action.ends_write();
+            next.remaining.overtakes -= u8::from(overtakes);
             if self.bounds.symmetric {
-                next.awake = next.awake.max(node.0);
+                next.active_nodes = next.active_nodes.max(node.0);
             }
         }
         match &action {
-            Action::Deliver { place, stays, .. } => match stays {
-                true => next.left.duplicates -= 1,
-                false => next.network.take(*place),
+            Action::Deliver { index, stays, .. } => match stays {
+                true => next.remaining.duplicates -= 1,
+                false => next.network.take(*index),
             },
-            Action::Hangup { place, from, to } => match place {
-                Some(place) => next.network.take(*place),
+            Action::Hangup { index, from, to } => match index {
+                Some(index) => next.network.take(*index),
                 None => next.network.overtake(*from, *to),
             },
             Action::Disconnect { one, other } => {
-                next.left.disconnects -= 1;
+                next.remaining.disconnects -= 1;
                 next.network.disconnect(*one, *other);
                 return Some(next);
             }
-            Action::Fire { .. } => next.left.timers -= 1,
+            Action::Fire { .. } => next.remaining.timers -= 1,
             Action::Written { .. } | Action::Worked { .. } => {}
-            Action::Flushed { .. } => next.left.flushes -= 1,
+            Action::Flushed { .. } => next.remaining.flushes -= 1,
             Action::Crash { node } => {
-                next.left.crashes -= 1;
-                next.network.crash(self.hosting.profile.channel, *node);
+                next.remaining.crashes -= 1;
+                next.network.crash(self.config.profile.channel, *node);
             }
             Action::Ask { id, again, .. } => {
-                next.left.retries -= u8::from(*again);
+                next.remaining.retries -= u8::from(*again);
                 next.clients.change(|clients| clients.invoke(*id));
             }
         }
-        let (node, input) = action.node().zip(action.input()).expect("all else happens to a node");
-        let outcome = self.happens(&mut next, node, &input);
-        // A datagram that changes nothing stays in flight: that state allows every behaviour that this one would.
+        let (node, input) = action
+            .node()
+            .zip(action.input())
+            .expect("every action except Disconnect has a node and an input");
+        let outcome = self.apply_input(&mut next, node, &input);
+        // Do not deliver a datagram that changes nothing: leaving it in flight allows all the same behaviours.
         if outcome.idle
             && matches!(input, Input::Message(..))
-            && self.hosting.profile.channel == Channel::Datagram
+            && self.config.profile.channel == Channel::Datagram
         {
             return None;
         }
-        next.invisible = self.reduced(state, node, &input, &outcome).ok()?;
-        // An action that only uses up a bound reaches no new behaviour.
+        next.invisible = self.pending_invisible(state, node, &input, &outcome).ok()?;
+        // Skip an action that only uses up a bound: it enables no new behaviour.
         next.differs(state).then_some(next)
     }
 }

@@ -16,33 +16,33 @@ use crate::bounds::Request;
 
 /// The invocation or the return of a request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum End {
+enum HistoryEvent {
     Invoke(RequestId),
     Return(RequestId, Ret),
 }
 
 /// The invocations and returns so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Clients {
-    ends: Vec<End>,
+pub(crate) struct ClientHistory {
+    events: Vec<HistoryEvent>,
     /// Requests sent more than once. A refusal says nothing about their other attempts.
     repeated: BTreeSet<RequestId>,
 }
 
-impl Clients {
+impl ClientHistory {
     pub(crate) fn has_invoked(&self, request: RequestId) -> bool {
-        self.ends.contains(&End::Invoke(request))
+        self.events.contains(&HistoryEvent::Invoke(request))
     }
 
     pub(crate) fn has_returned(&self, request: RequestId) -> bool {
-        self.ends.iter().any(|end| matches!(end, End::Return(of, _) if *of == request))
+        self.events.iter().any(|event| matches!(event, HistoryEvent::Return(of, _) if *of == request))
     }
 
     pub(crate) fn invoke(&mut self, request: RequestId) {
         if self.has_invoked(request) {
             self.repeated.insert(request);
         } else {
-            self.push(End::Invoke(request));
+            self.push(HistoryEvent::Invoke(request));
         }
     }
 
@@ -51,46 +51,57 @@ impl Clients {
         if self.repeated.contains(&request) {
             return;
         }
-        self.ends.retain(|end| *end != End::Invoke(request));
-        let ends = std::mem::take(&mut self.ends);
-        ends.into_iter().for_each(|end| self.push(end));
+        self.events.retain(|event| *event != HistoryEvent::Invoke(request));
+        let events = std::mem::take(&mut self.events);
+        events.into_iter().for_each(|event| self.push(event));
     }
 
     /// Records an answer. A client that retried uses only the first.
     pub(crate) fn returned(&mut self, request: RequestId, ret: Ret) {
         if !self.has_returned(request) {
-            self.push(End::Return(request, ret));
+            self.push(HistoryEvent::Return(request, ret));
         }
     }
 
-    fn push(&mut self, end: End) {
-        let alike = |other: &End| {
-            matches!((other, &end), (End::Invoke(_), End::Invoke(_)) | (End::Return(..), End::Return(..)))
+    /// Inserts an event in sorted order into the trailing group of events of its kind.
+    fn push(&mut self, event: HistoryEvent) {
+        let is_same_kind = |other: &HistoryEvent| {
+            matches!(
+                (other, &event),
+                (HistoryEvent::Invoke(_), HistoryEvent::Invoke(_))
+                    | (HistoryEvent::Return(..), HistoryEvent::Return(..))
+            )
         };
-        let group = self.ends.iter().rposition(|other| !alike(other)).map_or(0, |place| place + 1);
-        let place = group + self.ends[group..].partition_point(|other| *other < end);
-        self.ends.insert(place, end);
+        let group = self.events.iter().rposition(|other| !is_same_kind(other)).map_or(0, |index| index + 1);
+        let index = group + self.events[group..].partition_point(|other| *other < event);
+        self.events.insert(index, event);
     }
 
     /// Describes the violation if the history is not linearizable.
     pub(crate) fn judge(&self, requests: &[Request]) -> Option<String> {
         let mut history = History::default();
         let mut ids = vec![OpId(0); requests.len()];
-        for (second, end) in (1..).zip(&self.ends) {
-            let (End::Invoke(request) | End::Return(request, _)) = end;
-            let slot = usize::try_from(request.0).expect("requests are few") - 1;
+        for (second, event) in (1..).zip(&self.events) {
+            let (HistoryEvent::Invoke(request) | HistoryEvent::Return(request, _)) = event;
+            let slot = usize::try_from(request.0).expect("a request id should fit a usize") - 1;
             let Request::Client(op) = &requests[slot] else { continue };
             let time = Time(second * 1_000_000_000);
-            let client = ClientId(u16::try_from(request.0).expect("clients are few"));
-            match end {
-                End::Invoke(_) => ids[slot] = history.invoke(time, client, op.clone()),
-                End::Return(_, ret) => history.complete(time, client, ids[slot], Outcome::Ok(ret.clone())),
+            let client = ClientId(u16::try_from(request.0).expect("a request id should fit a client id"));
+            match event {
+                HistoryEvent::Invoke(_) => ids[slot] = history.invoke(time, client, op.clone()),
+                HistoryEvent::Return(_, ret) => {
+                    history.complete(time, client, ids[slot], Outcome::Ok(ret.clone()))
+                }
             }
         }
-        match checker::judge_kv(&history, Budget::default()).expect("each client asks once") {
+        match checker::judge_kv(&history, Budget::default())
+            .expect("the history should be well-formed: each client makes one request")
+        {
             Verdict::Ok => None,
             Verdict::Violation(violation) => Some(violation.to_string()),
-            Verdict::Unknown(what) => panic!("the history of a few clients is judged: {what}"),
+            Verdict::Unknown(what) => {
+                panic!("the checker gave up on a history of only a few requests: {what}")
+            }
         }
     }
 }

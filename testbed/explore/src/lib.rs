@@ -14,12 +14,13 @@
 //! never refuse, tear or corrupt a write, and a purge removes as much as it may. The service is the simulation's, on a
 //! store that is a value (`service.rs`).
 //!
-//! The *laws* (`laws.rs`) are those of the monitors, plus linearizability of the client history. Every transition is
-//! checked. The history that the laws need is part of the state. A state that breaks a law has no successors.
+//! The *invariants* (`invariants.rs`) are those of the monitors, plus linearizability of the client history. Every
+//! transition is checked. The history that the invariants need is part of the state. A state that breaks an invariant
+//! has no successors.
 //!
 //! # What is left out, and why nothing is lost
 //!
-//! Each rule prunes only states or actions that add no behaviour. All laws are safety properties, so a state can be
+//! Each rule prunes only states or actions that add no behaviour. All invariants are safety properties, so a state can be
 //! skipped if another allows all its behaviours (*dominates* it).
 //!
 //! 1. *No datagram is ever lost.* A lost datagram is one that never arrives. The state with it still in flight
@@ -65,8 +66,7 @@
 mod actions;
 mod bounds;
 mod clients;
-mod happen;
-mod laws;
+mod invariants;
 mod memo;
 mod model;
 mod network;
@@ -77,6 +77,7 @@ mod service;
 mod stage;
 mod state;
 mod trace;
+mod transition;
 
 use std::net::SocketAddr;
 
@@ -88,7 +89,7 @@ pub use bounds::{Bounds, Exploration, control, options};
 pub use search::{Found, Order, Outcome, Progress, Running, Search};
 pub use trace::{Ending, Followed, Step, Trace};
 
-use model::System;
+use model::SystemModel;
 use protocols::any::{AnyOptions, AnyReplica};
 
 /// A protocol that is ready to be explored.
@@ -105,10 +106,10 @@ pub trait Explored {
     fn serve(self: Box<Self>, addresses: &[SocketAddr]);
 }
 
-/// A system, and the name of its protocol.
-struct Ready<R: Replica>(System<R>, String);
+/// The model of a protocol within bounds, and the protocol's name.
+struct ProtocolExplorer<R: Replica>(SystemModel<R>, String);
 
-impl<R: Replica> Explored for Ready<R> {
+impl<R: Replica> Explored for ProtocolExplorer<R> {
     fn search(self: Box<Self>, search: Search) -> Box<dyn Running> {
         search::start(self.0, search)
     }
@@ -137,8 +138,8 @@ pub fn ready<R: Replica>(
     let profile = R::profile(&options);
     let requests = exploration.bounds.requests(profile.operations, profile.channel)?;
     let bounds = exploration.bounds.clone();
-    Ok(Box::new(Ready::<R>(
-        System::new(options, exploration.bugs, bounds, requests),
+    Ok(Box::new(ProtocolExplorer::<R>(
+        SystemModel::new(options, exploration.bugs, bounds, requests),
         exploration.protocol.clone(),
     )))
 }

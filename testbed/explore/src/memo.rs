@@ -1,7 +1,7 @@
 //! Memoisation. A replica is a function of its inputs, and each of a node's few states recurs in many system states. So
 //! the outcome of an input is cached, and nodes in the same state share memory.
 //!
-//! Both tables are keyed by 64-bit fingerprints (*prints*). The probability of a collision among a million values is
+//! Both tables are keyed by 64-bit fingerprints. The probability of a collision among a million values is
 //! below one in ten million.
 
 use std::collections::BTreeMap;
@@ -9,43 +9,48 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use contract::Replica;
 
-use crate::state::{Outcome, Site};
+use crate::state::{InputOutcome, NodeState};
 
 /// Many small tables keep lock contention low and trees shallow.
-const SHARDS: usize = 1 << 10;
+const STRIPES: usize = 1 << 10;
 
-type Shard<R> = Mutex<BTreeMap<(u64, u64), Arc<Outcome<R>>>>;
+type OutcomeStripe<R> = Mutex<BTreeMap<(u64, u64), Arc<InputOutcome<R>>>>;
 
-/// Outcomes by the prints of the node and of the input, and nodes by their own.
-pub(crate) struct Memo<R: Replica> {
-    outcomes: Vec<Shard<R>>,
-    sites: Vec<Mutex<BTreeMap<u64, Arc<Site<R>>>>>,
+/// Outcomes, keyed by the fingerprints of node and input, and interned node states, keyed by their fingerprint.
+pub(crate) struct OutcomeCache<R: Replica> {
+    outcomes: Vec<OutcomeStripe<R>>,
+    nodes: Vec<Mutex<BTreeMap<u64, Arc<NodeState<R>>>>>,
 }
 
-fn shard(key: u64) -> usize {
-    key as usize % SHARDS
+fn stripe_of(key: u64) -> usize {
+    key as usize % STRIPES
 }
 
-impl<R: Replica> Memo<R> {
+impl<R: Replica> OutcomeCache<R> {
     pub(crate) fn new() -> Self {
-        let sites = (0..SHARDS).map(|_| Mutex::default()).collect();
-        Self { outcomes: (0..SHARDS).map(|_| Mutex::default()).collect(), sites }
+        let nodes = (0..STRIPES).map(|_| Mutex::default()).collect();
+        Self { outcomes: (0..STRIPES).map(|_| Mutex::default()).collect(), nodes }
     }
 
     /// The outcome of an input to a node. It is computed outside the lock, since racing threads get the same result.
-    pub(crate) fn outcome(&self, key: (u64, u64), compute: impl FnOnce() -> Outcome<R>) -> Arc<Outcome<R>> {
-        let shard = &self.outcomes[shard(key.0 ^ key.1.rotate_left(32))];
-        let known = shard.lock().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
+    pub(crate) fn outcome(
+        &self,
+        key: (u64, u64),
+        compute: impl FnOnce() -> InputOutcome<R>,
+    ) -> Arc<InputOutcome<R>> {
+        let stripe = &self.outcomes[stripe_of(key.0 ^ key.1.rotate_left(32))];
+        let known = stripe.lock().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
         known.unwrap_or_else(|| {
             let outcome = Arc::new(compute());
-            shard.lock().unwrap_or_else(PoisonError::into_inner).insert(key, Arc::clone(&outcome));
+            stripe.lock().unwrap_or_else(PoisonError::into_inner).insert(key, Arc::clone(&outcome));
             outcome
         })
     }
 
     /// Interns a node state.
-    pub(crate) fn site(&self, site: Site<R>) -> Arc<Site<R>> {
-        let mut shard = self.sites[shard(site.print)].lock().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(shard.entry(site.print).or_insert_with(|| Arc::new(site)))
+    pub(crate) fn intern(&self, node_state: NodeState<R>) -> Arc<NodeState<R>> {
+        let mut stripe =
+            self.nodes[stripe_of(node_state.fingerprint)].lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(stripe.entry(node_state.fingerprint).or_insert_with(|| Arc::new(node_state)))
     }
 }

@@ -16,26 +16,26 @@ use contract::{Channel, NodeId};
 
 /// A shared value with a cached hash, so that successor states need not hash it again.
 #[derive(Clone, Debug)]
-pub(crate) struct Printed<T> {
+pub(crate) struct HashedArc<T> {
     pub(crate) value: Arc<T>,
-    pub(crate) print: u64,
+    pub(crate) fingerprint: u64,
 }
 
 /// A hash that is the same in every run.
-pub(crate) fn print(value: &impl Hash) -> u64 {
+pub(crate) fn fingerprint(value: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
 }
 
-impl<T: Hash> Printed<T> {
+impl<T: Hash> HashedArc<T> {
     pub(crate) fn new(value: T) -> Self {
-        let print = print(&value);
-        Self { value: Arc::new(value), print }
+        let fingerprint = fingerprint(&value);
+        Self { value: Arc::new(value), fingerprint }
     }
 }
 
-impl<T: Clone + PartialEq + Hash> Printed<T> {
+impl<T: Clone + PartialEq + Hash> HashedArc<T> {
     /// Changes the value.
     pub(crate) fn change<A>(&mut self, change: impl FnOnce(&mut T) -> A) -> A {
         let mut value = T::clone(&self.value);
@@ -47,31 +47,32 @@ impl<T: Clone + PartialEq + Hash> Printed<T> {
     }
 }
 
-impl<T> Hash for Printed<T> {
+impl<T> Hash for HashedArc<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_u64(self.print);
+        state.write_u64(self.fingerprint);
     }
 }
 
-impl<T: PartialEq> PartialEq for Printed<T> {
+impl<T: PartialEq> PartialEq for HashedArc<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.print == other.print && (Arc::ptr_eq(&self.value, &other.value) || self.value == other.value)
+        self.fingerprint == other.fingerprint
+            && (Arc::ptr_eq(&self.value, &other.value) || self.value == other.value)
     }
 }
 
-impl<T: Eq> Eq for Printed<T> {}
+impl<T: Eq> Eq for HashedArc<T> {}
 
 /// A message or an end notice.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Packet<M> {
-    Message(Printed<M>),
+    Message(HashedArc<M>),
     /// The connection has ended.
     End,
 }
 
 /// A packet on its way.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Flight<M> {
+pub(crate) struct Envelope<M> {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
     pub(crate) packet: Packet<M>,
@@ -81,14 +82,14 @@ pub(crate) struct Flight<M> {
 /// by value.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Network<M> {
-    flights: Vec<Flight<M>>,
+    envelopes: Vec<Envelope<M>>,
     /// The open connections, lower node first.
     open: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl<M> Default for Network<M> {
     fn default() -> Self {
-        Self { flights: Vec::new(), open: BTreeSet::new() }
+        Self { envelopes: Vec::new(), open: BTreeSet::new() }
     }
 }
 
@@ -97,28 +98,29 @@ fn pair(one: NodeId, other: NodeId) -> (NodeId, NodeId) {
 }
 
 impl<M: Ord> Network<M> {
-    pub(crate) fn send(&mut self, channel: Channel, from: NodeId, to: NodeId, message: Printed<M>) {
-        let place = match channel {
-            Channel::Datagram => self.flights.partition_point(|flight| {
-                let content = match &flight.packet {
+    pub(crate) fn send(&mut self, channel: Channel, from: NodeId, to: NodeId, message: HashedArc<M>) {
+        let index = match channel {
+            Channel::Datagram => self.envelopes.partition_point(|envelope| {
+                let content = match &envelope.packet {
                     Packet::Message(other) => &other.value,
-                    Packet::End => unreachable!("datagrams have no connections"),
+                    Packet::End => unreachable!("a datagram network never holds an end-of-connection notice"),
                 };
-                (flight.from, flight.to, content) < (from, to, &message.value)
+                (envelope.from, envelope.to, content) < (from, to, &message.value)
             }),
-            Channel::Stream if self.end_on(to, from).is_some() => return,
+            // The connection has ended, but the sender has not received the notice yet. The message is lost.
+            Channel::Stream if self.first_end_notice(to, from).is_some() => return,
             Channel::Stream => {
                 self.open.insert(pair(from, to));
-                self.behind(from, to)
+                self.queue_end(from, to)
             }
         };
-        self.flights.insert(place, Flight { from, to, packet: Packet::Message(message) });
+        self.envelopes.insert(index, Envelope { from, to, packet: Packet::Message(message) });
     }
 }
 
 impl<M> Network<M> {
-    pub(crate) fn flights(&self) -> &[Flight<M>] {
-        &self.flights
+    pub(crate) fn envelopes(&self) -> &[Envelope<M>] {
+        &self.envelopes
     }
 
     /// The connections.
@@ -131,48 +133,53 @@ impl<M> Network<M> {
     where
         M: PartialEq,
     {
-        (0..self.flights.len()).filter(move |place| {
-            let Some(before) = place.checked_sub(1).map(|before| &self.flights[before]) else { return true };
-            let flight = &self.flights[*place];
+        (0..self.envelopes.len()).filter(move |index| {
+            let Some(before) = index.checked_sub(1).map(|before| &self.envelopes[before]) else {
+                return true;
+            };
+            let envelope = &self.envelopes[*index];
             match channel {
-                Channel::Datagram => before != flight,
-                Channel::Stream => (before.from, before.to) != (flight.from, flight.to),
+                Channel::Datagram => before != envelope,
+                Channel::Stream => (before.from, before.to) != (envelope.from, envelope.to),
             }
         })
     }
 
     /// Removes an arriving packet.
-    pub(crate) fn take(&mut self, place: usize) {
-        self.flights.remove(place);
+    pub(crate) fn take(&mut self, index: usize) {
+        self.envelopes.remove(index);
     }
 
     /// The links on which an end notice could overtake earlier messages.
-    pub(crate) fn impatient(&self) -> Vec<(NodeId, NodeId)> {
-        let ends = (1..self.flights.len()).filter(|place| {
-            let (before, flight) = (&self.flights[place - 1], &self.flights[*place]);
-            let is_first = self.end_on(flight.from, flight.to) == Some(*place);
-            is_first && (before.from, before.to) == (flight.from, flight.to)
+    pub(crate) fn overtakable_links(&self) -> Vec<(NodeId, NodeId)> {
+        let ends = (1..self.envelopes.len()).filter(|index| {
+            let (before, envelope) = (&self.envelopes[index - 1], &self.envelopes[*index]);
+            let is_first = self.first_end_notice(envelope.from, envelope.to) == Some(*index);
+            is_first && (before.from, before.to) == (envelope.from, envelope.to)
         });
-        ends.map(|place| (self.flights[place].from, self.flights[place].to)).collect()
+        ends.map(|index| (self.envelopes[index].from, self.envelopes[index].to)).collect()
     }
 
     /// Removes an end notice and the earlier messages that it overtakes.
     pub(crate) fn overtake(&mut self, from: NodeId, to: NodeId) {
-        let end = self.end_on(from, to).expect("a connection has ended");
-        let start = self.flights.partition_point(|flight| (flight.from, flight.to) < (from, to));
-        self.flights.drain(start..=end);
+        let end = self.first_end_notice(from, to).expect("overtake requires an end notice on the link");
+        let start = self.envelopes.partition_point(|envelope| (envelope.from, envelope.to) < (from, to));
+        self.envelopes.drain(start..=end);
     }
 
     /// A connection breaks.
     pub(crate) fn disconnect(&mut self, one: NodeId, other: NodeId) {
-        assert!(self.open.remove(&pair(one, other)), "only what is open breaks");
+        assert!(
+            self.open.remove(&pair(one, other)),
+            "cannot disconnect {one} and {other}: they have no open connection"
+        );
         self.end(one, other);
         self.end(other, one);
     }
 
     /// Closes a node's connection to a peer. Packets to the node are dropped, and the peer gets an end notice.
     pub(crate) fn close(&mut self, node: NodeId, peer: NodeId) {
-        self.flights.retain(|flight| (flight.from, flight.to) != (peer, node));
+        self.envelopes.retain(|envelope| (envelope.from, envelope.to) != (peer, node));
         if self.open.remove(&pair(node, peer)) {
             self.end(node, peer);
         }
@@ -183,7 +190,7 @@ impl<M> Network<M> {
         if channel == Channel::Datagram {
             return;
         }
-        self.flights.retain(|flight| flight.to != node);
+        self.envelopes.retain(|envelope| envelope.to != node);
         let (ended, open) = self.open.iter().partition(|(one, other)| *one == node || *other == node);
         self.open = open;
         let ended: BTreeSet<(NodeId, NodeId)> = ended;
@@ -193,19 +200,20 @@ impl<M> Network<M> {
     }
 
     fn end(&mut self, from: NodeId, to: NodeId) {
-        let place = self.behind(from, to);
-        self.flights.insert(place, Flight { from, to, packet: Packet::End });
+        let index = self.queue_end(from, to);
+        self.envelopes.insert(index, Envelope { from, to, packet: Packet::End });
     }
 
-    fn behind(&self, from: NodeId, to: NodeId) -> usize {
-        self.flights.partition_point(|flight| (flight.from, flight.to) <= (from, to))
+    /// The index after the last packet on a link.
+    fn queue_end(&self, from: NodeId, to: NodeId) -> usize {
+        self.envelopes.partition_point(|envelope| (envelope.from, envelope.to) <= (from, to))
     }
 
-    /// The first notice of an end on a link.
-    fn end_on(&self, from: NodeId, to: NodeId) -> Option<usize> {
-        let ends = |flight: &Flight<M>| {
-            (flight.from, flight.to) == (from, to) && matches!(flight.packet, Packet::End)
+    /// The index of the first end notice on a link.
+    fn first_end_notice(&self, from: NodeId, to: NodeId) -> Option<usize> {
+        let ends = |envelope: &Envelope<M>| {
+            (envelope.from, envelope.to) == (from, to) && matches!(envelope.packet, Packet::End)
         };
-        self.flights.iter().position(ends)
+        self.envelopes.iter().position(ends)
     }
 }

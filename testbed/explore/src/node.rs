@@ -13,12 +13,12 @@ use host::{Action, Answer, Driver, Host, Work, Write};
 use protocols::KvService;
 
 use crate::bounds::Request;
-use crate::network::Printed;
+use crate::network::HashedArc;
 use crate::service;
 
 /// What all nodes of an exploration share.
 #[derive(Clone, Debug)]
-pub(crate) struct Hosting<R: Replica> {
+pub(crate) struct NodeConfig<R: Replica> {
     /// Each node's cluster configuration.
     pub(crate) clusters: Vec<Cluster<R::Options>>,
     /// The protocol's profile.
@@ -29,9 +29,9 @@ pub(crate) struct Hosting<R: Replica> {
     pub(crate) chunk_bytes: usize,
 }
 
-impl<R: Replica> Hosting<R> {
+impl<R: Replica> NodeConfig<R> {
     pub(crate) fn request(&self, request: RequestId) -> &Request {
-        &self.requests[usize::try_from(request.0).expect("requests are few") - 1]
+        &self.requests[usize::try_from(request.0).expect("a request id should fit a usize") - 1]
     }
 
     fn bugs(&self) -> Bugs {
@@ -42,7 +42,7 @@ impl<R: Replica> Hosting<R> {
 /// An input to a node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Input<R: Replica> {
-    Message(NodeId, Printed<R::Message>),
+    Message(NodeId, HashedArc<R::Message>),
     Disconnect(NodeId),
     Timer(R::Timer),
     /// The journal completes its oldest write.
@@ -59,8 +59,8 @@ pub(crate) enum Input<R: Replica> {
 
 /// A node's output to one peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Sent<R: Replica> {
-    Message(Printed<R::Message>),
+pub(crate) enum PeerOutput<R: Replica> {
+    Message(HashedArc<R::Message>),
     /// The connection is closed.
     Close,
 }
@@ -69,34 +69,34 @@ pub(crate) enum Sent<R: Replica> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Output<R: Replica> {
     /// The outputs to peers, in order.
-    pub(crate) sent: Vec<(NodeId, Sent<R>)>,
+    pub(crate) sent: Vec<(NodeId, PeerOutput<R>)>,
     pub(crate) answers: Vec<(RequestId, Result<Ret, Rejection>)>,
     /// The entries that the replica committed.
     pub(crate) committed: Vec<Entry>,
     /// The service's state was replaced by this one.
     pub(crate) installed: Option<Vec<Entry>>,
-    /// The views before and after each step that changed something.
-    pub(crate) steps: Vec<(View, View)>,
+    /// The views before and after each event that changed the view.
+    pub(crate) view_changes: Vec<(View, View)>,
     /// Requests that the crash left unanswered.
     pub(crate) forgotten: BTreeSet<RequestId>,
     /// Whether a crash lost a write in flight.
     pub(crate) lost_writes: bool,
     /// Everything that the replica did. A search does not record this.
-    pub(crate) told: Option<Vec<Told<R>>>,
+    pub(crate) events: Option<Vec<ReplicaEvent<R>>>,
 }
 
 /// A replica's event, recorded for a timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Told<R: Replica> {
+pub(crate) enum ReplicaEvent<R: Replica> {
     Started(View, Vec<R::Record>),
     Stepped(View, Vec<Effect<R>>),
     Durable(Token),
 }
 
 impl<R: Replica> Output<R> {
-    fn tell(&mut self, what: impl FnOnce() -> Told<R>) {
-        if let Some(told) = &mut self.told {
-            told.push(what());
+    fn record(&mut self, event: impl FnOnce() -> ReplicaEvent<R>) {
+        if let Some(events) = &mut self.events {
+            events.push(event());
         }
     }
 }
@@ -108,10 +108,10 @@ impl<R: Replica> Default for Output<R> {
             answers: Vec::new(),
             committed: Vec::new(),
             installed: None,
-            steps: Vec::new(),
+            view_changes: Vec::new(),
             forgotten: BTreeSet::new(),
             lost_writes: false,
-            told: None,
+            events: None,
         }
     }
 }
@@ -120,12 +120,12 @@ impl<R: Replica> Default for Output<R> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Node<R: Replica> {
     host: Host<R, ()>,
-    machine: Machine<R>,
+    resources: NodeResources<R>,
 }
 
 /// The timers, journal and service that the host acts on.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Machine<R: Replica> {
+struct NodeResources<R: Replica> {
     timers: BTreeSet<R::Timer>,
     /// The durable writes, oldest first. Each is its own segment, the shortest possible, so that a purge removes as
     /// much as it may.
@@ -136,22 +136,23 @@ struct Machine<R: Replica> {
     work: VecDeque<Work>,
 }
 
-struct Hands<'a, R: Replica>(&'a mut Machine<R>, &'a mut Output<R>);
+/// Carries out the host's actions on a node's resources and output.
+struct NodeDriver<'a, R: Replica>(&'a mut NodeResources<R>, &'a mut Output<R>);
 
-impl<R: Replica> Driver<R, ()> for Hands<'_, R> {
+impl<R: Replica> Driver<R, ()> for NodeDriver<'_, R> {
     fn act(&mut self, action: Action<R, ()>) {
-        let Self(machine, out) = self;
+        let Self(resources, out) = self;
         match action {
-            Action::Send { to, message } => out.sent.push((to, Sent::Message(Printed::new(message)))),
-            Action::Disconnect { peer } => out.sent.push((peer, Sent::Close)),
-            Action::SetTimer { timer, .. } => drop(machine.timers.insert(timer)),
-            Action::CancelTimer(timer) => drop(machine.timers.remove(&timer)),
-            Action::Write(write) => machine.writes.push_back(write),
+            Action::Send { to, message } => out.sent.push((to, PeerOutput::Message(HashedArc::new(message)))),
+            Action::Disconnect { peer } => out.sent.push((peer, PeerOutput::Close)),
+            Action::SetTimer { timer, .. } => drop(resources.timers.insert(timer)),
+            Action::CancelTimer(timer) => drop(resources.timers.remove(&timer)),
+            Action::Write(write) => resources.writes.push_back(write),
             Action::Work(work) => {
                 if let Work::Apply(entries) = &work {
                     out.committed.extend(entries.iter().cloned());
                 }
-                machine.work.push_back(work);
+                resources.work.push_back(work);
             }
             Action::Answer { request, answer, .. } => {
                 let result = match answer {
@@ -165,9 +166,9 @@ impl<R: Replica> Driver<R, ()> for Hands<'_, R> {
     }
 
     fn stepped(&mut self, before: &View, after: &View, effects: &[Effect<R>]) {
-        self.1.tell(|| Told::Stepped(*after, effects.to_vec()));
+        self.1.record(|| ReplicaEvent::Stepped(*after, effects.to_vec()));
         if before != after {
-            self.1.steps.push((*before, *after));
+            self.1.view_changes.push((*before, *after));
         }
     }
 }
@@ -178,12 +179,12 @@ fn mark_of(state: &[Entry]) -> Mark {
 
 impl<R: Replica> Node<R> {
     /// Starts on an empty disk.
-    pub(crate) fn begin(hosting: &Hosting<R>, me: NodeId, out: &mut Output<R>) -> Self {
-        Self::start(hosting, me, VecDeque::new(), Vec::new(), out)
+    pub(crate) fn begin(config: &NodeConfig<R>, me: NodeId, out: &mut Output<R>) -> Self {
+        Self::start(config, me, VecDeque::new(), Vec::new(), out)
     }
 
     fn start(
-        hosting: &Hosting<R>,
+        config: &NodeConfig<R>,
         me: NodeId,
         journal: VecDeque<Arc<[R::Record]>>,
         applied: Vec<Entry>,
@@ -193,12 +194,12 @@ impl<R: Replica> Node<R> {
         let found = Recovered { records, applied: mark_of(&applied) };
         let (timers, writes, work) = Default::default();
         let mut node = Self {
-            host: Host::recover(&hosting.clusters[me.slot()], found),
-            machine: Machine { timers, journal, writes, applied, work },
+            host: Host::recover(&config.clusters[me.slot()], found),
+            resources: NodeResources { timers, journal, writes, applied, work },
         };
-        out.tell(|| Told::Started(node.view(), node.records().cloned().collect()));
-        node.tell(out, |host, hands| host.start(hands));
-        node.settle(hosting, out);
+        out.record(|| ReplicaEvent::Started(node.view(), node.records().cloned().collect()));
+        node.with_host(out, |host, driver| host.start(driver));
+        node.settle(config, out);
         node
     }
 
@@ -207,15 +208,15 @@ impl<R: Replica> Node<R> {
     }
 
     pub(crate) fn timers(&self) -> impl Iterator<Item = R::Timer> + '_ {
-        self.machine.timers.iter().copied()
+        self.resources.timers.iter().copied()
     }
 
     pub(crate) fn is_writing(&self) -> bool {
-        !self.machine.writes.is_empty()
+        !self.resources.writes.is_empty()
     }
 
     pub(crate) fn is_working(&self) -> bool {
-        !self.machine.work.is_empty()
+        !self.resources.work.is_empty()
     }
 
     pub(crate) fn is_flushed(&self) -> bool {
@@ -229,94 +230,95 @@ impl<R: Replica> Node<R> {
 
     /// All journal records in order, including those in flight.
     pub(crate) fn records(&self) -> impl Iterator<Item = &R::Record> {
-        let under_way = self.machine.writes.iter().filter_map(|write| match write {
+        let in_flight = self.resources.writes.iter().filter_map(|write| match write {
             Write::Records { records, .. } => Some(records.as_slice()),
             Write::Purge { .. } => None,
         });
-        self.machine.journal.iter().map(|records| &**records).chain(under_way).flatten()
+        self.resources.journal.iter().map(|records| &**records).chain(in_flight).flatten()
     }
 
-    fn tell<T>(
+    fn with_host<T>(
         &mut self,
         out: &mut Output<R>,
-        news: impl FnOnce(&mut Host<R, ()>, &mut Hands<'_, R>) -> T,
+        event: impl FnOnce(&mut Host<R, ()>, &mut NodeDriver<'_, R>) -> T,
     ) -> T {
-        news(&mut self.host, &mut Hands(&mut self.machine, out))
+        event(&mut self.host, &mut NodeDriver(&mut self.resources, out))
     }
 
     /// Applies an input.
-    pub(crate) fn take(
+    pub(crate) fn handle(
         self,
         input: &Input<R>,
         me: NodeId,
-        hosting: &Hosting<R>,
+        config: &NodeConfig<R>,
         out: &mut Output<R>,
     ) -> Self {
         let mut node = self;
         match input {
-            Input::Restart => return node.restart(hosting, me, out),
+            Input::Restart => return node.restart(config, me, out),
             Input::Message(from, message) => {
                 let message = R::Message::clone(&message.value);
-                node.tell(out, |host, hands| host.message(*from, message, hands));
+                node.with_host(out, |host, driver| host.message(*from, message, driver));
             }
-            Input::Disconnect(peer) => node.tell(out, |host, hands| host.disconnected(*peer, hands)),
+            Input::Disconnect(peer) => node.with_host(out, |host, driver| host.disconnected(*peer, driver)),
             Input::Timer(timer) => {
-                assert!(node.machine.timers.remove(timer), "only a timer that is armed fires");
-                node.tell(out, |host, hands| host.timer(*timer, hands));
+                assert!(node.resources.timers.remove(timer), "the timer {timer:?} fired but is not armed");
+                node.with_host(out, |host, driver| host.timer(*timer, driver));
             }
             Input::Written => node.complete_write(out),
-            Input::Worked => node.complete_work(hosting, out),
+            Input::Worked => node.complete_work(config, out),
             Input::Flushed => {
                 let (applied, _) = node.host.marks();
-                node.tell(out, |host, hands| host.flushed(applied, hands));
+                node.with_host(out, |host, driver| host.flushed(applied, driver));
             }
-            Input::Request(request) => node.request(*request, hosting, out),
+            Input::Request(request) => node.request(*request, config, out),
         }
-        node.settle(hosting, out);
+        node.settle(config, out);
         node
     }
 
-    fn restart(self, hosting: &Hosting<R>, me: NodeId, out: &mut Output<R>) -> Self {
+    fn restart(self, config: &NodeConfig<R>, me: NodeId, out: &mut Output<R>) -> Self {
         out.lost_writes = self.is_writing();
         out.forgotten = self.host.waiting().keys().copied().collect();
         let (_, durable) = self.host.marks();
-        let Machine { journal, mut applied, .. } = self.machine;
-        applied.truncate(usize::try_from(durable.index.0).expect("a log is short"));
-        Self::start(hosting, me, journal, applied, out)
+        let NodeResources { journal, mut applied, .. } = self.resources;
+        applied.truncate(usize::try_from(durable.index.0).expect("a log index should fit a usize"));
+        Self::start(config, me, journal, applied, out)
     }
 
-    fn request(&mut self, request: RequestId, hosting: &Hosting<R>, out: &mut Output<R>) {
-        let op = match hosting.request(request) {
+    fn request(&mut self, request: RequestId, config: &NodeConfig<R>, out: &mut Output<R>) {
+        let op = match config.request(request) {
             Request::Client(op) => op.clone(),
             Request::Operator(control) => {
                 let control = control.clone();
-                return self.tell(out, |host, hands| host.control(request, (), control, hands));
+                return self.with_host(out, |host, driver| host.control(request, (), control, driver));
             }
         };
         if op.is_read() && self.host.serves_reads() {
-            return self.tell(out, |host, hands| host.read(request, (), hands));
+            return self.with_host(out, |host, driver| host.read(request, (), driver));
         }
-        let client = ClientId(u16::try_from(request.0).expect("clients are few"));
+        let client = ClientId(u16::try_from(request.0).expect("a request id should fit a client id"));
         let data = KvService::encode(&contract::Request { client, seq: 1, op });
         let command = Command { proposed_at: Time::ZERO, data };
-        self.tell(out, |host, hands| host.propose(request, (), command, hands));
+        self.with_host(out, |host, driver| host.propose(request, (), command, driver));
     }
 
     /// Completes the service's jobs immediately, unless the service is slow.
-    fn settle(&mut self, hosting: &Hosting<R>, out: &mut Output<R>) {
-        while !hosting.slow_service && self.is_working() {
-            self.complete_work(hosting, out);
+    fn settle(&mut self, config: &NodeConfig<R>, out: &mut Output<R>) {
+        while !config.slow_service && self.is_working() {
+            self.complete_work(config, out);
         }
+        // Renumber write tokens, so that states that differ only in token numbers are equal.
         self.host.renumber();
     }
 
     fn complete_write(&mut self, out: &mut Output<R>) {
-        let journal = &mut self.machine.journal;
-        match self.machine.writes.pop_front().expect("a write is under way") {
+        let journal = &mut self.resources.journal;
+        match self.resources.writes.pop_front().expect("Input::Written requires a pending write") {
             Write::Records { token, records } => {
                 journal.push_back(records.into());
-                out.tell(|| Told::Durable(token));
-                self.tell(out, |host, hands| host.durable(token, hands));
+                out.record(|| ReplicaEvent::Durable(token));
+                self.with_host(out, |host, driver| host.durable(token, driver));
             }
             Write::Purge { below } => {
                 let highest = journal.iter().map(|records| {
@@ -328,45 +330,48 @@ impl<R: Replica> Node<R> {
         }
     }
 
-    fn complete_work(&mut self, hosting: &Hosting<R>, out: &mut Output<R>) {
-        match self.machine.work.pop_front().expect("the service was asked for something") {
+    fn complete_work(&mut self, config: &NodeConfig<R>, out: &mut Output<R>) {
+        match self.resources.work.pop_front().expect("complete_work requires pending service work") {
             Work::Apply(entries) => {
                 for entry in entries {
-                    self.apply(entry, hosting, out);
+                    self.apply(entry, config, out);
                 }
-                self.tell(out, |host, hands| host.tell_applied(hands));
+                self.with_host(out, |host, driver| host.tell_applied(driver));
             }
             Work::Query(request) => {
-                let Request::Client(op) = hosting.request(request) else {
-                    panic!("{request} is an operator's, and no read");
+                let Request::Client(op) = config.request(request) else {
+                    panic!("the service was queried for {request}, which is an operator request");
                 };
                 self.host.answered(request);
-                out.answers.push((request, Ok(service::query(op, &self.machine.applied, hosting.bugs()))));
+                out.answers.push((request, Ok(service::query(op, &self.resources.applied, config.bugs()))));
             }
             Work::ReadChunk { to, snapshot, offset } => {
-                let chunk = self.read_chunk(snapshot, offset, hosting.chunk_bytes);
-                self.tell(out, |host, hands| host.chunk_read(to, chunk, hands));
+                let chunk = self.read_chunk(snapshot, offset, config.chunk_bytes);
+                self.with_host(out, |host, driver| host.chunk_read(to, chunk, driver));
             }
             Work::Install { token, snapshot, state } => {
-                let state: Vec<Entry> = postcard::from_bytes(&state).expect("all parts were staged in order");
-                assert_eq!(mark_of(&state), snapshot, "a snapshot carries the mark it was taken at");
+                let state: Vec<Entry> = postcard::from_bytes(&state)
+                    .expect("the staged snapshot chunks should decode to a list of entries");
+                assert_eq!(mark_of(&state), snapshot, "a snapshot's last entry must match its mark");
                 out.installed = Some(state.clone());
-                self.machine.applied = state;
-                self.tell(out, |host, hands| {
-                    host.replaced(snapshot, hands);
-                    host.durable(token, hands);
-                    host.tell_applied(hands);
+                self.resources.applied = state;
+                self.with_host(out, |host, driver| {
+                    host.replaced(snapshot, driver);
+                    host.durable(token, driver);
+                    host.tell_applied(driver);
                 });
             }
         }
     }
 
-    fn apply(&mut self, entry: Entry, hosting: &Hosting<R>, out: &mut Output<R>) {
+    fn apply(&mut self, entry: Entry, config: &NodeConfig<R>, out: &mut Output<R>) {
         self.host.check_turn(&entry);
         let mark = entry.mark;
-        self.machine.applied.push(entry);
-        if let Some((request, (), turn)) = self.tell(out, |host, hands| host.applied(mark, Ok(()), hands)) {
-            let answer = turn.and_then(|()| service::answer(&self.machine.applied, hosting.bugs()));
+        self.resources.applied.push(entry);
+        if let Some((request, (), turn)) =
+            self.with_host(out, |host, driver| host.applied(mark, Ok(()), driver))
+        {
+            let answer = turn.and_then(|()| service::answer(&self.resources.applied, config.bugs()));
             out.answers.push((request, answer));
         }
     }
@@ -374,13 +379,13 @@ impl<R: Replica> Node<R> {
     /// A part of the snapshot `wanted` or, if that is gone, the first part of a snapshot of the current state. The
     /// snapshot at a mark is the list of entries applied up to that mark.
     fn read_chunk(&self, wanted: Option<Mark>, offset: u64, bytes: usize) -> SnapshotChunk {
-        let applied = &self.machine.applied;
+        let applied = &self.resources.applied;
         let held = |wanted: Mark| applied.iter().position(|entry| entry.mark == wanted);
         let (entries, offset) = match wanted.and_then(held) {
-            Some(place) => (&applied[..=place], offset),
+            Some(index) => (&applied[..=index], offset),
             None => (applied.as_slice(), 0),
         };
-        let state = postcard::to_stdvec(entries).expect("entries encode into memory");
+        let state = postcard::to_stdvec(entries).expect("encoding entries into a Vec cannot fail");
         host::part(mark_of(entries), &state, offset, bytes)
     }
 }

@@ -9,12 +9,12 @@
 //!
 //! - nothing happens elsewhere between a node's first invisible input and the closing input;
 //! - each invisible input is needed: moving it after the closing input changes the outcome of one of the two;
-//! - adjacent invisible inputs that commute are ordered by their prints.
+//! - adjacent invisible inputs that commute are ordered by their fingerprints.
 //!
 //! Any other path can be rewritten into this form. Move an invisible input after the steps of other nodes, then after
 //! the closing input if it is not needed, and drop it once it is last. The rewriting terminates, because each step
 //! moves invisible inputs towards the end or sorts two of them. It preserves everything that other nodes see, and the
-//! verdicts of all laws. (Normal forms of traces: Mazurkiewicz, 1977. The term *invisible* comes from ample sets:
+//! verdicts of all invariants. (Normal forms of traces: Mazurkiewicz, 1977. The term *invisible* comes from ample sets:
 //! Peled, CAV'93.)
 //!
 //! Writes that nothing may overtake complete at once, so a closing input includes the completion of its writes. A crash
@@ -25,30 +25,31 @@ use std::sync::Arc;
 
 use contract::{Channel, NodeId, Replica};
 
-use crate::model::System;
-use crate::network::print;
-use crate::node::{Input, Node, Output, Sent};
-use crate::state::{Outcome, Site, State};
+use crate::model::SystemModel;
+use crate::network::fingerprint;
+use crate::node::{Input, Node, Output, PeerOutput};
+use crate::state::{InputOutcome, NodeState, State};
 
 /// The invisible inputs to a node since the last visible step.
 #[derive(Clone, Debug)]
-pub(crate) struct Invisible<R: Replica> {
+pub(crate) struct InvisibleInputs<R: Replica> {
     pub(crate) node: NodeId,
-    before: Arc<Site<R>>,
+    before: Arc<NodeState<R>>,
     inputs: Vec<Input<R>>,
 }
 
-impl<R: Replica> Hash for Invisible<R> {
+impl<R: Replica> Hash for InvisibleInputs<R> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.node.hash(state);
-        state.write_u64(self.before.print);
+        state.write_u64(self.before.fingerprint);
         self.inputs.hash(state);
     }
 }
 
-impl<R: Replica> PartialEq for Invisible<R> {
+impl<R: Replica> PartialEq for InvisibleInputs<R> {
     fn eq(&self, other: &Self) -> bool {
-        (self.node, self.before.print, &self.inputs) == (other.node, other.before.print, &other.inputs)
+        (self.node, self.before.fingerprint, &self.inputs)
+            == (other.node, other.before.fingerprint, &other.inputs)
     }
 }
 
@@ -73,102 +74,110 @@ fn is_possible<R: Replica>(input: &Input<R>, node: &Node<R>) -> bool {
 }
 
 /// The result of a sequence of inputs: the node's final state and each outcome.
-struct Course<R: Replica> {
-    end: Arc<Site<R>>,
-    seen: Vec<Arc<Outcome<R>>>,
+struct Execution<R: Replica> {
+    end: Arc<NodeState<R>>,
+    outcomes: Vec<Arc<InputOutcome<R>>>,
 }
 
-impl<R: Replica> Course<R> {
+impl<R: Replica> Execution<R> {
     fn agrees(&self, other: &Self) -> bool {
-        let same =
-            |one: &Arc<Outcome<R>>, two: &Arc<Outcome<R>>| one.out == two.out && one.wrote == two.wrote;
-        self.end.print == other.end.print
-            && self.seen.len() == other.seen.len()
-            && self.seen.iter().zip(&other.seen).all(|(one, two)| same(one, two))
+        let same = |one: &Arc<InputOutcome<R>>, two: &Arc<InputOutcome<R>>| {
+            one.out == two.out && one.wrote == two.wrote
+        };
+        self.end.fingerprint == other.end.fingerprint
+            && self.outcomes.len() == other.outcomes.len()
+            && self.outcomes.iter().zip(&other.outcomes).all(|(one, two)| same(one, two))
     }
 }
 
-impl<R: Replica> System<R> {
+impl<R: Replica> SystemModel<R> {
     /// The pending invisible inputs after an input with this `outcome`; `Err` if the path is redundant.
-    pub(crate) fn reduced(
+    pub(crate) fn pending_invisible(
         &self,
         state: &State<R>,
         me: NodeId,
         input: &Input<R>,
-        outcome: &Outcome<R>,
-    ) -> Result<Option<Arc<Invisible<R>>>, Superfluous> {
+        outcome: &InputOutcome<R>,
+    ) -> Result<Option<Arc<InvisibleInputs<R>>>, RedundantPath> {
         let invisible = state.invisible.as_deref();
-        let may_be_put_off = matches!(input, Input::Message(..) | Input::Disconnect(_) | Input::Timer(_));
-        if self.is_reduced && may_be_put_off && outcome.is_invisible {
+        let may_be_delayed = matches!(input, Input::Message(..) | Input::Disconnect(_) | Input::Timer(_));
+        if self.is_reduced && may_be_delayed && outcome.is_invisible {
             let mut next = match invisible {
                 Some(invisible) => invisible.clone(),
                 None => {
-                    let before = Arc::clone(&state.sites[me.slot()]);
-                    Invisible { node: me, before, inputs: Vec::new() }
+                    let before = Arc::clone(&state.nodes[me.slot()]);
+                    InvisibleInputs { node: me, before, inputs: Vec::new() }
                 }
             };
             next.inputs.push(input.clone());
-            return if self.is_out_of_order(&next) { Err(Superfluous) } else { Ok(Some(Arc::new(next))) };
+            return if self.is_out_of_order(&next) { Err(RedundantPath) } else { Ok(Some(Arc::new(next))) };
         }
         match invisible {
-            Some(invisible) if self.has_needless(invisible, input, state.left.overtakes == 0) => {
-                Err(Superfluous)
+            Some(invisible) if self.has_redundant_input(invisible, input, state.remaining.overtakes == 0) => {
+                Err(RedundantPath)
             }
             _ => Ok(None),
         }
     }
 
-    /// Whether the last two invisible inputs commute, and do not come in the order of their prints.
-    fn is_out_of_order(&self, invisible: &Invisible<R>) -> bool {
+    /// Whether the last two invisible inputs commute, and do not come in the order of their fingerprints.
+    fn is_out_of_order(&self, invisible: &InvisibleInputs<R>) -> bool {
         let [before @ .., one, two] = &invisible.inputs[..] else { return false };
-        if print(one) <= print(two)
-            || (self.hosting.profile.channel == Channel::Stream && peer(one) == peer(two))
+        // Two inputs from one stream arrive in a fixed order, so they cannot be swapped.
+        if fingerprint(one) <= fingerprint(two)
+            || (self.config.profile.channel == Channel::Stream && peer(one) == peer(two))
         {
             return false;
         }
-        let course = |inputs: &[&Input<R>]| {
-            let before = self.course(invisible.node, &invisible.before, before.iter())?;
-            self.course(invisible.node, &before.end, inputs.iter().copied())
+        let execute = |inputs: &[&Input<R>]| {
+            let before = self.execute(invisible.node, &invisible.before, before.iter())?;
+            self.execute(invisible.node, &before.end, inputs.iter().copied())
         };
-        match (course(&[one, two]), course(&[two, one])) {
-            (Some(here), Some(there)) => {
-                let silent = |outcome: &Arc<Outcome<R>>| outcome.is_invisible;
-                here.end.print == there.end.print && there.seen.iter().all(silent)
+        match (execute(&[one, two]), execute(&[two, one])) {
+            (Some(original), Some(reordered)) => {
+                let silent = |outcome: &Arc<InputOutcome<R>>| outcome.is_invisible;
+                original.end.fingerprint == reordered.end.fingerprint && reordered.outcomes.iter().all(silent)
             }
             _ => false,
         }
     }
 
     /// Whether some invisible input could equally come after the closing input.
-    fn has_needless(&self, invisible: &Invisible<R>, closing: &Input<R>, writes_are_settled: bool) -> bool {
+    fn has_redundant_input(
+        &self,
+        invisible: &InvisibleInputs<R>,
+        closing: &Input<R>,
+        writes_are_settled: bool,
+    ) -> bool {
         let me = invisible.node;
         let closed = |inputs: &mut dyn Iterator<Item = &Input<R>>| {
-            let before = self.course(me, &invisible.before, inputs)?;
-            let mut course = self.course(me, &before.end, std::iter::once(closing))?;
-            while writes_are_settled && course.end.node.is_writing() {
-                let written = self.course(me, &course.end, std::iter::once(&Input::Written))?;
-                course.end = written.end;
-                course.seen.extend(written.seen);
+            let before = self.execute(me, &invisible.before, inputs)?;
+            let mut execution = self.execute(me, &before.end, std::iter::once(closing))?;
+            while writes_are_settled && execution.end.node.is_writing() {
+                let written = self.execute(me, &execution.end, std::iter::once(&Input::Written))?;
+                execution.end = written.end;
+                execution.outcomes.extend(written.outcomes);
             }
-            Some(course)
+            Some(execution)
         };
-        let here = closed(&mut invisible.inputs.iter()).expect("it is what happens");
-        (0..invisible.inputs.len()).any(|place| {
-            let late = &invisible.inputs[place];
-            if self.hosting.profile.channel == Channel::Stream
-                && self.is_held_by_stream(invisible, place, closing, &here)
+        let original = closed(&mut invisible.inputs.iter())
+            .expect("inputs that already ran in this order must be enabled");
+        (0..invisible.inputs.len()).any(|index| {
+            let late = &invisible.inputs[index];
+            if self.config.profile.channel == Channel::Stream
+                && self.is_held_by_stream(invisible, index, closing, &original)
             {
                 return false;
             }
-            let others = invisible.inputs.iter().enumerate().filter(|(other, _)| *other != place);
+            let others = invisible.inputs.iter().enumerate().filter(|(other, _)| *other != index);
             let mut others = others.map(|(_, input)| input);
-            let Some(mut there) = closed(&mut others) else { return false };
-            if there.end.node.is_writing() {
+            let Some(mut reordered) = closed(&mut others) else { return false };
+            if reordered.end.node.is_writing() {
                 return false;
             }
-            let Some(behind) = self.course(me, &there.end, std::iter::once(late)) else { return false };
-            there.end = behind.end;
-            there.agrees(&here) && behind.seen.iter().all(|outcome| outcome.is_invisible)
+            let Some(delayed) = self.execute(me, &reordered.end, std::iter::once(late)) else { return false };
+            reordered.end = delayed.end;
+            reordered.agrees(&original) && delayed.outcomes.iter().all(|outcome| outcome.is_invisible)
         })
     }
 
@@ -176,49 +185,50 @@ impl<R: Replica> System<R> {
     /// closes it, or sends on it after a disconnect.
     fn is_held_by_stream(
         &self,
-        invisible: &Invisible<R>,
-        place: usize,
+        invisible: &InvisibleInputs<R>,
+        index: usize,
         closing: &Input<R>,
-        course: &Course<R>,
+        execution: &Execution<R>,
     ) -> bool {
-        let from = peer(&invisible.inputs[place]);
-        let later = invisible.inputs[place + 1..].iter().chain([closing]);
-        let concerns = |(to, sent): &(NodeId, Sent<R>)| {
+        let from = peer(&invisible.inputs[index]);
+        let later = invisible.inputs[index + 1..].iter().chain([closing]);
+        let concerns = |(to, sent): &(NodeId, PeerOutput<R>)| {
             Some(*to) == from
-                && (matches!(sent, Sent::Close) || matches!(invisible.inputs[place], Input::Disconnect(_)))
+                && (matches!(sent, PeerOutput::Close)
+                    || matches!(invisible.inputs[index], Input::Disconnect(_)))
         };
         let sends = |out: &Output<R>| out.sent.iter().any(concerns);
         from.is_some()
             && (later.map(peer).any(|other| other == from)
-                || course.seen.iter().any(|outcome| outcome.out.as_ref().is_ok_and(sends)))
+                || execution.outcomes.iter().any(|outcome| outcome.out.as_ref().is_ok_and(sends)))
     }
 
     /// Applies inputs to a node in order; `None` if one is not enabled.
-    fn course<'a>(
+    fn execute<'a>(
         &self,
         me: NodeId,
-        from: &Arc<Site<R>>,
+        from: &Arc<NodeState<R>>,
         inputs: impl Iterator<Item = &'a Input<R>>,
-    ) -> Option<Course<R>>
+    ) -> Option<Execution<R>>
     where
         R: 'a,
     {
-        let mut course = Course { end: Arc::clone(from), seen: Vec::new() };
+        let mut execution = Execution { end: Arc::clone(from), outcomes: Vec::new() };
         for input in inputs {
-            if !is_possible(input, &course.end.node) {
+            if !is_possible(input, &execution.end.node) {
                 return None;
             }
-            let outcome = self.outcome_of(me, &course.end, input);
-            course.end = Arc::clone(&outcome.site);
-            course.seen.push(outcome);
+            let outcome = self.outcome_of(me, &execution.end, input);
+            execution.end = Arc::clone(&outcome.node_state);
+            execution.outcomes.push(outcome);
         }
-        Some(course)
+        Some(execution)
     }
 }
 
 /// Another path leads to the same state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Superfluous;
+pub(crate) struct RedundantPath;
 
 #[cfg(test)]
 mod tests {
@@ -232,45 +242,51 @@ mod tests {
     use super::*;
     use crate::bounds::Bounds;
 
-    /// All that anyone but a node itself could see in any state, and how many states there are.
-    fn seen(
+    /// The fingerprints of the externally visible part of all reachable states, and the number of states.
+    fn visible_states(
         options: &AnyOptions,
         bug: Option<Bug>,
         bounds: &Bounds,
         is_reduced: bool,
     ) -> (BTreeSet<u64>, usize) {
         let profile = AnyReplica::profile(options);
-        let requests = bounds.requests(profile.operations, profile.channel).expect("the bounds go together");
-        let mut system = System::<AnyReplica>::new(options.clone(), Bugs(bug), bounds.clone(), requests);
+        let requests =
+            bounds.requests(profile.operations, profile.channel).expect("the test bounds should be valid");
+        let mut system = SystemModel::<AnyReplica>::new(options.clone(), Bugs(bug), bounds.clone(), requests);
         system.is_reduced = is_reduced;
-        let mut left = system.init_states();
+        let mut stack = system.init_states();
         let (mut known, mut seen, mut actions) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
-        while let Some(state) = left.pop() {
-            if !known.insert(print(&state)) || !system.within_boundary(&state) {
+        while let Some(state) = stack.pop() {
+            if !known.insert(fingerprint(&state)) || !system.within_boundary(&state) {
                 continue;
             }
-            let site = |site: &Arc<Site<AnyReplica>>| {
-                format!("{:?} {:?}", site.view, site.node.records().collect::<Vec<_>>())
+            let node_state = |node_state: &Arc<NodeState<AnyReplica>>| {
+                format!("{:?} {:?}", node_state.view, node_state.node.records().collect::<Vec<_>>())
             };
-            let sites: Vec<String> = state.sites.iter().map(site).collect();
-            seen.insert(print(&(sites, &state.past, &state.clients, &state.broken)));
+            let nodes: Vec<String> = state.nodes.iter().map(node_state).collect();
+            seen.insert(fingerprint(&(nodes, &state.history, &state.clients, &state.broken)));
             system.actions(&state, &mut actions);
-            left.extend(actions.drain(..).filter_map(|action| system.next_state(&state, action)));
+            stack.extend(actions.drain(..).filter_map(|action| system.next_state(&state, action)));
         }
         (seen, known.len())
     }
 
-    /// How many states there are, with each invisible input at any time and with none where it makes no difference.
-    fn compared(options: &AnyOptions, bug: Option<Bug>, bounds: &Bounds) -> (usize, usize) {
-        let (all, states) = seen(options, bug, bounds, false);
-        let (fewer, fewer_states) = seen(options, bug, bounds, true);
-        assert!(all == fewer, "{} things to see of {} in {bounds:?}", fewer.len(), all.len());
-        assert!(all.len() > 1, "nothing came about");
+    /// Asserts that the reduction keeps all visible states. Returns the state counts without and with it.
+    fn compare_searches(options: &AnyOptions, bug: Option<Bug>, bounds: &Bounds) -> (usize, usize) {
+        let (all, states) = visible_states(options, bug, bounds, false);
+        let (fewer, fewer_states) = visible_states(options, bug, bounds, true);
+        assert!(
+            all == fewer,
+            "the reduction changed the visible states: {} instead of {} in {bounds:?}",
+            fewer.len(),
+            all.len()
+        );
+        assert!(all.len() > 1, "the search never left the initial visible state");
         (states, fewer_states)
     }
 
     #[test]
-    fn what_others_see_is_the_same() {
+    fn partial_order_reduction_preserves_visible_states() {
         let raft = raft::Options { pre_vote: false, check_quorum: false, ..raft::Options::default() };
         let raft = AnyOptions::Raft(raft);
         let multi_paxos = AnyOptions::MultiPaxos(Default::default());
@@ -280,23 +296,26 @@ mod tests {
         let vr = AnyOptions::Vr(Default::default());
         let bounds = Bounds { timers: 1, crashes: 0, ..Bounds::default() };
         let of_one = Bounds { asked: Some(1), timers: 0, ..bounds.clone() };
-        // Who is refused learns unseen how high to go, and shows it when it tries again.
+        // A rejection is invisible: it only raises the proposer's next ballot. The retry makes that visible.
         let refused = Bounds { writes: 2, asked: Some(2), depth: Some(11), ..bounds.clone() };
         let five = Bounds { nodes: 5, writes: 0, epochs: Some(1), depth: Some(6), ..bounds.clone() };
-        let figures = [
-            compared(&raft, None, &Bounds { epochs: Some(1), crashes: 1, ..bounds.clone() }),
-            compared(&raft, Some(Bug::QuorumOfUnsorted), &bounds),
-            compared(&raft, None, &five),
-            compared(&multi_paxos, None, &bounds),
-            compared(&zab, None, &Bounds { timers: 0, disconnects: 1, ..bounds.clone() }),
-            compared(&paxos, None, &of_one),
-            compared(&paxos, None, &Bounds { duplicates: 1, ..of_one.clone() }),
-            compared(&paxos, None, &Bounds { overtakes: 1, ..of_one.clone() }),
-            compared(&paxos, None, &refused),
-            compared(&abd, None, &of_one),
-            compared(&vr, None, &Bounds { timers: 0, ..bounds }),
+        let state_counts = [
+            compare_searches(&raft, None, &Bounds { epochs: Some(1), crashes: 1, ..bounds.clone() }),
+            compare_searches(&raft, Some(Bug::QuorumOfUnsorted), &bounds),
+            compare_searches(&raft, None, &five),
+            compare_searches(&multi_paxos, None, &bounds),
+            compare_searches(&zab, None, &Bounds { timers: 0, disconnects: 1, ..bounds.clone() }),
+            compare_searches(&paxos, None, &of_one),
+            compare_searches(&paxos, None, &Bounds { duplicates: 1, ..of_one.clone() }),
+            compare_searches(&paxos, None, &Bounds { overtakes: 1, ..of_one.clone() }),
+            compare_searches(&paxos, None, &refused),
+            compare_searches(&abd, None, &of_one),
+            compare_searches(&vr, None, &Bounds { timers: 0, ..bounds }),
         ];
-        let (states, fewer) = figures[5];
-        assert!(5 * fewer < states, "of {states} states {fewer} are left: nothing was put off");
+        let (states, fewer) = state_counts[5];
+        assert!(
+            5 * fewer < states,
+            "the reduction should keep under a fifth of the {states} states, but kept {fewer}"
+        );
     }
 }

@@ -7,9 +7,9 @@ use contract::Replica;
 use serde::Serialize;
 use stateright::{Checker, HasDiscoveries, Model};
 
-use crate::laws::Law;
-use crate::model::System;
-use crate::trace::{Ending, Followed, Step, follow, shortened, texts};
+use crate::invariants::Invariant;
+use crate::model::SystemModel;
+use crate::trace::{Ending, Followed, Step, follow, shrink, texts};
 
 /// The order in which states are visited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -41,12 +41,12 @@ pub struct Progress {
     pub depth: u64,
 }
 
-/// A broken law and its counterexample.
+/// A broken invariant and its counterexample.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Found {
-    /// The law.
+    /// The invariant.
     pub law: String,
-    /// How the law was broken.
+    /// How the invariant was broken.
     pub message: String,
     /// The steps that lead to the violation.
     pub steps: Vec<Step>,
@@ -59,13 +59,13 @@ pub struct Outcome {
     pub progress: Progress,
     /// Whether all states within the bounds were visited.
     pub complete: bool,
-    /// The laws checked.
+    /// The invariants checked.
     pub laws: Vec<&'static str>,
     /// Situations reached.
     pub reached: Vec<&'static str>,
     /// Situations not reached.
     pub missed: Vec<&'static str>,
-    /// A law that does not hold.
+    /// An invariant that does not hold.
     pub found: Option<Found>,
 }
 
@@ -81,29 +81,35 @@ pub trait Running {
     fn finish(self: Box<Self>) -> Outcome;
 }
 
-/// Starts one of stateright's checkers. It ends at the first law that it sees broken.
-pub(crate) fn start<R: Replica>(system: System<R>, search: Search) -> Box<dyn Running> {
+/// Starts one of stateright's checkers. It ends at the first invariant that it sees broken.
+pub(crate) fn start<R: Replica>(system: SystemModel<R>, search: Search) -> Box<dyn Running> {
     let builder = system.checker().threads(search.threads).finish_when(HasDiscoveries::AnyFailures);
     match search.order {
-        Order::Breadth => Box::new(Checking { checker: builder.spawn_bfs(), search, system: PhantomData }),
-        Order::Depth => Box::new(Checking { checker: builder.spawn_dfs(), search, system: PhantomData }),
+        Order::Breadth => {
+            Box::new(SearchHandle { checker: builder.spawn_bfs(), search, system: PhantomData })
+        }
+        Order::Depth => Box::new(SearchHandle { checker: builder.spawn_dfs(), search, system: PhantomData }),
     }
 }
 
-struct Checking<R: Replica, C> {
+fn progress<R: Replica>(checker: &impl Checker<SystemModel<R>>) -> Progress {
+    Progress {
+        states: checker.state_count() as u64,
+        unique: checker.unique_state_count() as u64,
+        // stateright's depth counts the states on a path, which is one more than its actions.
+        depth: (checker.max_depth() as u64).saturating_sub(1),
+    }
+}
+
+struct SearchHandle<R: Replica, C> {
     checker: C,
     search: Search,
     system: PhantomData<R>,
 }
 
-impl<R: Replica, C: Checker<System<R>>> Running for Checking<R, C> {
+impl<R: Replica, C: Checker<SystemModel<R>>> Running for SearchHandle<R, C> {
     fn progress(&self) -> Progress {
-        Progress {
-            states: self.checker.state_count() as u64,
-            unique: self.checker.unique_state_count() as u64,
-            // It counts states, not the actions between them.
-            depth: (self.checker.max_depth() as u64).saturating_sub(1),
-        }
+        progress(&self.checker)
     }
 
     fn is_done(&self) -> bool {
@@ -119,29 +125,28 @@ impl<R: Replica, C: Checker<System<R>>> Running for Checking<R, C> {
         let checker = self.checker.join();
         let system = checker.model();
         let stopped = system.stop.swap(false, Ordering::Relaxed);
-        let paths = Law::ALL.iter().filter_map(|law| checker.discovery(law.name()));
+        let paths = Invariant::ALL.iter().filter_map(|invariant| checker.discovery(invariant.name()));
         let found = paths.map(|path| path.into_actions()).min_by_key(Vec::len).map(|actions| {
             let mut actions = texts(system, &actions);
+            // Only a single-threaded breadth-first search finds a shortest path by itself.
             if search != (Search { order: Order::Breadth, threads: 1 }) {
-                actions = shortened(system, actions);
+                actions = shrink(system, actions);
             }
             let Followed { steps, ending } = follow(system, &actions);
             match ending {
                 Ending::Broken { law, message } => Found { law, message, steps },
                 ending @ (Ending::Holds | Ending::Impossible { .. }) => {
-                    panic!("a replica is no function of what it is told: {ending:?}")
+                    panic!(
+                        "the counterexample did not replay, so the replica is not deterministic: {ending:?}"
+                    )
                 }
             }
         });
         let (reached, missed) = system.situations();
         Outcome {
-            progress: Progress {
-                states: checker.state_count() as u64,
-                unique: checker.unique_state_count() as u64,
-                depth: (checker.max_depth() as u64).saturating_sub(1),
-            },
+            progress: progress(&checker),
             complete: !stopped && found.is_none(),
-            laws: Law::ALL.map(Law::name).to_vec(),
+            laws: Invariant::ALL.map(Invariant::name).to_vec(),
             reached,
             missed,
             found,

@@ -13,9 +13,9 @@ use protocols::KvService;
 
 /// An in-memory store that lives for one answer.
 #[derive(Default)]
-struct Memory(BTreeMap<(Family, Vec<u8>), Vec<u8>>);
+struct MemoryStore(BTreeMap<(Family, Vec<u8>), Vec<u8>>);
 
-impl Memory {
+impl MemoryStore {
     fn write(&mut self, batch: Batch) {
         for change in batch.changes {
             match change {
@@ -31,7 +31,7 @@ impl Memory {
     }
 }
 
-impl ReadStore for Memory {
+impl ReadStore for MemoryStore {
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         Ok(self.0.get(&(family, key.to_vec())).cloned())
     }
@@ -55,19 +55,19 @@ impl ReadStore for Memory {
 }
 
 /// Runs a future that never waits.
-fn at_once<T>(work: impl Future<Output = T>) -> T {
+fn poll_once<T>(work: impl Future<Output = T>) -> T {
     match pin!(work).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(done) => done,
-        Poll::Pending => panic!("a service on a store in memory waits for nothing"),
+        Poll::Pending => panic!("the service returned Pending on an in-memory store"),
     }
 }
 
-fn replay(entries: &[Entry], bugs: Bugs) -> (Memory, Option<Result<Ret, Rejection>>) {
-    let (mut service, mut store, mut answer) = (KvService { bugs }, Memory::default(), None);
+fn replay(entries: &[Entry], bugs: Bugs) -> (MemoryStore, Option<Result<Ret, Rejection>>) {
+    let (mut service, mut store, mut answer) = (KvService { bugs }, MemoryStore::default(), None);
     for entry in entries {
         let mut batch = Batch::default();
-        let applied = at_once(service.apply(entry, &store, &mut batch));
-        answer = Some(applied.expect("a store in memory does not fail"));
+        let applied = poll_once(service.apply(entry, &store, &mut batch));
+        answer = Some(applied.expect("an in-memory store cannot fail"));
         store.write(batch);
     }
     (store, answer)
@@ -75,11 +75,11 @@ fn replay(entries: &[Entry], bugs: Bugs) -> (Memory, Option<Result<Ret, Rejectio
 
 /// The answer to the last of the entries.
 pub(crate) fn answer(entries: &[Entry], bugs: Bugs) -> Result<Ret, Rejection> {
-    replay(entries, bugs).1.expect("an entry was applied")
+    replay(entries, bugs).1.expect("`answer` requires at least one entry")
 }
 
 /// The answer to a read.
 pub(crate) fn query(op: &Op, entries: &[Entry], bugs: Bugs) -> Ret {
     let (store, _) = replay(entries, bugs);
-    at_once(KvService { bugs }.query(op, &store)).expect("a store in memory does not fail")
+    poll_once(KvService { bugs }.query(op, &store)).expect("an in-memory store cannot fail")
 }

@@ -7,22 +7,22 @@ use runner::panics;
 use timeline::{Blame, Outcome, Stage, Timeline, What};
 
 use crate::bounds::Request;
-use crate::model::System;
-use crate::node::{Node, Output, Sent, Told};
+use crate::model::SystemModel;
+use crate::node::{Node, Output, PeerOutput, ReplicaEvent};
 use crate::state::Action;
 use crate::trace::{Ending, follow_with};
 
-pub(crate) fn timeline<R: Replica>(system: &System<R>, protocol: &str, actions: &[String]) -> Timeline {
+pub(crate) fn timeline<R: Replica>(system: &SystemModel<R>, protocol: &str, actions: &[String]) -> Timeline {
     let mut stage = Stage::new(protocol, system.bounds.nodes);
     for me in system.nodes() {
-        react(&mut stage, system, me, |out| Node::begin(&system.hosting, me, out));
+        record_reaction(&mut stage, system, me, |out| Node::begin(&system.config, me, out));
     }
     let followed = follow_with(system, actions, |before, action| {
         stage.step();
-        cause(&mut stage, action);
+        record_action(&mut stage, action);
         if let Some((me, input)) = action.node().zip(action.input()) {
-            let node = before.sites[me.slot()].node.clone();
-            react(&mut stage, system, me, |out| node.take(&input, me, &system.hosting, out));
+            let node = before.nodes[me.slot()].node.clone();
+            record_reaction(&mut stage, system, me, |out| node.handle(&input, me, &system.config, out));
         }
     });
     let mut timeline = stage.recorder.take();
@@ -33,10 +33,10 @@ pub(crate) fn timeline<R: Replica>(system: &System<R>, protocol: &str, actions: 
 }
 
 fn client(request: RequestId) -> ClientId {
-    ClientId(u16::try_from(request.0).expect("clients are few"))
+    ClientId(u16::try_from(request.0).expect("a request id should fit a client id"))
 }
 
-fn cause<R: Replica>(stage: &mut Stage, action: &Action<R>) {
+fn record_action<R: Replica>(stage: &mut Stage, action: &Action<R>) {
     match *action {
         Action::Deliver { from, to, ref message, .. } => stage.receive(from, to, message.value.to_string()),
         Action::Hangup { from, to, .. } => stage.prompt(to, format!("loses its connection to {from}")),
@@ -44,7 +44,7 @@ fn cause<R: Replica>(stage: &mut Stage, action: &Action<R>) {
             stage.now(|timeline, at| timeline.push(at, None, What::Fault(Rc::new(action.to_string()))));
         }
         Action::Fire { node, timer } => stage.prompt(node, format!("wakes on its timer `{timer:?}`")),
-        // The node reports this itself.
+        // `record_reaction` records the completed write, from the node's own events.
         Action::Written { .. } => {}
         Action::Worked { node } => stage.prompt(node, "lets its service work"),
         Action::Flushed { node } => stage.prompt(node, "flushes its service"),
@@ -69,31 +69,31 @@ fn cause<R: Replica>(stage: &mut Stage, action: &Action<R>) {
     }
 }
 
-/// Lets a node act, and writes down all that it does.
-fn react<R: Replica>(
+/// Lets a node act, and records its events, messages and answers in the timeline.
+fn record_reaction<R: Replica>(
     stage: &mut Stage,
-    system: &System<R>,
+    system: &SystemModel<R>,
     me: NodeId,
     act: impl FnOnce(&mut Output<R>) -> Node<R>,
 ) {
-    let mut out = Output { told: Some(Vec::new()), ..Output::default() };
-    // The ending reports a failed assertion.
+    let mut out = Output { events: Some(Vec::new()), ..Output::default() };
+    // Ignore a panic here: `timeline` reports it as the violation that ends the trace.
     let _ = panics::catch(|| act(&mut out));
-    let (who, log) = ((me, GroupId(0)), system.hosting.profile.log);
-    for told in out.told.iter().flatten() {
-        stage.now(|timeline, at| match told {
-            Told::Started(view, records) => timeline.started(at, who, (view, log), records),
-            Told::Stepped(view, effects) => timeline.stepped(at, who, view, effects),
-            Told::Durable(token) => timeline.durable(at, who, *token),
+    let (replica, log) = ((me, GroupId(0)), system.config.profile.log);
+    for event in out.events.iter().flatten() {
+        stage.now(|timeline, at| match event {
+            ReplicaEvent::Started(view, records) => timeline.started(at, replica, (view, log), records),
+            ReplicaEvent::Stepped(view, effects) => timeline.stepped(at, replica, view, effects),
+            ReplicaEvent::Durable(token) => timeline.durable(at, replica, *token),
         });
     }
     for (to, sent) in out.sent {
-        if let Sent::Message(message) = sent {
+        if let PeerOutput::Message(message) = sent {
             stage.send(me, to, message.value.to_string());
         }
     }
     for (id, result) in out.answers {
-        let outcome = match (system.hosting.request(id), &result) {
+        let outcome = match (system.config.request(id), &result) {
             (Request::Operator(_), _) | (_, Err(Rejection::Lost)) => continue,
             (_, Ok(_)) => Outcome::Answered,
             (_, Err(_)) => Outcome::Failed,

@@ -7,59 +7,59 @@ use std::sync::Arc;
 use contract::{NodeId, Replica, RequestId, View};
 
 use crate::bounds::{Bounds, Request};
-use crate::clients::Clients;
-use crate::laws::{Acceptor, Broken, Log, Past};
-use crate::network::{Network, Printed, print};
+use crate::clients::ClientHistory;
+use crate::invariants::{AcceptorState, InvariantHistory, Log, Violation};
+use crate::network::{HashedArc, Network, fingerprint};
 use crate::node::{Input, Node, Output};
-use crate::reduction::Invisible;
+use crate::reduction::InvisibleInputs;
 
 /// A node, with values derived from it.
 #[derive(Debug)]
-pub(crate) struct Site<R: Replica> {
+pub(crate) struct NodeState<R: Replica> {
     pub(crate) node: Node<R>,
-    pub(crate) print: u64,
+    pub(crate) fingerprint: u64,
     pub(crate) view: View,
     pub(crate) log: Log,
-    pub(crate) acceptor: Acceptor,
+    pub(crate) acceptor: AcceptorState,
 }
 
-impl<R: Replica> Site<R> {
+impl<R: Replica> NodeState<R> {
     pub(crate) fn new(node: Node<R>) -> Self {
-        let (log, acceptor) = (Log::of(node.records()), Acceptor::of(node.records()));
-        Self { print: print(&node), view: node.view(), log, acceptor, node }
+        let (log, acceptor) = (Log::of(node.records()), AcceptorState::of(node.records()));
+        Self { fingerprint: fingerprint(&node), view: node.view(), log, acceptor, node }
     }
 }
 
-impl<R: Replica> PartialEq for Site<R> {
+impl<R: Replica> PartialEq for NodeState<R> {
     fn eq(&self, other: &Self) -> bool {
-        self.print == other.print && self.node == other.node
+        self.fingerprint == other.fingerprint && self.node == other.node
     }
 }
 
-impl<R: Replica> Hash for Site<R> {
+impl<R: Replica> Hash for NodeState<R> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_u64(self.print);
+        state.write_u64(self.fingerprint);
     }
 }
 
 /// The result of an input to a node.
 #[derive(Debug)]
-pub(crate) struct Outcome<R: Replica> {
+pub(crate) struct InputOutcome<R: Replica> {
     /// The node afterwards.
-    pub(crate) site: Arc<Site<R>>,
+    pub(crate) node_state: Arc<NodeState<R>>,
     /// Whether the node is unchanged, and neither sent nor answered anything.
     pub(crate) idle: bool,
-    /// Whether only the node itself can tell that anything happened.
+    /// Whether the input changed only the node's memory (`reduction.rs`).
     pub(crate) is_invisible: bool,
     /// Whether its journal changed.
     pub(crate) wrote: bool,
     /// The node's output, or the assertion that failed.
-    pub(crate) out: Result<Output<R>, Broken>,
+    pub(crate) out: Result<Output<R>, Violation>,
 }
 
 /// The unused part of the bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Left {
+pub(crate) struct RemainingBounds {
     pub(crate) timers: u8,
     pub(crate) crashes: u8,
     pub(crate) overtakes: u8,
@@ -69,7 +69,7 @@ pub(crate) struct Left {
     pub(crate) retries: u8,
 }
 
-impl Left {
+impl RemainingBounds {
     pub(crate) fn of(bounds: &Bounds) -> Self {
         let Bounds { timers, crashes, overtakes, duplicates, disconnects, flushes, retries, .. } = *bounds;
         Self { timers, crashes, overtakes, duplicates, disconnects, flushes, retries }
@@ -79,47 +79,48 @@ impl Left {
 /// A state of the system. Equality ignores its depth.
 #[derive(Clone)]
 pub(crate) struct State<R: Replica> {
-    pub(crate) sites: Vec<Arc<Site<R>>>,
+    pub(crate) nodes: Vec<Arc<NodeState<R>>>,
     pub(crate) network: Network<R::Message>,
-    pub(crate) clients: Printed<Clients>,
-    pub(crate) left: Left,
+    pub(crate) clients: HashedArc<ClientHistory>,
+    pub(crate) remaining: RemainingBounds,
     /// How many nodes have taken a step.
-    pub(crate) awake: u16,
-    pub(crate) past: Printed<Past>,
-    pub(crate) broken: Option<Broken>,
+    pub(crate) active_nodes: u16,
+    pub(crate) history: HashedArc<InvariantHistory>,
+    pub(crate) broken: Option<Violation>,
     /// Pending invisible inputs. While there are any, no other node takes a step.
-    pub(crate) invisible: Option<Arc<Invisible<R>>>,
+    pub(crate) invisible: Option<Arc<InvisibleInputs<R>>>,
     pub(crate) depth: u16,
 }
 
 impl<R: Replica> State<R> {
     /// Whether the states differ, ignoring the unused bounds and pending invisible inputs.
     pub(crate) fn differs(&self, other: &Self) -> bool {
-        let same = |one: &Arc<Site<R>>, two: &Arc<Site<R>>| one.print == two.print;
-        let sites = self.sites.iter().zip(&other.sites).all(|(one, two)| same(one, two));
-        !(sites
+        let same = |one: &Arc<NodeState<R>>, two: &Arc<NodeState<R>>| one.fingerprint == two.fingerprint;
+        let nodes = self.nodes.iter().zip(&other.nodes).all(|(one, two)| same(one, two));
+        !(nodes
             && self.network == other.network
             && self.clients == other.clients
-            && self.past == other.past
+            && self.history == other.history
             && self.broken == other.broken)
     }
 }
 
 impl<R: Replica> PartialEq for State<R> {
     fn eq(&self, other: &Self) -> bool {
-        (self.left, self.awake, &self.invisible) == (other.left, other.awake, &other.invisible)
+        (self.remaining, self.active_nodes, &self.invisible)
+            == (other.remaining, other.active_nodes, &other.invisible)
             && !self.differs(other)
     }
 }
 
 impl<R: Replica> Hash for State<R> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.sites.iter().for_each(|site| site.hash(state));
+        self.nodes.iter().for_each(|node_state| node_state.hash(state));
         self.network.hash(state);
         self.clients.hash(state);
-        self.left.hash(state);
-        self.awake.hash(state);
-        self.past.hash(state);
+        self.remaining.hash(state);
+        self.active_nodes.hash(state);
+        self.history.hash(state);
         self.broken.hash(state);
         self.invisible.hash(state);
     }
@@ -131,13 +132,13 @@ impl<R: Replica> fmt::Debug for State<R> {
         if let Some(broken) = &self.broken {
             writeln!(f, "BROKEN {broken}")?;
         }
-        for (number, site) in (1..).zip(&self.sites) {
-            writeln!(f, "{} {}", NodeId(number), site.view)?;
-            writeln!(f, "{:#?}", site.node)?;
+        for (number, node_state) in (1..).zip(&self.nodes) {
+            writeln!(f, "{} {}", NodeId(number), node_state.view)?;
+            writeln!(f, "{:#?}", node_state.node)?;
         }
         writeln!(f, "under way {:#?}", self.network)?;
         writeln!(f, "clients {:#?}", self.clients.value)?;
-        write!(f, "left {:?}", self.left)
+        write!(f, "left {:?}", self.remaining)
     }
 }
 
@@ -145,9 +146,9 @@ impl<R: Replica> fmt::Debug for State<R> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action<R: Replica> {
     /// A message arrives. It may also stay in flight, to arrive again.
-    Deliver { place: usize, from: NodeId, to: NodeId, message: Printed<R::Message>, stays: bool },
+    Deliver { index: usize, from: NodeId, to: NodeId, message: HashedArc<R::Message>, stays: bool },
     /// A node learns that a connection has ended, perhaps before all its messages have arrived.
-    Hangup { place: Option<usize>, from: NodeId, to: NodeId },
+    Hangup { index: Option<usize>, from: NodeId, to: NodeId },
     /// A connection breaks.
     Disconnect { one: NodeId, other: NodeId },
     /// A timer fires.
@@ -166,7 +167,7 @@ pub(crate) enum Action<R: Replica> {
 
 impl<R: Replica> Action<R> {
     /// Whether the action completes or loses a write in flight.
-    pub(crate) fn is_of_writes(&self) -> bool {
+    pub(crate) fn ends_write(&self) -> bool {
         matches!(self, Self::Written { .. } | Self::Crash { .. })
     }
 
@@ -208,8 +209,8 @@ impl<R: Replica> fmt::Display for Action<R> {
                 let copy = if *stays { " a copy of" } else { "" };
                 write!(f, "{to} < {from}{copy} {}", message.value)
             }
-            Self::Hangup { place: Some(_), from, to } => write!(f, "{to} < {from} end of the connection"),
-            Self::Hangup { place: None, from, to } => {
+            Self::Hangup { index: Some(_), from, to } => write!(f, "{to} < {from} end of the connection"),
+            Self::Hangup { index: None, from, to } => {
                 write!(f, "{to} < {from} end of the connection, before all that was sent")
             }
             Self::Disconnect { one, other } => write!(f, "the connection of {one} and {other} breaks"),

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use crate::bounds::Exploration;
-use crate::model::System;
+use crate::model::SystemModel;
 use crate::search::Found;
 use crate::state::{Action, State};
 use runner::saved::{FORMAT, Kind, ReplayError, save};
@@ -24,9 +24,9 @@ pub struct Trace {
     pub seedbed: String,
     /// What was explored.
     pub exploration: Exploration,
-    /// The law that the last action breaks.
+    /// The invariant that the last action breaks.
     pub law: String,
-    /// How the law was broken.
+    /// How the invariant was broken.
     pub message: String,
     /// The actions, in order.
     pub actions: Vec<String>,
@@ -46,7 +46,10 @@ impl Trace {
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), ReplayError> {
-        save(path, &(serde_json::to_string_pretty(self).expect("a trace is plain data") + "\n"))
+        save(
+            path,
+            &(serde_json::to_string_pretty(self).expect("serializing a trace to JSON cannot fail") + "\n"),
+        )
     }
 }
 
@@ -63,14 +66,14 @@ pub struct Step {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ending {
-    /// The last action that was carried out broke a law.
+    /// The last action that was carried out broke an invariant.
     Broken {
-        /// The law's name.
+        /// The invariant's name.
         law: String,
-        /// How the law was broken.
+        /// How the invariant was broken.
         message: String,
     },
-    /// All actions were carried out, and all laws hold.
+    /// All actions were carried out, and all invariants hold.
     Holds,
     /// The next action is not possible there.
     Impossible {
@@ -98,47 +101,51 @@ impl fmt::Display for Step {
 }
 
 /// The actions of a state, each with a unique text. Equal texts get a number.
-fn named<R: Replica>(system: &System<R>, state: &State<R>) -> Vec<(String, Action<R>)> {
+fn labelled_actions<R: Replica>(system: &SystemModel<R>, state: &State<R>) -> Vec<(String, Action<R>)> {
     let mut actions = Vec::new();
     system.actions(state, &mut actions);
     let mut named: Vec<(String, Action<R>)> = Vec::new();
     for action in actions {
         let text = action.to_string();
-        let alike = named.iter().filter(|(other, _)| other.split(" #").next() == Some(&text)).count();
-        let text = if alike > 0 { format!("{text} #{}", alike + 1) } else { text };
+        let duplicates = named.iter().filter(|(other, _)| other.split(" #").next() == Some(&text)).count();
+        let text = if duplicates > 0 { format!("{text} #{}", duplicates + 1) } else { text };
         named.push((text, action));
     }
     named
 }
 
-fn start<R: Replica>(system: &System<R>) -> State<R> {
+fn start<R: Replica>(system: &SystemModel<R>) -> State<R> {
     system.init_states().swap_remove(0)
 }
 
 /// Clears the pending invisible inputs, because a user may follow paths that a search prunes.
-fn noticed<R: Replica>(state: State<R>) -> State<R> {
+fn without_invisible<R: Replica>(state: State<R>) -> State<R> {
     State { invisible: None, ..state }
 }
 
 fn step<R: Replica>(action: String, node: Option<NodeId>, after: &State<R>) -> Step {
-    Step { action, view: node.map(|node| after.sites[node.slot()].view.to_string()) }
+    Step { action, view: node.map(|node| after.nodes[node.slot()].view.to_string()) }
 }
 
 /// The texts of the actions of a path from the start.
-pub(crate) fn texts<R: Replica>(system: &System<R>, actions: &[Action<R>]) -> Vec<String> {
+pub(crate) fn texts<R: Replica>(system: &SystemModel<R>, actions: &[Action<R>]) -> Vec<String> {
     let mut state = start(system);
     let text = |action: &Action<R>| {
-        let found = named(system, &state).into_iter().find(|(_, other)| other == action);
-        let (text, action) = found.expect("a path leads along actions of its states");
-        state = noticed(system.next_state(&state, action).expect("a path leads from state to state"));
+        let found = labelled_actions(system, &state).into_iter().find(|(_, other)| other == action);
+        let (text, action) = found.expect("each action of a counterexample must be enabled in its state");
+        state = without_invisible(
+            system
+                .next_state(&state, action)
+                .expect("each action of a counterexample must have a successor state"),
+        );
         text
     };
     actions.iter().map(text).collect()
 }
 
-/// Shrinks a counterexample from a search that is not strictly breadth-first. Removes actions while the same law still
-/// breaks, and drops those that become impossible.
-pub(crate) fn shortened<R: Replica>(system: &System<R>, actions: Vec<String>) -> Vec<String> {
+/// Shrinks a counterexample from a search that is not strictly breadth-first. Removes actions while the same invariant
+/// still breaks, and drops those that become impossible.
+pub(crate) fn shrink<R: Replica>(system: &SystemModel<R>, actions: Vec<String>) -> Vec<String> {
     let law = |followed: &Followed| match &followed.ending {
         Ending::Broken { law, .. } => Some(law.clone()),
         Ending::Holds | Ending::Impossible { .. } => None,
@@ -159,25 +166,25 @@ pub(crate) fn shortened<R: Replica>(system: &System<R>, actions: Vec<String>) ->
                 from += size;
             }
         }
-        // One removal may allow another that failed before.
+        // After a successful removal, try this size again: removals that failed before may succeed.
         size = if shorter { size.min(best.len() / 2).max(1) } else { size / 2 };
     }
     best
 }
 
 /// Carries out those of the actions that are possible.
-fn follow_possible<R: Replica>(system: &System<R>, actions: impl Iterator<Item = String>) -> Followed {
+fn follow_possible<R: Replica>(system: &SystemModel<R>, actions: impl Iterator<Item = String>) -> Followed {
     let mut taken = Vec::new();
     let mut state = start(system);
     for text in actions {
         if state.broken.is_some() {
             break;
         }
-        let found = named(system, &state).into_iter().find(|(other, _)| *other == text);
+        let found = labelled_actions(system, &state).into_iter().find(|(other, _)| *other == text);
         if let Some(next) = found.and_then(|(_, action)| system.next_state(&state, action))
             && system.within_boundary(&next)
         {
-            state = noticed(next);
+            state = without_invisible(next);
             taken.push(text);
         }
     }
@@ -185,13 +192,13 @@ fn follow_possible<R: Replica>(system: &System<R>, actions: impl Iterator<Item =
 }
 
 /// Executes actions, given by their texts.
-pub(crate) fn follow<R: Replica>(system: &System<R>, actions: &[String]) -> Followed {
+pub(crate) fn follow<R: Replica>(system: &SystemModel<R>, actions: &[String]) -> Followed {
     follow_with(system, actions, |_, _| ())
 }
 
 /// Like `follow`, but passes each executed action and the state before it to `show`.
 pub(crate) fn follow_with<R: Replica>(
-    system: &System<R>,
+    system: &SystemModel<R>,
     actions: &[String],
     mut show: impl FnMut(&State<R>, &Action<R>),
 ) -> Followed {
@@ -200,14 +207,14 @@ pub(crate) fn follow_with<R: Replica>(
     let mut actions = actions.iter();
     loop {
         if let Some(broken) = &state.broken {
-            let (law, message) = (broken.law.name().to_owned(), broken.message.to_string());
+            let (law, message) = (broken.invariant.name().to_owned(), broken.message.to_string());
             return Followed { steps, ending: Ending::Broken { law, message } };
         }
         let Some(text) = actions.next() else { return Followed { steps, ending: Ending::Holds } };
-        let mut possible = named(system, &state);
+        let mut possible = labelled_actions(system, &state);
         let found = possible.iter().position(|(other, _)| other == text);
-        let next = found.and_then(|place| {
-            let (_, action) = possible.swap_remove(place);
+        let next = found.and_then(|index| {
+            let (_, action) = possible.swap_remove(index);
             let next = system.next_state(&state, action.clone())?;
             show(&state, &action);
             Some((action.node(), next))
@@ -217,6 +224,6 @@ pub(crate) fn follow_with<R: Replica>(
             return Followed { steps, ending: Ending::Impossible { possible } };
         };
         steps.push(step(text.clone(), node, &next));
-        state = noticed(next);
+        state = without_invisible(next);
     }
 }

@@ -13,15 +13,15 @@ use contract::{
 };
 use host::{Action, Driver, Outgoing as Snapshot, Work, Write};
 
-/// The size of one part of a snapshot, in bytes: small, so that snapshots have many.
+/// The size of a snapshot chunk, in bytes. It is small, so that a snapshot has many chunks.
 const CHUNK_BYTES: usize = 24;
 /// The minimum number of records in a journal segment. The journal purges whole segments.
 const SEGMENT_RECORDS: usize = 4;
 
-/// The effects of a replica's step.
+/// The effects of one event of a replica.
 pub type Fx<R> = Vec<Effect<R>>;
 
-/// What a host puts on the wire.
+/// A host's output to a peer.
 #[derive(Clone)]
 pub enum Outgoing<M> {
     /// A message.
@@ -32,7 +32,7 @@ pub enum Outgoing<M> {
 
 /// A replica with its journal and its service. Each method returns the replica's effects.
 pub struct Host<R: Replica> {
-    /// The group that it belongs to.
+    /// The replica's group and options.
     pub cluster: Cluster<R::Options>,
     core: host::Host<R, ()>,
     machine: Machine<R>,
@@ -129,7 +129,7 @@ impl<R: Replica> Host<R> {
             observer,
         };
         let mut host = Self { cluster, core, machine };
-        let effects = host.tell(|core, machine| core.start(machine));
+        let effects = host.with_host(|core, machine| core.start(machine));
         (host, effects)
     }
 
@@ -143,6 +143,7 @@ impl<R: Replica> Host<R> {
                     survivors -= 1;
                     self.store(records);
                 }
+                // A pending purge is lost, and does not count as a survivor.
                 Some(Write::Purge { .. }) => {}
                 None => break,
             }
@@ -160,8 +161,8 @@ impl<R: Replica> Host<R> {
     }
 
     /// Passes an event to the host, and returns the replica's effects.
-    fn tell(&mut self, news: impl FnOnce(&mut host::Host<R, ()>, &mut Machine<R>)) -> Fx<R> {
-        news(&mut self.core, &mut self.machine);
+    fn with_host(&mut self, event: impl FnOnce(&mut host::Host<R, ()>, &mut Machine<R>)) -> Fx<R> {
+        event(&mut self.core, &mut self.machine);
         for request in self.machine.reads.drain(..) {
             self.core.answered(request);
         }
@@ -180,38 +181,41 @@ impl<R: Replica> Host<R> {
 
     /// Delivers a message from a peer.
     pub fn message(&mut self, from: NodeId, message: R::Message) -> Fx<R> {
-        self.tell(|core, machine| core.message(from, message, machine))
+        self.with_host(|core, machine| core.message(from, message, machine))
     }
 
     /// The stream to a peer broke.
     pub fn disconnected(&mut self, peer: NodeId) -> Fx<R> {
-        self.tell(|core, machine| core.disconnected(peer, machine))
+        self.with_host(|core, machine| core.disconnected(peer, machine))
     }
 
-    /// A timer fires, which must be armed.
+    /// Fires a timer.
+    ///
+    /// # Panics
+    /// If the timer is not armed.
     pub fn fire(&mut self, timer: R::Timer) -> Fx<R> {
-        assert!(self.machine.timers.remove(&timer), "{timer:?} is not armed");
-        self.tell(|core, machine| core.timer(timer, machine))
+        assert!(self.machine.timers.remove(&timer), "cannot fire the timer {timer:?}: it is not armed");
+        self.with_host(|core, machine| core.timer(timer, machine))
     }
 
     /// A client's command.
     pub fn propose(&mut self, request: RequestId, command: Command) -> Fx<R> {
-        self.tell(|core, machine| core.propose(request, (), command, machine))
+        self.with_host(|core, machine| core.propose(request, (), command, machine))
     }
 
     /// A client's read.
     pub fn read(&mut self, request: RequestId) -> Fx<R> {
-        self.tell(|core, machine| core.read(request, (), machine))
+        self.with_host(|core, machine| core.read(request, (), machine))
     }
 
     /// An operator's request.
     pub fn control(&mut self, request: RequestId, control: Control) -> Fx<R> {
-        self.tell(|core, machine| core.control(request, (), control, machine))
+        self.with_host(|core, machine| core.control(request, (), control, machine))
     }
 
     /// The journal refuses a write.
     pub fn failed(&mut self, token: Token) -> Fx<R> {
-        self.tell(|core, machine| core.failed(token, machine))
+        self.with_host(|core, machine| core.failed(token, machine))
     }
 
     fn store(&mut self, records: Vec<R::Record>) {
@@ -219,7 +223,7 @@ impl<R: Replica> Host<R> {
         if segments.back().is_none_or(|segment| segment.len() >= SEGMENT_RECORDS) {
             segments.push_back(Vec::new());
         }
-        segments.back_mut().expect("there is one").extend(records);
+        segments.back_mut().expect("the journal has a segment after the push above").extend(records);
     }
 
     fn purge(&mut self, below: Index) {
@@ -239,7 +243,7 @@ impl<R: Replica> Host<R> {
                 Write::Records { token, records } => {
                     self.store(records);
                     self.observer.durable(self.me, token);
-                    let effects = self.tell(|core, machine| core.durable(token, machine));
+                    let effects = self.with_host(|core, machine| core.durable(token, machine));
                     if let Some(Write::Purge { below }) = self.machine.writes.front() {
                         let below = *below;
                         self.machine.writes.pop_front();
@@ -254,8 +258,8 @@ impl<R: Replica> Host<R> {
     /// Completes the service's oldest pending work.
     pub fn complete_work(&mut self) -> Option<Fx<R>> {
         Some(match self.machine.work.pop_front()? {
-            Work::Query(_) => unreachable!("reads are no work here"),
-            Work::Apply(entries) => self.tell(|core, machine| {
+            Work::Query(_) => unreachable!("queries are answered at once and never enter the work queue"),
+            Work::Apply(entries) => self.with_host(|core, machine| {
                 for entry in entries {
                     core.check_turn(&entry);
                     machine.observer.applied(machine.me, &entry);
@@ -266,13 +270,14 @@ impl<R: Replica> Host<R> {
             }),
             Work::ReadChunk { to, snapshot, offset } => {
                 let chunk = self.read_chunk(snapshot, offset);
-                self.tell(|core, machine| core.chunk_read(to, chunk, machine))
+                self.with_host(|core, machine| core.chunk_read(to, chunk, machine))
             }
             Work::Install { token, snapshot, state } => {
-                let state: Vec<Entry> = postcard::from_bytes(&state).expect("all parts were staged in order");
+                let state: Vec<Entry> = postcard::from_bytes(&state)
+                    .expect("the staged snapshot chunks should decode to a list of entries");
                 self.machine.state.clone_from(&state);
                 self.machine.durable_state = state;
-                self.tell(|core, machine| {
+                self.with_host(|core, machine| {
                     machine.observer.installed(machine.me, snapshot);
                     core.replaced(snapshot, machine);
                     core.durable(token, machine);
@@ -285,9 +290,12 @@ impl<R: Replica> Host<R> {
     fn read_chunk(&mut self, wanted: Option<Mark>, offset: u64) -> SnapshotChunk {
         let Machine { snapshot, state, .. } = &mut self.machine;
         let applied = mark_of(state);
-        let (offset, is_due) = snapshot.plan(wanted, offset, applied);
-        if is_due {
-            snapshot.take(applied, postcard::to_stdvec(state).expect("entries encode").into());
+        let (offset, needs_new_snapshot) = snapshot.plan(wanted, offset, applied);
+        if needs_new_snapshot {
+            snapshot.take(
+                applied,
+                postcard::to_stdvec(state).expect("encoding entries into a Vec cannot fail").into(),
+            );
         }
         snapshot.part(offset, CHUNK_BYTES)
     }
@@ -297,6 +305,6 @@ impl<R: Replica> Host<R> {
         let Machine { state, durable_state, .. } = &mut self.machine;
         durable_state.clone_from(state);
         let up_to = mark_of(state);
-        self.tell(|core, machine| core.flushed(up_to, machine))
+        self.with_host(|core, machine| core.flushed(up_to, machine))
     }
 }

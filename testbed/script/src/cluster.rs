@@ -9,13 +9,13 @@ use protocols::any::{AnyMessage, AnyReplica};
 use timeline::Stage;
 
 use crate::by_hand::{Fx, Host, Outgoing};
-use crate::output::{Flying, show};
+use crate::output::{OutgoingDisplay, show};
 use crate::protocol::Protocol;
 
 pub(crate) type Link = (NodeId, NodeId);
 
 /// One cluster of a script.
-pub(crate) struct Script {
+pub(crate) struct ScriptCluster {
     pub(crate) protocol: &'static Protocol,
     pub(crate) channel: Channel,
     pub(crate) stage: Stage,
@@ -35,17 +35,16 @@ pub(crate) struct Script {
     pub(crate) output: String,
 }
 
-fn is_sent(effect: &Effect<AnyReplica>) -> bool {
+fn goes_to_outbox(effect: &Effect<AnyReplica>) -> bool {
     matches!(effect, Effect::Send { .. } | Effect::Disconnect { .. })
 }
 
-impl Script {
+impl ScriptCluster {
     pub(crate) fn new(protocol: &'static Protocol, channel: Channel, stage: Stage) -> Self {
         Self {
             protocol,
             channel,
             stage,
-
             isolations: Vec::new(),
             hosts: BTreeMap::new(),
             down: BTreeSet::new(),
@@ -61,11 +60,11 @@ impl Script {
     }
 
     pub(crate) fn host(&mut self, id: NodeId) -> &mut Host<AnyReplica> {
-        self.hosts.get_mut(&id).expect("the cluster has that node")
+        self.hosts.get_mut(&id).expect("node ids are checked against the cluster's size when they are parsed")
     }
 
-    /// Shows what a step of a replica did, and completes what is not held.
-    fn stepped(&mut self, id: NodeId, what: &str, before: Option<View>, effects: &Fx<AnyReplica>) {
+    /// Prints an event and the replica's effects, and queues the messages that it sent.
+    fn print_event(&mut self, id: NodeId, what: &str, before: Option<View>, effects: &Fx<AnyReplica>) {
         let host = &self.hosts[&id];
         let after = host.replica().view();
         let _ = writeln!(self.output, "{id} {what}");
@@ -75,7 +74,7 @@ impl Script {
         if before.is_none_or(|before| (before.role, before.epoch) != (after.role, after.epoch)) {
             let _ = writeln!(self.output, "  is {after}");
         }
-        self.collect(id);
+        self.queue_outbox(id);
         for effect in effects {
             if let Effect::ReadAt { .. } | Effect::Reply { .. } | Effect::Reject { .. } = effect {
                 self.stage.prompt(id, format!("ends a request: {}", show(effect).unwrap_or_default()));
@@ -83,7 +82,8 @@ impl Script {
         }
     }
 
-    pub(crate) fn collect(&mut self, id: NodeId) {
+    /// Moves a node's released messages and stream breaks to its links.
+    pub(crate) fn queue_outbox(&mut self, id: NodeId) {
         for (to, outgoing) in self.host(id).take_outbox() {
             if let Outgoing::Message(message) = &outgoing {
                 self.stage.send(id, to, message.to_string());
@@ -91,9 +91,10 @@ impl Script {
                     self.streams.extend([(id, to), (to, id)]);
                 }
             } else if self.streams.remove(&(id, to)) {
-                // The peer hears of it behind what came before; what it sends until then is lost.
+                // The break reaches the peer after the messages queued before it. Messages from the peer are lost.
                 self.lose((to, id), usize::MAX);
             } else {
+                // The stream is already closed, so the peer needs no second notice.
                 continue;
             }
             self.links.entry((id, to)).or_default().push_back(outgoing);
@@ -105,22 +106,22 @@ impl Script {
         let queue = self.links.entry((from, to)).or_default();
         for outgoing in queue.drain(..count.min(queue.len())) {
             self.stage.step();
-            self.stage.lose(from, to, Flying(&outgoing).to_string());
-            let _ = writeln!(self.output, "{from}->{to} lost: {}", Flying(&outgoing));
+            self.stage.lose(from, to, OutgoingDisplay(&outgoing).to_string());
+            let _ = writeln!(self.output, "{from}->{to} lost: {}", OutgoingDisplay(&outgoing));
         }
     }
 
-    /// A node hears that its stream to a peer is broken.
+    /// Notifies a node that its stream to a peer broke.
     pub(crate) fn disconnected(&mut self, id: NodeId, peer: NodeId) {
         if self.streams.remove(&(id, peer)) && !self.down.contains(&id) {
             let what = format!("is disconnected from {peer}");
-            self.prompted(id, (&what, &what), |host| host.disconnected(peer));
+            self.handle_local_event(id, (&what, &what), |host| host.disconnected(peer));
         }
     }
 
     /// Breaks the streams of a node that goes down.
     fn break_streams(&mut self, id: NodeId) {
-        for link in self.busy() {
+        for link in self.busy_links() {
             if self.channel == Channel::Stream && (link.0 == id || link.1 == id) {
                 self.lose(link, usize::MAX);
             }
@@ -128,30 +129,36 @@ impl Script {
         self.streams.retain(|(from, _)| *from != id);
     }
 
-    /// Runs a step that no message causes. `what` describes it in the output, and `told` in a story.
-    pub(crate) fn prompted(
+    /// Handles an event other than a message. `what` describes it in the output, and `story` in the timeline.
+    pub(crate) fn handle_local_event(
         &mut self,
         id: NodeId,
-        (what, told): (&str, &str),
+        (what, story): (&str, &str),
         action: impl FnOnce(&mut Host<AnyReplica>) -> Fx<AnyReplica>,
     ) {
         self.stage.step();
-        self.stage.prompt(id, told);
-        self.step(id, what, action);
+        self.stage.prompt(id, story);
+        self.handle_event(id, what, action);
     }
 
-    fn step(&mut self, id: NodeId, what: &str, action: impl FnOnce(&mut Host<AnyReplica>) -> Fx<AnyReplica>) {
+    fn handle_event(
+        &mut self,
+        id: NodeId,
+        what: &str,
+        action: impl FnOnce(&mut Host<AnyReplica>) -> Fx<AnyReplica>,
+    ) {
         let host = self.host(id);
         let before = host.replica().view();
         let effects = action(host);
-        self.stepped(id, what, Some(before), &effects);
+        self.print_event(id, what, Some(before), &effects);
         self.complete(id);
     }
 
+    /// Completes a node's pending writes and service work, unless the script holds them.
     pub(crate) fn complete(&mut self, id: NodeId) {
         loop {
-            let (writes, work) = (self.holds_writes.contains(&id), self.holds_work.contains(&id));
-            if !writes && self.complete_write(id) || !work && self.complete_work(id) {
+            let (holds_writes, holds_work) = (self.holds_writes.contains(&id), self.holds_work.contains(&id));
+            if !holds_writes && self.complete_write(id) || !holds_work && self.complete_work(id) {
                 continue;
             }
             return;
@@ -162,10 +169,11 @@ impl Script {
         let host = self.host(id);
         let before = host.replica().view();
         let Some((token, effects)) = host.complete_write() else { return false };
-        let released = host.outbox.len() > effects.iter().filter(|effect| is_sent(effect)).count();
-        self.collect(id);
+        // Messages beyond those of the new effects were waiting for this write.
+        let released = host.outbox.len() > effects.iter().filter(|effect| goes_to_outbox(effect)).count();
+        self.queue_outbox(id);
         if released || !effects.is_empty() {
-            self.stepped(id, &format!("{token} is durable"), Some(before), &effects);
+            self.print_event(id, &format!("{token} is durable"), Some(before), &effects);
         }
         true
     }
@@ -175,7 +183,7 @@ impl Script {
         let before = host.replica().view();
         let Some(effects) = host.complete_work() else { return false };
         if !effects.is_empty() {
-            self.stepped(id, "service done", Some(before), &effects);
+            self.print_event(id, "service done", Some(before), &effects);
         }
         true
     }
@@ -190,8 +198,8 @@ impl Script {
             };
             if self.is_cut((from, to)) || self.down.contains(&to) {
                 self.stage.step();
-                self.stage.lose(from, to, Flying(&outgoing).to_string());
-                let _ = writeln!(self.output, "{from}->{to} lost: {}", Flying(&outgoing));
+                self.stage.lose(from, to, OutgoingDisplay(&outgoing).to_string());
+                let _ = writeln!(self.output, "{from}->{to} lost: {}", OutgoingDisplay(&outgoing));
                 continue;
             }
             let Outgoing::Message(message) = outgoing else {
@@ -202,11 +210,11 @@ impl Script {
             let what = format!("<- {from} {message}");
             self.stage.step();
             self.stage.receive(from, to, message.to_string());
-            self.step(to, &what, |host| host.message(from, message));
+            self.handle_event(to, &what, |host| host.message(from, message));
         }
     }
 
-    pub(crate) fn busy(&self) -> Vec<Link> {
+    pub(crate) fn busy_links(&self) -> Vec<Link> {
         self.links.iter().filter(|(_, queue)| !queue.is_empty()).map(|(link, _)| *link).collect()
     }
 
@@ -233,14 +241,17 @@ impl Script {
         self.crash(id);
         self.stage.step();
         self.stage.now(|timeline, at| timeline.up(at, id));
-        let host = self.hosts.remove(&id).expect("the cluster has that node");
+        let host = self
+            .hosts
+            .remove(&id)
+            .expect("node ids are checked against the cluster's size when they are parsed");
         let (host, effects) = host.restart(0, 0);
         self.hosts.insert(id, host);
         for peer in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.disconnected(peer, id);
         }
         self.down.remove(&id);
-        self.stepped(id, "restarts", None, &effects);
+        self.print_event(id, "restarts", None, &effects);
         self.complete(id);
     }
 }

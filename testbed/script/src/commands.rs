@@ -18,21 +18,21 @@ use timeline::Stage;
 
 use crate::Setting;
 use crate::by_hand::{Fx, Host};
-use crate::cluster::{Link, Script};
-use crate::output::{Flying, Shown, joined};
+use crate::cluster::{Link, ScriptCluster};
+use crate::output::{EntryDisplay, OutgoingDisplay, joined};
 
 /// The result of a command. Its error is shown to the script's author.
 pub(crate) type CommandResult<T = ()> = Result<T, Box<dyn Error>>;
 
 const NODES_MAX: u16 = 64;
-/// Replicas that exchange this many messages without a timer are taken to be in a livelock.
+/// `stabilize` reports a livelock after this many messages.
 const STABILIZE_MAX: usize = 100_000;
 
-/// How many nodes a cluster has.
+/// Parses node numbers, links and sets for a cluster of this size.
 #[derive(Clone, Copy)]
-struct Nodes(u16);
+struct NodeParser(u16);
 
-impl Nodes {
+impl NodeParser {
     fn one(self, text: &str) -> CommandResult<NodeId> {
         let number = text.trim_start_matches('n').parse().ok().filter(|number| (1..=self.0).contains(number));
         Ok(NodeId(number.ok_or_else(|| format!("`{text}` is no node: write a number from 1 to {}", self.0))?))
@@ -48,7 +48,7 @@ impl Nodes {
     }
 }
 
-impl Script {
+impl ScriptCluster {
     pub(crate) fn start(setting: &Setting<'_>, mut options: BTreeMap<&str, &str>) -> CommandResult<Self> {
         let nodes = options
             .remove("nodes")
@@ -56,16 +56,17 @@ impl Script {
             .filter(|nodes| (1..=NODES_MAX).contains(nodes));
         let nodes = nodes.ok_or_else(|| format!("how many nodes? Write nodes=N, from 1 to {NODES_MAX}"))?;
         let bug = options.remove("bug").map(str::parse).transpose()?;
-        let mut part = |name| options.remove(name).map(|text| Nodes(nodes).set(text)).transpose();
-        let (voters, learners, witnesses) = (part("voters")?, part("learners")?, part("witnesses")?);
+        let mut node_set = |name| options.remove(name).map(|text| NodeParser(nodes).set(text)).transpose();
+        let (voters, learners, witnesses) =
+            (node_set("voters")?, node_set("learners")?, node_set("witnesses")?);
         for (option, value) in setting.protocol.kind.script_options() {
             options.entry(option).or_insert(value);
         }
-        // The options as a scenario has them, where small ones make short scripts.
+        // The remaining options are the protocol's, as in a scenario. A value that is not JSON is a string.
         let value = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| serde_json::Value::from(text));
-        let tuned: serde_json::Map<_, _> =
+        let json: serde_json::Map<_, _> =
             options.iter().map(|(option, text)| ((*option).to_owned(), value(text))).collect();
-        let options = setting.protocol.kind.read_options(serde_json::Value::Object(tuned))?;
+        let options = setting.protocol.kind.read_options(serde_json::Value::Object(json))?;
         options.check()?;
         let (profile, stage) = (AnyReplica::profile(&options), Stage::new(setting.protocol.name, nodes));
         let watch = Rc::new(Watch::by_hand(profile.log, setting.monitors, nodes.into(), &stage.recorder));
@@ -82,25 +83,25 @@ impl Script {
                 cluster.founders.voters.retain(|node| !learners.contains(node));
             }
             script.hosts.insert(id, Host::watched(cluster, Rc::<Watch<_>>::clone(&watch)).0);
-            script.collect(id);
+            script.queue_outbox(id);
         }
         for id in (1..=nodes).map(NodeId::new) {
             script.complete(id);
         }
-        // How it comes up is not what a script is about.
+        // Hide the output of startup, which is not the subject of any script.
         script.output.clear();
         Ok(script)
     }
 
-    fn request(&mut self) -> RequestId {
+    fn next_request_id(&mut self) -> RequestId {
         self.requests += 1;
         RequestId(self.requests)
     }
 
     pub(crate) fn run_command(&mut self, name: &str, args: &[&str]) -> CommandResult {
-        let count = |place: usize| args.get(place).map_or(Ok(usize::MAX), |count| count.parse());
+        let count = |index: usize| args.get(index).map_or(Ok(usize::MAX), |count| count.parse());
         let first = args.first().copied();
-        let (nodes, down) = (Nodes(self.hosts.len() as u16), self.down.clone());
+        let (nodes, down) = (NodeParser(self.hosts.len() as u16), self.down.clone());
         let target = || nodes.one(first.ok_or("which node?")?);
         let up = || match target()? {
             id if down.contains(&id) => CommandResult::Err(format!("{id} is down: restart it first").into()),
@@ -108,14 +109,14 @@ impl Script {
         };
         match name {
             "propose" => {
-                let request = self.request();
+                let request = self.next_request_id();
                 let data = args.get(1..).unwrap_or_default().join(" ").as_str().into();
                 let command = Command { proposed_at: Time::ZERO, data };
                 let what = format!("{request} propose {}", command.data);
-                self.asked(up()?, &what, |host| host.propose(request, command));
+                self.handle_request(up()?, &what, |host| host.propose(request, command));
             }
             "get" | "put" | "decide" => {
-                let text = |place: usize| args.get(place).map_or_else(|| "".into(), |text| (*text).into());
+                let text = |index: usize| args.get(index).map_or_else(|| "".into(), |text| (*text).into());
                 let op = match name {
                     "get" => Op::Get { key: text(1) },
                     "put" => Op::Put { key: text(1), value: text(2) },
@@ -132,8 +133,8 @@ impl Script {
             "stand" => self.control(up()?, Control::Campaign),
             "compact" => self.control(up()?, Control::Compact),
             "transfer" => {
-                // An operator may name a stranger, for the replica to refuse.
-                let to = Nodes(NODES_MAX).one(args.get(1).ok_or("to whom?")?)?;
+                // Accept a node outside the cluster, so that a script can show the replica refusing it.
+                let to = NodeParser(NODES_MAX).one(args.get(1).ok_or("to whom?")?)?;
                 self.control(up()?, Control::Transfer { to });
             }
             "reconfigure" => {
@@ -158,23 +159,23 @@ impl Script {
                 self.disconnected(b, a);
             }
             "read" => {
-                let request = self.request();
+                let request = self.next_request_id();
                 let what = format!("{request} read");
-                self.asked(up()?, &what, |host| host.read(request));
+                self.handle_request(up()?, &what, |host| host.read(request));
             }
             "deliver" => match first {
                 Some(text) => self.deliver(nodes.link(text)?, count(1)?),
                 None => {
                     let waiting: Vec<_> =
-                        self.busy().into_iter().map(|link| (link, self.links[&link].len())).collect();
+                        self.busy_links().into_iter().map(|link| (link, self.links[&link].len())).collect();
                     for (link, count) in waiting {
                         self.deliver(link, count);
                     }
                 }
             },
             "drop" => {
-                let links =
-                    first.map_or_else(|| Ok(self.busy()), |text| nodes.link(text).map(|link| vec![link]))?;
+                let links = first
+                    .map_or_else(|| Ok(self.busy_links()), |text| nodes.link(text).map(|link| vec![link]))?;
                 for link in links {
                     self.lose(link, count(1)?);
                 }
@@ -203,7 +204,7 @@ impl Script {
             }
             "stabilize" => {
                 for _ in 0..STABILIZE_MAX {
-                    let Some(link) = self.busy().into_iter().find(|link| !self.is_stuck(*link)) else {
+                    let Some(link) = self.busy_links().into_iter().find(|link| !self.is_stuck(*link)) else {
                         return Ok(());
                     };
                     self.deliver(link, 1);
@@ -235,7 +236,9 @@ impl Script {
                 self.holds_work.remove(&target()?);
                 self.complete(target()?);
             }
-            "flush" => self.prompted(up()?, ("flushes its service", "flushes its service"), Host::flush),
+            "flush" => {
+                self.handle_local_event(up()?, ("flushes its service", "flushes its service"), Host::flush)
+            }
             "crash" => self.crash(target()?),
             "restart" => self.restart(target()?),
             "fail" => {
@@ -245,7 +248,7 @@ impl Script {
                 };
                 let token = *token;
                 let what = format!("{token} failed");
-                self.prompted(up()?, (&what, "has a write refused"), |host| host.failed(token));
+                self.handle_local_event(up()?, (&what, "has a write refused"), |host| host.failed(token));
             }
             "status" => {
                 for (id, host) in &self.hosts {
@@ -258,7 +261,7 @@ impl Script {
             "log" => {
                 let id = target()?;
                 let (start, entries) = self.hosts[&id].replica().log().ok_or("there is no log")?;
-                let entries = joined(entries.into_iter().map(|entry| Shown(entry).to_string()));
+                let entries = joined(entries.into_iter().map(|entry| EntryDisplay(entry).to_string()));
                 writeln!(self.output, "{id} behind {start}: {entries}")?;
             }
             "records" => {
@@ -269,7 +272,7 @@ impl Script {
             "network" => {
                 for ((from, to), queue) in &self.links {
                     for message in queue {
-                        writeln!(self.output, "{from}->{to} {}", Flying(message))?;
+                        writeln!(self.output, "{from}->{to} {}", OutgoingDisplay(message))?;
                     }
                 }
             }
@@ -279,7 +282,7 @@ impl Script {
                 if !self.hosts[&id].timers.contains(&timer) {
                     return Err(format!("the timer {timer:?} of {id} is not armed").into());
                 }
-                self.prompted(id, (output, &format!("wakes on its timer `{timer:?}`")), |host| {
+                self.handle_local_event(id, (output, &format!("wakes on its timer `{timer:?}`")), |host| {
                     host.fire(timer)
                 });
             }
@@ -287,25 +290,25 @@ impl Script {
         Ok(())
     }
 
-    fn asked(
+    fn handle_request(
         &mut self,
         id: NodeId,
         what: &str,
         action: impl FnOnce(&mut Host<AnyReplica>) -> Fx<AnyReplica>,
     ) {
-        self.prompted(id, (what, &format!("takes the request `{what}`")), action);
+        self.handle_local_event(id, (what, &format!("takes the request `{what}`")), action);
     }
 
     fn send(&mut self, id: NodeId, sent: &Request<Op>) {
-        let request = self.request();
+        let request = self.next_request_id();
         let command = Command { proposed_at: Time::ZERO, data: KvService::encode(sent) };
         let what = format!("{request} {}", sent.op);
-        self.asked(id, &what, |host| host.propose(request, command));
+        self.handle_request(id, &what, |host| host.propose(request, command));
     }
 
     fn control(&mut self, id: NodeId, control: Control) {
-        let request = self.request();
+        let request = self.next_request_id();
         let what = format!("{request} {control}");
-        self.asked(id, &what, |host| host.control(request, control));
+        self.handle_request(id, &what, |host| host.control(request, control));
     }
 }

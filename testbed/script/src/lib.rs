@@ -1,7 +1,7 @@
 //! Protocols driven by hand: the language of golden scripts (`docs/scripts.md`).
 //!
-//! [`play`] parses a script (`syntax.rs`), runs it, and returns it with its output (`transcript.rs`). Each of its clusters
-//! (`cluster.rs`) is a few [hosts](by_hand) that act only on a command (`commands.rs`).
+//! [`play`] parses a script (`syntax.rs`), runs it, and returns it with its output (`transcript.rs`). Each of its
+//! clusters (`cluster.rs`) is a few [hosts](by_hand) that act only on a command (`commands.rs`).
 //!
 //! The default feature `goldenscript` lets that crate drive a [`Runner`], which the tests of the protocols use to compare
 //! and update golden files. `seedbed play` does not need it.
@@ -22,7 +22,7 @@ use contract::Bug;
 use runner::panics;
 use timeline::{Blame, Timeline};
 
-use crate::cluster::Script;
+use crate::cluster::ScriptCluster;
 use crate::commands::CommandResult;
 pub use crate::protocol::{PROTOCOLS, Protocol};
 use crate::syntax::Argument;
@@ -77,7 +77,7 @@ pub fn play(setting: Setting<'_>, text: &str) -> Played {
 pub struct Runner<'a> {
     setting: Setting<'a>,
     /// Commands go to the last cluster.
-    clusters: Vec<Script>,
+    clusters: Vec<ScriptCluster>,
 }
 
 impl<'a> Runner<'a> {
@@ -90,7 +90,7 @@ impl<'a> Runner<'a> {
     fn execute(&mut self, name: &str, arguments: &[Argument]) -> CommandResult<String> {
         if name == "cluster" {
             let options = arguments.iter().filter_map(|it| Some((it.key.as_deref()?, it.value.as_str())));
-            self.clusters.push(Script::start(&self.setting, options.collect())?);
+            self.clusters.push(ScriptCluster::start(&self.setting, options.collect())?);
             return Ok(String::new());
         }
         // Only `cluster` has options. In other commands, `x=1` is one word of data.

@@ -8,9 +8,10 @@ use protocols::any::AnyReplica;
 
 use crate::by_hand::Outgoing;
 
-pub(crate) struct Shown<'a>(pub(crate) &'a Entry);
+/// Formats a log entry with its payload.
+pub(crate) struct EntryDisplay<'a>(pub(crate) &'a Entry);
 
-impl std::fmt::Display for Shown<'_> {
+impl std::fmt::Display for EntryDisplay<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.0.payload {
             Payload::Command(command) => write!(f, "{} {}", self.0.mark, command.data),
@@ -20,9 +21,10 @@ impl std::fmt::Display for Shown<'_> {
     }
 }
 
-pub(crate) struct Flying<'a, M>(pub(crate) &'a Outgoing<M>);
+/// Formats a message in flight, or the end of a stream.
+pub(crate) struct OutgoingDisplay<'a, M>(pub(crate) &'a Outgoing<M>);
 
-impl<M: Display> Display for Flying<'_, M> {
+impl<M: Display> Display for OutgoingDisplay<'_, M> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.0 {
             Outgoing::Message(message) => message.fmt(f),
@@ -47,7 +49,7 @@ pub(crate) fn show(effect: &Effect<AnyReplica>) -> Option<String> {
         }
         Effect::SetTimer { .. } | Effect::CancelTimer(_) => return None,
         Effect::Commit(entries) => {
-            format!("commit {}", joined(entries.iter().map(|entry| Shown(entry).to_string())))
+            format!("commit {}", joined(entries.iter().map(|entry| EntryDisplay(entry).to_string())))
         }
         Effect::Proposed { request, mark } => format!("{request} proposed at {mark}"),
         Effect::ReadAt { request, index } => format!("{request} reads at {index}"),

@@ -6,27 +6,27 @@ pub(super) fn prefix(pattern: &[u8]) -> Vec<u8> {
     loop {
         match rest {
             [] | [b'*' | b'?' | b'[', ..] => return prefix,
-            [b'\\', byte, behind @ ..] | [byte, behind @ ..] => {
+            [b'\\', byte, tail @ ..] | [byte, tail @ ..] => {
                 prefix.push(*byte);
-                rest = behind;
+                rest = tail;
             }
         }
     }
 }
 
-/// Takes time of at most the product of the lengths: only the last `*` is ever tried again.
+/// Whether the key matches. Only the last `*` backtracks, so the time is at most the product of both lengths.
 pub(super) fn matches(mut pattern: &[u8], mut key: &[u8]) -> bool {
     let mut retry = None;
     loop {
-        if let [b'*', behind @ ..] = pattern {
-            (pattern, retry) = (behind, Some((behind, key)));
+        if let [b'*', tail @ ..] = pattern {
+            (pattern, retry) = (tail, Some((tail, key)));
             continue;
         }
         let Some((byte, rest)) = key.split_first() else { return pattern.is_empty() };
-        match (step(pattern, *byte), retry) {
-            (Some(behind), _) => (pattern, key) = (behind, rest),
-            (None, Some((behind, [_, later @ ..]))) => {
-                (pattern, key, retry) = (behind, later, Some((behind, later)));
+        match (match_byte(pattern, *byte), retry) {
+            (Some(tail), _) => (pattern, key) = (tail, rest),
+            (None, Some((tail, [_, later @ ..]))) => {
+                (pattern, key, retry) = (tail, later, Some((tail, later)));
             }
             (None, _) => return false,
         }
@@ -34,27 +34,27 @@ pub(super) fn matches(mut pattern: &[u8], mut key: &[u8]) -> bool {
 }
 
 /// The rest of the pattern, if its first element matches the byte.
-fn step(pattern: &[u8], byte: u8) -> Option<&[u8]> {
+fn match_byte(pattern: &[u8], byte: u8) -> Option<&[u8]> {
     let (is_negated, mut rest) = match pattern {
         [] => return None,
-        [b'?', behind @ ..] => return Some(behind),
+        [b'?', tail @ ..] => return Some(tail),
         [b'[', b'^', class @ ..] => (true, class),
         [b'[', class @ ..] => (false, class),
-        [b'\\', literal, behind @ ..] | [literal, behind @ ..] => {
-            return (*literal == byte).then_some(behind);
+        [b'\\', literal, tail @ ..] | [literal, tail @ ..] => {
+            return (*literal == byte).then_some(tail);
         }
     };
     let mut is_in = false;
     loop {
-        let (low, high, behind) = match rest {
+        let (low, high, tail) = match rest {
             [] => return (is_in != is_negated).then_some(rest),
-            [b']', behind @ ..] => return (is_in != is_negated).then_some(behind),
-            [b'\\', one, behind @ ..] => (one, one, behind),
-            [from, b'-', to, behind @ ..] => (from.min(to), from.max(to), behind),
-            [one, behind @ ..] => (one, one, behind),
+            [b']', tail @ ..] => return (is_in != is_negated).then_some(tail),
+            [b'\\', one, tail @ ..] => (one, one, tail),
+            [from, b'-', to, tail @ ..] => (from.min(to), from.max(to), tail),
+            [one, tail @ ..] => (one, one, tail),
         };
         is_in |= (*low..=*high).contains(&byte);
-        rest = behind;
+        rest = tail;
     }
 }
 
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_match_as_redis_documents() {
+    fn glob_patterns_match_redis_documentation() {
         for (pattern, matching, others) in [
             ("h?llo", "hello hallo", "hllo heello"),
             ("h*llo", "hllo heeeello hllollo", "hell hellos"),
@@ -74,10 +74,13 @@ mod tests {
             ("*a*a*a*a*a*a*a*a*a*b", "aaaaaaaaab", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"),
         ] {
             for key in matching.split(' ').map(str::as_bytes) {
-                assert!(matches(pattern.as_bytes(), key), "{pattern} {key:?}");
+                assert!(matches(pattern.as_bytes(), key), "{pattern} should match {key:?}");
                 assert!(key.starts_with(&prefix(pattern.as_bytes())));
             }
-            assert!(!others.split(' ').any(|key| matches(pattern.as_bytes(), key.as_bytes())), "{pattern}");
+            assert!(
+                !others.split(' ').any(|key| matches(pattern.as_bytes(), key.as_bytes())),
+                "{pattern} should match none of: {others}"
+            );
         }
         assert_eq!(prefix(b"a\\*b*c"), b"a*b");
     }

@@ -1,32 +1,32 @@
 //! `INFO`: sections of `field:value` lines.
 
-use crate::clients::Front;
+use crate::clients::Frontend;
 
-/// Clients choose their features by `redis_version`. This one brought `HELLO` and RESP3.
+/// Clients choose their features by `redis_version`. This version introduced `HELLO` and RESP3.
 pub(super) const REDIS_VERSION: &str = "6.0.0";
 
 /// What Redis calls this node's role.
-fn role(front: &Front) -> &'static str {
-    let leads = front.station.leader().is_some_and(|(leader, _)| leader == front.station.world.me);
+fn role(frontend: &Frontend) -> &'static str {
+    let leads = frontend.node.leader().is_some_and(|(leader, _)| leader == frontend.node.env.me);
     if leads { "master" } else { "slave" }
 }
 
-pub(super) async fn info(front: &Front, wanted: &[&[u8]]) -> String {
-    let (station, world) = (&front.station, &front.station.world);
-    let identity = station.identity.lock().await.clone();
-    let view = station.view();
+pub(super) async fn info(frontend: &Frontend, wanted: &[&[u8]]) -> String {
+    let (node, env) = (&frontend.node, &frontend.node.env);
+    let identity = node.identity.lock().await.clone();
+    let view = node.view();
     let none = || "none".to_owned();
     let mut cluster = vec![
-        format!("role:{}", role(front)),
-        format!("node:{}", world.me),
+        format!("role:{}", role(frontend)),
+        format!("node:{}", env.me),
         format!("state:{}", view.map_or_else(none, |view| view.role.to_string())),
-        format!("leader:{}", station.leader().map_or_else(none, |(leader, _)| leader.to_string())),
+        format!("leader:{}", node.leader().map_or_else(none, |(leader, _)| leader.to_string())),
         format!("epoch:{}", view.map_or(0, |view| view.epoch.0)),
         format!("commit_index:{}", view.map_or(0, |view| view.commit.0)),
-        format!("applied_index:{}", station.watch.applied.get()),
-        format!("snapshots_installed:{}", station.replica.stats().snapshots_installed),
+        format!("applied_index:{}", node.observer.applied.get()),
+        format!("snapshots_installed:{}", node.replica.stats().snapshots_installed),
     ];
-    cluster.extend(world.peers().map(|peer| match world.link(peer).version.get() {
+    cluster.extend(env.peers().map(|peer| match env.link(peer).version.get() {
         Some(version) => format!("peer_{peer}:connected,wire={version}"),
         None => format!("peer_{peer}:disconnected"),
     }));
@@ -35,13 +35,13 @@ pub(super) async fn info(front: &Front, wanted: &[&[u8]]) -> String {
         format!("redis_version:{REDIS_VERSION}"),
         "redis_mode:standalone".to_owned(),
         format!("process_id:{}", std::process::id()),
-        format!("uptime_in_seconds:{}", world.started.elapsed().as_secs()),
+        format!("uptime_in_seconds:{}", env.started.elapsed().as_secs()),
         format!("protocol:{}", identity.protocol),
         format!("engine:{}", identity.engine),
     ];
     let clients = vec![
-        format!("connected_clients:{}", front.clients.get()),
-        format!("maxclients:{}", front.max_clients),
+        format!("connected_clients:{}", frontend.clients.get()),
+        format!("maxclients:{}", frontend.max_clients),
     ];
     let is_named = |name: &str| wanted.iter().any(|word| word.eq_ignore_ascii_case(name.as_bytes()));
     let is_all = wanted.is_empty() || ["all", "default", "everything"].into_iter().any(is_named);

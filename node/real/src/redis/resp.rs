@@ -8,7 +8,7 @@ use std::io::Write;
 
 use contract::Bytes;
 
-use crate::room::OWN_BYTES;
+use crate::memory::OWN_BYTES;
 
 /// The longest request.
 pub(crate) const REQUEST_BYTES_MAX: usize = 4 << 20;
@@ -18,7 +18,7 @@ const WORDS_MAX: usize = 16_384;
 const LENGTH_BYTES_MAX: usize = 24;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Parsed<'a> {
+pub(crate) enum ParseOutcome<'a> {
     /// The words of a command, and the bytes that it took.
     Command(Vec<&'a [u8]>, usize),
     /// The request is incomplete. It is longer than the input so far, and no longer than this.
@@ -26,7 +26,7 @@ pub(crate) enum Parsed<'a> {
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Malformed {
+pub(crate) enum ParseError {
     #[error("invalid multibulk length; at most {WORDS_MAX} arguments are allowed")]
     Count,
     #[error("invalid bulk length")]
@@ -44,46 +44,46 @@ pub(crate) enum Malformed {
 }
 
 /// Parses the first request.
-pub(crate) fn parse(input: &[u8]) -> Result<Parsed<'_>, Malformed> {
+pub(crate) fn parse(input: &[u8]) -> Result<ParseOutcome<'_>, ParseError> {
     match if input.first() == Some(&b'*') { array(input)? } else { inline(input)? } {
-        Parsed::Partial { at_most } if input.len() >= at_most => Err(Malformed::TooLong),
+        ParseOutcome::Partial { at_most } if input.len() >= at_most => Err(ParseError::TooLong),
         parsed => Ok(parsed),
     }
 }
 
-fn array(input: &[u8]) -> Result<Parsed<'_>, Malformed> {
-    let unknown = Ok(Parsed::Partial { at_most: REQUEST_BYTES_MAX });
-    let Some((count, mut at)) = length(input, 0).map_err(|_| Malformed::Count)? else { return unknown };
+fn array(input: &[u8]) -> Result<ParseOutcome<'_>, ParseError> {
+    let unknown = Ok(ParseOutcome::Partial { at_most: REQUEST_BYTES_MAX });
+    let Some((count, mut at)) = length(input, 0).map_err(|_| ParseError::Count)? else { return unknown };
     if count > WORDS_MAX {
-        return Err(Malformed::Count);
+        return Err(ParseError::Count);
     }
     let mut words = Vec::with_capacity(count.min(8));
     while words.len() < count {
         if let Some(other) = input.get(at).filter(|first| **first != b'$') {
-            return Err(Malformed::NoBulk(*other));
+            return Err(ParseError::NoBulk(*other));
         }
         let Some((bytes, start)) = length(input, at)? else { return unknown };
         at = start.saturating_add(bytes).saturating_add(2);
         if at > REQUEST_BYTES_MAX {
-            return Err(Malformed::TooLong);
+            return Err(ParseError::TooLong);
         }
         match input.get(start..at) {
-            Some(word) => words.push(word.strip_suffix(b"\r\n").ok_or(Malformed::Unterminated)?),
-            None if words.len() + 1 == count => return Ok(Parsed::Partial { at_most: at }),
+            Some(word) => words.push(word.strip_suffix(b"\r\n").ok_or(ParseError::Unterminated)?),
+            None if words.len() + 1 == count => return Ok(ParseOutcome::Partial { at_most: at }),
             None => return unknown,
         }
     }
-    Ok(Parsed::Command(words, at))
+    Ok(ParseOutcome::Command(words, at))
 }
 
-/// The number behind the type byte at `at`, and where its line ends.
-fn length(input: &[u8], at: usize) -> Result<Option<(usize, usize)>, Malformed> {
+/// The number after the type byte at `at`, and where its line ends.
+fn length(input: &[u8], at: usize) -> Result<Option<(usize, usize)>, ParseError> {
     let line = &input[at..input.len().min(at + LENGTH_BYTES_MAX)];
     let Some(end) = line.iter().position(|byte| *byte == b'\n') else {
-        return if line.len() < LENGTH_BYTES_MAX { Ok(None) } else { Err(Malformed::Length) };
+        return if line.len() < LENGTH_BYTES_MAX { Ok(None) } else { Err(ParseError::Length) };
     };
     let length = line[1..end].strip_suffix(b"\r").and_then(number).and_then(|it| it.try_into().ok());
-    Ok(Some((length.ok_or(Malformed::Length)?, at + end + 1)))
+    Ok(Some((length.ok_or(ParseError::Length)?, at + end + 1)))
 }
 
 /// Decimal digits and nothing else.
@@ -92,31 +92,35 @@ pub(crate) fn number(digits: &[u8]) -> Option<u64> {
 }
 
 /// A line of words, as typed into `telnet`. Quotes may enclose a word. Escapes are refused, not misread.
-fn inline(input: &[u8]) -> Result<Parsed<'_>, Malformed> {
+fn inline(input: &[u8]) -> Result<ParseOutcome<'_>, ParseError> {
     let Some(end) = input.iter().take(OWN_BYTES).position(|byte| *byte == b'\n') else {
         let is_short = input.len() < OWN_BYTES;
-        return if is_short { Ok(Parsed::Partial { at_most: OWN_BYTES }) } else { Err(Malformed::Inline) };
+        return if is_short {
+            Ok(ParseOutcome::Partial { at_most: OWN_BYTES })
+        } else {
+            Err(ParseError::Inline)
+        };
     };
     let (mut rest, mut words) = (input[..end].trim_ascii(), Vec::new());
     while let Some(first) = rest.first() {
-        let (word, behind) = if matches!(first, b'"' | b'\'') {
-            let length = rest[1..].iter().position(|byte| byte == first).ok_or(Malformed::Quotes)?;
-            let (word, behind) = (&rest[1..=length], &rest[length + 2..]);
-            if word.contains(&b'\\') || behind.first().is_some_and(|next| !next.is_ascii_whitespace()) {
-                return Err(Malformed::Quotes);
+        let (word, tail) = if matches!(first, b'"' | b'\'') {
+            let length = rest[1..].iter().position(|byte| byte == first).ok_or(ParseError::Quotes)?;
+            let (word, tail) = (&rest[1..=length], &rest[length + 2..]);
+            if word.contains(&b'\\') || tail.first().is_some_and(|next| !next.is_ascii_whitespace()) {
+                return Err(ParseError::Quotes);
             }
-            (word, behind)
+            (word, tail)
         } else {
             rest.split_at(rest.iter().position(u8::is_ascii_whitespace).unwrap_or(rest.len()))
         };
         words.push(word);
-        rest = behind.trim_ascii_start();
+        rest = tail.trim_ascii_start();
     }
-    Ok(Parsed::Command(words, end + 1))
+    Ok(ParseOutcome::Command(words, end + 1))
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Version {
+pub(crate) enum RespVersion {
     #[default]
     Two,
     Three,
@@ -143,9 +147,9 @@ impl Reply {
         Self::Error(text.as_ref().replace(char::is_control, " "))
     }
 
-    pub(crate) fn write(&self, version: Version, out: &mut Vec<u8>) {
+    pub(crate) fn write(&self, version: RespVersion, out: &mut Vec<u8>) {
         fn line(out: &mut Vec<u8>, kind: char, content: impl std::fmt::Display) {
-            write!(out, "{kind}{content}\r\n").expect("memory takes everything");
+            write!(out, "{kind}{content}\r\n").expect("writing to a Vec cannot fail");
         }
         fn string(out: &mut Vec<u8>, kind: char, bytes: &[u8]) {
             line(out, kind, bytes.len());
@@ -158,18 +162,18 @@ impl Reply {
             (Self::Error(text), _) => line(out, '-', text),
             (Self::Integer(number), _) => line(out, ':', number),
             (Self::Bulk(bytes), _) => string(out, '$', bytes),
-            (Self::Text(text), Version::Two) => string(out, '$', text.as_bytes()),
-            (Self::Text(text), Version::Three) => string(out, '=', format!("txt:{text}").as_bytes()),
-            (Self::Null, Version::Two) => line(out, '$', -1),
-            (Self::Null, Version::Three) => line(out, '_', ""),
+            (Self::Text(text), RespVersion::Two) => string(out, '$', text.as_bytes()),
+            (Self::Text(text), RespVersion::Three) => string(out, '=', format!("txt:{text}").as_bytes()),
+            (Self::Null, RespVersion::Two) => line(out, '$', -1),
+            (Self::Null, RespVersion::Three) => line(out, '_', ""),
             (Self::Array(items), _) => {
                 line(out, '*', items.len());
                 items.iter().for_each(|item| item.write(version, out));
             }
             (Self::Map(pairs), _) => {
                 match version {
-                    Version::Two => line(out, '*', 2 * pairs.len()),
-                    Version::Three => line(out, '%', pairs.len()),
+                    RespVersion::Two => line(out, '*', 2 * pairs.len()),
+                    RespVersion::Three => line(out, '%', pairs.len()),
                 }
                 for (key, value) in pairs {
                     string(out, '$', key.as_bytes());
@@ -185,49 +189,49 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_prefix_of_a_request_is_partial_with_room_for_the_rest() {
+    fn truncated_request_parses_as_partial_with_sufficient_bound() {
         let array = &b"*3\r\n$3\r\nSET\r\n$0\r\n\r\n$4\r\na\r\nb\r\n"[..];
         for (request, last) in [(array, &b"a\r\nb"[..]), (b" SET \"\"  'a b'\r\n", b"a b")] {
             for cut in 0..request.len() {
                 let parsed = parse(&request[..cut]);
                 assert!(
-                    matches!(parsed, Ok(Parsed::Partial { at_most }) if at_most >= request.len()),
-                    "{cut}"
+                    matches!(parsed, Ok(ParseOutcome::Partial { at_most }) if at_most >= request.len()),
+                    "the first {cut} bytes should parse as partial, with a bound that fits the request"
                 );
             }
             let words = vec![&b"SET"[..], b"", last];
-            assert_eq!(parse(&[request, b"*1"].concat()), Ok(Parsed::Command(words, request.len())));
+            assert_eq!(parse(&[request, b"*1"].concat()), Ok(ParseOutcome::Command(words, request.len())));
         }
     }
 
     #[test]
-    fn lengths_are_refused_before_their_bytes_arrive() {
+    fn malformed_and_oversized_requests_are_refused_early() {
         for (input, error) in [
-            (&b"*16385\r\n"[..], Malformed::Count),
-            (b"*-1\r\n", Malformed::Count),
-            (b"*1\r\n$4194305\r\n", Malformed::TooLong),
-            (b"*1\r\n$18446744073709551615\r\n", Malformed::TooLong),
-            (b"*1\r\n$18446744073709551616\r\n", Malformed::Length),
-            (b"*1\r\n$000000000000000000000000", Malformed::Length),
-            (b"*1\r\n*1\r\n", Malformed::NoBulk(b'*')),
-            (b"*1\r\n$1\r\nabc", Malformed::Unterminated),
-            (b"GET \"a\n", Malformed::Quotes),
-            (b"GET \"a\\n\"\n", Malformed::Quotes),
-            (&[b'a'; OWN_BYTES], Malformed::Inline),
+            (&b"*16385\r\n"[..], ParseError::Count),
+            (b"*-1\r\n", ParseError::Count),
+            (b"*1\r\n$4194305\r\n", ParseError::TooLong),
+            (b"*1\r\n$18446744073709551615\r\n", ParseError::TooLong),
+            (b"*1\r\n$18446744073709551616\r\n", ParseError::Length),
+            (b"*1\r\n$000000000000000000000000", ParseError::Length),
+            (b"*1\r\n*1\r\n", ParseError::NoBulk(b'*')),
+            (b"*1\r\n$1\r\nabc", ParseError::Unterminated),
+            (b"GET \"a\n", ParseError::Quotes),
+            (b"GET \"a\\n\"\n", ParseError::Quotes),
+            (&[b'a'; OWN_BYTES], ParseError::Inline),
         ] {
-            assert_eq!(parse(input), Err(error), "{}", input.escape_ascii());
+            assert_eq!(parse(input), Err(error), "wrong result for the input {}", input.escape_ascii());
         }
     }
 
     #[test]
-    fn no_input_makes_it_panic() {
+    fn parser_never_panics_on_random_input() {
         let mut random = fastrand::Rng::with_seed(1);
         let pieces: [&[u8]; 10] =
             [b"*", b"$", b"1", b"2", b"\r\n", b"\n", b"\"", b" ", b"ab", b"*2\r\n$1\r\n"];
         for _ in 0..100_000 {
             let input: Vec<u8> =
                 (0..random.u8(..12)).flat_map(|_| pieces[random.usize(..10)]).copied().collect();
-            if let Ok(Parsed::Command(_, used)) = parse(&input) {
+            if let Ok(ParseOutcome::Command(_, used)) = parse(&input) {
                 assert!((1..=input.len()).contains(&used));
             }
         }

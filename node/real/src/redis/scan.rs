@@ -1,6 +1,6 @@
 //! `SCAN`: keys in ascending order, a page at a time.
 //!
-//! Clients read a cursor as a number, but a place among ordered keys is a key. So a node remembers its latest cursors.
+//! Clients read a cursor as a number, but a position among ordered keys is a key. So a node remembers its latest cursors.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -9,20 +9,21 @@ use contract::Bytes;
 use protocols::multi::{Step, Stepped};
 
 use super::resp::{Reply, number};
-use super::{Answer, glob, run, syntax};
-use crate::clients::Front;
+use super::{CommandResult, glob, run, syntax};
+use crate::clients::Frontend;
 
 const CURSORS_MAX: usize = 4096;
-/// The default is that of Redis. A page of the longest keys must fit an answer.
+/// The default and the largest `COUNT`. The default is that of Redis. A page of the longest keys must fit a reply.
 const COUNT: (u64, u64) = (10, 1000);
-/// Matching takes time of the pattern's length times the key's.
+/// Limits the time of a match, which is proportional to the pattern's length times the key's.
 const PATTERN_BYTES_MAX: usize = 256;
 
 /// The number of the oldest cursor, and the next key of each.
-pub(crate) struct Cursors(RefCell<(u64, VecDeque<Bytes>)>);
+pub(crate) struct ScanCursors(RefCell<(u64, VecDeque<Bytes>)>);
 
-impl Cursors {
-    /// The first number is random, so that a cursor of another node or start is refused. JavaScript holds 53 bits.
+impl ScanCursors {
+    /// The first number is random, so that a cursor from another node or an earlier start is refused.
+    /// It stays below 2^53, which JavaScript clients can represent.
     pub(crate) fn new() -> Self {
         Self(RefCell::new((fastrand::u64(1..1 << 52), VecDeque::new())))
     }
@@ -43,7 +44,7 @@ impl Cursors {
     }
 }
 
-pub(super) async fn scan(front: &Front, cursor: &[u8], options: &[&[u8]]) -> Answer {
+pub(super) async fn scan(frontend: &Frontend, cursor: &[u8], options: &[&[u8]]) -> CommandResult {
     let (mut pattern, mut count, mut is_wanted) = (&b"*"[..], COUNT.0, true);
     for option in options.chunks(2) {
         match (&option[0].to_ascii_uppercase()[..], option.get(1)) {
@@ -59,17 +60,17 @@ pub(super) async fn scan(front: &Front, cursor: &[u8], options: &[&[u8]]) -> Ans
     let (prefix, count) = (Bytes::from(glob::prefix(pattern)), count.min(COUNT.1));
     let from = match number(cursor) {
         Some(0) => Some(Bytes::empty()),
-        cursor => cursor.and_then(|cursor| front.cursors.get(cursor)),
+        cursor => cursor.and_then(|cursor| frontend.cursors.get(cursor)),
     };
     let from =
         from.ok_or_else(|| Reply::error("ERR invalid cursor; start again at 0, and stay on one node"))?;
     let page = Step::Keys { from: from.max(prefix.clone()), limit: count as u32 + 1 };
-    let Some(Stepped::Keys(mut keys)) = run(front, vec![page]).await?.pop() else {
-        unreachable!("a page is answered with keys");
+    let Some(Stepped::Keys(mut keys)) = run(frontend, vec![page]).await?.pop() else {
+        unreachable!("Step::Keys must be answered with Stepped::Keys");
     };
     keys.retain(|key| is_wanted && key.starts_with(&prefix));
     let next = if keys.len() as u64 > count { keys.pop() } else { None };
-    let cursor = next.map_or(0, |next| front.cursors.add(next));
+    let cursor = next.map_or(0, |next| frontend.cursors.add(next));
     let mut matching = Vec::new();
     for key in keys {
         tokio::task::coop::consume_budget().await;

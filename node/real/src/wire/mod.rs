@@ -12,7 +12,7 @@ pub(crate) const VERSIONS: (u32, u32) = (1, 1);
 pub(crate) const HEADER_BYTES: usize = 8;
 /// The longest payload of a greeting.
 pub(crate) const GREETING_BYTES_MAX: usize = 4 << 10;
-/// The longest payload after it. A view change of VR sends a whole log.
+/// The longest payload of any later frame. A view change of VR sends a whole log.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 256 << 20;
 
 /// The first frame in each direction. It is JSON in every version, so that any two builds can refuse each other.
@@ -75,16 +75,18 @@ pub(crate) fn push(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) -> Resul
     Ok(())
 }
 
-/// The length of the payload behind a header.
-pub(crate) fn length(header: &[u8; HEADER_BYTES], most: usize) -> Result<usize, WireError> {
-    let length = u32::from_le_bytes(*header.first_chunk().expect("it has eight bytes")) as usize;
-    if length > most { Err(WireError::TooLong(length)) } else { Ok(length) }
+/// The length of the payload after a header.
+pub(crate) fn length(header: &[u8; HEADER_BYTES], max_bytes: usize) -> Result<usize, WireError> {
+    let length =
+        u32::from_le_bytes(*header.first_chunk().expect("a frame header begins with a four-byte length"))
+            as usize;
+    if length > max_bytes { Err(WireError::TooLong(length)) } else { Ok(length) }
 }
 
 /// The payload of the first frame, once all of it is there.
-pub(crate) fn payload(bytes: &[u8], most: usize) -> Result<Option<&[u8]>, WireError> {
+pub(crate) fn payload(bytes: &[u8], max_bytes: usize) -> Result<Option<&[u8]>, WireError> {
     let Some((header, rest)) = bytes.split_first_chunk() else { return Ok(None) };
-    let Some(payload) = rest.get(..length(header, most)?) else { return Ok(None) };
+    let Some(payload) = rest.get(..length(header, max_bytes)?) else { return Ok(None) };
     let is_intact = header[4..] == checksum((payload.len() as u32).to_le_bytes(), payload);
     if is_intact { Ok(Some(payload)) } else { Err(WireError::Checksum) }
 }

@@ -12,7 +12,7 @@ fn hello(versions: (u32, u32), from: u16, to: u16) -> Hello {
 }
 
 #[test]
-fn both_sides_choose_the_newest_common_version() {
+fn handshake_picks_newest_common_version() {
     for (ours, theirs, version) in
         [((1, 1), (1, 2), Some(1)), ((1, 3), (2, 4), Some(3)), ((1, 1), (2, 3), None), ((2, 2), (1, 1), None)]
     {
@@ -22,7 +22,7 @@ fn both_sides_choose_the_newest_common_version() {
 }
 
 #[test]
-fn a_stranger_is_refused_with_the_reason() {
+fn handshake_refuses_mismatched_peer_with_reason() {
     let (ours, peer) = (hello(VERSIONS, 1, 2), hello(VERSIONS, 2, 1));
     for (stranger, why) in [
         (
@@ -33,26 +33,29 @@ fn a_stranger_is_refused_with_the_reason() {
         (Hello { nodes: 5, ..peer.clone() }, "node count"),
         (Hello { to: NodeId(3), ..peer.clone() }, "n2 expected n3 and met n1"),
     ] {
-        assert!(ours.agree(&stranger).is_err_and(|said| said.contains(why)), "{why}");
+        assert!(
+            ours.agree(&stranger).is_err_and(|said| said.contains(why)),
+            "the refusal should mention `{why}`"
+        );
     }
 }
 
 #[test]
-fn no_damaged_or_partial_frame_is_delivered() {
+fn corrupt_or_partial_frames_are_not_delivered() {
     let mut frame = Vec::new();
-    push(&mut frame, |out| out.extend(b"payload")).expect("it is short");
+    push(&mut frame, |out| out.extend(b"payload")).expect("the test payload should fit the size limit");
     assert_eq!(payload(&frame, 7), Ok(Some(&b"payload"[..])));
     assert_eq!(payload(&frame[..HEADER_BYTES], 6), Err(WireError::TooLong(7)));
     assert!((0..frame.len()).all(|cut| payload(&frame[..cut], 7) == Ok(None)));
     for bit in 0..frame.len() * 8 {
         let mut damaged = [&frame[..], &[0; 200]].concat();
         damaged[bit / 8] ^= 1 << (bit % 8);
-        assert!(payload(&damaged, 200).is_err(), "bit {bit}");
+        assert!(payload(&damaged, 200).is_err(), "flipping bit {bit} was not detected");
     }
     assert_eq!(
         Frame::read(&[0, 0], ProtocolKind::Raft).err(),
         Some(WireError::Undecodable),
-        "bytes are left over"
+        "a frame with trailing bytes should be refused"
     );
 }
 
@@ -85,7 +88,7 @@ fn messages(protocol: ProtocolKind) -> String {
 
 /// Other builds rely on these bytes. If they must change, that is a new version beside this one.
 #[test]
-fn version_1_keeps_its_bytes() {
+fn wire_version_1_matches_golden_bytes() {
     let (key, value) = (contract::Bytes::from("k"), contract::Bytes::from("v"));
     let steps = [
         Op::Get { key: key.clone() },
@@ -116,7 +119,7 @@ fn version_1_keeps_its_bytes() {
     }
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/wire-1.txt");
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        std::fs::write(path, &text).expect("it can be written");
+        std::fs::write(path, &text).expect("tests/wire-1.txt should be writable");
     }
-    assert_eq!(text, std::fs::read_to_string(path).expect("it is there"));
+    assert_eq!(text, std::fs::read_to_string(path).expect("tests/wire-1.txt should be readable"));
 }

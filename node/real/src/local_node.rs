@@ -11,29 +11,29 @@ use protocols::multi::{Multi, Outcome};
 use storage::StdFs;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::env::RealEnv;
 use crate::identity::Identity;
+use crate::observer::ReplicaObserver;
 use crate::replica::{GROUP, ReplicaServer};
 use crate::sessions::owner;
-use crate::watch::Watch;
 use crate::wire::{Frame, WireError};
-use crate::world::World;
 
 /// How long a client waits for an answer.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
-/// How often a request that waits looks for a new leader.
-const LOOK: Duration = Duration::from_millis(25);
+pub(crate) const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a waiting request checks for a new leader.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(25);
 /// The wait after a rejection.
-const PAUSE: Duration = Duration::from_millis(5);
+const RETRY_DELAY: Duration = Duration::from_millis(5);
 /// A request to another node may be lost, so it is sent again after this time.
-const RESEND: Duration = Duration::from_millis(500);
+const RESEND_TIMEOUT: Duration = Duration::from_millis(500);
 
-pub(crate) struct Station {
-    pub(crate) world: World,
+pub(crate) struct LocalNode {
+    pub(crate) env: RealEnv,
     pub(crate) replica: ReplicaServer,
     /// Decodes the messages of peers.
     pub(crate) protocol: ProtocolKind,
     pub(crate) channel: Channel,
-    pub(crate) watch: Rc<Watch>,
+    pub(crate) observer: Rc<ReplicaObserver>,
     pub(crate) fs: StdFs,
     /// Locked while it is written.
     pub(crate) identity: Mutex<Identity>,
@@ -41,20 +41,20 @@ pub(crate) struct Station {
     pub(crate) refusals: RefCell<Vec<String>>,
 }
 
-impl Station {
+impl LocalNode {
     /// Fires the timers that are due. This precedes all input, so that a lease ends even if the process was stopped.
     pub(crate) fn fire_timers(&self) {
         let now = Instant::now();
-        while let Some(timer) = self.world.timers.take_due(now) {
+        while let Some(timer) = self.env.timers.take_due(now) {
             self.replica.on_timer(timer);
         }
     }
 
     pub(crate) fn on_frame(&self, from: NodeId, payload: &[u8]) -> Result<(), WireError> {
-        let generation = self.world.link(from).generation();
+        let generation = self.env.link(from).generation();
         self.fire_timers();
-        // A timer may have ended the stream that this frame belongs to.
-        if self.world.link(from).generation() != generation {
+        // Drop the frame if one of the timers closed the stream that it arrived on.
+        if self.env.link(from).generation() != generation {
             return Ok(());
         }
         match Frame::read(payload, self.protocol)? {
@@ -65,9 +65,9 @@ impl Station {
             Frame::Request(request) if owner(request.client) == from && request.seq > 0 => {
                 self.on_request(request)
             }
-            // A peer may only use its own sessions, and sequence numbers start above 0.
+            // A peer may only use its own sessions, and sequence numbers are never 0.
             Frame::Request(_) => return Err(WireError::Undecodable),
-            Frame::Response(client, response) => self.world.sessions.answer(client, response),
+            Frame::Response(client, response) => self.env.sessions.answer(client, response),
         }
         Ok(())
     }
@@ -79,7 +79,7 @@ impl Station {
     /// Reports to the replica that frames to a peer were lost, if any were since the last call.
     pub(crate) fn report_loss(&self, peer: NodeId) {
         // A protocol on datagrams tolerates lost messages, so only a protocol on streams is notified.
-        if self.world.link(peer).take_loss() && self.channel == Channel::Stream {
+        if self.env.link(peer).take_loss() && self.channel == Channel::Stream {
             self.replica.on_disconnect(peer, StreamId::from(GROUP));
         }
     }
@@ -92,30 +92,30 @@ impl Station {
     /// The leader as far as this node knows, and its epoch.
     pub(crate) fn leader(&self) -> Option<(NodeId, Epoch)> {
         let view = self.view()?;
-        let leader = if view.role == Role::Leader { Some(self.world.me) } else { view.leader };
+        let leader = if view.role == Role::Leader { Some(self.env.me) } else { view.leader };
         Some((leader?, view.epoch))
     }
 
-    /// Has the leader run a command, at most once. `None` if there was no answer in time; it may still take effect.
+    /// Sends a command to the leader, which runs it at most once. `None` on a timeout; the command may still take effect.
     pub(crate) async fn call(&self, multi: Multi) -> Option<Outcome> {
         let mut now = Instant::now();
-        let deadline = now + PATIENCE;
-        let session = timeout_at(deadline, self.world.sessions.take()).await.ok()?;
-        let mut asked = None;
+        let deadline = now + COMMAND_TIMEOUT;
+        let session = timeout_at(deadline, self.env.sessions.take()).await.ok()?;
+        let mut last_sent = None;
         while now < deadline {
             self.fire_timers();
             if let Some(leader) = self.leader() {
-                let is_lost = |at| leader.0 != self.world.me && now > at + RESEND;
-                if asked.is_none_or(|(before, at)| before != leader || is_lost(at)) {
-                    self.ask(leader.0, session.request(multi.clone()));
-                    asked = Some((leader, now));
+                let is_lost = |at| leader.0 != self.env.me && now > at + RESEND_TIMEOUT;
+                if last_sent.is_none_or(|(before, at)| before != leader || is_lost(at)) {
+                    self.send_request(leader.0, session.request(multi.clone()));
+                    last_sent = Some((leader, now));
                 }
             }
-            match timeout(LOOK, session.answer()).await {
+            match timeout(LEADER_CHECK_INTERVAL, session.answer()).await {
                 Ok(Ok(outcome)) => return Some(outcome),
                 Ok(Err(_)) => {
-                    asked = None;
-                    sleep(PAUSE).await;
+                    last_sent = None;
+                    sleep(RETRY_DELAY).await;
                 }
                 Err(_) => {}
             }
@@ -124,11 +124,11 @@ impl Station {
         None
     }
 
-    fn ask(&self, leader: NodeId, request: Request<Multi>) {
-        if leader == self.world.me {
+    fn send_request(&self, leader: NodeId, request: Request<Multi>) {
+        if leader == self.env.me {
             self.on_request(request);
         } else {
-            self.world.link(leader).send(leader, &Frame::Request(request));
+            self.env.link(leader).send(leader, &Frame::Request(request));
         }
     }
 }

@@ -1,8 +1,8 @@
-//! The safety laws, named after the monitors of simulated runs.
+//! The invariants, named after the monitors of simulated runs.
 //!
-//! Every transition is checked, and a state that breaks a law has no successors. The state holds only the history that
-//! the laws need: each epoch's leader and every committed entry. All other checks use the states before and after the
-//! transition, so irrelevant history never distinguishes two states.
+//! Every transition is checked, and a state that breaks an invariant has no successors. The state holds only the
+//! history that the invariants need: each epoch's leader and every committed entry. All other checks use the states
+//! before and after the transition, so irrelevant history never distinguishes two states.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use contract::{
 use protocols::KvService;
 
 use crate::node::Output;
-use crate::state::Site;
+use crate::state::NodeState;
 
 /// A safety property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Law {
+pub(crate) enum Invariant {
     /// At most one leader per epoch (Raft §5.2).
     OneLeader,
     /// An index and an epoch identify one entry and one prefix (Raft §5.3), in the logs as they stand.
@@ -31,7 +31,7 @@ pub(crate) enum Law {
     PromisesKept,
     /// The commit index and the epoch never fall while a node is up.
     CommitMonotonic,
-    /// No node receives input that contradicts a law of the protocol.
+    /// No node receives input that contradicts an invariant of the protocol.
     ProtocolLaws,
     /// Clients see one copy of the service.
     Linearizable,
@@ -39,7 +39,7 @@ pub(crate) enum Law {
     Asserts,
 }
 
-impl Law {
+impl Invariant {
     pub(crate) const ALL: [Self; 9] = [
         Self::OneLeader,
         Self::LogMatching,
@@ -67,26 +67,26 @@ impl Law {
     }
 }
 
-/// A law that was broken, and how.
+/// A violated invariant, with a description of the violation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Broken {
-    pub(crate) law: Law,
+pub(crate) struct Violation {
+    pub(crate) invariant: Invariant,
     pub(crate) message: Arc<str>,
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.law.name(), self.message)
+        write!(f, "{}: {}", self.invariant.name(), self.message)
     }
 }
 
-pub(crate) fn broken(law: Law, message: impl AsRef<str>) -> Broken {
-    Broken { law, message: message.as_ref().into() }
+pub(crate) fn violation(invariant: Invariant, message: impl AsRef<str>) -> Violation {
+    Violation { invariant, message: message.as_ref().into() }
 }
 
-/// The history that the laws need.
+/// The history that the invariants need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Past {
+pub(crate) struct InvariantHistory {
     /// In order of epochs.
     leaders: Vec<(Epoch, NodeId)>,
     /// The committed entries from index 1, each with the epoch of the node that committed it first.
@@ -107,9 +107,9 @@ impl Log {
         let mut log = Self::default();
         for record in records {
             if let Some(start) = record.log_start() {
-                // A log that lacks the start entry is discarded whole.
+                // If the log lacks the new start entry, its entries are stale or conflicting, so drop them all.
                 match log.entries.iter().position(|entry| entry.mark == start) {
-                    Some(place) => drop(log.entries.drain(..=place)),
+                    Some(index) => drop(log.entries.drain(..=index)),
                     None => log.entries.clear(),
                 }
                 log.start = start.index;
@@ -133,13 +133,13 @@ impl Log {
 
 /// The promises and accepted values in a node's journal.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Acceptor {
+pub(crate) struct AcceptorState {
     accepted: Vec<(Mark, Payload)>,
     /// A promise, and a lower ballot that the node promised or accepted after it.
-    went_back: Option<(Epoch, Epoch)>,
+    broken_promise: Option<(Epoch, Epoch)>,
 }
 
-impl Acceptor {
+impl AcceptorState {
     /// Rebuilds the acceptor from records. The oldest may have been purged.
     pub(crate) fn of<'a, Rec: JournalRecord + 'a>(records: impl Iterator<Item = &'a Rec>) -> Self {
         let (mut acceptor, mut promised) = (Self::default(), Epoch::ZERO);
@@ -147,7 +147,7 @@ impl Acceptor {
             let ballots = [record.promised(), record.accepted().map(|mark| mark.epoch)];
             for ballot in ballots.into_iter().flatten() {
                 if ballot < promised {
-                    acceptor.went_back.get_or_insert((promised, ballot));
+                    acceptor.broken_promise.get_or_insert((promised, ballot));
                 }
                 promised = ballot;
             }
@@ -164,91 +164,109 @@ fn same(log: LogShape, one: &Entry, other: &Entry) -> bool {
     one.payload == other.payload && (one.mark == other.mark || log != LogShape::Chain)
 }
 
-impl Past {
+impl InvariantHistory {
     /// How many epochs had a leader.
-    pub(crate) fn reigns(&self) -> usize {
+    pub(crate) fn leader_count(&self) -> usize {
         self.leaders.len()
     }
 
     /// Whether a node's output holds anything to check and record.
-    pub(crate) fn concerns<R: Replica>(out: &Output<R>) -> bool {
-        !(out.steps.is_empty() && out.committed.is_empty() && out.installed.is_none())
+    pub(crate) fn is_affected_by<R: Replica>(out: &Output<R>) -> bool {
+        !(out.view_changes.is_empty() && out.committed.is_empty() && out.installed.is_none())
     }
 
-    /// Checks a node's output against the laws and records it.
-    pub(crate) fn look<R: Replica>(
+    /// Checks a node's output against the invariants and records it.
+    pub(crate) fn check_output<R: Replica>(
         &mut self,
         protocol: &Profile<R::Timer>,
         me: NodeId,
-        site: &Site<R>,
+        node_state: &NodeState<R>,
         out: &Output<R>,
-    ) -> Option<Broken> {
+    ) -> Option<Violation> {
         let log = protocol.log;
-        // An in-memory log, such as VR's, has no journal to check.
-        let journal = (log == LogShape::Chain && protocol.failures.stable_storage).then_some(&site.log);
-        // Leaders are checked first, against the entries committed before this step.
-        let led = out.steps.iter().find_map(|(before, after)| self.step(me, before, after, journal));
-        let committed = out.committed.iter().find_map(|entry| self.commit(log, me, entry, site.view.epoch));
-        let installed = out.installed.iter().flatten().find_map(|entry| self.install(log, me, entry));
+        // Leader completeness is checked against the journal, so skip it for an in-memory log such as VR's.
+        let journal = (log == LogShape::Chain && protocol.failures.stable_storage).then_some(&node_state.log);
+        // Check a new leader first: it must hold only the entries that were committed before this step.
+        let led = out
+            .view_changes
+            .iter()
+            .find_map(|(before, after)| self.check_view_change(me, before, after, journal));
+        let committed =
+            out.committed.iter().find_map(|entry| self.check_commit(log, me, entry, node_state.view.epoch));
+        let installed = out.installed.iter().flatten().find_map(|entry| self.check_install(log, me, entry));
         led.or(committed).or(installed)
     }
 
-    fn step(&mut self, me: NodeId, before: &View, after: &View, journal: Option<&Log>) -> Option<Broken> {
+    fn check_view_change(
+        &mut self,
+        me: NodeId,
+        before: &View,
+        after: &View,
+        journal: Option<&Log>,
+    ) -> Option<Violation> {
         if let Some(law) = after.broken {
-            return Some(broken(Law::ProtocolLaws, format!("{me} received input that violates {law}")));
+            return Some(violation(
+                Invariant::ProtocolLaws,
+                format!("{me} received input that violates {law}"),
+            ));
         }
         if after.commit < before.commit {
             let (from, to) = (before.commit, after.commit);
             let message = format!("the commit index of {me} went back from {from} to {to}");
-            return Some(broken(Law::CommitMonotonic, message));
+            return Some(violation(Invariant::CommitMonotonic, message));
         }
         if after.epoch < before.epoch {
             let (from, to) = (before.epoch, after.epoch);
-            return Some(broken(
-                Law::CommitMonotonic,
+            return Some(violation(
+                Invariant::CommitMonotonic,
                 format!("the term of {me} went back from {from} to {to}"),
             ));
         }
         let elected = before.role != Role::Leader || before.epoch != after.epoch;
-        if after.role == Role::Leader && elected { self.elect(me, after.epoch, journal) } else { None }
+        if after.role == Role::Leader && elected {
+            self.check_election(me, after.epoch, journal)
+        } else {
+            None
+        }
     }
 
-    fn elect(&mut self, me: NodeId, epoch: Epoch, journal: Option<&Log>) -> Option<Broken> {
+    fn check_election(&mut self, me: NodeId, epoch: Epoch, journal: Option<&Log>) -> Option<Violation> {
         match self.leaders.binary_search_by_key(&epoch, |(epoch, _)| *epoch) {
-            Ok(place) if self.leaders[place].1 != me => {
-                let other = self.leaders[place].1;
+            Ok(index) if self.leaders[index].1 != me => {
+                let other = self.leaders[index].1;
                 let message = format!("{me} became leader of {epoch}, which {other} already led");
-                return Some(broken(Law::OneLeader, message));
+                return Some(violation(Invariant::OneLeader, message));
             }
             Ok(_) => {}
-            Err(place) => self.leaders.insert(place, (epoch, me)),
+            Err(index) => self.leaders.insert(index, (epoch, me)),
         }
         let log = journal?;
-        let lacks = |(entry, said): &&(Entry, Epoch)| {
-            *said < epoch && entry.mark.index > log.start && !log.entries.contains(entry)
+        let lacks = |(entry, commit_epoch): &&(Entry, Epoch)| {
+            *commit_epoch < epoch && entry.mark.index > log.start && !log.entries.contains(entry)
         };
         let (entry, _) = self.committed.iter().find(lacks)?;
         let message = format!("{me} became leader of {epoch} without the committed entry {}", entry.mark);
-        Some(broken(Law::LeaderCompleteness, message))
+        Some(violation(Invariant::LeaderCompleteness, message))
     }
 
-    fn commit(&mut self, log: LogShape, me: NodeId, entry: &Entry, epoch: Epoch) -> Option<Broken> {
-        let place = usize::try_from(entry.mark.index.0).expect("a log is short").checked_sub(1)?;
-        match self.committed.get(place) {
+    fn check_commit(&mut self, log: LogShape, me: NodeId, entry: &Entry, epoch: Epoch) -> Option<Violation> {
+        let index =
+            usize::try_from(entry.mark.index.0).expect("a log index should fit a usize").checked_sub(1)?;
+        match self.committed.get(index) {
             Some((known, _)) if same(log, known, entry) => None,
             Some((known, _)) => {
                 let message = format!(
                     "{me} took {} with {} for committed, where {} with {} was",
                     entry.mark,
-                    told(entry),
+                    describe_payload(entry),
                     known.mark,
-                    told(known)
+                    describe_payload(known)
                 );
-                Some(broken(Law::StateMachineSafety, message))
+                Some(violation(Invariant::StateMachineSafety, message))
             }
-            None if place > self.committed.len() => {
+            None if index > self.committed.len() => {
                 let message = format!("{me} took {} for committed before what stands before it", entry.mark);
-                Some(broken(Law::StateMachineSafety, message))
+                Some(violation(Invariant::StateMachineSafety, message))
             }
             None => {
                 self.committed.push((entry.clone(), epoch));
@@ -257,16 +275,16 @@ impl Past {
         }
     }
 
-    fn install(&self, log: LogShape, me: NodeId, entry: &Entry) -> Option<Broken> {
-        let place = usize::try_from(entry.mark.index.0).expect("a log is short") - 1;
-        let known = self.committed.get(place).is_some_and(|(known, _)| same(log, known, entry));
+    fn check_install(&self, log: LogShape, me: NodeId, entry: &Entry) -> Option<Violation> {
+        let index = usize::try_from(entry.mark.index.0).expect("a log index should fit a usize") - 1;
+        let known = self.committed.get(index).is_some_and(|(known, _)| same(log, known, entry));
         let message =
             || format!("{me} installed a snapshot with an entry {} that was not committed", entry.mark);
-        (!known).then(|| broken(Law::StateMachineSafety, message()))
+        (!known).then(|| violation(Invariant::StateMachineSafety, message()))
     }
 }
 
-fn told(entry: &Entry) -> String {
+fn describe_payload(entry: &Entry) -> String {
     match &entry.payload {
         Payload::Noop => "nothing in it".to_owned(),
         Payload::Command(command) => KvService::decode(&command.data).op.to_string(),
@@ -275,46 +293,56 @@ fn told(entry: &Entry) -> String {
 }
 
 /// Checks a node's current journal against all others.
-pub(crate) fn journals<R: Replica>(log: LogShape, me: NodeId, sites: &[Arc<Site<R>>]) -> Option<Broken> {
+pub(crate) fn check_journals<R: Replica>(
+    log: LogShape,
+    me: NodeId,
+    nodes: &[Arc<NodeState<R>>],
+) -> Option<Violation> {
     match log {
-        LogShape::Chain => log_matching(me, sites),
-        LogShape::Slots => promises_kept(me, sites),
+        LogShape::Chain => log_matching(me, nodes),
+        LogShape::Slots => promises_kept(me, nodes),
         LogShape::None => None,
     }
 }
 
 /// Checks that an acceptor keeps its promises, and agrees with the others on each ballot's value.
-fn promises_kept<R: Replica>(me: NodeId, sites: &[Arc<Site<R>>]) -> Option<Broken> {
-    let mine = &sites[me.slot()].acceptor;
-    if let Some((promised, ballot)) = mine.went_back {
+fn promises_kept<R: Replica>(me: NodeId, nodes: &[Arc<NodeState<R>>]) -> Option<Violation> {
+    let mine = &nodes[me.slot()].acceptor;
+    if let Some((promised, ballot)) = mine.broken_promise {
         let message = format!("{me} went back from its promise of {promised} to {ballot}");
-        return Some(broken(Law::PromisesKept, message));
+        return Some(violation(Invariant::PromisesKept, message));
     }
-    others(me, sites).find_map(|(other, site)| {
-        let theirs = &site.acceptor.accepted;
+    others(me, nodes).find_map(|(other, node_state)| {
+        let theirs = &node_state.acceptor.accepted;
         let differs = |(mark, value): &&(Mark, Payload)| {
             theirs.iter().any(|(same, another)| same == mark && another != value)
         };
         let (mark, _) = mine.accepted.iter().find(differs)?;
-        Some(broken(Law::PromisesKept, format!("{me} and {other} accepted different values at {mark}")))
+        Some(violation(
+            Invariant::PromisesKept,
+            format!("{me} and {other} accepted different values at {mark}"),
+        ))
     })
 }
 
-fn others<R: Replica>(me: NodeId, sites: &[Arc<Site<R>>]) -> impl Iterator<Item = (NodeId, &Arc<Site<R>>)> {
-    (1..).map(NodeId).zip(sites).filter(move |(other, _)| *other != me)
+fn others<R: Replica>(
+    me: NodeId,
+    nodes: &[Arc<NodeState<R>>],
+) -> impl Iterator<Item = (NodeId, &Arc<NodeState<R>>)> {
+    (1..).map(NodeId).zip(nodes).filter(move |(other, _)| *other != me)
 }
 
 /// Checks a node's current log against all others.
-fn log_matching<R: Replica>(me: NodeId, sites: &[Arc<Site<R>>]) -> Option<Broken> {
-    let mine = &sites[me.slot()].log;
-    others(me, sites).find_map(|(other, site)| {
+fn log_matching<R: Replica>(me: NodeId, nodes: &[Arc<NodeState<R>>]) -> Option<Violation> {
+    let mine = &nodes[me.slot()].log;
+    others(me, nodes).find_map(|(other, node_state)| {
         // Two logs that share an entry must agree on all earlier entries that both hold.
-        let shared = |(here, entry): (usize, &Entry)| Some((here, site.log.at(entry.mark)?));
+        let shared = |(here, entry): (usize, &Entry)| Some((here, node_state.log.at(entry.mark)?));
         let (here, there) = mine.entries.iter().enumerate().rev().find_map(shared)?;
-        let mut pairs = mine.entries[..=here].iter().rev().zip(site.log.entries[..=there].iter().rev());
+        let mut pairs = mine.entries[..=here].iter().rev().zip(node_state.log.entries[..=there].iter().rev());
         let (entry, _) = pairs.find(|(one, two)| one != two)?;
         let last = mine.entries[here].mark;
         let message = format!("{me} and {other} agree at {last} but not on {}", entry.mark);
-        Some(broken(Law::LogMatching, message))
+        Some(violation(Invariant::LogMatching, message))
     })
 }

@@ -6,14 +6,14 @@ use std::rc::Rc;
 
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 
-/// What a connection may buffer without asking.
+/// The bytes that a connection may buffer without reserving shared memory.
 pub(crate) const OWN_BYTES: usize = 4 << 10;
 /// Larger requests share this much. Further ones wait unread.
 const REQUEST_BYTES: usize = 32 << 20;
 /// Larger replies share this much. Beyond it, the client that has been slow the longest is dropped.
 const REPLY_BYTES: usize = 64 << 20;
 
-pub(crate) struct Room {
+pub(crate) struct ClientMemory {
     requests: Semaphore,
     /// The size of each reply that waits for its reader, oldest first, and how to evict it.
     replies: RefCell<VecDeque<(usize, Rc<Notify>)>>,
@@ -21,12 +21,12 @@ pub(crate) struct Room {
 }
 
 /// A reply that waits for its reader.
-pub(crate) struct Unread<'a> {
-    room: &'a Room,
+pub(crate) struct PendingReply<'a> {
+    memory: &'a ClientMemory,
     pub(crate) evicted: Rc<Notify>,
 }
 
-impl Room {
+impl ClientMemory {
     pub(crate) fn new() -> Self {
         Self {
             requests: Semaphore::new(REQUEST_BYTES),
@@ -35,13 +35,14 @@ impl Room {
         }
     }
 
-    /// Waits for room. A request asks once, for all that it can need, so requests cannot block each other for ever.
+    /// Reserves memory. A request reserves its largest possible size at once, so requests cannot deadlock.
     pub(crate) async fn for_request(&self, bytes: usize) -> SemaphorePermit<'_> {
-        assert!(bytes <= REQUEST_BYTES, "one request always fits");
-        self.requests.acquire_many(bytes as u32).await.expect("it is never closed")
+        assert!(bytes <= REQUEST_BYTES, "a single request must fit in the shared request memory");
+        self.requests.acquire_many(bytes as u32).await.expect("the request semaphore is never closed")
     }
 
-    pub(crate) fn for_reply(&self, bytes: usize) -> Unread<'_> {
+    /// Counts a reply as pending, and evicts the oldest replies while the total is over the limit.
+    pub(crate) fn for_reply(&self, bytes: usize) -> PendingReply<'_> {
         let (mut replies, evicted) = (self.replies.borrow_mut(), Rc::new(Notify::new()));
         let mut total = self.reply_bytes.get() + bytes;
         while let Some((bytes, oldest)) = replies.pop_front_if(|_| total > REPLY_BYTES) {
@@ -50,16 +51,16 @@ impl Room {
         }
         replies.push_back((bytes, Rc::clone(&evicted)));
         self.reply_bytes.set(total);
-        Unread { room: self, evicted }
+        PendingReply { memory: self, evicted }
     }
 }
 
-impl Drop for Unread<'_> {
+impl Drop for PendingReply<'_> {
     fn drop(&mut self) {
-        let mut replies = self.room.replies.borrow_mut();
-        let place = replies.iter().rposition(|(_, evicted)| Rc::ptr_eq(evicted, &self.evicted));
-        if let Some((bytes, _)) = place.and_then(|place| replies.remove(place)) {
-            self.room.reply_bytes.update(|total| total - bytes);
+        let mut replies = self.memory.replies.borrow_mut();
+        let index = replies.iter().rposition(|(_, evicted)| Rc::ptr_eq(evicted, &self.evicted));
+        if let Some((bytes, _)) = index.and_then(|index| replies.remove(index)) {
+            self.memory.reply_bytes.update(|total| total - bytes);
         }
     }
 }

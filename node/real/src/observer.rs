@@ -14,30 +14,30 @@ use crate::replica::LOG_ENTRIES;
 
 /// The protocols keep their log in memory, and trim it by the number of entries. Beyond this size it is trimmed early.
 const LOG_BYTES_MAX: usize = 32 << 20;
-/// A node that has so many committed entries to apply stops reading from its peers.
+/// A node stops reading from its peers while more committed entries than this wait to be applied.
 const BACKLOG_ENTRIES_MAX: u64 = 16_384;
 
 #[derive(Default)]
-pub(crate) struct Watch {
+pub(crate) struct ReplicaObserver {
     pub(crate) applied: Cell<Index>,
     /// The last entry that was handed to the service. A view may know of later ones, which peers have yet to send.
-    handed: Cell<Index>,
+    last_queued: Cell<Index>,
     /// The sizes of the latest entries since the last early trim, and their sum.
     sizes: RefCell<(VecDeque<usize>, usize)>,
     pub(crate) overgrown: Notify,
     pub(crate) stopped: Notify,
 }
 
-impl Watch {
+impl ReplicaObserver {
     /// Waits while the engine is far behind the log.
     pub(crate) async fn caught_up(&self) {
-        while self.handed.get().0 > self.applied.get().0 + BACKLOG_ENTRIES_MAX {
+        while self.last_queued.get().0 > self.applied.get().0 + BACKLOG_ENTRIES_MAX {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
 }
 
-impl Observer<AnyReplica> for Watch {
+impl Observer<AnyReplica> for ReplicaObserver {
     fn started(&self, _: NodeId, _: &View, recovered: &[AnyRecord], applied: Mark) {
         tracing::info!("recovered {} records, with entry {} applied", recovered.len(), applied.index);
         self.applied.set(applied.index);
@@ -48,7 +48,7 @@ impl Observer<AnyReplica> for Watch {
             if let Effect::Commit(entries) = effect
                 && let Some(last) = entries.last()
             {
-                self.handed.set(last.mark.index);
+                self.last_queued.set(last.mark.index);
             }
         }
         if (before.role, before.leader) != (after.role, after.leader) {
@@ -71,7 +71,7 @@ impl Observer<AnyReplica> for Watch {
             (*sizes, *sum) = (VecDeque::new(), 0);
             self.overgrown.notify_one();
         } else if sizes.len() as u64 > LOG_ENTRIES {
-            *sum -= sizes.pop_front().expect("it is not empty");
+            *sum -= sizes.pop_front().expect("the queue of entry sizes is longer than LOG_ENTRIES");
         }
     }
 

@@ -16,43 +16,43 @@ use tokio::time::Instant;
 
 use crate::identity::Identity;
 use crate::links::Link;
-use crate::pace::{Pace, STEP_BYTES};
-use crate::sessions::{Sessions, owner};
+use crate::pace::{ITEM_BYTES, Pacer};
+use crate::sessions::{SessionPool, owner};
 use crate::timers::Timers;
 use crate::wire::Frame;
 
-/// A handle. Clones share the same world.
+/// The clock, timers, links and sessions of a real server. Clones share them.
 #[derive(Clone)]
-pub(crate) struct World(Rc<Parts>);
+pub(crate) struct RealEnv(Rc<EnvState>);
 
-pub(crate) struct Parts {
+pub(crate) struct EnvState {
     pub(crate) me: NodeId,
     pub(crate) started: Instant,
-    pub(crate) pace: Pace,
+    pub(crate) pacer: Pacer,
     pub(crate) timers: Timers,
-    pub(crate) sessions: Sessions,
+    pub(crate) sessions: SessionPool,
     /// One for each node. This node's own stays unused.
     links: Vec<Link>,
     panic: Cell<Option<Box<dyn Any + Send>>>,
     panicked: Notify,
 }
 
-impl Deref for World {
-    type Target = Parts;
+impl Deref for RealEnv {
+    type Target = EnvState;
 
-    fn deref(&self) -> &Parts {
+    fn deref(&self) -> &EnvState {
         &self.0
     }
 }
 
-impl World {
+impl RealEnv {
     pub(crate) fn new(identity: &Identity) -> Self {
-        Self(Rc::new(Parts {
+        Self(Rc::new(EnvState {
             me: identity.node,
             started: Instant::now(),
-            pace: Pace::default(),
+            pacer: Pacer::default(),
             timers: Timers::default(),
-            sessions: Sessions::new(identity.node, identity.starts),
+            sessions: SessionPool::new(identity.node, identity.starts),
             links: (0..identity.nodes).map(|_| Link::default()).collect(),
             panic: Cell::default(),
             panicked: Notify::new(),
@@ -60,7 +60,7 @@ impl World {
     }
 
     pub(crate) fn link(&self, peer: NodeId) -> &Link {
-        assert_ne!(peer, self.me, "nobody writes to themselves");
+        assert_ne!(peer, self.me, "a node has no link to itself");
         &self.links[peer.slot()]
     }
 
@@ -74,13 +74,13 @@ impl World {
         self.peers().filter(|peer| self.link(*peer).version.get().is_some())
     }
 
-    /// Starts a task. Tokio would go on after its panic, but a server that has broken a law must stop.
+    /// Starts a task. Tokio would ignore its panic, but a server with a broken invariant must stop.
     pub(crate) fn run(&self, task: impl Future<Output = ()> + 'static) {
-        let world = self.clone();
+        let env = self.clone();
         tokio::task::spawn_local(AssertUnwindSafe(task).catch_unwind().map(move |ended| {
             if let Err(panic) = ended {
-                world.panic.set(world.panic.take().or(Some(panic)));
-                world.panicked.notify_one();
+                env.panic.set(env.panic.take().or(Some(panic)));
+                env.panicked.notify_one();
             }
         }));
     }
@@ -88,11 +88,11 @@ impl World {
     /// The first panic of any task.
     pub(crate) async fn panic(&self) -> Box<dyn Any + Send> {
         self.panicked.notified().await;
-        self.panic.take().expect("it was set before the notice")
+        self.panic.take().expect("the panic payload is stored before `panicked` is notified")
     }
 }
 
-impl Env<Packet<AnyMessage, Multi, Outcome>> for World {
+impl Env<Packet<AnyMessage, Multi, Outcome>> for RealEnv {
     fn now(&self) -> Time {
         Time::ZERO + self.started.elapsed()
     }
@@ -106,7 +106,7 @@ impl Env<Packet<AnyMessage, Multi, Outcome>> for World {
             (Address::Client(client), Packet::Response { response, .. }) => {
                 (owner(client), Frame::Response(client, response))
             }
-            _ => unreachable!("a server of one group sends only messages and responses"),
+            _ => unreachable!("a single-group server sends only peer messages and client responses"),
         };
         self.link(peer).send(peer, &frame);
     }
@@ -116,7 +116,7 @@ impl Env<Packet<AnyMessage, Multi, Outcome>> for World {
     }
 
     fn close_stream(&self, to: Address, _: StreamId) {
-        let Address::Node(peer) = to else { unreachable!("only peers have streams") };
+        let Address::Node(peer) = to else { unreachable!("close_stream called for a client address") };
         self.link(peer).close();
     }
 
@@ -133,6 +133,6 @@ impl Env<Packet<AnyMessage, Multi, Outcome>> for World {
     }
 
     fn computed(&self, bytes: usize) -> impl Future<Output = ()> {
-        self.pace.spend(STEP_BYTES + bytes)
+        self.pacer.spend(ITEM_BYTES + bytes)
     }
 }
