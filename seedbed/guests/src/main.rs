@@ -11,7 +11,7 @@ use host::small::Adapted;
 
 use crate::noraft::Noraft;
 use crate::openraft::Variant;
-use crate::register::Reads;
+use crate::register::ReadMode;
 
 fn main() -> ExitCode {
     cli::count_memory(allocator::held);
@@ -35,12 +35,12 @@ fn main() -> ExitCode {
         cli::program(
             "axum",
             "a service written for the crates axum and tokio: a register on a majority",
-            register::cluster(Reads::Majority),
+            register::cluster(ReadMode::Majority),
         ),
         cli::program(
             "axum-own-copy",
             "the axum service with a bug: a server reads its own copy",
-            register::cluster(Reads::Own),
+            register::cluster(ReadMode::Own),
         ),
     ])
 }

@@ -2,15 +2,15 @@
 
 mod command;
 
-use command::{HOLDS, VIOLATION, ends};
+use command::{HOLDS, VIOLATION, assert_outcome};
 
 #[test]
-fn it_holds_under_a_swarm_of_faults() {
-    ends("sweep scenarios/axum/swarm.toml --seeds 0..20", "axum", HOLDS, "");
+fn axum_register_passes_under_random_faults() {
+    assert_outcome("sweep scenarios/axum/swarm.toml --seeds 0..20", "axum", HOLDS, "");
 }
 
 #[test]
-fn a_server_that_reads_its_own_copy_is_found() {
+fn read_from_local_copy_is_not_linearizable() {
     let sweep = "sweep scenarios/axum/swarm.toml --seeds 0..3 --set cluster.program=\"axum-own-copy\"";
-    ends(sweep, "axum-own-copy", VIOLATION, "linearizable/get/stale");
+    assert_outcome(sweep, "axum-own-copy", VIOLATION, "linearizable/get/stale");
 }

@@ -2,41 +2,41 @@
 
 mod command;
 
-use command::{HOLDS, VIOLATION, ends};
+use command::{HOLDS, VIOLATION, assert_outcome};
 
 #[test]
-fn it_holds_under_a_swarm_of_faults() {
-    ends("sweep scenarios/noraft/swarm.toml --seeds 0..20", "swarm", HOLDS, "");
+fn noraft_passes_under_random_faults() {
+    assert_outcome("sweep scenarios/noraft/swarm.toml --seeds 0..20", "swarm", HOLDS, "");
 }
 
 #[test]
-fn a_read_that_nobody_confirms_is_found() {
-    let sweep = "sweep ../scenarios/kv/one-partition.toml --set cluster.protocol=noraft --seeds 0..20";
-    // In most seeds an answer where there is no majority is noticed first.
-    let planted = "sweep ../scenarios/kv/one-partition.toml --set cluster.protocol=noraft --seeds 16..17";
-    ends(&format!("{planted} --bug read-without-quorum"), "planted", VIOLATION, "linearizable");
-    ends(sweep, "sound", HOLDS, "");
+fn read_without_quorum_is_not_linearizable() {
+    let sweep = "sweep ../../scenarios/kv/one-partition.toml --set cluster.protocol=noraft --seeds 0..20";
+    // Seed 16 fails the linearizability check. Most seeds first fail the check that a minority must not answer.
+    let planted = "sweep ../../scenarios/kv/one-partition.toml --set cluster.protocol=noraft --seeds 16..17";
+    assert_outcome(&format!("{planted} --bug read-without-quorum"), "planted", VIOLATION, "linearizable");
+    assert_outcome(sweep, "sound", HOLDS, "");
 }
 
 #[test]
-fn a_vote_that_is_not_durable_is_found() {
+fn unsynced_vote_elects_two_leaders() {
     let explore = "explore noraft --writes 0 --epochs 1 --options {trim-in-flight=false}";
     let planted = format!("{explore} --bug vote-not-durable");
-    ends(&planted, "planted.json", VIOLATION, "one-leader-per-term: n2 became leader");
-    ends(explore, "sound.json", HOLDS, "");
+    assert_outcome(&planted, "planted.json", VIOLATION, "one-leader-per-term: n2 became leader");
+    assert_outcome(explore, "sound.json", HOLDS, "");
 }
 
 #[test]
-fn an_acknowledgement_that_is_not_durable_is_found() {
+fn ack_before_sync_loses_a_committed_entry() {
     let explore = "explore noraft --epochs 2 --options {trim-in-flight=false} --bug ack-before-durable";
-    ends(explore, "hasty.json", VIOLATION, "leader-completeness: n2 became leader");
+    assert_outcome(explore, "hasty.json", VIOLATION, "leader-completeness: n2 became leader");
 }
 
-/// A leader of the crate that votes alone commits before its write is done. (Handed out at once, such a commit is
-/// lost in five actions.)
+/// In a single-node cluster, noraft commits an entry before its write is durable. The adapter must delay that commit:
+/// otherwise five actions lose the entry.
 #[test]
-fn a_commit_waits_for_the_write_that_it_rests_on() {
-    ends(
+fn single_node_commit_waits_for_durable_write() {
+    assert_outcome(
         "explore noraft --nodes 1 --options {trim-in-flight=false}",
         "alone.json",
         HOLDS,
@@ -45,9 +45,9 @@ fn a_commit_waits_for_the_write_that_it_rests_on() {
 }
 
 #[test]
-fn it_sends_what_is_on_its_way_unless_it_is_held_back() {
+fn untrimmed_leader_resends_entries_in_flight() {
     let sweep = "sweep scenarios/noraft/pipelining.toml --seeds 0..2";
-    let as_asked = format!("{sweep} --set cluster.options.trim-in-flight=false");
-    ends(&as_asked, "as-asked", VIOLATION, "in-few-messages");
-    ends(sweep, "held-back", HOLDS, "");
+    let untrimmed = format!("{sweep} --set cluster.options.trim-in-flight=false");
+    assert_outcome(&untrimmed, "as-asked", VIOLATION, "in-few-messages");
+    assert_outcome(sweep, "held-back", HOLDS, "");
 }

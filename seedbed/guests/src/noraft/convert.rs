@@ -11,7 +11,7 @@ pub(super) fn id(node: NodeId) -> noraft::NodeId {
 }
 
 pub(super) fn node(id: noraft::NodeId) -> NodeId {
-    NodeId::new(u16::try_from(id.get()).expect("every node was one of ours"))
+    NodeId::new(u16::try_from(id.get()).expect("noraft returned a node id that the adapter never gave it"))
 }
 
 pub(super) fn epoch(term: Term) -> Epoch {
@@ -51,7 +51,9 @@ pub(super) fn shape(prev: Mark, entries: &[Entry]) -> LogEntries {
     let shapes = entries.iter().map(|entry| match entry.payload {
         Payload::Noop => LogEntry::Term(Term::new(entry.mark.epoch.0)),
         Payload::Command(_) => LogEntry::Command,
-        Payload::Membership(_) => unreachable!("the adapter changes no membership"),
+        Payload::Membership(_) => {
+            unreachable!("the log holds a membership entry, but the adapter never proposes one")
+        }
     });
     LogEntries::from_iter(position(prev), shapes)
 }

@@ -5,7 +5,7 @@
 //! those in flight. It recognises a duplicate reply only if the follower has sent a newer one since. This is safe but
 //! costly, as `trim-in-flight = false` shows:
 //!
-//! - When entries arrive faster than replies, each is sent many times. `guests/scenarios/noraft/pipelining.toml` has
+//! - When entries arrive faster than replies, each is sent many times. `seedbed/guests/scenarios/noraft/pipelining.toml` has
 //!   three nodes, 10 ms each way, 200 writes a second and a reliable network. A write costs 125 messages between
 //!   servers without trimming, and fewer than 8 with it.
 //! - Duplicates multiply: a duplicated append gets two replies, and each reply is answered. If half of all messages are

@@ -15,7 +15,7 @@
 //!
 //! # Findings
 //!
-//! No violation of Raft was found in version 0.7.1. All 1 000 seeds of `guests/scenarios/noraft/swarm.toml` pass
+//! No violation of Raft was found in version 0.7.1. All 1 000 seeds of `seedbed/guests/scenarios/noraft/swarm.toml` pass
 //! (`--seeds 0..1000`). So do all 61 268 states with one term and one crash (`--writes 0 --epochs 1`, with
 //! `trim-in-flight = false`).
 //!
@@ -61,7 +61,7 @@ pub struct Noraft {
     cluster: Arc<Cluster<Options>>,
     node: noraft::Node,
     flight: Flight,
-    /// The broken law that made the crate give up, if any.
+    /// The violated invariant that made the crate give up, if any.
     broken: Option<&'static str>,
 }
 
@@ -102,8 +102,8 @@ impl Protocol for Noraft {
 
     fn on_log_start(&mut self, start: Mark, out: &mut Out<Self>) {
         let config = convert::config(&self.cluster.founders);
-        let taken = self.node.handle_snapshot_installed(convert::position(start), config);
-        assert!(taken, "a log begins behind what is committed");
+        let is_installed = self.node.handle_snapshot_installed(convert::position(start), config);
+        assert!(is_installed, "noraft rejected a snapshot of committed entries");
         self.act(&[], out);
     }
 
@@ -194,19 +194,21 @@ impl Noraft {
     }
 
     fn send(&self, to: NodeId, raft: noraft::Message, out: &mut Out<Self>) {
-        let (mut entries, mut hasty) = (Vec::new(), false);
+        let (mut entries, mut skips_sync) = (Vec::new(), false);
         match &raft {
             noraft::Message::AppendEntriesCall { entries: due, .. } => {
-                let behind = out.log().entries_behind(convert::index(due.prev_position().index));
-                entries.extend(behind.iter().take(due.len()).cloned());
+                let following = out.log().entries_behind(convert::index(due.prev_position().index));
+                entries.extend(following.iter().take(due.len()).cloned());
             }
-            noraft::Message::RequestVoteReply { .. } => hasty = self.cluster.bugs.has(Bug::VoteNotDurable),
+            noraft::Message::RequestVoteReply { .. } => {
+                skips_sync = self.cluster.bugs.has(Bug::VoteNotDurable)
+            }
             noraft::Message::AppendEntriesReply { .. } => {
-                hasty = self.cluster.bugs.has(Bug::AckBeforeDurable)
+                skips_sync = self.cluster.bugs.has(Bug::AckBeforeDurable)
             }
             noraft::Message::RequestVoteCall { .. } => {}
         }
-        let send = if hasty { Out::send_at_once } else { Out::send };
+        let send = if skips_sync { Out::send_at_once } else { Out::send };
         send(out, to, Message { raft, entries });
     }
 }
@@ -218,7 +220,12 @@ fn append(entries: &LogEntries, fresh: &[Entry], out: &mut Out<Noraft>) {
         if !out.log().holds(mark) {
             let payload = match shape {
                 LogEntry::Term(_) => Payload::Noop,
-                _ => fresh.iter().find(|entry| entry.mark == mark).expect("what is new came").payload.clone(),
+                _ => fresh
+                    .iter()
+                    .find(|entry| entry.mark == mark)
+                    .expect("noraft appended a command that the event did not carry")
+                    .payload
+                    .clone(),
             };
             out.append([Entry { mark, payload }]);
         }

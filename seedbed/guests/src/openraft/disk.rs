@@ -8,14 +8,14 @@ use serde::de::DeserializeOwned;
 
 /// Encodes a record with its checksum.
 pub fn seal(record: &impl Serialize) -> Vec<u8> {
-    let bytes = postcard::to_stdvec(record).expect("it is encoded into memory");
-    postcard::to_stdvec(&(crc32c::crc32c(&bytes), bytes)).expect("it is encoded into memory")
+    let bytes = postcard::to_stdvec(record).expect("encoding into a Vec cannot fail");
+    postcard::to_stdvec(&(crc32c::crc32c(&bytes), bytes)).expect("encoding into a Vec cannot fail")
 }
 
 /// Returns the first record and the remaining bytes, or `None` if the record is torn.
 pub fn unseal<T: DeserializeOwned>(data: &[u8]) -> Option<(T, &[u8])> {
     let ((sum, bytes), rest) = postcard::take_from_bytes::<(u32, &[u8])>(data).ok()?;
-    // Zeros are a whole record of nothing, which is none.
+    // A run of zeros passes the checksum as an empty record, but then fails to decode.
     let record = postcard::from_bytes(bytes).ok().filter(|_| sum == crc32c::crc32c(bytes))?;
     Some((record, rest))
 }

@@ -32,15 +32,15 @@ enum Record {
 }
 
 #[derive(Default)]
-struct Held {
+struct LogContents {
     vote: Option<Vote>,
     committed: Option<LogId>,
     purged: Option<LogId>,
     entries: BTreeMap<u64, Entry>,
 }
 
-impl Held {
-    fn take(&mut self, record: Record) {
+impl LogContents {
+    fn apply(&mut self, record: Record) {
         match record {
             Record::Vote(vote) => self.vote = Some(vote),
             Record::Committed(id) => self.committed = Some(id),
@@ -63,7 +63,7 @@ impl Held {
 /// The log of a node. Readers use the copy in memory.
 pub struct Log {
     file: File,
-    held: Reader,
+    contents: Reader,
     keeps_committed: bool,
     /// A failed write or sync leaves the file in an unknown state, so later writes fail too.
     failed: bool,
@@ -71,26 +71,26 @@ pub struct Log {
 
 /// Reads the log.
 #[derive(Clone, Default)]
-pub struct Reader(Rc<RefCell<Held>>);
+pub struct Reader(Rc<RefCell<LogContents>>);
 
 impl Log {
     /// Loads the log from disk. openraft lets its user choose whether to store the commit index.
     pub async fn open(keeps_committed: bool) -> io::Result<Self> {
-        let (data, held) = (read(FILE).await?, Reader::default());
+        let (data, contents) = (read(FILE).await?, Reader::default());
         let mut rest = &data[..];
-        while let Some((record, behind)) = unseal(rest) {
-            held.0.borrow_mut().take(record);
-            rest = behind;
+        while let Some((record, after)) = unseal(rest) {
+            contents.0.borrow_mut().apply(record);
+            rest = after;
         }
-        // Written anew, so that nothing comes behind what a power loss has torn.
-        let all = held.0.borrow().seal();
-        Ok(Self { file: replace(FILE, &all).await?, held, keeps_committed, failed: false })
+        // Rewrite the file, so that new records never follow a torn one.
+        let all = contents.0.borrow().seal();
+        Ok(Self { file: replace(FILE, &all).await?, contents, keeps_committed, failed: false })
     }
 
     /// Writes records and syncs them.
     async fn write(&mut self, records: Vec<Record>) -> io::Result<()> {
         let data: Vec<u8> = records.iter().flat_map(seal).collect();
-        records.into_iter().for_each(|record| self.held.0.borrow_mut().take(record));
+        records.into_iter().for_each(|record| self.contents.0.borrow_mut().apply(record));
         if std::mem::replace(&mut self.failed, true) {
             return Err(io::Error::other("an earlier write failed"));
         }
@@ -101,7 +101,7 @@ impl Log {
     }
 
     async fn rewrite(&mut self) -> io::Result<()> {
-        let all = self.held.0.borrow().seal();
+        let all = self.contents.0.borrow().seal();
         self.failed = true;
         self.file = replace(FILE, &all).await?;
         self.failed = false;
@@ -126,13 +126,14 @@ impl RaftLogStorage<Types> for Log {
     type LogReader = Reader;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
-        let held = self.held.0.borrow();
-        let last_log_id = held.entries.values().next_back().map(|entry| entry.log_id()).or(held.purged);
-        Ok(LogState { last_purged_log_id: held.purged, last_log_id })
+        let contents = self.contents.0.borrow();
+        let last_log_id =
+            contents.entries.values().next_back().map(|entry| entry.log_id()).or(contents.purged);
+        Ok(LogState { last_purged_log_id: contents.purged, last_log_id })
     }
 
     async fn get_log_reader(&mut self) -> Reader {
-        self.held.clone()
+        self.contents.clone()
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
@@ -149,7 +150,7 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
-        Ok(self.held.0.borrow().committed)
+        Ok(self.contents.0.borrow().committed)
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
@@ -163,15 +164,15 @@ impl RaftLogStorage<Types> for Log {
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         let first_gone = last.map_or(0, |last| last.index + 1);
-        drop(self.held.0.borrow_mut().entries.split_off(&first_gone));
+        drop(self.contents.0.borrow_mut().entries.split_off(&first_gone));
         self.rewrite().await
     }
 
     async fn purge(&mut self, last: LogId) -> io::Result<()> {
         {
-            let held = &mut *self.held.0.borrow_mut();
-            held.entries = held.entries.split_off(&(last.index + 1));
-            held.purged = Some(last);
+            let contents = &mut *self.contents.0.borrow_mut();
+            contents.entries = contents.entries.split_off(&(last.index + 1));
+            contents.purged = Some(last);
         }
         self.rewrite().await
     }

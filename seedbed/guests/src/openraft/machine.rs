@@ -58,7 +58,7 @@ impl State {
             }
             Op::Scan { .. } => Ret::Pairs(Vec::new()),
             Op::Get { key } => Ret::Value(self.values.get(key).cloned()),
-            _ => unreachable!("{op} is no read"),
+            _ => unreachable!("State::read called with the write operation {op}"),
         }
     }
 
@@ -87,7 +87,7 @@ impl State {
     }
 
     /// Applies a request unless it is a duplicate. A client waits only for the answer to its latest request.
-    fn carry_out(&mut self, Request { client, number, op }: Request) -> Ret {
+    fn execute(&mut self, Request { client, number, op }: Request) -> Ret {
         if let Some((last, answer)) = self.sessions.get(&client)
             && number <= *last
         {
@@ -107,15 +107,15 @@ impl State {
 
 /// A copy of the latest snapshot on disk.
 #[derive(Clone, Default)]
-struct Kept(Rc<Mutex<Option<State>>>);
+struct StoredSnapshot(Rc<Mutex<Option<State>>>);
 
-impl Kept {
+impl StoredSnapshot {
     async fn put(&self, state: &State) -> io::Result<()> {
-        let mut kept = self.0.lock().await;
-        // One that was begun before a later one was installed comes too late.
-        if kept.as_ref().is_none_or(|kept| kept.applied < state.applied) {
+        let mut stored = self.0.lock().await;
+        // A newer snapshot may have been installed while this one was being built. Keep the newer one.
+        if stored.as_ref().is_none_or(|stored| stored.applied < state.applied) {
             replace(FILE, &seal(state)).await?;
-            *kept = Some(state.clone());
+            *stored = Some(state.clone());
         }
         Ok(())
     }
@@ -126,7 +126,7 @@ impl Kept {
 pub struct Machine {
     /// The store.
     pub state: Rc<RefCell<State>>,
-    kept: Kept,
+    stored: StoredSnapshot,
 }
 
 impl Machine {
@@ -136,7 +136,7 @@ impl Machine {
         let machine = Self::default();
         if !data.is_empty() {
             let (state, _) = unseal::<State>(&data).ok_or(io::ErrorKind::InvalidData)?;
-            *machine.kept.0.lock().await = Some(state.clone());
+            *machine.stored.0.lock().await = Some(state.clone());
             machine.state.replace(state);
         }
         Ok(machine)
@@ -144,7 +144,7 @@ impl Machine {
 }
 
 /// Builds a snapshot of the state at the time of the request.
-pub struct Builder(State, Kept);
+pub struct Builder(State, StoredSnapshot);
 
 impl RaftSnapshotBuilder<Types> for Builder {
     type SnapshotData = State;
@@ -174,7 +174,7 @@ impl RaftStateMachine<Types> for Machine {
             state.applied = Some(entry.log_id());
             let answer = match entry.payload {
                 EntryPayload::Blank => Ret::Done,
-                EntryPayload::Normal(request) => state.carry_out(request),
+                EntryPayload::Normal(request) => state.execute(request),
                 EntryPayload::Membership(members) => {
                     state.membership = StoredMembership::new(state.applied, members);
                     Ret::Done
@@ -188,16 +188,16 @@ impl RaftStateMachine<Types> for Machine {
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        Builder(self.state.borrow().clone(), self.kept.clone())
+        Builder(self.state.borrow().clone(), self.stored.clone())
     }
 
     async fn install_snapshot(&mut self, _: &SnapshotMetaOf<Types>, state: State) -> io::Result<()> {
-        self.kept.put(&state).await?;
+        self.stored.put(&state).await?;
         self.state.replace(state);
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, State>>> {
-        Ok(self.kept.0.lock().await.clone().map(State::into_snapshot))
+        Ok(self.stored.0.lock().await.clone().map(State::into_snapshot))
     }
 }

@@ -10,7 +10,7 @@
 //! | `openraft-members` | leaders also change the voters (`members.toml`) |
 //! | `openraft-minimal` | the log omits what openraft calls optional |
 //!
-//! The scenarios are in `guests/scenarios/openraft/`. With version 0.10.0-alpha.37, 5 000 seeds of `swarm.toml` pass
+//! The scenarios are in `seedbed/guests/scenarios/openraft/`. With version 0.10.0-alpha.37, 5 000 seeds of `swarm.toml` pass
 //! (`--seeds 100000..105000`), and so do 685 of `members.toml` (`--seeds 10000..10685`).
 //!
 //! # Finding: stale reads on a restarted leader
@@ -19,7 +19,7 @@
 //! default). `Raft::ensure_linearizable` then waits for the first entry of the term and for the commit index that
 //! `RaftLogStorage::save_committed` stored. That method is optional and does nothing by default, so a read may miss
 //! acknowledged writes. `restored-leader.toml` shows this with `openraft-minimal`.
-//! `guests/replays/openraft-old-read.json` shows it in eight operations and one restart.
+//! `seedbed/guests/replays/openraft-old-read.json` shows it in eight operations and one restart.
 //!
 //! openraft's documentation warns of this at `enable_leader_restore`. At `wait_for_recovery` it says that a read on the
 //! leader cannot go back. Reads can also be stale if `save_committed` does not sync its write. The program `openraft`
@@ -51,7 +51,7 @@ use serde::{Deserialize, Serialize};
 
 use log::Log;
 use machine::{Machine, Request};
-use network::{PORT, Peers, Question, ask};
+use network::{PORT, Peers, Rpc, ask};
 use runtime::Runtime;
 
 openraft::declare_raft_types!(
@@ -98,7 +98,7 @@ async fn serve(node: Node, variant: Variant) -> io::Result<()> {
         install_snapshot_timeout: 1000,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(200),
         max_in_snapshot_log_to_keep: 50,
-        // As in a cluster of which a part was updated.
+        // Only some nodes use pre-vote, as during a rolling upgrade.
         enable_pre_vote: Some(Runtime::thread_rng().random()),
         ..Config::default()
     };
@@ -106,7 +106,7 @@ async fn serve(node: Node, variant: Variant) -> io::Result<()> {
     let (log, machine) = (Log::open(variant != Variant::Minimal).await?, Machine::open().await?);
     let id = u64::from(node.number());
     let raft = Raft::new(id, config, Peers, log, machine.clone()).await.map_err(io::Error::other)?;
-    // All begin with the same members. Whoever has begun before is told so, and goes on.
+    // Every node initialises the same membership. After a restart this returns a non-fatal error, which is ignored.
     let members: BTreeMap<u64, EmptyNode> =
         (1..=u64::from(node.nodes())).map(|id| (id, EmptyNode {})).collect();
     if let Err(RaftError::Fatal(fatal)) = raft.initialize(members).await {
@@ -120,7 +120,7 @@ async fn serve(node: Node, variant: Variant) -> io::Result<()> {
         {
             let now = metrics.borrow_watched();
             now.running_state.clone().map_err(io::Error::other)?;
-            // A term of openraft may have several leaders, one after the other by their number.
+            // openraft allows several leaders in one term, ordered by node id. So the reported term includes that id.
             let term = now.vote.leader_id.term << 16 | now.vote.leader_id.node_id;
             match now.current_leader {
                 Some(leader) if leader == id => node.lead(term),
@@ -144,24 +144,24 @@ async fn answer(raft: Raft<Types, Machine>, machine: Machine, mut stream: TcpStr
     let mut question = Vec::new();
     stream.read_to_end(&mut question).await.ok()?;
     let answer = match postcard::from_bytes(&question).ok()? {
-        Question::Append(rpc) => encode(&raft.append_entries(rpc).await.ok()?),
-        Question::Vote(rpc) => encode(&raft.vote(rpc).await.ok()?),
-        Question::PreVote(rpc) => encode(&raft.pre_vote(rpc).await.ok()?),
-        Question::Install(vote, state) => {
+        Rpc::Append(rpc) => encode(&raft.append_entries(rpc).await.ok()?),
+        Rpc::Vote(rpc) => encode(&raft.vote(rpc).await.ok()?),
+        Rpc::PreVote(rpc) => encode(&raft.pre_vote(rpc).await.ok()?),
+        Rpc::Install(vote, state) => {
             encode(&raft.install_full_snapshot(vote, state.into_snapshot()).await.ok()?)
         }
-        Question::Lead(rpc) => encode(&raft.handle_transfer_leader(rpc).await.ok()?),
-        Question::Do(request) => encode(&carry_out(&raft, &machine, request).await),
+        Rpc::Lead(rpc) => encode(&raft.handle_transfer_leader(rpc).await.ok()?),
+        Rpc::Do(request) => encode(&execute(&raft, &machine, request).await),
     };
     stream.write_all(&answer).await.ok()?;
     stream.close().await.ok()
 }
 
 fn encode(answer: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(answer).expect("it is encoded into memory")
+    postcard::to_stdvec(answer).expect("encoding into a Vec cannot fail")
 }
 
-async fn carry_out(raft: &Raft<Types, Machine>, machine: &Machine, request: Request) -> Answer {
+async fn execute(raft: &Raft<Types, Machine>, machine: &Machine, request: Request) -> Answer {
     if request.op.is_read() {
         match raft.ensure_linearizable(ReadPolicy::ReadIndex).await {
             Ok(_) => Answer::Done(machine.state.borrow().read(&request.op)),
@@ -211,7 +211,7 @@ fn requests() -> impl Fn(Node, Op) -> futures_util::future::LocalBoxFuture<'stat
 
 /// Tries the servers in turn until one answers, or until the workload's timeout.
 async fn find_leader(node: Node, request: Request) -> Result<Ret, Failure> {
-    let (nodes, question) = (u64::from(node.nodes()), Question::Do(request));
+    let (nodes, question) = (u64::from(node.nodes()), Rpc::Do(request));
     let mut server = u64::from(node.number()) % nodes + 1;
     loop {
         server = match timeout(Duration::from_millis(300), ask(server, &question)).await {

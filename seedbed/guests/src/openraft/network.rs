@@ -30,7 +30,7 @@ pub const PORT: u16 = 4000;
 
 /// A request to a server.
 #[derive(Serialize, Deserialize)]
-pub enum Question {
+pub enum Rpc {
     /// From a leader.
     Append(AppendEntriesRequest<Types>),
     /// From a candidate.
@@ -46,14 +46,14 @@ pub enum Question {
 }
 
 /// Asks a server.
-pub async fn ask<A: DeserializeOwned>(server: u64, question: &Question) -> io::Result<A> {
-    let question = postcard::to_stdvec(question).expect("it is encoded into memory");
+pub async fn ask<A: DeserializeOwned>(server: u64, question: &Rpc) -> io::Result<A> {
+    let question = postcard::to_stdvec(question).expect("encoding into a Vec cannot fail");
     let mut stream = TcpStream::connect((format!("n{server}").as_str(), PORT)).await?;
     stream.write_all(&question).await?;
     stream.close().await?;
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).await?;
-    // Whoever cannot answer hangs up.
+    // A server that cannot answer closes the connection, which leaves the answer empty.
     postcard::from_bytes(&answer).map_err(|_| io::ErrorKind::UnexpectedEof.into())
 }
 
@@ -72,11 +72,7 @@ impl RaftNetworkFactory<Types> for Peers {
 }
 
 impl Peer {
-    async fn ask<A: DeserializeOwned>(
-        &self,
-        question: Question,
-        option: RPCOption,
-    ) -> Result<A, RPCError<Types>> {
+    async fn ask<A: DeserializeOwned>(&self, question: Rpc, option: RPCOption) -> Result<A, RPCError<Types>> {
         let asked = async { timeout(option.soft_ttl(), ask(self.0, &question)).await? };
         asked.await.map_err(|error: io::Error| match error.kind() {
             io::ErrorKind::ConnectionRefused => Unreachable::new(&error).into(),
@@ -93,7 +89,7 @@ impl RaftNetworkV2<Types> for Peer {
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        self.ask(Question::Append(rpc), option).await
+        self.ask(Rpc::Append(rpc), option).await
     }
 
     async fn vote(
@@ -101,7 +97,7 @@ impl RaftNetworkV2<Types> for Peer {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ask(Question::Vote(rpc), option).await
+        self.ask(Rpc::Vote(rpc), option).await
     }
 
     async fn pre_vote(
@@ -109,7 +105,7 @@ impl RaftNetworkV2<Types> for Peer {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ask(Question::PreVote(rpc), option).await
+        self.ask(Rpc::PreVote(rpc), option).await
     }
 
     async fn full_snapshot(
@@ -119,7 +115,7 @@ impl RaftNetworkV2<Types> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let asked = self.ask(Question::Install(vote, snapshot.snapshot), option);
+        let asked = self.ask(Rpc::Install(vote, snapshot.snapshot), option);
         match select(pin!(cancel), pin!(asked)).await {
             Either::Left((closed, _)) => Err(closed.into()),
             Either::Right((answer, _)) => Ok(answer?),
@@ -131,6 +127,6 @@ impl RaftNetworkV2<Types> for Peer {
         rpc: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        self.ask(Question::Lead(rpc), option).await
+        self.ask(Rpc::Lead(rpc), option).await
     }
 }

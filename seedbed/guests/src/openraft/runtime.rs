@@ -51,21 +51,21 @@ impl AsyncRuntime for Runtime {
     }
 
     fn is_panic(_: &Aborted) -> bool {
-        // A panic ends the run.
+        // A panic ends the whole run, so no task sees another task's panic.
         false
     }
 
     fn thread_rng() -> StdRng {
-        // The node's generator is one of rand 0.9, and openraft wants one of 0.10.
+        // The node's generator comes from rand 0.9, but openraft needs one from rand 0.10.
         StdRng::from_seed(Node::current().rng().get_seed())
     }
 
     fn new(_: usize) -> Self {
-        unreachable!("the testbed runs programs")
+        unreachable!("Runtime::new is never called: the simulator owns the executor")
     }
 
     fn block_on<F: Future<Output = T>, T>(&mut self, _: F) -> T {
-        unreachable!("the testbed runs programs")
+        unreachable!("block_on is never called: the simulator polls all tasks")
     }
 }
 

@@ -16,7 +16,7 @@ pub struct Copy {
 
 impl Copy {
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("it is encoded into memory")
+        postcard::to_stdvec(self).expect("encoding into a Vec cannot fail")
     }
 
     pub fn decode(bytes: &[u8]) -> Option<Self> {

@@ -33,7 +33,7 @@ use copies::{Copies, Copy};
 
 /// How the variants of the program serve reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Reads {
+pub enum ReadMode {
     /// The server reads from a majority, and writes the result back before it answers.
     Majority,
     /// The planted bug: a server answers with its own copy.
@@ -41,7 +41,7 @@ pub enum Reads {
 }
 
 /// Servers and their clients.
-pub fn cluster(reads: Reads) -> impl Fn(&mut Testbed) + Send + Sync {
+pub fn cluster(reads: ReadMode) -> impl Fn(&mut Testbed) + Send + Sync {
     move |bed| {
         bed.on_tokio();
         bed.servers(move |node| serve(node, reads));
@@ -52,10 +52,10 @@ pub fn cluster(reads: Reads) -> impl Fn(&mut Testbed) + Send + Sync {
 struct Server {
     node: Node,
     copies: Copies,
-    reads: Reads,
+    reads: ReadMode,
 }
 
-async fn serve(node: Node, reads: Reads) -> io::Result<()> {
+async fn serve(node: Node, reads: ReadMode) -> io::Result<()> {
     let server = Arc::new(Server { copies: Copies::open().await?, node, reads });
     let router = Router::new()
         .route("/keys/{key}", get(read).put(write))
@@ -65,20 +65,20 @@ async fn serve(node: Node, reads: Reads) -> io::Result<()> {
     loop {
         let (connection, _) = listener.accept().await?;
         let service = TowerToHyperService::new(router.clone());
-        // The header `date` would show the wall clock, which no seed decides.
+        // Omit the `date` header: it reads the wall clock, which would break determinism.
         let http = Builder::new().auto_date_header(false).serve_connection(TokioIo::new(connection), service);
         tokio::spawn(http);
     }
 }
 
-type Asked<T> = Result<T, StatusCode>;
+type HttpResult<T> = Result<T, StatusCode>;
 
-async fn read(State(server): State<Arc<Server>>, Path(key): Path<String>) -> Asked<Bytes> {
+async fn read(State(server): State<Arc<Server>>, Path(key): Path<String>) -> HttpResult<Bytes> {
     let copy = match server.reads {
-        Reads::Own => server.copies.get(&key).await,
-        Reads::Majority => {
+        ReadMode::Own => server.copies.get(&key).await,
+        ReadMode::Majority => {
             let newest = server.newest(&key).await?;
-            // Whoever reads later must not find an older one.
+            // Write the copy back to a majority, so that no later read returns an older value.
             server.spread(&key, &newest).await?;
             newest
         }
@@ -90,9 +90,9 @@ async fn write(
     State(server): State<Arc<Server>>,
     Path(key): Path<String>,
     value: Bytes,
-) -> Asked<StatusCode> {
+) -> HttpResult<StatusCode> {
     let (counter, _) = server.newest(&key).await?.version;
-    // Two who write at once have different numbers.
+    // The random number breaks ties between concurrent writers with the same counter.
     let version = (counter + 1, server.node.random());
     server.spread(&key, &Copy { version, value: value.to_vec() }).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -102,7 +102,11 @@ async fn copy(State(server): State<Arc<Server>>, Path(key): Path<String>) -> Vec
     server.copies.get(&key).await.encode()
 }
 
-async fn keep(State(server): State<Arc<Server>>, Path(key): Path<String>, body: Bytes) -> Asked<StatusCode> {
+async fn keep(
+    State(server): State<Arc<Server>>,
+    Path(key): Path<String>,
+    body: Bytes,
+) -> HttpResult<StatusCode> {
     let copy = Copy::decode(&body).ok_or(StatusCode::BAD_REQUEST)?;
     server.copies.keep(&key, copy).await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok(StatusCode::NO_CONTENT)
@@ -110,19 +114,21 @@ async fn keep(State(server): State<Arc<Server>>, Path(key): Path<String>, body: 
 
 impl Server {
     /// The newest copy that a majority has.
-    async fn newest(&self, key: &str) -> Asked<Copy> {
+    async fn newest(&self, key: &str) -> HttpResult<Copy> {
         let answers = self.majority(Method::GET, key, Bytes::new()).await?;
-        let copies = answers.iter().map(|answer| Copy::decode(answer).expect("servers answer so"));
+        let copies = answers
+            .iter()
+            .map(|answer| Copy::decode(answer).expect("a server sent a copy that does not decode"));
         Ok(copies.max_by_key(|copy| copy.version).unwrap_or_default())
     }
 
     /// Stores a copy on a majority.
-    async fn spread(&self, key: &str, copy: &Copy) -> Asked<()> {
+    async fn spread(&self, key: &str, copy: &Copy) -> HttpResult<()> {
         self.majority(Method::PUT, key, copy.encode().into()).await.map(drop)
     }
 
     /// Asks all servers, this one too, and returns the first answers of a majority.
-    async fn majority(&self, method: Method, key: &str, body: Bytes) -> Asked<Vec<Bytes>> {
+    async fn majority(&self, method: Method, key: &str, body: Bytes) -> HttpResult<Vec<Bytes>> {
         let mut asked = JoinSet::new();
         for server in 1..=self.node.nodes() {
             asked.spawn(ask(server, method.clone(), format!("/copies/{key}"), body.clone()));
@@ -161,7 +167,7 @@ async fn request(node: Node, op: Op) -> Result<Ret, Failure> {
     let (method, key, value) = match &op {
         Op::Put { key, value } => (Method::PUT, key, Bytes::copy_from_slice(value)),
         Op::Get { key } => (Method::GET, key, Bytes::new()),
-        other => unreachable!("the scenario asks for nothing else: {other}"),
+        other => unreachable!("the register supports only get and put, not {other}"),
     };
     let path = format!("/keys/{}", String::from_utf8_lossy(key));
     let asked = timeout(Duration::from_millis(500), ask(server, method, path, value)).await;
