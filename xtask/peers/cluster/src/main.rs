@@ -150,7 +150,7 @@ fn redis_benchmark(address: SocketAddr, work: &str, clients: usize) -> Outcome<S
     let row: BTreeMap<_, _> = cells(names).into_iter().zip(cells(values)).collect();
     let number = |name: &str| Outcome::Ok(row.get(name).ok_or("a column is missing")?.parse::<f64>()?);
     let latency = |name| number(name).map(|millis| Duration::from_secs_f64(millis / 1e3));
-    // It has no 90th percentile, and the table shows none.
+    // redis-benchmark reports no p90. The table omits that column, so zero will do.
     Ok(Speed {
         rate: number("rps")?,
         p50: latency("p50_latency_ms")?,

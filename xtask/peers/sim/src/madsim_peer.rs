@@ -25,25 +25,26 @@ pub(crate) fn call(clients: u16, rounds: u64) -> u64 {
     for number in 0..NODES {
         let node = runtime.create_node().ip(address(number, 0).ip()).build();
         node.spawn(async move {
-            let endpoint = Endpoint::bind(address(number, 1)).await.expect("a free port");
+            let endpoint = Endpoint::bind(address(number, 1)).await.expect("the port should be free");
             endpoint.add_rpc_handler(|ping: Ping| async move { ping.0 });
             std::future::pending::<()>().await;
         });
         for client in 0..clients {
             done.push(node.spawn(async move {
-                let endpoint = Endpoint::bind(address(number, 2 + client)).await.expect("a free port");
-                // Servers are there by then.
+                let endpoint =
+                    Endpoint::bind(address(number, 2 + client)).await.expect("the port should be free");
+                // Give the servers time to bind their ports.
                 madsim::time::sleep(Duration::from_millis(1)).await;
                 for round in 0..rounds {
                     let pong = endpoint.call(address(number + 1, 1), Ping(round)).await;
-                    assert_eq!(pong.expect("nothing is lost"), round);
+                    assert_eq!(pong.expect("an RPC over a lossless link should succeed"), round);
                 }
             }));
         }
     }
     runtime.block_on(async move {
         for client in done {
-            client.await.expect("no client dies");
+            client.await.expect("the client task should finish");
         }
     });
     u64::from(NODES * clients) * rounds * 2
@@ -56,24 +57,26 @@ pub(crate) fn datagrams(clients: u16, rounds: u64) -> u64 {
     for number in 0..NODES {
         let node = runtime.create_node().ip(address(number, 0).ip()).build();
         node.spawn(async move {
-            let endpoint = Endpoint::bind(address(number, 1)).await.expect("a free port");
+            let endpoint = Endpoint::bind(address(number, 1)).await.expect("the port should be free");
             let mut buf = [0; 8];
             loop {
-                let (len, from) = endpoint.recv_from(1, &mut buf).await.expect("nothing fails");
-                endpoint.send_to(from, 2, &buf[..len]).await.expect("nothing fails");
+                let (len, from) =
+                    endpoint.recv_from(1, &mut buf).await.expect("receiving a datagram should succeed");
+                endpoint.send_to(from, 2, &buf[..len]).await.expect("sending a datagram should succeed");
             }
         });
         for client in 0..clients {
             done.push(node.spawn(async move {
-                let endpoint = Endpoint::bind(address(number, 2 + client)).await.expect("a free port");
+                let endpoint =
+                    Endpoint::bind(address(number, 2 + client)).await.expect("the port should be free");
                 madsim::time::sleep(Duration::from_millis(1)).await;
                 let mut buf = [0; 8];
                 for round in 0..rounds {
                     endpoint
                         .send_to(address(number + 1, 1), 1, &round.to_le_bytes())
                         .await
-                        .expect("nothing fails");
-                    endpoint.recv_from(2, &mut buf).await.expect("nothing fails");
+                        .expect("sending a datagram should succeed");
+                    endpoint.recv_from(2, &mut buf).await.expect("receiving a datagram should succeed");
                     assert_eq!(buf, round.to_le_bytes());
                 }
             }));
@@ -81,7 +84,7 @@ pub(crate) fn datagrams(clients: u16, rounds: u64) -> u64 {
     }
     runtime.block_on(async move {
         for client in done {
-            client.await.expect("no client dies");
+            client.await.expect("the client task should finish");
         }
     });
     u64::from(NODES * clients) * rounds * 2
@@ -101,7 +104,7 @@ pub(crate) fn sleepers(rounds: u64) -> u64 {
     let done: Vec<_> = (0..SLEEPERS).map(sleeper).collect();
     runtime.block_on(async move {
         for task in done {
-            task.await.expect("no task dies");
+            task.await.expect("the sleeping task should finish");
         }
     });
     SLEEPERS * rounds
@@ -111,6 +114,6 @@ pub(crate) fn idle(seconds: u64) -> u64 {
     let runtime = Runtime::new();
     let start = |_| runtime.create_node().build().spawn(crate::doze(madsim::time::sleep, seconds));
     let nodes: Vec<_> = (0..NODES).map(start).collect();
-    runtime.block_on(futures::future::try_join_all(nodes)).expect("no node dies");
+    runtime.block_on(futures::future::try_join_all(nodes)).expect("every node's task should finish");
     seconds
 }

@@ -2,7 +2,7 @@
 //!
 //! *Ping-pong*: five nodes; every client of a node sends a request to the next node and waits for the
 //! response before it sends another, over links that take 1 to 10 ms and lose nothing. *Timers*: 1000 tasks
-//! of one node that sleep for about a millisecond each time. Only ratios within one run say something.
+//! of one node that sleep for about a millisecond each time. Only ratios within one run are meaningful.
 //!
 //! `cargo run --release -- [RUNS] [SYSTEM]`: medians of so many runs (7), of the systems with this text in their names.
 
@@ -23,99 +23,107 @@ const NODES: u16 = 5;
 /// Tasks that sleep.
 const SLEEPERS: u64 = 1000;
 
-/// So much work of one kind: how many units it was.
-type Work = fn(size: u64) -> u64;
+/// Runs a workload of the given size. Returns the units of work done, such as messages.
+type Workload = fn(size: u64) -> u64;
 
-/// What one system needs for one kind of work.
-struct Row {
+/// One workload on one simulator.
+struct Benchmark {
     system: &'static str,
-    work: Work,
-    /// How much of it makes a measurement long enough.
+    work: Workload,
+    /// A size that takes long enough to measure.
     size: u64,
 }
 
-fn rows() -> [(&'static str, Vec<Row>); 6] {
-    let row = |system, work: Work, size| Row { system, work, size };
+fn benchmarks() -> [(&'static str, Vec<Benchmark>); 6] {
+    let benchmark = |system, work: Workload, size| Benchmark { system, work, size };
     [
         (
             "ping-pong, 5 nodes, 1 client each, ns per message",
             vec![
-                row("seedbed, typed", |rounds| seedbed::typed(1, rounds), 100_000),
-                row("seedbed, async tasks", |rounds| seedbed::tasks(1, rounds), 100_000),
-                row("seedbed, programs, UDP", |rounds| programs::datagrams(1, rounds), 50_000),
-                row(
+                benchmark("seedbed, typed", |rounds| seedbed::typed(1, rounds), 100_000),
+                benchmark("seedbed, async tasks", |rounds| seedbed::tasks(1, rounds), 100_000),
+                benchmark("seedbed, programs, UDP", |rounds| programs::datagrams(1, rounds), 50_000),
+                benchmark(
                     "seedbed, programs on tokio, UDP",
                     |rounds| programs::datagrams_on_tokio(1, rounds),
                     20_000,
                 ),
-                row("madsim 0.2.34, Endpoint::call", |rounds| madsim_peer::call(1, rounds), 20_000),
-                row("madsim 0.2.34, raw datagrams", |rounds| madsim_peer::datagrams(1, rounds), 20_000),
-                row("turmoil 0.7.2, UDP", |rounds| turmoil_peer::datagrams(1, rounds), 5_000),
+                benchmark("madsim 0.2.34, Endpoint::call", |rounds| madsim_peer::call(1, rounds), 20_000),
+                benchmark("madsim 0.2.34, raw datagrams", |rounds| madsim_peer::datagrams(1, rounds), 20_000),
+                benchmark("turmoil 0.7.2, UDP", |rounds| turmoil_peer::datagrams(1, rounds), 5_000),
             ],
         ),
         (
             "ping-pong, 5 nodes, 20 clients each, ns per message",
             vec![
-                row("seedbed, typed", |rounds| seedbed::typed(20, rounds), 5_000),
-                row("seedbed, async tasks", |rounds| seedbed::tasks(20, rounds), 5_000),
-                row("seedbed, programs, UDP", |rounds| programs::datagrams(20, rounds), 2_500),
-                row(
+                benchmark("seedbed, typed", |rounds| seedbed::typed(20, rounds), 5_000),
+                benchmark("seedbed, async tasks", |rounds| seedbed::tasks(20, rounds), 5_000),
+                benchmark("seedbed, programs, UDP", |rounds| programs::datagrams(20, rounds), 2_500),
+                benchmark(
                     "seedbed, programs on tokio, UDP",
                     |rounds| programs::datagrams_on_tokio(20, rounds),
                     1_000,
                 ),
-                row("madsim 0.2.34, Endpoint::call", |rounds| madsim_peer::call(20, rounds), 1_000),
-                row("madsim 0.2.34, raw datagrams", |rounds| madsim_peer::datagrams(20, rounds), 1_000),
-                row("turmoil 0.7.2, UDP", |rounds| turmoil_peer::datagrams(20, rounds), 1_000),
+                benchmark("madsim 0.2.34, Endpoint::call", |rounds| madsim_peer::call(20, rounds), 1_000),
+                benchmark("madsim 0.2.34, raw datagrams", |rounds| madsim_peer::datagrams(20, rounds), 1_000),
+                benchmark("turmoil 0.7.2, UDP", |rounds| turmoil_peer::datagrams(20, rounds), 1_000),
             ],
         ),
         (
             "ping-pong over connections, 5 nodes, 1 client each, ns per message",
             vec![
-                row("seedbed, programs", |rounds| programs::streams(1, rounds), 20_000),
-                row("seedbed, programs on tokio", |rounds| programs::streams_on_tokio(1, rounds), 10_000),
-                row("turmoil 0.7.2", |rounds| turmoil_peer::streams(1, rounds), 5_000),
-                row("moonpool 0.8.0", |rounds| moonpool_peer::streams(1, rounds), 5_000),
+                benchmark("seedbed, programs", |rounds| programs::streams(1, rounds), 20_000),
+                benchmark(
+                    "seedbed, programs on tokio",
+                    |rounds| programs::streams_on_tokio(1, rounds),
+                    10_000,
+                ),
+                benchmark("turmoil 0.7.2", |rounds| turmoil_peer::streams(1, rounds), 5_000),
+                benchmark("moonpool 0.8.0", |rounds| moonpool_peer::streams(1, rounds), 5_000),
             ],
         ),
         (
             "5 idle nodes, ns per simulated second",
             vec![
-                row("seedbed, programs", programs::idle, 20_000),
-                row("seedbed, programs on tokio", programs::idle_on_tokio, 5_000),
-                row("madsim 0.2.34", madsim_peer::idle, 10_000),
-                row("turmoil 0.7.2", turmoil_peer::idle, 60),
+                benchmark("seedbed, programs", programs::idle, 20_000),
+                benchmark("seedbed, programs on tokio", programs::idle_on_tokio, 5_000),
+                benchmark("madsim 0.2.34", madsim_peer::idle, 10_000),
+                benchmark("turmoil 0.7.2", turmoil_peer::idle, 60),
             ],
         ),
         (
             "600 short runs, ns per run",
             vec![
-                row("seedbed, programs, UDP", |runs| short(programs::datagrams, runs), 600),
-                row("seedbed, programs on tokio, UDP", |runs| short(programs::datagrams_on_tokio, runs), 600),
-                row("seedbed, programs, connections", |runs| short(programs::streams, runs), 600),
-                row("madsim 0.2.34, raw datagrams", |runs| short(madsim_peer::datagrams, runs), 600),
-                row("turmoil 0.7.2, UDP", |runs| short(turmoil_peer::datagrams, runs), 600),
-                row("moonpool 0.8.0, connections", |runs| short(moonpool_peer::streams, runs), 600),
+                benchmark("seedbed, programs, UDP", |runs| short(programs::datagrams, runs), 600),
+                benchmark(
+                    "seedbed, programs on tokio, UDP",
+                    |runs| short(programs::datagrams_on_tokio, runs),
+                    600,
+                ),
+                benchmark("seedbed, programs, connections", |runs| short(programs::streams, runs), 600),
+                benchmark("madsim 0.2.34, raw datagrams", |runs| short(madsim_peer::datagrams, runs), 600),
+                benchmark("turmoil 0.7.2, UDP", |runs| short(turmoil_peer::datagrams, runs), 600),
+                benchmark("moonpool 0.8.0, connections", |runs| short(moonpool_peer::streams, runs), 600),
             ],
         ),
         (
             "1000 sleeping tasks, ns per timer",
             vec![
-                row("seedbed", seedbed::sleepers, 1_000),
-                row("madsim 0.2.34", madsim_peer::sleepers, 300),
-                row("turmoil 0.7.2, one host", turmoil_peer::sleepers, 300),
+                benchmark("seedbed", seedbed::sleepers, 1_000),
+                benchmark("madsim 0.2.34", madsim_peer::sleepers, 300),
+                benchmark("turmoil 0.7.2, one host", turmoil_peer::sleepers, 300),
             ],
         ),
     ]
 }
 
-/// So many ping-pongs of about a simulated second, each in a new world.
+/// Runs `runs` ping-pongs of about a simulated second, each in a new world.
 fn short(ping_pong: fn(u16, u64) -> u64, runs: u64) -> u64 {
     (0..runs).for_each(|_| assert!(ping_pong(1, 100) > 0));
     runs
 }
 
-/// A node that only looks at its clock ten times a second.
+/// A node that only wakes up ten times a second.
 async fn doze<F: Future>(sleep: fn(Duration) -> F, seconds: u64) {
     for _ in 0..10 * seconds {
         sleep(Duration::from_millis(100)).await;
@@ -123,32 +131,37 @@ async fn doze<F: Future>(sleep: fn(Duration) -> F, seconds: u64) {
 }
 
 /// Nanoseconds per unit.
-fn measure(row: &Row) -> f64 {
+fn measure(benchmark: &Benchmark) -> f64 {
     let start = ProcessTime::now();
-    let units = (row.work)(row.size);
+    let units = (benchmark.work)(benchmark.size);
     start.elapsed().as_nanos() as f64 / units as f64
 }
 
 fn main() {
-    let runs: usize = std::env::args().nth(1).map_or(7, |runs| runs.parse().expect("a number of runs"));
+    let runs: usize = std::env::args()
+        .nth(1)
+        .map_or(7, |runs| runs.parse().expect("the first argument should be a number of runs"));
     let wanted = std::env::args().nth(2).unwrap_or_default();
-    for (what, mut rows) in rows() {
-        rows.retain(|row| row.system.contains(&wanted));
-        if rows.is_empty() {
+    for (what, mut benchmarks) in benchmarks() {
+        benchmarks.retain(|benchmark| benchmark.system.contains(&wanted));
+        if benchmarks.is_empty() {
             continue;
         }
         println!("\n| {what} | median | least | times |\n|---|---|---|---|");
-        // Runs of all systems take turns, so that a busy machine is busy for all of them.
-        let mut figures = vec![Vec::new(); rows.len()];
+        // Interleave the systems' runs, so that a change in the machine's load affects all of them.
+        let mut figures = vec![Vec::new(); benchmarks.len()];
         for _ in 0..runs.max(1) {
-            rows.iter().zip(&mut figures).for_each(|(row, figures)| figures.push(measure(row)));
+            benchmarks
+                .iter()
+                .zip(&mut figures)
+                .for_each(|(benchmark, figures)| figures.push(measure(benchmark)));
         }
         figures.iter_mut().for_each(|figures| figures.sort_by(f64::total_cmp));
         let median = |figures: &[f64]| figures[figures.len() / 2];
         let ours = median(&figures[0]);
-        for (row, figures) in rows.iter().zip(&figures) {
+        for (benchmark, figures) in benchmarks.iter().zip(&figures) {
             let times = median(figures) / ours;
-            println!("| {} | {:.0} | {:.0} | {times:.1} |", row.system, median(figures), figures[0]);
+            println!("| {} | {:.0} | {:.0} | {times:.1} |", benchmark.system, median(figures), figures[0]);
         }
     }
 }

@@ -18,24 +18,24 @@ fn address(node: u16) -> String {
 async fn echo(mut stream: <SimNetworkProvider as NetworkProvider>::TcpStream) {
     let mut buf = [0; 8];
     while stream.read_exact(&mut buf).await.is_ok() {
-        stream.write_all(&buf).await.expect("nothing fails");
+        stream.write_all(&buf).await.expect("writing to the connection should succeed");
     }
 }
 
 async fn server(network: SimNetworkProvider, node: u16) {
-    let listener = network.bind(&address(node)).await.expect("a free port");
+    let listener = network.bind(&address(node)).await.expect("the port should be free");
     loop {
-        let (stream, _) = listener.accept().await.expect("nothing fails");
+        let (stream, _) = listener.accept().await.expect("accepting a connection should succeed");
         drop(spawn("echo", echo(stream)));
     }
 }
 
 async fn client(network: SimNetworkProvider, peer: u16, rounds: u64) {
-    let mut stream = network.connect(&address(peer)).await.expect("it listens");
+    let mut stream = network.connect(&address(peer)).await.expect("the peer should accept the connection");
     let mut buf = [0; 8];
     for round in 0..rounds {
-        stream.write_all(&round.to_le_bytes()).await.expect("nothing fails");
-        stream.read_exact(&mut buf).await.expect("nothing fails");
+        stream.write_all(&round.to_le_bytes()).await.expect("writing to the connection should succeed");
+        stream.read_exact(&mut buf).await.expect("reading the reply should succeed");
         assert_eq!(buf, round.to_le_bytes());
     }
 }

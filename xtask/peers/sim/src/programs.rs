@@ -55,8 +55,8 @@ mod streams_on_tokio {
     }
 }
 
-/// What a node does: its machine, whom it asks, by how many clients, and how often each asks.
-type Begin = fn(&Machine, &str, u16, u64);
+/// Starts a node's tasks. Takes the node's machine, its peer's name, the number of clients and the rounds per client.
+type StartNode = fn(&Machine, &str, u16, u64);
 
 pub(crate) fn datagrams(clients: u16, rounds: u64) -> u64 {
     own(datagrams::begin, clients, rounds)
@@ -84,22 +84,22 @@ pub(crate) fn idle_on_tokio(seconds: u64) -> u64 {
     seconds
 }
 
-fn own(begin: Begin, clients: u16, rounds: u64) -> u64 {
+fn own(begin: StartNode, clients: u16, rounds: u64) -> u64 {
     let shared = Shared::new(Seed(1), NODES, 0);
-    carry_out(&seedbed::world(), &shared, None, begin, (clients, rounds))
+    run_to_end(&seedbed::world(), &shared, None, begin, (clients, rounds))
 }
 
-fn on_tokio(begin: Begin, clients: u16, rounds: u64) -> u64 {
+fn on_tokio(begin: StartNode, clients: u16, rounds: u64) -> u64 {
     let world = seedbed::world();
     let (shared, runtime) = Shared::on_tokio(Seed(1), NODES, 0, &world);
-    carry_out(&world, &shared, Some(runtime), begin, (clients, rounds))
+    run_to_end(&world, &shared, Some(runtime), begin, (clients, rounds))
 }
 
-fn carry_out(
+fn run_to_end(
     world: &World<Packet>,
     shared: &Rc<Shared>,
     runtime: Option<Runtime>,
-    begin: Begin,
+    begin: StartNode,
     (clients, rounds): (u16, u64),
 ) -> u64 {
     let start = |node: NodeId| {
@@ -108,7 +108,7 @@ fn carry_out(
         machine
     };
     let machines: Vec<Machine> = (1..=NODES).map(NodeId).map(start).collect();
-    // Longer than so many rounds, or seconds, take.
+    // Two simulated seconds are more than any round takes. Idle nodes count a second as a round.
     let end = Time((rounds + 1) * 2_000_000_000);
     let next = || runtime.as_ref().map_or_else(|| world.next(end), |runtime| runtime.next(end));
     while let Some(event) = next() {
@@ -122,9 +122,9 @@ fn carry_out(
             _ => {}
         }
     }
-    // Those of connections are more: some only say what was read.
+    // Connections also send acknowledgements, so the world may deliver more messages than this.
     let messages = u64::from(NODES * clients) * rounds * 2;
     let delivered = world.stats().messages_delivered;
-    assert!(delivered >= messages, "{delivered} of {messages} messages");
+    assert!(delivered >= messages, "only {delivered} of {messages} messages were delivered");
     messages
 }

@@ -1,4 +1,4 @@
-//! The same work here.
+//! The workloads on Seedbed's world, without sockets.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -65,7 +65,7 @@ pub(crate) fn typed(clients: u16, rounds: u64) -> u64 {
     sent
 }
 
-/// What a task waits for.
+/// A task's queue of received messages.
 #[derive(Default)]
 struct Inbox {
     messages: RefCell<VecDeque<(Address, Message)>>,

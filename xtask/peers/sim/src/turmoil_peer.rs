@@ -1,4 +1,4 @@
-//! The same work on turmoil: links of 1 to 10 ms, ticks of 1 ms as it comes.
+//! The same work on turmoil: links of 1 to 10 ms, and its default tick of 1 ms.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -71,17 +71,17 @@ where
             let peer = || format!("n{}", (node + 1) % NODES);
             let spawn = |number| tokio::task::spawn_local(ask(peer(), number, rounds));
             for client in (0..clients).map(spawn).collect::<Vec<_>>() {
-                client.await.expect("no client dies");
+                client.await.expect("the client task should finish");
             }
             left.set(left.get() - 1);
-            // Its server is needed until all are done.
+            // Keep this node's server alive until the clients of all nodes finish.
             while left.get() > 0 {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
             Ok(())
         });
     }
-    simulation.run().expect("nothing fails");
+    simulation.run().expect("the simulation should finish");
     u64::from(NODES * clients) * rounds * 2
 }
 
@@ -97,11 +97,11 @@ pub(crate) fn sleepers(rounds: u64) -> u64 {
             })
         };
         for task in (0..SLEEPERS).map(sleeper).collect::<Vec<_>>() {
-            task.await.expect("no task dies");
+            task.await.expect("the sleeping task should finish");
         }
         Ok(())
     });
-    simulation.run().expect("nothing fails");
+    simulation.run().expect("the simulation should finish");
     SLEEPERS * rounds
 }
 
@@ -113,6 +113,6 @@ pub(crate) fn idle(seconds: u64) -> u64 {
             Ok(())
         });
     }
-    simulation.run().expect("nothing fails");
+    simulation.run().expect("the simulation should finish");
     seconds
 }

@@ -13,31 +13,31 @@ use crate::work::{key, value};
 const BYTES: usize = 4 << 20;
 
 /// A file that is overwritten.
-pub struct Raw {
+pub struct RawFile {
     file: File,
     at: u64,
 }
 
-impl Raw {
+impl RawFile {
     /// One whose blocks are written and flushed.
     pub fn new(folder: &Path) -> Self {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create_new(true).open(folder.join("raw"));
-        let file = file.expect("the file is new");
-        file.write_all_at(&vec![0; BYTES], 0).expect("there is room");
-        file.sync_all().expect("the file is flushed");
+        let file = file.expect("creating the file should succeed");
+        file.write_all_at(&vec![0; BYTES], 0).expect("filling the file with zeros should succeed");
+        file.sync_all().expect("syncing the file should succeed");
         Self { file, at: 0 }
     }
 
     fn write(&mut self, number: u64) {
-        self.file.write_all_at(&value(number), self.at).expect("the file is written");
-        self.file.sync_data().expect("the file is flushed");
+        self.file.write_all_at(&value(number), self.at).expect("writing the file should succeed");
+        self.file.sync_data().expect("syncing the file should succeed");
         self.at = (self.at + VALUE_BYTES as u64) % (BYTES - VALUE_BYTES) as u64;
     }
 }
 
 /// Writes rows to the file and to each store, and prints what each took.
-pub fn run(raw: &mut Raw, stores: &mut [(&'static str, Box<dyn Store>)], writes: u64) {
+pub fn run(raw: &mut RawFile, stores: &mut [(&'static str, Box<dyn Store>)], writes: u64) {
     let mut times = vec![Vec::new(); stores.len() + 1];
     let before: Vec<Option<u64>> = stores.iter().map(|(_, store)| store.flushes()).collect();
     let mut timed = |at: usize, work: &mut dyn FnMut()| {

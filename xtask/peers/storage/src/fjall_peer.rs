@@ -9,7 +9,7 @@ use fjall::compaction::Leveled;
 use fjall::config::CompressionPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 
-use crate::store::{Budget, Change, Key, Reader, Store, in_batches, sum};
+use crate::store::{Change, Key, MemoryLimits, Reader, Store, in_batches, sum};
 
 struct Fjall {
     database: Database,
@@ -18,42 +18,42 @@ struct Fjall {
 }
 
 /// A database in a folder.
-pub fn open(folder: &Path, budget: Budget) -> Box<dyn Store> {
+pub fn open(folder: &Path, memory: MemoryLimits) -> Box<dyn Store> {
     let database = Database::builder(folder.join("fjall"))
-        .cache_size(budget.cache_bytes as u64)
+        .cache_size(memory.cache_bytes as u64)
         .open()
-        .expect("the database opens");
-    // A level is four tables.
-    let levels = Leveled::default().with_table_target_size(budget.level_bytes as u64 / 4);
+        .expect("the database should open");
+    // The first level holds four tables.
+    let levels = Leveled::default().with_table_target_size(memory.level_bytes as u64 / 4);
     let levels = Arc::new(levels);
-    // Values cannot be compressed: nobody tries.
+    // The values are incompressible, so compression is off in every engine.
     let options = || {
         KeyspaceCreateOptions::default()
-            .max_memtable_size(budget.memtable_bytes as u64)
+            .max_memtable_size(memory.memtable_bytes as u64)
             .compaction_strategy(levels.clone())
             .data_block_compression_policy(CompressionPolicy::disabled())
     };
-    let rows = database.keyspace("rows", options).expect("the keyspace opens");
+    let rows = database.keyspace("rows", options).expect("the keyspace should open");
     Box::new(Fjall { database, rows, persisted: 0 })
 }
 
 impl Fjall {
     fn persist(&mut self) {
-        // One fdatasync of its journal.
+        // Each call is one fdatasync of fjall's journal.
         self.persisted += 1;
-        self.database.persist(PersistMode::SyncData).expect("the journal is flushed");
+        self.database.persist(PersistMode::SyncData).expect("syncing the journal should succeed");
     }
 }
 
 impl Reader for Fjall {
     fn get(&self, key: &Key) -> Option<u64> {
-        self.rows.get(key).expect("a row is read").map(|value| sum(&value))
+        self.rows.get(key).expect("reading a row should succeed").map(|value| sum(&value))
     }
 
     fn scan(&self, from: &Key, limit: usize) -> (usize, u64) {
         let rows = self.rows.range(*from..).take(limit);
         rows.fold((0, 0), |(count, total), row| {
-            (count + 1, total + sum(&row.value().expect("a row is read")))
+            (count + 1, total + sum(&row.value().expect("reading a row should succeed")))
         })
     }
 }
@@ -67,8 +67,8 @@ impl Store for Fjall {
     fn write(&mut self, changes: &[Change], durable: bool) {
         if let [(key, value)] = changes {
             match value {
-                Some(value) => self.rows.insert(key, value).expect("a row is written"),
-                None => self.rows.remove(key).expect("a row is removed"),
+                Some(value) => self.rows.insert(key, value).expect("writing a row should succeed"),
+                None => self.rows.remove(key).expect("removing a row should succeed"),
             }
         } else {
             let mut batch = self.database.batch();
@@ -78,7 +78,7 @@ impl Store for Fjall {
                     None => batch.remove(&self.rows, &key[..]),
                 }
             }
-            batch.commit().expect("the batch is written");
+            batch.commit().expect("writing the batch should succeed");
         }
         if durable {
             self.persist();

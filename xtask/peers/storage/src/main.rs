@@ -1,13 +1,12 @@
 //! Storage engines side by side on a real disk, in one run.
 //!
 //! *Rows*: redb's own workload. *YCSB*: A to F. Rows have keys of 24 bytes and values of 150, and every store
-//! may use the same memory. Each figure is of the clock and of processors, in microseconds per operation: a
-//! machine that others use too says more with the second. The clock counts what whoever writes waits for; what
-//! is put off meanwhile, and goes on behind or in other threads, counts in a second table, and among the
-//! processors' time. Nothing is flushed but where it says so.
+//! may use the same memory. Each figure gives elapsed and CPU microseconds per operation. On a shared machine,
+//! trust the CPU time. Elapsed time is the time that the caller waits. Deferred and background work counts in
+//! the CPU time, and in a second table. Writes are not flushed unless stated.
 //! *Durable*: single writes, each flushed, beside a raw flush.
 //!
-//! Figures beside each other are from one run, in which the systems take turns; only ratios say something.
+//! Figures beside each other are from one run, in which the systems take turns; only ratios are meaningful.
 
 #![expect(
     clippy::disallowed_types,
@@ -33,9 +32,9 @@ use std::thread;
 
 use clap::Parser;
 
-use crate::durable::Raw;
-use crate::measure::{Meter, Turns};
-use crate::store::{Budget, Store};
+use crate::durable::RawFile;
+use crate::measure::{Meter, TurnLock};
+use crate::store::{MemoryLimits, Store};
 
 #[derive(Parser)]
 #[command(about = "Storage engines side by side on a real disk")]
@@ -57,10 +56,10 @@ struct Arguments {
     pieces: Vec<String>,
 }
 
-type Open = fn(&Path, Budget) -> Box<dyn Store>;
-type Work = fn(&mut dyn Store, u64, &mut Meter<'_>);
+type OpenStore = fn(&Path, MemoryLimits) -> Box<dyn Store>;
+type Workload = fn(&mut dyn Store, u64, &mut Meter<'_>);
 
-const SYSTEMS: &[(&str, Open)] = &[
+const SYSTEMS: &[(&str, OpenStore)] = &[
     ("LSM", ours::lsm),
     ("fjall", fjall_peer::open),
     #[cfg(feature = "rocksdb")]
@@ -69,17 +68,17 @@ const SYSTEMS: &[(&str, Open)] = &[
     ("redb", redb_peer::open),
 ];
 
-/// Whom each engine is compared with.
+/// The pairs of engines to compare.
 const AGAINST: [(&str, &str); 3] = [("LSM", "fjall"), ("LSM", "RocksDB"), ("B-tree", "redb")];
 
 /// Bytes of the files below a folder, as the disk counts them.
 fn bytes_below(folder: &Path) -> u64 {
     use std::os::unix::fs::MetadataExt;
-    let entries = fs::read_dir(folder).expect("the folder is read");
+    let entries = fs::read_dir(folder).expect("the store's folder should be readable");
     entries
-        .map(|entry| entry.expect("the folder is read"))
+        .map(|entry| entry.expect("the store's folder should be readable"))
         .map(|entry| {
-            let meta = entry.metadata().expect("the file is there");
+            let meta = entry.metadata().expect("a listed file's metadata should be readable");
             if meta.is_dir() { bytes_below(&entry.path()) } else { meta.blocks() * 512 }
         })
         .sum()
@@ -88,33 +87,33 @@ fn bytes_below(folder: &Path) -> u64 {
 /// A new, empty folder.
 fn fresh(folder: &Path) -> PathBuf {
     if folder.exists() {
-        fs::remove_dir_all(folder).expect("the folder is removed");
+        fs::remove_dir_all(folder).expect("removing the scratch folder should succeed");
     }
-    fs::create_dir_all(folder).expect("the folder is made");
+    fs::create_dir_all(folder).expect("creating the scratch folder should succeed");
     folder.to_path_buf()
 }
 
 fn main() {
     let arguments = Arguments::parse();
-    let (rows, budget) = (arguments.rows, Budget::of(arguments.rows));
+    let (rows, memory) = (arguments.rows, MemoryLimits::of(arguments.rows));
     let wanted = |names: &[String], name: &str| names.is_empty() || names.iter().any(|other| other == name);
     let systems: Vec<_> = SYSTEMS.iter().filter(|(name, _)| wanted(&arguments.only, name)).collect();
     let folder = fresh(&arguments.folder);
     println!(
         "{rows} rows, {} MiB of cache, {} MiB of memtable, {} MiB in the uppermost level",
-        budget.cache_bytes >> 20,
-        budget.memtable_bytes >> 20,
-        budget.level_bytes >> 20
+        memory.cache_bytes >> 20,
+        memory.memtable_bytes >> 20,
+        memory.level_bytes >> 20
     );
-    let workloads: [(&str, &str, Work); 2] =
+    let workloads: [(&str, &str, Workload); 2] =
         [("rows", "redb's workload, us per row", rows::run), ("ycsb", "YCSB, us per operation", ycsb::run)];
     for (work, title, run) in workloads.iter().filter(|(work, ..)| wanted(&arguments.work, work)) {
-        let turns = Turns::new(systems.len());
-        let measured = |place: usize| {
-            let (name, open) = systems[place];
-            let mut meter = Meter::new(name, &turns, place, &arguments.pieces);
+        let turns = TurnLock::new(systems.len());
+        let measured = |index: usize| {
+            let (name, open) = systems[index];
+            let mut meter = Meter::new(name, &turns, index, &arguments.pieces);
             let folder = folder.join(name);
-            let mut store = meter.alone(|| open(&fresh(&folder), budget));
+            let mut store = meter.alone(|| open(&fresh(&folder), memory));
             run(&mut *store, rows, &mut meter);
             let size = meter.alone(|| {
                 let bytes = bytes_below(&folder);
@@ -125,17 +124,17 @@ fn main() {
         };
         let (meters, sizes): (Vec<_>, Vec<_>) = thread::scope(|scope| {
             let threads: Vec<_> =
-                (0..systems.len()).map(|place| scope.spawn(move || measured(place))).collect();
-            threads.into_iter().map(|thread| thread.join().expect("nobody fails")).unzip()
+                (0..systems.len()).map(|index| scope.spawn(move || measured(index))).collect();
+            threads.into_iter().map(|thread| thread.join().expect("a benchmark thread panicked")).unzip()
         });
         measure::print(title, &meters, &AGAINST);
         println!("\n{work}: MiB on the disk at the end: {}", sizes.join(", "));
     }
     if wanted(&arguments.work, "durable") {
         let mut stores: Vec<_> =
-            systems.iter().map(|(name, open)| (*name, open(&fresh(&folder.join(name)), budget))).collect();
-        durable::run(&mut Raw::new(&folder), &mut stores, 500);
+            systems.iter().map(|(name, open)| (*name, open(&fresh(&folder.join(name)), memory))).collect();
+        durable::run(&mut RawFile::new(&folder), &mut stores, 500);
         durable::groups(&mut stores, 64, 50);
     }
-    fs::remove_dir_all(&folder).expect("the folder is removed");
+    fs::remove_dir_all(&folder).expect("removing the scratch folder should succeed");
 }

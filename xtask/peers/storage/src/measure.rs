@@ -7,38 +7,39 @@ use cpu_time::ProcessTime;
 
 use crate::store::Store;
 
-/// What one store needed for one piece of work: microseconds for each operation of it.
+/// The cost of one piece of work on one store, in microseconds per operation.
 #[derive(Clone, Copy, Debug)]
-pub struct Took {
-    /// On the clock, until whoever asked was done.
+pub struct Timing {
+    /// Elapsed time until the caller finished.
     pub wall: f64,
-    /// On the clock, until all was done that was put off meanwhile.
+    /// Elapsed time, including deferred flushes and compactions.
     pub settled: f64,
-    /// Of processors, with all that was put off.
+    /// CPU time, including deferred work.
     pub cpu: f64,
 }
 
-/// How much longer settling must take than the work for a table of it to tell anything.
-const TELLING: f64 = 1.02;
+/// The second table lists a piece only if deferred work lengthens it by this factor.
+const NOTABLE_SETTLING: f64 = 1.02;
 
-/// Whose turn it is. All do the same pieces of work, each in a thread of its own, and one piece at a time: so a
-/// machine that is slow for a while is slow for all.
-pub struct Turns {
+/// Lets the stores' threads run in turn, one piece of work each. A slow spell of the machine then affects all stores.
+pub struct TurnLock {
     of: usize,
     taken: Mutex<usize>,
     passed: Condvar,
 }
 
-impl Turns {
-    /// Turns of so many, who must all take as many.
+impl TurnLock {
+    /// A lock for `of` threads, which must all take the same number of turns.
     pub fn new(of: usize) -> Self {
         Self { of, taken: Mutex::default(), passed: Condvar::new() }
     }
 
-    fn take<T>(&self, place: usize, work: impl FnOnce() -> T) -> T {
-        let taken = self.taken.lock().expect("nobody fails");
-        let mut taken =
-            self.passed.wait_while(taken, |taken| *taken % self.of != place).expect("nobody fails");
+    fn take<T>(&self, index: usize, work: impl FnOnce() -> T) -> T {
+        let taken = self.taken.lock().expect("a benchmark thread panicked");
+        let mut taken = self
+            .passed
+            .wait_while(taken, |taken| *taken % self.of != index)
+            .expect("a benchmark thread panicked");
         let done = work();
         *taken += 1;
         self.passed.notify_all();
@@ -49,22 +50,22 @@ impl Turns {
 /// What one store took for the pieces of one workload, in their order.
 pub struct Meter<'a> {
     system: &'static str,
-    turns: &'a Turns,
-    place: usize,
+    turns: &'a TurnLock,
+    index: usize,
     wanted: &'a [String],
-    pieces: Vec<(&'static str, Took)>,
+    pieces: Vec<(&'static str, Timing)>,
 }
 
 impl<'a> Meter<'a> {
-    /// The meter of a system, and whose turn it is at first: those of the lowest places. Of pieces that no other
-    /// needs, it does those whose names have one of the `wanted` in them, or all if there is none.
-    pub fn new(system: &'static str, turns: &'a Turns, place: usize, wanted: &'a [String]) -> Self {
-        Self { system, turns, place, wanted, pieces: Vec::new() }
+    /// The meter of one system. `index` is its position in the order of turns. An optional piece runs only if
+    /// `wanted` is empty or holds a part of its name.
+    pub fn new(system: &'static str, turns: &'a TurnLock, index: usize, wanted: &'a [String]) -> Self {
+        Self { system, turns, index, wanted, pieces: Vec::new() }
     }
 
     /// Does something that is not measured, while the others wait.
     pub fn alone<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.turns.take(self.place, work)
+        self.turns.take(self.index, work)
     }
 
     /// Measures one piece of work of so many operations, if it is wanted.
@@ -80,7 +81,7 @@ impl<'a> Meter<'a> {
         }
     }
 
-    /// Measures one whose rows are there for those behind it.
+    /// Measures a piece that cannot be skipped, because later pieces need its rows.
     pub fn time_always(
         &mut self,
         piece: &'static str,
@@ -94,23 +95,26 @@ impl<'a> Meter<'a> {
             let wall = clock.elapsed();
             store.settle();
             let each = |time: Duration| time.as_nanos() as f64 / 1000.0 / operations.max(1) as f64;
-            Took { wall: each(wall), settled: each(clock.elapsed()), cpu: each(cpu.elapsed()) }
+            Timing { wall: each(wall), settled: each(clock.elapsed()), cpu: each(cpu.elapsed()) }
         });
-        let Took { wall, settled, cpu } = took;
+        let Timing { wall, settled, cpu } = took;
         eprintln!("{:>8} {piece:<40} {wall:>8.2} us, {settled:>8.2} settled, {cpu:>8.2} CPU", self.system);
         self.pieces.push((piece, took));
     }
 }
 
-/// A row per piece of work; `against` says which meter is compared with which. Behind it, the same of pieces that
-/// left something to be done.
+/// Prints a line per piece of work, then a second table for the pieces that deferred work. `against` lists the pairs
+/// of systems to compare.
 pub fn print(title: &str, meters: &[Meter<'_>], against: &[(&str, &str)]) {
     let pieces = 0..meters.first().map_or(0, |meter| meter.pieces.len());
     table(&format!("{title}, clock / CPU"), meters, against, pieces.clone(), |took| {
         vec![took.wall, took.cpu]
     });
     let left_some = |piece: &usize| {
-        meters.iter().map(|meter| meter.pieces[*piece].1).any(|took| took.settled > took.wall * TELLING)
+        meters
+            .iter()
+            .map(|meter| meter.pieces[*piece].1)
+            .any(|took| took.settled > took.wall * NOTABLE_SETTLING)
     };
     let (title, pieces) = (format!("{title}, clock, until all is settled"), pieces.filter(left_some));
     table(&title, meters, against, pieces, |took| vec![took.settled]);
@@ -121,7 +125,7 @@ fn table(
     meters: &[Meter<'_>],
     against: &[(&str, &str)],
     pieces: impl Iterator<Item = usize>,
-    figures: impl Fn(Took) -> Vec<f64>,
+    figures: impl Fn(Timing) -> Vec<f64>,
 ) {
     let cell = |figures: &[f64]| {
         let figures: Vec<String> = figures.iter().map(|figure| format!("{figure:.2}")).collect();

@@ -1,8 +1,8 @@
 //! The engines of this project on a folder of the machine. One thread does all, maintenance included.
 //!
-//! Maintenance comes in bounded steps, so that whoever writes never waits long for it. The merge tree is driven
-//! like that: a step behind each write, and what is left when the writes are over is done by [`Store::settle`],
-//! as its peers' threads do. What the B+tree is compared with puts nothing off, and neither does the B+tree.
+//! Maintenance comes in bounded steps, so that a writer never waits long. The LSM tree takes one step after each
+//! write, and [`Store::settle`] does the rest, like the background threads of its peers. The B+tree defers
+//! nothing, because redb defers nothing.
 
 use std::cell::Cell;
 use std::pin::pin;
@@ -14,7 +14,7 @@ use futures::future::join_all;
 use storage::lsm::Compression;
 use storage::{BTree, BTreeOptions, Lsm, LsmOptions, StdFile, StdFs};
 
-use crate::store::{Budget, Change, Key, MANY, Reader, Store, sum};
+use crate::store::{Change, Key, MANY, MemoryLimits, Reader, Store, sum};
 
 /// Runs a future whose file system never lets it wait.
 fn ready<T>(future: impl Future<Output = T>) -> T {
@@ -29,23 +29,23 @@ fn ready<T>(future: impl Future<Output = T>) -> T {
 
 /// A folder that counts flushes.
 #[derive(Clone)]
-struct Counted {
+struct CountingFs {
     fs: StdFs,
     flushes: Rc<Cell<u64>>,
 }
 
 #[derive(Clone)]
-struct CountedFile {
+struct CountingFile {
     file: StdFile,
     flushes: Rc<Cell<u64>>,
 }
 
-impl Fs for Counted {
-    type File = CountedFile;
+impl Fs for CountingFs {
+    type File = CountingFile;
 
-    async fn open(&self, path: &str, mode: OpenMode) -> Result<CountedFile, FsError> {
+    async fn open(&self, path: &str, mode: OpenMode) -> Result<CountingFile, FsError> {
         let file = self.fs.open(path, mode).await?;
-        Ok(CountedFile { file, flushes: Rc::clone(&self.flushes) })
+        Ok(CountingFile { file, flushes: Rc::clone(&self.flushes) })
     }
 
     async fn exists(&self, path: &str) -> Result<bool, FsError> {
@@ -86,7 +86,7 @@ impl Fs for Counted {
     }
 }
 
-impl File for CountedFile {
+impl File for CountingFile {
     async fn read_at(&self, offset: u64, buf: Vec<u8>) -> (Result<usize, FsError>, Vec<u8>) {
         self.file.read_at(offset, buf).await
     }
@@ -114,54 +114,54 @@ impl File for CountedFile {
 }
 
 /// One of the engines.
-struct Ours<E> {
+struct SeedbedStore<E> {
     engine: E,
     flushes: Rc<Cell<u64>>,
-    driving: Driving,
+    policy: WritePolicy,
 }
 
 /// How an engine is driven.
 #[derive(Clone, Copy)]
-struct Driving {
-    /// Changes of a batch of many.
+struct WritePolicy {
+    /// The batch size of a bulk load.
     at_once: usize,
-    /// Steps of maintenance behind a write, at most.
+    /// The most maintenance steps after a write.
     steps: usize,
 }
 
-fn open<E: Engine<Fs = Counted>>(
+fn open<E: Engine<Fs = CountingFs>>(
     folder: &std::path::Path,
     options: &E::Options,
-    driving: Driving,
-) -> Ours<E> {
-    let fs = Counted { fs: StdFs::new(folder), flushes: Rc::default() };
-    let engine = ready(E::open(&fs, "store", options)).expect("the store opens");
-    Ours { engine, flushes: fs.flushes, driving }
+    policy: WritePolicy,
+) -> SeedbedStore<E> {
+    let fs = CountingFs { fs: StdFs::new(folder), flushes: Rc::default() };
+    let engine = ready(E::open(&fs, "store", options)).expect("the store should open");
+    SeedbedStore { engine, flushes: fs.flushes, policy }
 }
 
 /// The merge tree.
-pub fn lsm(folder: &std::path::Path, budget: Budget) -> Box<dyn Store> {
+pub fn lsm(folder: &std::path::Path, memory: MemoryLimits) -> Box<dyn Store> {
     let options = LsmOptions {
-        memtable_bytes: budget.memtable_bytes,
-        level_bytes: budget.level_bytes as u64,
-        table_bytes: budget.memtable_bytes,
-        block_cache_bytes: budget.cache_bytes,
+        memtable_bytes: memory.memtable_bytes,
+        level_bytes: memory.level_bytes as u64,
+        table_bytes: memory.memtable_bytes,
+        block_cache_bytes: memory.cache_bytes,
         compression: Compression::None,
         ..LsmOptions::default()
     };
-    Box::new(open::<Lsm<Counted>>(folder, &options, Driving { at_once: MANY, steps: 1 }))
+    Box::new(open::<Lsm<CountingFs>>(folder, &options, WritePolicy { at_once: MANY, steps: 1 }))
 }
 
 /// The B+tree with a write-ahead log. Like redb it gets many changes all at once: what holds them is no more
 /// than a quarter of the memory that it may use.
-pub fn btree(folder: &std::path::Path, budget: Budget) -> Box<dyn Store> {
+pub fn btree(folder: &std::path::Path, memory: MemoryLimits) -> Box<dyn Store> {
     let options = BTreeOptions {
-        pool_bytes: budget.cache_bytes,
-        wal_bytes: budget.memtable_bytes as u64,
+        pool_bytes: memory.cache_bytes,
+        wal_bytes: memory.memtable_bytes as u64,
         ..BTreeOptions::default()
     };
-    let driving = Driving { at_once: usize::MAX, steps: usize::MAX };
-    Box::new(open::<BTree<Counted>>(folder, &options, driving))
+    let policy = WritePolicy { at_once: usize::MAX, steps: usize::MAX };
+    Box::new(open::<BTree<CountingFs>>(folder, &options, policy))
 }
 
 fn batch(changes: impl Iterator<Item = Change>) -> Batch {
@@ -175,10 +175,10 @@ fn batch(changes: impl Iterator<Item = Change>) -> Batch {
     batch
 }
 
-impl<E: Engine> Ours<E> {
+impl<E: Engine> SeedbedStore<E> {
     fn apply(&self, batch: Batch, durability: Durability) {
-        ready(self.engine.write(batch, durability)).expect("the store writes");
-        self.maintain(self.driving.steps);
+        ready(self.engine.write(batch, durability)).expect("writing to the store should succeed");
+        self.maintain(self.policy.steps);
     }
 
     fn maintain(&self, steps: usize) {
@@ -186,32 +186,33 @@ impl<E: Engine> Ours<E> {
             if !self.engine.needs_maintenance() {
                 return;
             }
-            ready(self.engine.maintain()).expect("maintenance goes well");
+            ready(self.engine.maintain()).expect("engine maintenance should succeed");
         }
     }
 }
 
-impl<E: Engine> Reader for Ours<E> {
+impl<E: Engine> Reader for SeedbedStore<E> {
     fn get(&self, key: &Key) -> Option<u64> {
-        ready(self.engine.get(key)).expect("the store reads").map(|value| sum(&value))
+        ready(self.engine.get(key)).expect("reading from the store should succeed").map(|value| sum(&value))
     }
 
     fn scan(&self, from: &Key, limit: usize) -> (usize, u64) {
         let range = Range { from, ..Range::all() };
         let mut total = 0;
         let mut add = |_: &[u8], value: &[u8]| total += sum(value);
-        let count = ready(self.engine.visit(range, limit, &mut add)).expect("the store reads");
+        let count =
+            ready(self.engine.visit(range, limit, &mut add)).expect("reading from the store should succeed");
         (count, total)
     }
 }
 
-impl<E: Engine> Store for Ours<E> {
+impl<E: Engine> Store for SeedbedStore<E> {
     fn load(&mut self, changes: &mut dyn Iterator<Item = Change>) {
         let mut changes = changes.peekable();
         while changes.peek().is_some() {
-            self.apply(batch(changes.by_ref().take(self.driving.at_once)), Durability::Lazy);
+            self.apply(batch(changes.by_ref().take(self.policy.at_once)), Durability::Lazy);
         }
-        ready(self.engine.sync()).expect("the store syncs");
+        ready(self.engine.sync()).expect("syncing the store should succeed");
     }
 
     fn write(&mut self, changes: &[Change], durable: bool) {
@@ -239,7 +240,10 @@ impl<E: Engine> Store for Ours<E> {
                 for write in 0..writes {
                     let key = crate::work::key((writer * writes + write) as u64);
                     let batch = batch([(key, Some(crate::work::value(write as u64)))].into_iter());
-                    engine.write(batch, Durability::Synced).await.expect("the store writes");
+                    engine
+                        .write(batch, Durability::Synced)
+                        .await
+                        .expect("writing to the store should succeed");
                 }
             }
         };

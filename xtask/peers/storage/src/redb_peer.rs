@@ -8,18 +8,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use redb::backends::FileBackend;
 use redb::{Database, Durability, ReadOnlyTable, ReadableDatabase, StorageBackend, TableDefinition};
 
-use crate::store::{Budget, Change, Key, Reader, Store, sum};
+use crate::store::{Change, Key, MemoryLimits, Reader, Store, sum};
 
 const TABLE: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
 
 /// A file that counts flushes.
 #[derive(Debug)]
-struct Counted {
+struct CountingBackend {
     file: FileBackend,
     flushes: Arc<AtomicU64>,
 }
 
-impl StorageBackend for Counted {
+impl StorageBackend for CountingBackend {
     fn len(&self) -> Result<u64, io::Error> {
         self.file.len()
     }
@@ -52,38 +52,42 @@ struct Redb {
 }
 
 /// A database in a folder.
-pub fn open(folder: &Path, budget: Budget) -> Box<dyn Store> {
-    let file = std::fs::File::create_new(folder.join("redb")).expect("the file is new");
+pub fn open(folder: &Path, memory: MemoryLimits) -> Box<dyn Store> {
+    let file = std::fs::File::create_new(folder.join("redb")).expect("creating the file should succeed");
     let flushes = Arc::new(AtomicU64::new(0));
-    let backend = Counted {
-        file: FileBackend::new(file).expect("the file is a database"),
+    let backend = CountingBackend {
+        file: FileBackend::new(file).expect("redb should accept the new file"),
         flushes: Arc::clone(&flushes),
     };
     let database = Database::builder()
-        .set_cache_size(budget.cache_bytes)
+        .set_cache_size(memory.cache_bytes)
         .create_with_backend(backend)
-        .expect("the database opens");
-    let write = database.begin_write().expect("a transaction begins");
-    write.open_table(TABLE).expect("the table opens");
-    write.commit().expect("the transaction commits");
+        .expect("the database should open");
+    let write = database.begin_write().expect("beginning a transaction should succeed");
+    write.open_table(TABLE).expect("the table should open");
+    write.commit().expect("the transaction should commit");
     Box::new(Redb { database, flushes })
 }
 
 impl Redb {
     fn apply(&self, changes: &mut dyn Iterator<Item = Change>, durable: bool) {
-        let mut write = self.database.begin_write().expect("a transaction begins");
+        let mut write = self.database.begin_write().expect("beginning a transaction should succeed");
         if !durable {
-            write.set_durability(Durability::None).expect("there are no savepoints");
+            write
+                .set_durability(Durability::None)
+                .expect("a transaction without savepoints may be non-durable");
         }
-        let mut table = write.open_table(TABLE).expect("the table opens");
+        let mut table = write.open_table(TABLE).expect("the table should open");
         for (key, value) in changes {
             match value {
-                Some(value) => drop(table.insert(&key[..], &value[..]).expect("a row is written")),
-                None => drop(table.remove(&key[..]).expect("a row is removed")),
+                Some(value) => {
+                    drop(table.insert(&key[..], &value[..]).expect("writing a row should succeed"))
+                }
+                None => drop(table.remove(&key[..]).expect("removing a row should succeed")),
             }
         }
         drop(table);
-        write.commit().expect("the transaction commits");
+        write.commit().expect("the transaction should commit");
     }
 }
 
@@ -91,13 +95,13 @@ struct View(ReadOnlyTable<&'static [u8], &'static [u8]>);
 
 impl Reader for View {
     fn get(&self, key: &Key) -> Option<u64> {
-        self.0.get(&key[..]).expect("a row is read").map(|value| sum(value.value()))
+        self.0.get(&key[..]).expect("reading a row should succeed").map(|value| sum(value.value()))
     }
 
     fn scan(&self, from: &Key, limit: usize) -> (usize, u64) {
-        let rows = self.0.range(&from[..]..).expect("rows are read").take(limit);
+        let rows = self.0.range(&from[..]..).expect("starting a range scan should succeed").take(limit);
         rows.fold((0, 0), |(count, total), row| {
-            (count + 1, total + sum(row.expect("a row is read").1.value()))
+            (count + 1, total + sum(row.expect("reading a row should succeed").1.value()))
         })
     }
 }
@@ -112,8 +116,8 @@ impl Store for Redb {
     }
 
     fn read(&self, work: &mut dyn FnMut(&dyn Reader)) {
-        let read = self.database.begin_read().expect("a transaction begins");
-        work(&View(read.open_table(TABLE).expect("the table opens")));
+        let read = self.database.begin_read().expect("beginning a transaction should succeed");
+        work(&View(read.open_table(TABLE).expect("the table should open")));
     }
 
     fn flushes(&self) -> Option<u64> {

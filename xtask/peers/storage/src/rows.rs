@@ -3,7 +3,7 @@
 
 use crate::measure::Meter;
 use crate::store::{Change, Store};
-use crate::work::{Draws, key, value};
+use crate::work::{Random, key, value};
 
 /// Rows of a batch.
 const BATCH: u64 = 1000;
@@ -29,10 +29,10 @@ pub fn run(store: &mut dyn Store, rows: u64, meter: &mut Meter<'_>) {
     for turn in ["random reads", "random reads again"] {
         meter.time(turn, rows, store, |store| {
             store.read(&mut |reader| {
-                let mut draws = Draws::new(7);
+                let mut draws = Random::new(7);
                 for _ in 0..rows {
                     let found = reader.get(&key(draws.below(rows)));
-                    assert!(found.is_some(), "what was written is there");
+                    assert!(found.is_some(), "a written row is missing");
                 }
             });
         });
@@ -42,7 +42,7 @@ pub fn run(store: &mut dyn Store, rows: u64, meter: &mut Meter<'_>) {
     });
     meter.time("reads of 10 rows in order", rows / 4, store, |store| {
         store.read(&mut |reader| {
-            let mut draws = Draws::new(8);
+            let mut draws = Random::new(8);
             for _ in 0..rows / 4 {
                 reader.scan(&key(draws.below(rows)), IN_ORDER);
             }

@@ -12,12 +12,12 @@ pub type Value = [u8; VALUE_BYTES];
 /// A key with its new value; without one it is removed.
 pub type Change = (Key, Option<Value>);
 
-/// Changes that a merge tree gets at once where there are many.
+/// The batch size of a bulk load into an LSM tree.
 pub const MANY: usize = 20_000;
 
 /// How much memory a store may use, the same for all.
 #[derive(Clone, Copy, Debug)]
-pub struct Budget {
+pub struct MemoryLimits {
     /// For blocks or pages that were read.
     pub cache_bytes: usize,
     /// For writes that no table has yet, where there are such.
@@ -26,7 +26,7 @@ pub struct Budget {
     pub level_bytes: usize,
 }
 
-impl Budget {
+impl MemoryLimits {
     /// For a million rows the cache that redb has by default, a GiB, 16 MiB of memtable, which is a tenth of the
     /// rows, and the 256 MiB that fjall and RocksDB have by default.
     pub fn of(rows: u64) -> Self {
@@ -38,7 +38,7 @@ impl Budget {
 
 /// A view of a store.
 pub trait Reader {
-    /// The sum of a value's bytes, so that it must be looked at; `None` if the key has none.
+    /// The sum of a value's bytes, which forces the value to be read; `None` if the key has none.
     fn get(&self, key: &Key) -> Option<u64>;
     /// The same of up to `limit` rows from a key on, and how many there were.
     fn scan(&self, from: &Key, limit: usize) -> (usize, u64);
@@ -52,7 +52,7 @@ pub trait Store {
     fn write(&mut self, changes: &[Change], durable: bool);
     /// Reads, in one view where that is cheaper.
     fn read(&self, work: &mut dyn FnMut(&dyn Reader));
-    /// Does, or waits for, what was put off: flushes and compactions in other threads, or steps of maintenance.
+    /// Finishes deferred work: flushes and compactions in other threads, or steps of maintenance.
     fn settle(&mut self) {}
     /// How many flushes it has asked for, if that is known.
     fn flushes(&self) -> Option<u64> {
@@ -75,7 +75,7 @@ pub fn in_batches(changes: &mut dyn Iterator<Item = Change>, mut write: impl FnM
     }
 }
 
-/// What is looked at of a value.
+/// Reads every byte of a value.
 pub fn sum(value: &[u8]) -> u64 {
     value.iter().map(|byte| u64::from(*byte)).sum()
 }

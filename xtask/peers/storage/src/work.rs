@@ -2,7 +2,7 @@
 
 use crate::store::{KEY_BYTES, Key, VALUE_BYTES, Value};
 
-/// SplitMix64: each number's own, and any 64 bits.
+/// SplitMix64: maps each number to a distinct pseudo-random one.
 pub fn mix(number: u64) -> u64 {
     let mut z = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -28,10 +28,10 @@ pub fn value(number: u64) -> Value {
     fill::<VALUE_BYTES>(number ^ 1 << 50)
 }
 
-/// Draws, the same in every run.
-pub struct Draws(u64);
+/// A seeded random generator.
+pub struct Random(u64);
 
-impl Draws {
+impl Random {
     /// The draws of a seed.
     pub fn new(seed: u64) -> Self {
         Self(mix(seed))
@@ -67,7 +67,7 @@ impl Zipf {
     }
 
     /// One of them, the most frequent being 0.
-    pub fn draw(&self, draws: &mut Draws) -> u64 {
+    pub fn draw(&self, draws: &mut Random) -> u64 {
         let u = draws.unit();
         let uz = u * self.zeta;
         if uz < 1.0 {

@@ -3,7 +3,7 @@
 
 use crate::measure::Meter;
 use crate::store::Store;
-use crate::work::{Draws, Zipf, key, mix, value};
+use crate::work::{Random, Zipf, key, mix, value};
 
 /// Rows of a scan, at most.
 const SCAN: u64 = 100;
@@ -51,7 +51,7 @@ pub fn run(store: &mut dyn Store, rows: u64, meter: &mut Meter<'_>) {
     for mix in MIXES {
         let operations = if mix.scan > 0 { rows / 10 } else { rows };
         meter.time(mix.name, operations, store, |store| {
-            let mut draws = Draws::new(9);
+            let mut draws = Random::new(9);
             for _ in 0..operations {
                 operate(store, &mix, &zipf, &mut draws, &mut held);
             }
@@ -59,14 +59,14 @@ pub fn run(store: &mut dyn Store, rows: u64, meter: &mut Meter<'_>) {
     }
 }
 
-fn operate(store: &mut dyn Store, what: &Mix, zipf: &Zipf, draws: &mut Draws, held: &mut u64) {
+fn operate(store: &mut dyn Store, what: &Mix, zipf: &Zipf, draws: &mut Random, held: &mut u64) {
     let rank = zipf.draw(draws);
     let row = if what.latest { *held - 1 - rank } else { mix(rank) % *held };
     let number = draws.below(1 << 40);
     let dice = draws.below(100);
     let [read, update, insert, scan] = [what.read, what.update, what.insert, what.scan];
     if dice < read {
-        store.read(&mut |reader| assert!(reader.get(&key(row)).is_some(), "what was written is there"));
+        store.read(&mut |reader| assert!(reader.get(&key(row)).is_some(), "a written row is missing"));
     } else if dice < read + update {
         store.write(&[(key(row), Some(value(number)))], false);
     } else if dice < read + update + insert {
@@ -74,10 +74,11 @@ fn operate(store: &mut dyn Store, what: &Mix, zipf: &Zipf, draws: &mut Draws, he
         *held += 1;
     } else if dice < read + update + insert + scan {
         let limit = 1 + draws.below(SCAN) as usize;
-        store
-            .read(&mut |reader| assert!(reader.scan(&key(row), limit).0 > 0 || limit > 0, "a scan reads on"));
+        store.read(&mut |reader| {
+            assert!(reader.scan(&key(row), limit).0 > 0, "a scan from an existing key returned no row")
+        });
     } else {
-        store.read(&mut |reader| assert!(reader.get(&key(row)).is_some(), "what was written is there"));
+        store.read(&mut |reader| assert!(reader.get(&key(row)).is_some(), "a written row is missing"));
         store.write(&[(key(row), Some(value(number)))], false);
     }
 }
