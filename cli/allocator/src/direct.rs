@@ -13,14 +13,14 @@ pub(crate) struct Mimalloc;
 /// Every block begins at a multiple of this: sizes of blocks are multiples of a word (page-queue.c, `mi_bin`).
 const WORD: usize = size_of::<usize>();
 
-// SAFETY: `mi_malloc`, `mi_zalloc` and `mi_realloc` keep to the contract of C's `malloc`, `calloc` and `realloc`, and
-// their blocks are aligned to a word; larger alignments are asked for by name. `mi_free` and both ways to resize take blocks
-// of either kind (mimalloc.h). A null pointer stands for a failure, as the trait wants it. Nothing here unwinds.
-#[expect(unsafe_code, reason = "the trait asks for it; the proof stands above")]
+// SAFETY: `mi_malloc`, `mi_zalloc` and `mi_realloc` follow the contracts of C's `malloc`, `calloc` and `realloc`, and
+// return word-aligned blocks. Larger alignments use the `_aligned` variants. `mi_free` and both realloc functions accept
+// blocks from either variant (mimalloc.h). A failure returns null, as `GlobalAlloc` requires. Nothing here unwinds.
+#[expect(unsafe_code, reason = "GlobalAlloc is an unsafe trait; see the SAFETY comment")]
 unsafe impl GlobalAlloc for Mimalloc {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: any size and any power of two will do.
+        // SAFETY: mimalloc accepts any size, and `Layout` guarantees a power-of-two alignment.
         let block = unsafe {
             match layout.align() {
                 ..=WORD => mi_malloc(layout.size()),
@@ -32,7 +32,7 @@ unsafe impl GlobalAlloc for Mimalloc {
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: as above.
+        // SAFETY: mimalloc accepts any size, and `Layout` guarantees a power-of-two alignment.
         let block = unsafe {
             match layout.align() {
                 ..=WORD => mi_zalloc(layout.size()),
@@ -44,13 +44,13 @@ unsafe impl GlobalAlloc for Mimalloc {
 
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, _: Layout) {
-        // SAFETY: the caller got the block here, and frees it once.
+        // SAFETY: the caller guarantees that this allocator returned `block`, and that it is not yet freed.
         unsafe { mi_free(block.cast()) }
     }
 
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        // SAFETY: the caller got the block here, with this alignment.
+        // SAFETY: the caller guarantees that this allocator returned `block` with this alignment.
         let block = unsafe {
             match layout.align() {
                 ..=WORD => mi_realloc(block.cast(), size),
@@ -66,13 +66,13 @@ mod tests {
     use super::*;
 
     #[test]
-    #[expect(unsafe_code, reason = "it is the trait that is tested")]
-    fn blocks_are_aligned_as_asked_and_keep_their_content() {
+    #[expect(unsafe_code, reason = "the test calls the unsafe methods of GlobalAlloc")]
+    fn realloc_keeps_alignment_and_content() {
         for align in [1, 2, 4, 8, 16, 32, 4096] {
             for size in [1, 7, 8, 9, 24, 100, 5000, 1 << 20] {
-                let layout = Layout::from_size_align(size, align).expect("it is small");
-                // SAFETY: the size is not 0; the block is written and read within it, and freed once with the layout
-                // that it has then.
+                let layout = Layout::from_size_align(size, align).expect("the test layout should be valid");
+                // SAFETY: no size is zero, and every access is in bounds. Each block is freed once, with its
+                // current layout.
                 unsafe {
                     let zeroed = Mimalloc.alloc_zeroed(layout);
                     assert_eq!((zeroed.addr() % align, zeroed.read()), (0, 0), "{layout:?}");
@@ -80,7 +80,10 @@ mod tests {
                     block.write_bytes(7, size);
                     let block = Mimalloc.realloc(block, layout, 3 * size);
                     assert_eq!((block.addr() % align, block.add(size - 1).read()), (0, 7), "{layout:?}");
-                    Mimalloc.dealloc(block, Layout::from_size_align(3 * size, align).expect("it is small"));
+                    Mimalloc.dealloc(
+                        block,
+                        Layout::from_size_align(3 * size, align).expect("the test layout should be valid"),
+                    );
                     Mimalloc.dealloc(zeroed, layout);
                 }
             }

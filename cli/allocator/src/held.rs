@@ -17,18 +17,18 @@ mod by_area {
     use libmimalloc_sys::{mi_heap_area_t, mi_heap_get_default, mi_heap_t, mi_heap_visit_blocks};
 
     /// Sums mimalloc's per-area counts, so that allocations need no counter of their own.
-    #[expect(unsafe_code, reason = "the heap is a C library's; the proof stands below")]
+    #[expect(unsafe_code, reason = "calls a C function; see the SAFETY comment")]
     pub(super) fn sum() -> u64 {
         let mut bytes = 0_u64;
-        // SAFETY: a heap may be visited by the thread that it belongs to (mimalloc.h, `mi_heap_visit_blocks`), and the default one
-        // belongs to whoever asks for it. `add` neither allocates nor frees, which would change the heap under the visit, and gets
-        // back the pointer to `bytes`, which outlives the call and which nothing else uses meanwhile.
+        // SAFETY: a thread may visit its own heap (mimalloc.h, `mi_heap_visit_blocks`), and the default heap belongs to
+        // the calling thread. `add` neither allocates nor frees, so the heap does not change during the visit.
+        // `bytes` outlives the call, and only `add` accesses it meanwhile.
         unsafe { mi_heap_visit_blocks(mi_heap_get_default(), false, Some(add), (&raw mut bytes).cast()) };
         bytes
     }
 
     /// Adds one area. Its `used` is a number of blocks (heap.c, `_mi_heap_area_init`).
-    #[expect(unsafe_code, reason = "C calls it; the proof stands below")]
+    #[expect(unsafe_code, reason = "a callback for C; see the SAFETY comment")]
     unsafe extern "C" fn add(
         _: *const mi_heap_t,
         area: *const mi_heap_area_t,
@@ -36,7 +36,7 @@ mod by_area {
         _: usize,
         bytes: *mut c_void,
     ) -> bool {
-        // SAFETY: `area` is valid for the length of this call, and `bytes` is what `sum` gave.
+        // SAFETY: mimalloc keeps `area` valid during this call, and `bytes` points to the `u64` in `sum`.
         unsafe { *bytes.cast::<u64>() += (*area).used as u64 * (*area).full_block_size as u64 };
         true
     }
@@ -47,13 +47,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_held_is_what_was_asked_for_and_not_given_back() {
+    fn held_counts_live_allocations_only() {
         let before = held();
         let small: Vec<Box<[u64; 4]>> = (0..10_000).map(|number| Box::new([number; 4])).collect();
         let large = vec![1_u8; 100 << 20];
         let both = held() - before;
         let asked = (10_000 * (32 + 8) + (100 << 20)) as u64;
-        assert!(both >= asked && both < asked + asked / 50, "{both} of {asked}");
+        assert!(
+            both >= asked && both < asked + asked / 50,
+            "held() reports {both} bytes for {asked} allocated"
+        );
         drop(large);
         assert!(held() - before < 1 << 20);
         drop(small);
@@ -61,10 +64,12 @@ mod tests {
     }
 
     #[test]
-    fn each_thread_is_counted_alone() {
+    fn held_excludes_allocations_of_other_threads() {
         let block = vec![1_u8; 10 << 20];
-        let there = std::thread::scope(|scope| scope.spawn(held).join().expect("it does not panic"));
-        assert!(there < 1 << 20, "{there}");
+        let other = std::thread::scope(|scope| {
+            scope.spawn(held).join().expect("held() should not panic on a new thread")
+        });
+        assert!(other < 1 << 20, "a new thread reports {other} bytes held");
         assert!(held() >= block.len() as u64);
     }
 }

@@ -2,20 +2,20 @@
 //!
 //! It is a separate crate because the binaries themselves are not optimised for speed.
 
+mod checked;
 #[cfg(not(miri))]
 mod direct;
 mod held;
-mod or_end;
 
 #[cfg(not(miri))]
-use crate::direct::Mimalloc as Below;
+use crate::direct::Mimalloc as Backend;
 /// Miri cannot run C.
 #[cfg(miri)]
-use std::alloc::System as Below;
+use std::alloc::System as Backend;
 
 pub use crate::held::held;
 
-use crate::or_end::OrEnd;
+use crate::checked::CheckedAllocator;
 
 #[global_allocator]
-static ALLOCATOR: OrEnd<Below> = OrEnd(Below, or_end::end);
+static ALLOCATOR: CheckedAllocator<Backend> = CheckedAllocator(Backend, checked::exit);

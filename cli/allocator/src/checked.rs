@@ -4,9 +4,9 @@ use std::alloc::{GlobalAlloc, Layout};
 use std::io::Write;
 
 /// An allocator, and the function to call when an allocation fails.
-pub(crate) struct OrEnd<A>(pub(crate) A, pub(crate) fn());
+pub(crate) struct CheckedAllocator<A>(pub(crate) A, pub(crate) fn());
 
-impl<A> OrEnd<A> {
+impl<A> CheckedAllocator<A> {
     fn checked(&self, block: *mut u8) -> *mut u8 {
         if block.is_null() {
             (self.1)();
@@ -15,13 +15,12 @@ impl<A> OrEnd<A> {
     }
 }
 
-// SAFETY: each call goes to `A` as it came, so that whoever keeps to the contract of `GlobalAlloc` towards `Self` keeps
-// to it towards `A`; and each answer is handed back as `A` gave it, so that `Self` keeps what `A` promises. In between,
-// only a null pointer, which is no block, makes a difference. `self.1` does not unwind: see `end`.
-#[expect(unsafe_code, reason = "the trait asks for it; the proof stands above")]
-unsafe impl<A: GlobalAlloc> GlobalAlloc for OrEnd<A> {
+// SAFETY: every method forwards its arguments to `A` and returns `A`'s result unchanged, so `A`'s guarantees carry over.
+// The failure handler runs only on a null result, and does not unwind: see `exit`.
+#[expect(unsafe_code, reason = "GlobalAlloc is an unsafe trait; see the SAFETY comment")]
+unsafe impl<A: GlobalAlloc> GlobalAlloc for CheckedAllocator<A> {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        // SAFETY: see above; the same holds of the other three.
+        // SAFETY: in all four methods, the caller's guarantees are exactly those that `A` requires.
         self.checked(unsafe { self.0.alloc(layout) })
     }
 
@@ -39,7 +38,7 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for OrEnd<A> {
 }
 
 /// Exits with code 3, which means undecided. It does not allocate, and does not panic if stderr is closed.
-pub(crate) fn end() {
+pub(crate) fn exit() {
     let _ = std::io::stderr().write_all(
         b"error: out of memory: the system gives this process no more\n  help: raise its limit (ulimit -v), or give \
           it less to do at once\n",
@@ -54,17 +53,17 @@ mod tests {
 
     use super::*;
 
-    static ENDED: AtomicU32 = AtomicU32::new(0);
+    static FAILURES: AtomicU32 = AtomicU32::new(0);
 
     #[test]
-    #[expect(unsafe_code, reason = "it is the trait that is tested")]
-    fn blocks_are_those_of_the_allocator_below() {
-        let allocator = OrEnd(System, || {
-            ENDED.fetch_add(1, Ordering::Relaxed);
+    #[expect(unsafe_code, reason = "the test calls the unsafe methods of GlobalAlloc")]
+    fn successful_allocations_skip_the_failure_handler() {
+        let allocator = CheckedAllocator(System, || {
+            FAILURES.fetch_add(1, Ordering::Relaxed);
         });
         let (small, large) = (Layout::new::<[u64; 4]>(), Layout::new::<[u64; 400]>());
-        // SAFETY: the layouts are not empty; each block is written and read within its size, moved with the layout
-        // that it has, and freed once.
+        // SAFETY: no layout is empty, and every access is in bounds. Each block is resized and freed with its
+        // current layout, and freed once.
         unsafe {
             let block = allocator.alloc_zeroed(small);
             assert_eq!(block.cast::<[u64; 4]>().read(), [0; 4]);
@@ -76,16 +75,16 @@ mod tests {
             block.write_bytes(1, large.size());
             allocator.dealloc(block, large);
         }
-        assert_eq!(ENDED.load(Ordering::Relaxed), 0);
+        assert_eq!(FAILURES.load(Ordering::Relaxed), 0);
     }
 
     #[test]
-    fn no_block_is_the_end() {
-        static ENDED: AtomicU32 = AtomicU32::new(0);
-        let allocator = OrEnd(System, || {
-            ENDED.fetch_add(1, Ordering::Relaxed);
+    fn failed_allocation_calls_the_failure_handler() {
+        static FAILURES: AtomicU32 = AtomicU32::new(0);
+        let allocator = CheckedAllocator(System, || {
+            FAILURES.fetch_add(1, Ordering::Relaxed);
         });
         assert!(allocator.checked(std::ptr::null_mut()).is_null());
-        assert_eq!(ENDED.load(Ordering::Relaxed), 1);
+        assert_eq!(FAILURES.load(Ordering::Relaxed), 1);
     }
 }
