@@ -5,9 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
+/// The manifests at any depth, as a pathspec (gitglossary).
+const MANIFESTS: &str = ":(top,glob)**/Cargo.toml";
+/// The binary links no crate from these folders, so an edit there must not rebuild it.
+const NOT_LINKED: [&str; 2] = [":(top,exclude)seedbed", ":(top,exclude)xtask"];
+
 fn main() {
     scenarios();
-    let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
+    let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR"));
     let commit = packaged(&root).or_else(|| checked_out(&root));
     println!("cargo::rustc-env=SEEDBED_COMMIT={}", commit.unwrap_or_default());
 }
@@ -27,18 +32,17 @@ fn checked_out(root: &Path) -> Option<String> {
     };
     // If these files are untracked, the enclosing repository belongs to another project.
     git(&["ls-files", "--error-unmatch", "build.rs"])?;
-    let sources = [":(top,glob)*/src/**", ":(top,glob)*/Cargo.toml", ":(top)Cargo.toml", ":(top)Cargo.lock"];
-    let changed = git(&[&["status", "--porcelain", "--"][..], &sources].concat())?;
-    let folder = root.parent()?;
-    // Each commit and each checkout adds a line there (git-reflog).
-    println!(
-        "cargo::rerun-if-changed={}",
-        root.join(git(&["rev-parse", "--git-path", "logs/HEAD"])?).display()
-    );
-    for entry in fs::read_dir(folder).ok()?.flatten().filter(|entry| entry.path().join("Cargo.toml").exists())
-    {
-        println!("cargo::rerun-if-changed={}", entry.path().join("src").display());
+    let manifests = git(&[&["ls-files", "--", MANIFESTS][..], &NOT_LINKED].concat())?;
+    let manifests = manifests.lines().map(|manifest| root.join(manifest));
+    let sources = manifests.flat_map(|manifest| [manifest.with_file_name("src"), manifest]);
+    // Each commit and each checkout appends to the reflog (git-reflog). Without a reflog, HEAD still shows checkouts.
+    let heads = git(&["rev-parse", "--git-path", "logs/HEAD", "--git-path", "HEAD"])?;
+    // Cargo reruns the script in every build if a watched path is missing.
+    for path in sources.chain(heads.lines().map(|head| root.join(head))).filter(|path| path.exists()) {
+        println!("cargo::rerun-if-changed={}", path.display());
     }
+    let status = ["status", "--porcelain", "--", MANIFESTS, ":(top,glob)**/src/**", ":(top)Cargo.lock"];
+    let changed = git(&[&status[..], &NOT_LINKED].concat())?;
     Some(described(&git(&["rev-parse", "HEAD"])?, !changed.is_empty()))
 }
 
@@ -51,36 +55,40 @@ fn described(hash: &str, is_modified: bool) -> String {
 fn scenarios() {
     let mut files = Vec::new();
     let folder = scenarios_folder();
-    // Cargo looks at everything in a folder that is named here.
+    // Cargo watches a folder recursively.
     println!("cargo::rerun-if-changed={}", folder.display());
     collect(&folder, "", &mut files);
     files.sort();
     let mut table = String::from("&[\n");
     for (name, path) in files {
-        writeln!(table, "    ({name:?}, include_str!({path:?})),").expect("a String takes everything");
+        writeln!(table, "    ({name:?}, include_str!({path:?})),").expect("writing to a String cannot fail");
     }
     table += "]\n";
-    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
-    fs::write(out.join("scenarios.rs"), table).expect("a build script may write there");
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo should set OUT_DIR"));
+    fs::write(out.join("scenarios.rs"), table).expect("OUT_DIR should be writable");
 }
 
 /// `scenarios` is a symbolic link to the repository's folder, and in a package a copy of it. Where git makes no symbolic
 /// links, as on Windows by default, the link is a file that holds its target (`core.symlinks` in git-config).
 fn scenarios_folder() -> PathBuf {
-    let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
+    let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR"));
     let link = root.join("scenarios");
     if link.is_file() {
         println!("cargo::rerun-if-changed={}", link.display());
-        return root.join(fs::read_to_string(&link).expect("git wrote it as text").trim());
+        return root.join(
+            fs::read_to_string(&link).expect("the `scenarios` link should hold a path as text").trim(),
+        );
     }
     link
 }
 
 fn collect(folder: &Path, prefix: &str, files: &mut Vec<(String, PathBuf)>) {
-    let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
+    let entries =
+        fs::read_dir(folder).unwrap_or_else(|error| panic!("cannot read {}: {error}", folder.display()));
     for entry in entries {
-        let path = entry.expect("a folder that can be read").path();
-        let name = path.file_name().and_then(|name| name.to_str()).expect("scenarios have plain names");
+        let path = entry.expect("the scenario folder should be readable").path();
+        let name =
+            path.file_name().and_then(|name| name.to_str()).expect("a scenario's file name should be UTF-8");
         if path.is_dir() {
             collect(&path, &format!("{prefix}{name}/"), files);
         } else if let Some(name) = name.strip_suffix(".toml") {
