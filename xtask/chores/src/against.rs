@@ -1,5 +1,5 @@
-//! This tree beside another commit: both are built, and do the same work in turns in one run. So a ratio holds where the
-//! machine is shared and its speed drifts.
+//! Compares this tree with another commit. The two binaries alternate on the same work, so their ratio holds even when
+//! the machine's speed drifts.
 
 use std::fs;
 use std::io;
@@ -9,10 +9,12 @@ use std::process::{Command, Stdio};
 use wait4::Wait4;
 
 use crate::bench;
+use crate::process::output;
+use crate::release::build;
 
-/// What one run of a program took.
+/// The resources that one run of a program used.
 #[derive(Clone, Copy)]
-struct Took {
+struct Usage {
     /// Processor time, in milliseconds.
     cpu: f64,
     /// The most memory that the process held, in MiB.
@@ -20,23 +22,23 @@ struct Took {
 }
 
 /// One kind of work: its name and the arguments of `seedbed` for it.
-struct Work {
+struct Workload {
     name: &'static str,
     arguments: Vec<String>,
 }
 
-/// What is compared. Both programs get the scenarios of the older tree, since it may not know newer keys.
-fn works(older: &Path, scratch: &Path) -> io::Result<Vec<Work>> {
+/// The workloads to compare. Both programs get the scenarios of the older tree, since it may not know newer keys.
+fn workloads(older: &Path, scratch: &Path) -> io::Result<Vec<Workload>> {
     let idle = scratch.join("idle.toml");
     let busy = scratch.join("busy.toml");
     fs::write(&idle, bench::raft_scenario(0.0, 600))?;
     fs::write(&busy, bench::raft_scenario(100.0, 60))?;
     let scenario = |file: &str| older.join("scenarios").join(file);
-    let run = |name, file: PathBuf| Work {
+    let run = |name, file: PathBuf| Workload {
         name,
         arguments: ["run", &file.to_string_lossy(), "--seed", "1"].map(str::to_owned).to_vec(),
     };
-    let sweep = |name, file: PathBuf| Work {
+    let sweep = |name, file: PathBuf| Workload {
         name,
         arguments: ["sweep", &file.to_string_lossy(), "--seeds", "0..50", "--jobs", "1"]
             .map(str::to_owned)
@@ -52,7 +54,7 @@ fn works(older: &Path, scratch: &Path) -> io::Result<Vec<Work>> {
     ])
 }
 
-/// Builds `revision` and this tree, and prints what this tree takes as a share of what the other takes.
+/// Builds `revision` and this tree. Prints this tree's time and memory as ratios to those of `revision`.
 pub(crate) fn run(root: &Path, revision: &str, runs: usize) -> io::Result<()> {
     let commit = output(Command::new("git").current_dir(root).args([
         "rev-parse",
@@ -73,9 +75,9 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize) -> io::Result<()> {
 
     println!("this tree : {short}, each pair in turn, median (least to most) of {runs}; below 1 is better");
     println!("{:<42} {:>8} {:>6} {:>22} {:>22}", "", "CPU ms", "MiB", "CPU time", "memory");
-    for Work { name, arguments } in works(&other, &scratch)? {
-        let once = |program: &Path| took(program, &arguments, &scratch);
-        // What a first run reads from the disk is there for all others.
+    for Workload { name, arguments } in workloads(&other, &scratch)? {
+        let once = |program: &Path| measure(program, &arguments, &scratch);
+        // Warm the page cache with one unmeasured run of each binary.
         once(&old)?;
         once(&new)?;
         let pairs = (0..runs).map(|_| Ok((once(&old)?, once(&new)?))).collect::<io::Result<Vec<_>>>()?;
@@ -97,21 +99,7 @@ fn spread(figures: impl Iterator<Item = f64>) -> (f64, f64, f64) {
     (figures[0], figures[figures.len() / 2], figures[figures.len() - 1])
 }
 
-/// Builds `seedbed` of a tree, and tells where it is.
-pub(crate) fn build(tree: &Path) -> io::Result<PathBuf> {
-    let cargo = ["build", "--release", "--locked", "--quiet", "--package", "seedbed-cli"];
-    let target = tree.join("target");
-    let status =
-        Command::new("cargo").args(cargo).arg("--target-dir").arg(&target).current_dir(tree).status()?;
-    let program = target.join("release/seedbed");
-    if status.success() {
-        Ok(program)
-    } else {
-        Err(io::Error::other(format!("{}: {status}", tree.display())))
-    }
-}
-
-fn took(program: &Path, arguments: &[String], scratch: &Path) -> io::Result<Took> {
+fn measure(program: &Path, arguments: &[String], scratch: &Path) -> io::Result<Usage> {
     let mut command = Command::new(program);
     command.args(arguments).current_dir(scratch).stdout(Stdio::null()).stderr(Stdio::null());
     let ended = command.spawn()?.wait4()?;
@@ -120,14 +108,5 @@ fn took(program: &Path, arguments: &[String], scratch: &Path) -> io::Result<Took
         return Err(io::Error::other(format!("{} {arguments}: {}", program.display(), ended.status)));
     }
     let cpu = (ended.rusage.utime + ended.rusage.stime).as_secs_f64() * 1e3;
-    Ok(Took { cpu, memory: ended.rusage.maxrss as f64 / f64::from(1 << 20) })
-}
-
-/// What a command prints, without the end of the line.
-pub(crate) fn output(command: &mut Command) -> io::Result<String> {
-    let done = command.stderr(Stdio::inherit()).output()?;
-    if !done.status.success() {
-        return Err(io::Error::other(format!("{command:?}: {}", done.status)));
-    }
-    Ok(String::from_utf8_lossy(&done.stdout).trim_end().to_owned())
+    Ok(Usage { cpu, memory: ended.rusage.maxrss as f64 / f64::from(1 << 20) })
 }

@@ -14,9 +14,9 @@ use sim::{Event, World};
 use testbed::scenario::Scenario;
 use testbed::{RunOptions, Verdict};
 
-/// What is measured.
+/// A group of benchmarks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum What {
+pub(crate) enum Suite {
     /// The simulated world.
     #[default]
     World,
@@ -32,27 +32,27 @@ pub(crate) enum What {
 
 /// Measures and prints every figure.
 pub(crate) fn run(runs: usize) {
-    assert!(runs > 0, "at least one run");
+    assert!(runs > 0, "--runs must be at least 1");
     println!("{:<58} {:>12} {:>14}", "", "measured", "target");
-    let row = |what: &str, figure: f64, unit: &str, target: &str| {
+    let line = |what: &str, figure: f64, unit: &str, target: &str| {
         println!("{what:<58} {figure:>12.0} {target:>14} {unit}");
     };
-    // First: what a process holds at most only grows.
+    // Measure memory first: the peak of a process never falls, so other benchmarks would inflate it.
     let _ = raft(100.0, 60);
     if let Some(kib) = memory() {
-        row("memory of 60 s of Raft on LSM and NVMe, whole process", kib / 1024.0, "MiB", "<= 32");
+        line("memory of 60 s of Raft on LSM and NVMe, whole process", kib / 1024.0, "MiB", "<= 32");
     }
-    row("typed ping-pong, 5 nodes, full network", median(runs, || ping_pong(5, 5)), "ns/message", "<= 150");
+    line("typed ping-pong, 5 nodes, full network", median(runs, || ping_pong(5, 5)), "ns/message", "<= 150");
     let (few, many) = (median(runs, || ping_pong(3, 1000)), median(runs, || ping_pong(101, 1000)));
-    row("  3 nodes, 1000 messages under way", few, "ns/message", "");
-    row("  101 nodes, 1000 messages under way", many, "ns/message", &format!("<= {:.0}", few * 1.5));
-    row("  5 nodes, 100000 messages under way", median(runs, || ping_pong(5, 100_000)), "ns/message", "");
-    row("the same between tasks, 5 nodes", median(runs, || tasks(5, 5)), "ns/message", "<= 400");
-    row("  101 nodes, 1000 messages under way", median(runs, || tasks(101, 1000)), "ns/message", "");
-    row("1000 sleeping tasks", median(runs, sleepers), "ns/timer", "<= 100");
-    row("1000 armed timers", median(runs, timers), "ns/timer", "<= 100");
-    row("Raft, 5 nodes, idle", median(runs, || raft(0.0, 600)), "sim s/CPU s", ">= 25000");
-    row("Raft on LSM and NVMe, 100 writes/s", median(runs, || raft(100.0, 60)), "sim s/CPU s", ">= 600");
+    line("  3 nodes, 1000 messages under way", few, "ns/message", "");
+    line("  101 nodes, 1000 messages under way", many, "ns/message", &format!("<= {:.0}", few * 1.5));
+    line("  5 nodes, 100000 messages under way", median(runs, || ping_pong(5, 100_000)), "ns/message", "");
+    line("the same between tasks, 5 nodes", median(runs, || tasks(5, 5)), "ns/message", "<= 400");
+    line("  101 nodes, 1000 messages under way", median(runs, || tasks(101, 1000)), "ns/message", "");
+    line("1000 sleeping tasks", median(runs, sleepers), "ns/timer", "<= 100");
+    line("1000 armed timers", median(runs, timers), "ns/timer", "<= 100");
+    line("Raft, 5 nodes, idle", median(runs, || raft(0.0, 600)), "sim s/CPU s", ">= 25000");
+    line("Raft on LSM and NVMe, 100 writes/s", median(runs, || raft(100.0, 60)), "sim s/CPU s", ">= 600");
 }
 
 fn median(runs: usize, measure: impl Fn() -> f64) -> f64 {
@@ -92,7 +92,7 @@ impl WireSize for Ball {
     }
 }
 
-/// Between which nodes a ball goes: to each of the others in turn.
+/// The receiver of a node's next ball: each other node in turn.
 fn next(from: NodeId, nodes: u16, round: u64) -> Address {
     let step = 1 + (round % u64::from(nodes - 1)) as u16;
     Address::Node(NodeId((from.0 - 1 + step) % nodes + 1))
@@ -131,7 +131,7 @@ fn ping_pong(nodes: u16, balls: u64) -> f64 {
     total / delivered as f64
 }
 
-/// What a task waits for.
+/// A task's queue of received balls.
 #[derive(Default)]
 struct Inbox {
     balls: RefCell<VecDeque<(Address, Ball)>>,
@@ -188,7 +188,7 @@ fn tasks(nodes: u16, balls: u64) -> f64 {
     total / MESSAGES as f64
 }
 
-/// The most memory that this process ever held, in KiB, where the system tells.
+/// The most memory that this process ever held, in KiB, if the system reports it.
 fn memory() -> Option<f64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
@@ -241,7 +241,7 @@ fn timers() -> f64 {
     total / fired as f64
 }
 
-/// Operations per second of clients that as good as never ask for anything.
+/// A request rate so low that the clients stay idle.
 const IDLE: f64 = 1e-6;
 
 /// A whole Raft cluster with storage and monitors.
@@ -257,10 +257,10 @@ pub(crate) fn raft_scenario(writes_per_second: f64, seconds: u64) -> String {
 /// Simulated seconds per CPU second of such a cluster.
 fn raft(writes_per_second: f64, seconds: u64) -> f64 {
     let text = raft_scenario(writes_per_second, seconds);
-    let scenario = Scenario::parse("bench", &text, &[]).expect("the benchmark's scenario is well formed");
-    let plan = scenario.plan(Seed(1), None).expect("the benchmark's scenario can be planned");
+    let scenario = Scenario::parse("bench", &text, &[]).expect("the benchmark's scenario should parse");
+    let plan = scenario.plan(Seed(1), None).expect("the benchmark's scenario should yield a plan");
     let mut verdict = Verdict::Ok;
     let total = nanoseconds(|| verdict = testbed::run(&plan, RunOptions::default()).report.verdict);
-    assert_eq!(verdict, Verdict::Ok, "a benchmark of a broken run says nothing");
+    assert_eq!(verdict, Verdict::Ok, "the benchmarked run should pass its checks");
     seconds as f64 * 1e9 / total
 }

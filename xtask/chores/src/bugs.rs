@@ -12,7 +12,7 @@ use testbed::replay::Replay;
 use testbed::scenario::Scenario;
 use testbed::{RunOptions, Verdict, run};
 
-/// Ranges of seeds that are searched, far from each other; their median is told.
+/// The number of disjoint seed ranges to search. The median over them is printed.
 const RANGES: u64 = 5;
 const RANGE_STEP: u64 = 1_000_000;
 
@@ -63,16 +63,16 @@ pub(crate) fn run_all(root: &Path, most: u64, only: &[String]) -> Result<bool, S
     Ok(found == asked)
 }
 
-/// What [`search`] finds in each range, beside each other.
+/// Runs [`search`] on all ranges in parallel.
 fn search_all(scenario: &Scenario, bug: Bug, most: u64) -> Vec<Option<(u64, String)>> {
     thread::scope(|scope| {
         let range = |range| scope.spawn(move || search(scenario, bug, range * RANGE_STEP, most));
         let searches: Vec<_> = (0..RANGES).map(range).collect();
-        searches.into_iter().map(|search| search.join().expect("a search does not panic")).collect()
+        searches.into_iter().map(|search| search.join().expect("a search thread panicked")).collect()
     })
 }
 
-/// How many seeds it takes from one on to the first find, and which check makes it.
+/// The number of seeds, starting at `from`, up to the first violation, and the check that failed.
 fn search(scenario: &Scenario, bug: Bug, from: u64, most: u64) -> Option<(u64, String)> {
     (0..most).find_map(|number| {
         let plan = scenario.plan(Seed(from + number), Some(bug)).ok()?;

@@ -1,5 +1,5 @@
-//! Judges the histories of a folder that has an `expected.tsv`, and tells how long that took beside the
-//! times that the table has of others.
+//! Judges the histories of a folder that has an `expected.tsv`, and prints the time beside the
+//! times that the table records for other checkers.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use cpu_time::ProcessTime;
 use testbed::checker::Budget;
 use testbed::checker::formats::{FormatError, folder};
 
-/// Each history is read and judged so often; the shortest time counts.
+/// How often each history is read and judged. The shortest time counts.
 const TIMES: usize = 5;
 
 /// Prints a line for each history. Whether all verdicts are as expected.
@@ -23,7 +23,7 @@ pub(crate) fn judge(path: &Path) -> Result<bool, FormatError> {
             verdict = Some(history.judge(path, Budget::default())?);
             best = best.min(start.elapsed().as_secs_f64() * 1e3);
         }
-        let verdict = verdict.expect("it was judged at least once");
+        let verdict = verdict.expect("the loop should judge each history at least once");
         let agrees = history.agrees(&verdict);
         let recorded = history.recorded_ms.map_or("-".to_owned(), |ms| format!("{ms:.3}"));
         let mark = if agrees { "agrees" } else { "DISAGREES" };
@@ -48,18 +48,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verdict_that_is_not_as_expected_is_found() {
+    fn unexpected_verdict_fails_the_comparison() {
         let folder = std::env::temp_dir().join(format!("seedbed-histories-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("a folder that can be written to");
-        let write = |file: &str, text: &str| fs::write(folder.join(file), text).expect("a folder");
+        fs::create_dir_all(&folder).expect("creating the test folder should succeed");
+        let write = |file: &str, text: &str| {
+            fs::write(folder.join(file), text).expect("writing the test file should succeed")
+        };
         write("empty.jsonl", "{\"history\":1,\"model\":\"kv\"}");
         write("expected.tsv", "file\tverdict\tmine_ms\nempty.jsonl\tOk\t0.5\n");
-        assert!(judge(&folder).expect("it can be read"));
+        assert!(judge(&folder).expect("the test histories should parse"));
         write("expected.tsv", "file\tverdict\nempty.jsonl\tIllegal\n");
-        assert!(!judge(&folder).expect("it can be read"));
+        assert!(!judge(&folder).expect("the test histories should parse"));
         write("expected.tsv", "file\tverdict\nempty.jsonl\tmaybe\n");
-        let error = judge(&folder).expect_err("no verdict").to_string();
+        let error = judge(&folder).expect_err("`maybe` should be rejected as a verdict").to_string();
         assert_eq!(error, "expected.tsv: line 2: expected Ok or Illegal, found maybe");
-        fs::remove_dir_all(&folder).expect("it was there");
+        fs::remove_dir_all(&folder).expect("removing the test folder should succeed");
     }
 }

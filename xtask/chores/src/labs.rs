@@ -20,10 +20,10 @@ const HEAD: &str = "lab\tplanted\tfile\trow\tseed\tshows";
 
 /// A lab: the tests of one subject in several courses.
 pub(crate) struct Lab {
-    /// What it goes by in `topics.tsv` and on the command line.
+    /// Its name in `topics.tsv` and on the command line.
     pub(crate) key: &'static str,
     pub(crate) title: &'static str,
-    /// Whose tests they are.
+    /// The course suites that the tests come from.
     pub(crate) suites: &'static str,
     /// Files with a row for each test, or single scenarios that stand for one.
     pub(crate) files: &'static [&'static str],
@@ -106,12 +106,12 @@ pub(crate) fn document(root: &Path) -> Result<String, String> {
         let rows = lab.rows(root)?;
         for topic in topics.iter().filter(|topic| topic[0] == lab.key) {
             let [_, planted, file, row, seed, shows] = &topic[..] else {
-                unreachable!("lines have six fields")
+                unreachable!("topics() returned a line without six fields")
             };
-            let place = rows.iter().position(|(of, scenario)| of == file && name_of(scenario) == row);
-            let place = place.ok_or_else(|| format!("{TABLE}: {file} has no row {row}"))? as u64;
+            let index = rows.iter().position(|(of, scenario)| of == file && name_of(scenario) == row);
+            let index = index.ok_or_else(|| format!("{TABLE}: {file} has no row {row}"))? as u64;
             let seed: u64 = seed.parse().map_err(|_| format!("{TABLE}: `{seed}` is no seed"))?;
-            let runs = seed * rows.len() as u64 + place + 1;
+            let runs = seed * rows.len() as u64 + index + 1;
             let row = if row == "-" { file } else { row };
             let _ = writeln!(text, "| {} | `{planted}` | {runs} | {row} | {seed} | {shows} |", lab.title);
         }
@@ -123,9 +123,9 @@ pub(crate) fn document(root: &Path) -> Result<String, String> {
     Ok(text)
 }
 
-/// What `--judge` is asked for.
+/// The options of `--judge`.
 #[derive(clap::Args)]
-pub(crate) struct Judging {
+pub(crate) struct Options {
     /// Run the labs instead: whether every planted bug of a lab's topic turns it red.
     #[arg(long)]
     pub(crate) judge: bool,
@@ -146,8 +146,8 @@ pub(crate) struct Judging {
     labs: Vec<String>,
 }
 
-/// Where a lab turned red.
-struct Red {
+/// The first run of a lab that failed.
+struct FirstFailure {
     runs: u64,
     /// Which of the lab's rows.
     row: usize,
@@ -156,27 +156,27 @@ struct Red {
 }
 
 /// Runs the labs; whether all is as it should be.
-pub(crate) fn judge(root: &Path, judging: &Judging) -> Result<bool, String> {
-    let named = |lab: &&Lab| judging.labs.is_empty() || judging.labs.iter().any(|name| name == lab.key);
-    if let Some(unknown) = judging.labs.iter().find(|name| LABS.iter().all(|lab| lab.key != **name)) {
+pub(crate) fn judge(root: &Path, options: &Options) -> Result<bool, String> {
+    let named = |lab: &&Lab| options.labs.is_empty() || options.labs.iter().any(|name| name == lab.key);
+    if let Some(unknown) = options.labs.iter().find(|name| LABS.iter().all(|lab| lab.key != **name)) {
         let known = LABS.map(|lab| lab.key).join(", ");
         return Err(format!("no lab is called `{unknown}`; there are {known}"));
     }
-    let jobs = judging.jobs.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from));
+    let jobs = options.jobs.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from));
     let mut topics = topics(root)?;
-    let mut well = true;
+    let mut passed = true;
     println!("| lab | planted | runs | row | seed | red by |\n|---|---|---|---|---|---|");
     for lab in LABS.iter().filter(named) {
         let rows = lab.rows(root)?;
         let scenarios: Vec<&Scenario> = rows.iter().map(|(_, scenario)| scenario).collect();
         for topic in topics.iter_mut().filter(|topic| topic[0] == lab.key) {
             let bug: Bug = topic[1].parse().map_err(|error| format!("{TABLE}: {error}"))?;
-            match first_red(&scenarios, Some(bug), judging.runs, jobs) {
+            match first_failure(&scenarios, Some(bug), options.runs, jobs) {
                 None => {
-                    println!("| {} | `{bug}` | over {} | - | - | - |", lab.key, judging.runs);
-                    well = false;
+                    println!("| {} | `{bug}` | over {} | - | - | - |", lab.key, options.runs);
+                    passed = false;
                 }
-                Some(Red { runs, row, seed, finding }) => {
+                Some(FirstFailure { runs, row, seed, finding }) => {
                     let (file, scenario) = &rows[row];
                     let found =
                         [*file, name_of(scenario), &seed.0.to_string(), &finding.check].map(str::to_owned);
@@ -186,47 +186,49 @@ pub(crate) fn judge(root: &Path, judging: &Judging) -> Result<bool, String> {
                 }
             }
         }
-        if let Some(Red { runs, seed, finding, row }) = first_red(&scenarios, None, judging.green, jobs) {
+        if let Some(FirstFailure { runs, seed, finding, row }) =
+            first_failure(&scenarios, None, options.green, jobs)
+        {
             let name = scenarios[row].name();
             println!(
                 "{}: red without a bug after {runs} runs, {name}, seed {}: {}",
                 lab.key, seed.0, finding.message
             );
-            well = false;
+            passed = false;
         } else {
-            println!("{}: green in {} runs without a bug", lab.key, judging.green);
+            println!("{}: green in {} runs without a bug", lab.key, options.green);
         }
     }
-    if judging.write {
+    if options.write {
         let lines: Vec<String> = topics.iter().map(|topic| topic.join("\t")).collect();
         std::fs::write(root.join(TABLE), format!("{HEAD}\n{}\n", lines.join("\n")))
             .map_err(|error| format!("{TABLE}: {error}"))?;
     }
-    Ok(well)
+    Ok(passed)
 }
 
-/// The first of a lab's runs that is red, of at most so many. How many threads there are makes no difference.
-fn first_red(scenarios: &[&Scenario], bug: Option<Bug>, most: u64, jobs: usize) -> Option<Red> {
-    let (next, found) = (AtomicU64::new(0), Mutex::new(None::<Red>));
+/// The first failure among a lab's first `most` runs. The result does not depend on the number of threads.
+fn first_failure(scenarios: &[&Scenario], bug: Option<Bug>, most: u64, jobs: usize) -> Option<FirstFailure> {
+    let (next, found) = (AtomicU64::new(0), Mutex::new(None::<FirstFailure>));
     let work = || {
         loop {
-            let place = next.fetch_add(1, Ordering::Relaxed);
-            // Runs are handed out in order: what is before the first find is finished.
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            // Runs start in order, so every run before a known failure has started. Later runs cannot be the first.
             let is_over =
-                found.lock().expect("no search panics").as_ref().is_some_and(|red| red.runs <= place);
-            if place >= most || is_over {
+                found.lock().expect("a search thread panicked").as_ref().is_some_and(|red| red.runs <= index);
+            if index >= most || is_over {
                 return;
             }
-            let (row, seed) = (place as usize % scenarios.len(), Seed(place / scenarios.len() as u64));
-            let plan = scenarios[row].plan(seed, bug).expect("a row that was read can be planned");
+            let (row, seed) = (index as usize % scenarios.len(), Seed(index / scenarios.len() as u64));
+            let plan = scenarios[row].plan(seed, bug).expect("a parsed scenario row should yield a plan");
             if let Verdict::Violation(finding) = run(&plan, RunOptions::default()).report.verdict {
-                let mut found = found.lock().expect("no search panics");
-                if found.as_ref().is_none_or(|red| red.runs > place + 1) {
-                    *found = Some(Red { runs: place + 1, row, seed, finding });
+                let mut found = found.lock().expect("a search thread panicked");
+                if found.as_ref().is_none_or(|red| red.runs > index + 1) {
+                    *found = Some(FirstFailure { runs: index + 1, row, seed, finding });
                 }
             }
         }
     };
     thread::scope(|scope| (0..jobs).for_each(|_| drop(scope.spawn(work))));
-    found.into_inner().expect("no search panics")
+    found.into_inner().expect("a search thread panicked")
 }

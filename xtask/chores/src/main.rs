@@ -16,11 +16,14 @@ mod manual;
 mod matrix;
 mod pages;
 mod peers;
+mod process;
 mod published;
+mod release;
 #[cfg(test)]
 mod repository_tests;
 mod scenarios;
 mod search;
+mod soak;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -46,7 +49,7 @@ enum Chore {
     Laws {
         /// What to compare.
         #[arg(value_enum, default_value_t)]
-        of: laws::Of,
+        of: laws::Subject,
     },
     /// Check that each kind of fault exposes a planted bug and spares correct code.
     Matrix {
@@ -60,7 +63,7 @@ enum Chore {
     Bench {
         /// What to measure; by default this simulator alone.
         #[arg(value_enum, default_value_t)]
-        what: bench::What,
+        what: bench::Suite,
         /// How often each figure is measured; the median is printed.
         #[arg(long, default_value_t = 7)]
         runs: usize,
@@ -71,12 +74,14 @@ enum Chore {
         #[arg(long, default_value_t = 1_000_000)]
         rows: u64,
     },
-    /// Count the instructions of three fixed runs of the release build, and compare them with those recorded.
+    /// Compare the release build's instruction counts and each crate's code size with the recorded figures.
     Cost {
-        /// Record them instead.
+        /// Record the figures instead.
         #[arg(long)]
         write: bool,
     },
+    /// Sweep every scenario with fresh seeds. Exits with 1 on a finding.
+    Soak(soak::Options),
     /// Count the seeds that it takes to find each planted bug in its replay's scenario.
     Bugs {
         /// How many seeds are tried at most, in each of five ranges.
@@ -91,14 +96,14 @@ enum Chore {
         #[arg(long, default_value_t = 300)]
         seeds: u64,
         #[command(flatten)]
-        subject: search::Subject,
+        subject: search::Options,
     },
     /// Compare `hunt` with uniform seeds on rare bugs. This takes hours.
-    Race(search::race::Race),
+    Race(search::race::Options),
     /// Print each test of the courses, its scenario, and a bug that makes it fail.
     Scenarios {
         #[command(flatten)]
-        judging: labs::Judging,
+        judging: labs::Options,
     },
     /// Run the examples of the manual, and check its outputs, tables and links.
     Manual(manual::Options),
@@ -134,14 +139,14 @@ fn main() -> ExitCode {
             let peers = root.join("xtask/peers");
             let measured = match what {
                 _ if let Some(revision) = &against => against::run(root, revision, runs),
-                bench::What::World => {
+                bench::Suite::World => {
                     bench::run(runs);
                     Ok(())
                 }
-                bench::What::Recording => pages::bench(root, runs),
-                bench::What::Peers => peers::run(&peers, runs),
-                bench::What::Cluster => peers::cluster(root),
-                bench::What::Storage => peers::storage(&peers, rows),
+                bench::Suite::Recording => pages::bench(root, runs),
+                bench::Suite::Peers => peers::run(&peers, runs),
+                bench::Suite::Cluster => peers::cluster(root),
+                bench::Suite::Storage => peers::storage(&peers, rows),
             };
             match measured {
                 Ok(()) => ExitCode::SUCCESS,
@@ -155,6 +160,7 @@ fn main() -> ExitCode {
         Chore::Kills { seeds, subject } => {
             exit_code("kills", search::kills::run(root, &subject, seeds).map(|()| true))
         }
+        Chore::Soak(options) => exit_code("soak", soak::run(root, &options)),
         Chore::Race(race) => exit_code("race", race.run(root)),
         Chore::Scenarios { judging } if judging.judge => exit_code("scenarios", labs::judge(root, &judging)),
         Chore::Scenarios { .. } => exit_code(

@@ -10,7 +10,8 @@ use testbed::scenario::Scenario;
 use testbed::show::{self, Recording};
 use testbed::{RunOptions, Seed};
 
-use crate::against::{build, output};
+use crate::process::output;
+use crate::release::build;
 
 /// Makes `docs/report.png` with the browser that `CHROMIUM` names, or with `chromium`.
 pub(crate) fn picture(root: &Path) -> io::Result<bool> {
@@ -54,7 +55,7 @@ pub(crate) fn bench(root: &Path, runs: usize) -> io::Result<()> {
         let pair = |_| {
             let (plain, without) = timed(|| testbed::run(&plan, RunOptions::default()));
             let ((recorded, _), with) = timed(|| Recording::default().run(&plan));
-            assert_eq!(plain.report.digest, recorded.report.digest, "recording changes no run");
+            assert_eq!(plain.report.digest, recorded.report.digest, "recording changed the run's digest");
             (with / without, without)
         };
         let mut pairs: Vec<(f64, f64)> = (0..runs.max(1)).map(pair).collect();
@@ -73,7 +74,7 @@ pub(crate) fn bench(root: &Path, runs: usize) -> io::Result<()> {
     Ok(())
 }
 
-/// With the milliseconds that it took.
+/// Returns the result of `work` and its CPU time in milliseconds.
 fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
     let start = ProcessTime::now();
     (work(), start.elapsed().as_secs_f64() * 1e3)

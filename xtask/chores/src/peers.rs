@@ -21,7 +21,7 @@ pub(crate) fn storage(peers: &Path, rows: u64) -> io::Result<()> {
 
 /// Builds `seedbed`, and runs its servers beside etcd's and Redis's.
 pub(crate) fn cluster(root: &Path) -> io::Result<()> {
-    let program = crate::against::build(root)?.canonicalize()?;
+    let program = crate::release::build(root)?.canonicalize()?;
     build_and_run(&root.join("xtask/peers/cluster"), &[], &[program.display().to_string()])
 }
 

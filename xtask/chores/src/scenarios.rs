@@ -85,7 +85,7 @@ pub(crate) fn document(root: &Path) -> Result<String, String> {
 
 /// What a row expects of its numbers, and within which part of the run.
 fn expectations(plan: &Plan) -> String {
-    let told = plan.expectations.iter().map(|expected| {
+    let described = plan.expectations.iter().map(|expected| {
         let window = match (expected.from > Time::ZERO, expected.until < plan.until) {
             (false, false) => String::new(),
             (true, false) => format!(" from {}", expected.from),
@@ -95,6 +95,6 @@ fn expectations(plan: &Plan) -> String {
         format!("{}: `{}`{window}", expected.name, expected.that)
     });
     let reached = plan.checks.sometimes.iter().map(|situation| format!("reaches {}", situation.situation));
-    let all: Vec<String> = told.chain(reached).collect();
+    let all: Vec<String> = described.chain(reached).collect();
     if all.is_empty() { "the laws of every run".to_owned() } else { all.join("; ") }
 }

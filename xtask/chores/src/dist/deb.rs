@@ -5,7 +5,7 @@ use std::io;
 use super::Release;
 use super::archive::{Entry, gzip, tar_gz};
 
-/// What the package is called by.
+/// The identity of a Debian package.
 pub(crate) struct Package<'a> {
     version: String,
     architecture: &'static str,
@@ -13,7 +13,7 @@ pub(crate) struct Package<'a> {
 }
 
 impl<'a> Package<'a> {
-    /// Of a release for a processor that Debian has a name for.
+    /// Fails if Debian has no name for the release's architecture.
     pub(crate) fn new(release: &Release, maintainer: &'a str) -> io::Result<Self> {
         let architecture = match release.target.split('-').next() {
             Some("x86_64") => "amd64",
@@ -21,7 +21,7 @@ impl<'a> Package<'a> {
             Some("riscv64gc") => "riscv64",
             _ => return Err(io::Error::other(format!("{}: no architecture of Debian", release.target))),
         };
-        // A pre-release comes before its release: policy 5.6.12.
+        // `~` sorts a pre-release before its release (Debian Policy 5.6.12).
         let version = format!("{}-1", release.version.replacen('-', "~", 1));
         Ok(Self { version, architecture, maintainer })
     }
@@ -64,7 +64,7 @@ impl<'a> Package<'a> {
         Ok(files)
     }
 
-    /// What changed is told by the changelog of the repository.
+    /// A minimal changelog. The repository's changelog lists the changes.
     fn changelog(&self, release: &Release) -> String {
         let (version, date) = (&self.version, &release.commit.date);
         format!(
@@ -116,7 +116,7 @@ fn ar(files: &[(&str, Vec<u8>)], time: u64) -> Vec<u8> {
     let mut archive = b"!<arch>\n".to_vec();
     for (name, content) in files {
         let header = format!("{name:<16}{time:<12}{:<6}{:<6}{:<8}{:<10}`\n", 0, 0, "100644", content.len());
-        assert_eq!(header.len(), 60, "{name}: every field of the header has its width");
+        assert_eq!(header.len(), 60, "the ar header of {name} has an overlong field");
         archive.extend(header.as_bytes());
         archive.extend(content);
         if content.len() % 2 == 1 {
@@ -132,16 +132,16 @@ mod tests {
     use crate::dist::Commit;
 
     #[test]
-    fn files_of_an_archive_begin_at_even_offsets() {
+    fn ar_members_start_at_even_offsets() {
         let archive = ar(&[("odd", b"abc".to_vec()), ("even", b"de".to_vec())], 1);
-        let text = String::from_utf8(archive).expect("all of it is text");
+        let text = String::from_utf8(archive).expect("the test archive should be UTF-8");
         let header =
             |name: &str, size: u8| format!("{name:<16}1           0     0     100644  {size}         `\n");
         assert_eq!(text, format!("!<arch>\n{}abc\n{}de", header("odd", 3), header("even", 2)));
     }
 
     #[test]
-    fn a_package_says_what_the_policy_asks_for() {
+    fn deb_package_follows_debian_policy() {
         let release = Release {
             version: "1.2.0-rc.1".to_owned(),
             target: "x86_64-unknown-linux-musl".to_owned(),
@@ -155,14 +155,15 @@ mod tests {
             pages: vec![Entry::file("seedbed.1", b".TH".to_vec())],
             completions: vec![Entry::file("_seedbed", Vec::new())],
         };
-        let package = Package::new(&release, "Somebody <somebody@example.org>").expect("it is known");
+        let package = Package::new(&release, "Somebody <somebody@example.org>")
+            .expect("x86_64 should map to a Debian architecture");
         assert_eq!(package.file_name(), "seedbed_1.2.0~rc.1-1_amd64.deb");
-        let files = package.files(&release).expect("all has its place");
+        let files = package.files(&release).expect("every file should have an install path");
         let control = package.control(&files);
         for field in
             ["Package: seedbed\n", "Maintainer: Somebody <somebody@example.org>\n", "Installed-Size: 6\n"]
         {
-            assert!(control.contains(field), "{field}{control}");
+            assert!(control.contains(field), "the control file lacks {field:?}:\n{control}");
         }
         assert!(files.iter().any(|file| file.path == "./usr/share/man/man1/seedbed.1.gz"));
     }

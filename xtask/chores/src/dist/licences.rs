@@ -7,9 +7,9 @@ use std::{fs, io};
 
 use serde_json::Value;
 
-use crate::against::output;
+use crate::process::output;
 
-/// What the compiler links beside all crates.
+/// The libraries that are linked besides the crates.
 const BESIDE: &str = "The Rust standard library: Apache-2.0 OR MIT, The Rust Project Developers
 musl: MIT, Copyright (c) 2005-2020 Rich Felker, et al.
 ";
@@ -17,7 +17,7 @@ musl: MIT, Copyright (c) 2005-2020 Rich Felker, et al.
 /// Names of files that hold a licence, or belong to one.
 const FILES: [&str; 5] = ["license", "licence", "copying", "notice", "unlicense"];
 
-/// What the text of Apache's licence has in it. It stands beside, once.
+/// Identifies the Apache licence. Its text ships once, as a separate file.
 const APACHE: &str = "Version 2.0, January 2004";
 
 /// The licences of all crates that the program is made of on a target: a line for each crate, then each text with the crates
@@ -52,7 +52,7 @@ pub(crate) fn of_dependencies(root: &Path, target: &str) -> io::Result<String> {
     Ok(text)
 }
 
-/// The packages of others that one is made of, by name: not what only tests and build scripts use.
+/// The third-party packages that `program` links, sorted by name.
 fn contained<'a>(metadata: &'a Value, program: &str) -> Vec<&'a Value> {
     let packages: BTreeMap<&str, &Value> = list(&metadata["packages"])
         .iter()
@@ -74,7 +74,7 @@ fn contained<'a>(metadata: &'a Value, program: &str) -> Vec<&'a Value> {
         let dependencies = list(&nodes[id]["deps"]).iter().filter(linked);
         open.extend(dependencies.filter_map(|dependency| dependency["pkg"].as_str()));
     }
-    // What has no source is of this repository.
+    // Packages without a `source` are this workspace's own.
     let mut found: Vec<&Value> =
         seen.iter().map(|id| packages[id]).filter(|package| !package["source"].is_null()).collect();
     found.sort_by_key(|package| package["name"].as_str());
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_only_tests_use_is_not_contained() {
+    fn licence_list_omits_dev_dependencies() {
         let package = |id: &str, source: Value| json!({ "id": id, "name": id, "source": source });
         let on = |id: &str, kind: Value| json!({ "pkg": id, "dep_kinds": [{ "kind": kind }] });
         let metadata = json!({

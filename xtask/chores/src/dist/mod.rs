@@ -11,7 +11,7 @@ use std::{fs, io};
 
 use clap::Args;
 
-use crate::against::output;
+use crate::process::output;
 use archive::Entry;
 
 /// The shells that have completions: each one's name, and the file that it looks for.
@@ -41,12 +41,12 @@ struct Release {
     completions: Vec<Entry>,
 }
 
-/// What was built. Nothing else tells the time: the same commit gives the same files.
+/// The commit that was built. It supplies all timestamps, so the same commit gives the same files.
 struct Commit {
     hash: String,
     /// When it was made, in seconds since 1970.
     time: u64,
-    /// The same as in a mail.
+    /// The same time in RFC 2822 format.
     date: String,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> io::Result<bool> {
     fs::write(&written[0], archive::tar_gz(&tree(&release, &name), release.commit.time)?)?;
     if release.target.ends_with("-linux-musl") {
         let git = output(Command::new("git").current_dir(root).args(["var", "GIT_COMMITTER_IDENT"]))?;
-        // "Name <address> seconds zone"
+        // Git prints "Name <address> seconds zone". Drop the last two words.
         let maintainer = git.rsplitn(3, ' ').last().unwrap_or_default();
         let package = deb::Package::new(&release, maintainer)?;
         written.push(out.join(package.file_name()));
@@ -73,7 +73,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Where all that lies in the archive.
+/// The files of the archive, below the folder `name`.
 fn tree(release: &Release, name: &str) -> Vec<Entry> {
     let mut entries = vec![Entry::program(format!("{name}/seedbed"), release.program.clone())];
     entries.extend(release.licences.iter().map(|entry| entry.below(name)));
@@ -84,7 +84,7 @@ fn tree(release: &Release, name: &str) -> Vec<Entry> {
 
 fn build(root: &Path, out: &Path, options: &Options) -> io::Result<Release> {
     let Options { target, profile } = options;
-    // `profile.*.strip` of a command line leaves the symbols in (Cargo 1.95).
+    // Pass `strip` to rustc directly: Cargo 1.95 leaves the symbols in if `profile.*.strip` is set on the command line.
     let cargo = ["rustc", "--locked", "--package", "seedbed-cli", "--bin", "seedbed", "--target", target];
     let mut command = Command::new("cargo");
     command.current_dir(root).args(cargo).args(["--profile", profile]);
@@ -110,7 +110,7 @@ fn build(root: &Path, out: &Path, options: &Options) -> io::Result<Release> {
     let mut field = || commit.next().ok_or_else(|| io::Error::other("git tells of no commit"));
     let licence = |name: &str| io::Result::Ok(Entry::file(name, fs::read(root.join(name))?));
     Ok(Release {
-        // All crates of the workspace have the same.
+        // All crates of the workspace share one version.
         version: env!("CARGO_PKG_VERSION").to_owned(),
         target: target.clone(),
         commit: Commit { hash: field()?, time: field()?.parse().map_err(io::Error::other)?, date: field()? },

@@ -10,26 +10,26 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Child;
 use std::time::Duration;
 
-use super::{Site, ensure};
+use super::{Sandbox, ensure};
 
 /// A daemon that is killed when this handle is dropped.
 pub(super) struct Daemon(Child);
 
 impl Daemon {
-    fn start(site: &Site, name: &str, line: &str) -> io::Result<Self> {
-        let log = File::options().append(true).create(true).open(site.path(&format!("{name}.log")))?;
+    fn start(sandbox: &Sandbox, name: &str, line: &str) -> io::Result<Self> {
+        let log = File::options().append(true).create(true).open(sandbox.path(&format!("{name}.log")))?;
         // The shell is the namespace's first process, and reaps its orphans.
         let mut command =
-            site.command("setpriv --pdeathsig KILL unshare --pid --mount-proc --kill-child sh -c");
+            sandbox.command("setpriv --pdeathsig KILL unshare --pid --mount-proc --kill-child sh -c");
         command.arg(format!("{line} & wait")).stdout(log.try_clone()?).stderr(log).spawn().map(Self)
     }
 
-    pub(super) fn controller(site: &Site) -> io::Result<Self> {
-        Self::start(site, "controller", "slurmctld -D")
+    pub(super) fn controller(sandbox: &Sandbox) -> io::Result<Self> {
+        Self::start(sandbox, "controller", "slurmctld -D")
     }
 
-    pub(super) fn node(site: &Site, name: &str) -> io::Result<Self> {
-        Self::start(site, name, &format!("slurmd -D -N {name}"))
+    pub(super) fn node(sandbox: &Sandbox, name: &str) -> io::Result<Self> {
+        Self::start(sandbox, name, &format!("slurmd -D -N {name}"))
     }
 }
 
@@ -41,15 +41,15 @@ impl Drop for Daemon {
 }
 
 /// Writes the configuration, and starts munge.
-pub(super) fn prepare(site: &Site) -> io::Result<Daemon> {
-    let is_ready = site.output("id -u")? == "0"
+pub(super) fn prepare(sandbox: &Sandbox) -> io::Result<Daemon> {
+    let is_ready = sandbox.output("id -u")? == "0"
         && ["slurmctld -V", "slurmd -V", "sbatch -V", "munged -V"]
             .iter()
-            .all(|line| site.command(line).output().is_ok());
+            .all(|line| sandbox.command(line).output().is_ok());
     ensure(is_ready, "this needs root, and Debian's slurmctld, slurmd, slurm-client and munge")?;
-    let (folder, host) = (site.folder.path().display(), site.output("hostname -s")?);
+    let (folder, host) = (sandbox.folder.path().display(), sandbox.output("hostname -s")?);
     // With `NoInAddrAny`, the daemons listen on the address of the host's name.
-    let addresses = std::net::ToSocketAddrs::to_socket_addrs(&(site.output("hostname")?, 0))?;
+    let addresses = std::net::ToSocketAddrs::to_socket_addrs(&(sandbox.output("hostname")?, 0))?;
     let address = addresses.map(|address| address.ip()).find(|ip| ip.is_ipv4()).filter(|ip| ip.is_loopback());
     let address =
         address.ok_or_else(|| io::Error::other("the host's name must resolve to a loopback address"))?;
@@ -81,14 +81,14 @@ NodeName=w2 NodeHostname={host} NodeAddr={address} Port={second} CPUs=2 RealMemo
 PartitionName=all Nodes=w1,w2 Default=YES
 "
     );
-    fs::write(site.path("slurm.conf"), configuration)?;
-    let mut key = File::create(site.path("munge.key"))?;
+    fs::write(sandbox.path("slurm.conf"), configuration)?;
+    let mut key = File::create(sandbox.path("munge.key"))?;
     key.set_permissions(Permissions::from_mode(0o400))?;
     io::copy(&mut File::open("/dev/urandom")?.take(1024), &mut key)?;
     let files = [("key-file", "key"), ("socket", "sock"), ("pid-file", "pid"), ("seed-file", "seed")];
     let files = files.map(|(flag, ending)| format!("--{flag}={folder}/munge.{ending}")).join(" ");
-    let munge = Daemon::start(site, "munge", &format!("munged --foreground {files}"))?;
-    wait_until("munge listens", || Ok(site.path("munge.sock").exists()))?;
+    let munge = Daemon::start(sandbox, "munge", &format!("munged --foreground {files}"))?;
+    wait_until("munge listens", || Ok(sandbox.path("munge.sock").exists()))?;
     Ok(munge)
 }
 

@@ -13,7 +13,8 @@ use std::{fs, io};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::against::{build, output};
+use crate::process::output;
+use crate::release::build;
 
 /// A short run. About one seed in seven has no leader in time, so there are findings to merge.
 const SCENARIO: &str = r#"name = "election"
@@ -35,24 +36,24 @@ pub(crate) enum Trial {
 }
 
 pub(crate) fn run(root: &Path, trial: Trial) -> io::Result<()> {
-    let mut site = Site { program: build(root)?, folder: TempDir::new()? };
-    fs::write(site.path("election.toml"), SCENARIO)?;
+    let mut sandbox = Sandbox { program: build(root)?, folder: TempDir::new()? };
+    fs::write(sandbox.path("election.toml"), SCENARIO)?;
     let tried = match trial {
-        Trial::Slurm => slurm::run(&site),
-        Trial::Schemas => schemas::run(&site),
-        Trial::Million => million::run(&site),
+        Trial::Slurm => slurm::run(&sandbox),
+        Trial::Schemas => schemas::run(&sandbox),
+        Trial::Million => million::run(&sandbox),
     };
-    site.folder.disable_cleanup(tried.is_err());
-    tried.inspect_err(|_| eprintln!("the files stay in {}", site.folder.path().display()))
+    sandbox.folder.disable_cleanup(tried.is_err());
+    tried.inspect_err(|_| eprintln!("the files stay in {}", sandbox.folder.path().display()))
 }
 
 /// The folder of a trial.
-struct Site {
+struct Sandbox {
     program: PathBuf,
     folder: TempDir,
 }
 
-impl Site {
+impl Sandbox {
     fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
@@ -60,7 +61,7 @@ impl Site {
     /// A command whose words contain no spaces. Slurm's programs see only the trial's own cluster.
     fn command(&self, line: &str) -> Command {
         let mut words = line.split_whitespace();
-        let name = words.next().expect("a command has a name");
+        let name = words.next().expect("the command line should not be empty");
         let mut command = if name == "seedbed" { Command::new(&self.program) } else { Command::new(name) };
         for (variable, _) in std::env::vars_os() {
             if ["SLURM", "SBATCH", "SQUEUE", "SINFO", "SCANCEL"]

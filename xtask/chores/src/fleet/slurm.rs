@@ -3,65 +3,66 @@
 use std::{fs, io};
 
 use super::cluster::{self, Daemon, wait_until};
-use super::{Site, ensure};
+use super::{Sandbox, ensure};
 
 const SHARDS: u64 = 200;
 const SEEDS: u64 = 60_000;
 const SUBMIT: &str = "seedbed sweep submit r --to slurm";
 
-pub(super) fn run(site: &Site) -> io::Result<()> {
+pub(super) fn run(sandbox: &Sandbox) -> io::Result<()> {
     let work = format!("election.toml --seeds 0..{SEEDS}");
-    site.output(&format!("seedbed sweep plan {work} --shard-seeds {} --out r", SEEDS / SHARDS))?;
-    under_faults(site)?;
-    site.check_rows("r", SHARDS, SEEDS)?;
-    let (merged, alone) = (site.json("seedbed sweep merge r")?, site.json(&format!("seedbed sweep {work}"))?);
+    sandbox.output(&format!("seedbed sweep plan {work} --shard-seeds {} --out r", SEEDS / SHARDS))?;
+    under_faults(sandbox)?;
+    sandbox.check_rows("r", SHARDS, SEEDS)?;
+    let (merged, alone) =
+        (sandbox.json("seedbed sweep merge r")?, sandbox.json(&format!("seedbed sweep {work}"))?);
     let tally = &merged["scenarios"][0]["tally"];
     println!("each of {SEEDS} seeds has one row, and {} pass", tally["ok"]);
     println!("digest merged {}, alone {}", merged["digest"], alone["digest"]);
     ensure(tally["runs"] == SEEDS && *tally == alone["scenarios"][0]["tally"], "the results differ")
 }
 
-fn under_faults(site: &Site) -> io::Result<()> {
-    let _munge = cluster::prepare(site)?;
+fn under_faults(sandbox: &Sandbox) -> io::Result<()> {
+    let _munge = cluster::prepare(sandbox)?;
     let (controller, _w1, w2) =
-        (Daemon::controller(site)?, Daemon::node(site, "w1")?, Daemon::node(site, "w2")?);
-    let lists = |line: &str| site.output(line).map(|text| !text.is_empty());
+        (Daemon::controller(sandbox)?, Daemon::node(sandbox, "w1")?, Daemon::node(sandbox, "w2")?);
+    let lists = |line: &str| sandbox.output(line).map(|text| !text.is_empty());
     wait_until("both nodes are up", || {
-        Ok(site.output("sinfo -h -t idle -o %D").is_ok_and(|idle| idle == "2"))
+        Ok(sandbox.output("sinfo -h -t idle -o %D").is_ok_and(|idle| idle == "2"))
     })?;
-    site.output(SUBMIT)?;
+    sandbox.output(SUBMIT)?;
 
-    // A task may end before the signal arrives, so this goes on until one has died of it.
+    // A task may finish before the signal arrives, so keep signalling until a task dies without its results.
     wait_until("a task is killed", || {
-        let killed = site.output("squeue -h -r -t failed -o %K")?;
-        let is_lost = killed.lines().any(|shard| !site.path(&format!("r/rows/{shard}.jsonl")).exists());
-        if !is_lost && let Some(task) = site.output("squeue -h -t running -o %i")?.lines().last() {
-            site.command(&format!("scancel --batch --signal=USR1 {task}")).output()?;
+        let killed = sandbox.output("squeue -h -r -t failed -o %K")?;
+        let is_lost = killed.lines().any(|shard| !sandbox.path(&format!("r/rows/{shard}.jsonl")).exists());
+        if !is_lost && let Some(task) = sandbox.output("squeue -h -t running -o %i")?.lines().last() {
+            sandbox.command(&format!("scancel --batch --signal=USR1 {task}")).output()?;
         }
         Ok(is_lost)
     })?;
 
     wait_until("w2 is at work; killing it", || lists("squeue -h -t running -w w2"))?;
     drop(w2);
-    let log = || fs::read_to_string(site.path("controller.log"));
+    let log = || fs::read_to_string(sandbox.path("controller.log"));
     wait_until("Slurm has requeued its tasks", || Ok(log()?.contains("due to failure of node w2")))?;
-    let _w2 = Daemon::node(site, "w2")?;
+    let _w2 = Daemon::node(sandbox, "w2")?;
 
     wait_until("w2 is at work again; killing the controller", || lists("squeue -h -t running -w w2"))?;
     drop(controller);
-    println!("missing: {}", site.output("seedbed sweep missing r")?);
-    let _controller = Daemon::controller(site)?;
-    // The controller forgets its last seconds, and starts some tasks twice. It then drains their nodes
-    // ("Duplicate jobid") and holds the tasks at priority 0, until an operator steps in.
+    println!("missing: {}", sandbox.output("seedbed sweep missing r")?);
+    let _controller = Daemon::controller(sandbox)?;
+    // The restarted controller has lost its latest state, so it starts some tasks twice. It then drains
+    // their nodes ("Duplicate jobid") and holds the tasks at priority 0, until an operator steps in.
     let is_empty = || {
-        for node in site.output("sinfo -h -N -t drain -o %N").unwrap_or_default().lines() {
+        for node in sandbox.output("sinfo -h -N -t drain -o %N").unwrap_or_default().lines() {
             println!("resuming {node}");
-            site.output(&format!("scontrol update nodename={node} state=resume"))?;
+            sandbox.output(&format!("scontrol update nodename={node} state=resume"))?;
         }
-        let pending = site.output("squeue -h -r -t pending -o %Q,%i").unwrap_or_default();
+        let pending = sandbox.output("squeue -h -r -t pending -o %Q,%i").unwrap_or_default();
         for task in pending.lines().filter_map(|line| line.strip_prefix("0,")) {
             println!("releasing {task}");
-            site.output(&format!("scontrol release {task}"))?;
+            sandbox.output(&format!("scontrol release {task}"))?;
         }
         Ok(lists("squeue -h").is_ok_and(|busy| !busy))
     };
@@ -69,7 +70,7 @@ fn under_faults(site: &Site) -> io::Result<()> {
     finish()?;
 
     // Slurm does not requeue a task that failed by itself.
-    println!("submitting again: {}", site.output("seedbed sweep missing r")?);
-    site.output(SUBMIT)?;
+    println!("submitting again: {}", sandbox.output("seedbed sweep missing r")?);
+    sandbox.output(SUBMIT)?;
     finish()
 }

@@ -9,7 +9,7 @@ use sim::{SimFile, SimFs};
 
 /// The simulated file system, metered.
 #[derive(Clone)]
-pub(super) struct Metered {
+pub(super) struct MeteredFs {
     fs: SimFs,
     meters: Rc<RefCell<BTreeMap<String, Rc<Cell<u64>>>>>,
 }
@@ -20,23 +20,23 @@ pub(super) struct MeteredFile {
     written: Rc<Cell<u64>>,
 }
 
-impl Metered {
+impl MeteredFs {
     pub(super) fn new(fs: SimFs) -> Self {
         Self { fs, meters: Rc::default() }
     }
 
-    /// Bytes written so far to files of a kind: what stands behind the dot of their names, or their names.
+    /// Bytes written so far to files of a kind: the extension, or the whole name if it has none.
     pub(super) fn written(&self, kind: &str) -> u64 {
         self.meters.borrow().get(kind).map_or(0, |meter| meter.get())
     }
 }
 
-impl Fs for Metered {
+impl Fs for MeteredFs {
     type File = MeteredFile;
 
     async fn open(&self, path: &str, mode: OpenMode) -> Result<MeteredFile, FsError> {
         let file = self.fs.open(path, mode).await?;
-        let kind = path.rsplit(['/', '.']).next().expect("a split has a part");
+        let kind = path.rsplit(['/', '.']).next().expect("rsplit always yields at least one part");
         let written = Rc::clone(self.meters.borrow_mut().entry(kind.to_owned()).or_default());
         Ok(MeteredFile { file, written })
     }

@@ -6,49 +6,49 @@ mod world;
 
 use sim::{DiskConfig, disk_profile};
 
-/// Whose laws.
+/// The component to measure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Of {
-    /// Of the simulated disks, networks and clocks.
+pub(crate) enum Subject {
+    /// The simulated disks, networks and clocks.
     #[default]
     World,
-    /// Of the storage engines.
+    /// The storage engines.
     Storage,
 }
 
-/// What a law expects.
+/// The range that a measurement must lie in.
 #[derive(Clone, Copy, Debug)]
-enum Expected {
-    /// This, within a share of it.
+enum Expectation {
+    /// A value and its relative tolerance.
     About(f64, f64),
-    /// Anything from here to there.
+    /// Inclusive bounds.
     Between(f64, f64),
 }
 
-/// One law, measured.
-struct Law {
+/// A known property and its measurement.
+struct Property {
     name: String,
     unit: &'static str,
-    expected: Expected,
+    expected: Expectation,
     measured: f64,
 }
 
-impl Law {
+impl Property {
     fn holds(&self) -> bool {
         match self.expected {
-            Expected::About(value, share) => (self.measured - value).abs() <= share * value.abs(),
-            Expected::Between(low, high) => (low..=high).contains(&self.measured),
+            Expectation::About(value, share) => (self.measured - value).abs() <= share * value.abs(),
+            Expectation::Between(low, high) => (low..=high).contains(&self.measured),
         }
     }
 
     fn print(&self) {
         let (expected, tolerance) = match self.expected {
-            Expected::About(value, share) if share > 0.0 && share < 1e-4 => {
+            Expectation::About(value, share) if share > 0.0 && share < 1e-4 => {
                 (format!("{value:.6}"), format!("{:.0} ppm", share * 1e6))
             }
-            Expected::About(value, share) => (format!("{value:.2}"), format!("{:.0} %", share * 100.0)),
-            Expected::Between(low, f64::INFINITY) => (format!("at least {low:.0}"), "-".to_owned()),
-            Expected::Between(low, high) => {
+            Expectation::About(value, share) => (format!("{value:.2}"), format!("{:.0} %", share * 100.0)),
+            Expectation::Between(low, f64::INFINITY) => (format!("at least {low:.0}"), "-".to_owned()),
+            Expectation::Between(low, high) => {
                 let digits = usize::from(low.fract() != 0.0 || high.fract() != 0.0);
                 (format!("{low:.digits$} to {high:.digits$}"), "-".to_owned())
             }
@@ -61,22 +61,22 @@ impl Law {
 }
 
 /// Measures and prints every law. Whether all hold.
-pub(crate) fn run(of: Of) -> bool {
+pub(crate) fn run(subject: Subject) -> bool {
     println!("{:<64} {:>22} {:>14} {:>10}  holds", "", "expected", "measured", "tolerance");
     let (mut held, mut all) = (0, 0);
-    let mut tell = |law: &Law| {
+    let mut report = |law: &Property| {
         law.print();
         all += 1;
         held += u32::from(law.holds());
     };
-    match of {
-        Of::World => world::laws().iter().for_each(&mut tell),
-        Of::Storage => storage::measure(|law| tell(&law)),
+    match subject {
+        Subject::World => world::laws().iter().for_each(&mut report),
+        Subject::Storage => storage::measure(|law| report(&law)),
     }
     println!("laws: {held} of {all} hold");
     held == all
 }
 
 fn profile(name: &str) -> DiskConfig {
-    disk_profile(name).expect("a known profile")
+    disk_profile(name).expect("the disk profile should be built in")
 }

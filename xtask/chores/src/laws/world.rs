@@ -12,12 +12,12 @@ use sim::config::{Arm, Bandwidth, Flash, Mechanics, Quantiles, Submission, Volum
 use sim::fault::ClockDrift;
 use sim::{DiskConfig, Event, Fault, Latency, NetConfig, World, WorldConfig};
 
-use super::{Expected, Law, profile};
+use super::{Expectation, Property, profile};
 
 const NODE: NodeId = NodeId(1);
 
 /// Measures all of them.
-pub(super) fn laws() -> Vec<Law> {
+pub(super) fn laws() -> Vec<Property> {
     let groups = [device(), commits(), network(), vec![drift(), timer_of_a_drifting_clock()]];
     groups.into_iter().flatten().collect()
 }
@@ -36,9 +36,12 @@ fn rounds(disk: DiskConfig, tasks: u64, seconds: u64, pattern: Pattern, syncs: b
     env.spawn(async move {
         let mut files = Vec::new();
         for number in 0..if matches!(pattern, Pattern::Sequential) { tasks.min(8) } else { 1 } {
-            let file = fs.open(&format!("f{number}"), OpenMode::Create).await.expect("the root exists");
-            file.allocate(1 << 26).await.expect("nothing fails");
-            file.sync_data().await.expect("nothing fails");
+            let file = fs
+                .open(&format!("f{number}"), OpenMode::Create)
+                .await
+                .expect("creating the file should succeed");
+            file.allocate(1 << 26).await.expect("allocating the file should succeed");
+            file.sync_data().await.expect("syncing the file should succeed");
             files.push((file, Rc::new(Cell::new(0_u64))));
         }
         for task in 0..tasks {
@@ -47,16 +50,16 @@ fn rounds(disk: DiskConfig, tasks: u64, seconds: u64, pattern: Pattern, syncs: b
                 let mut buf = vec![1; 4096];
                 for round in 0_u64.. {
                     next.set(next.get() + 1);
-                    let place = match pattern {
+                    let page = match pattern {
                         Pattern::InPlace => task,
                         Pattern::Sequential => next.get() % 10_000,
                         Pattern::Random => (task * 7919 + round * 104_729) % 10_000,
                     };
                     let written;
-                    (written, buf) = file.write_at(place * 4096, buf).await;
-                    written.expect("nothing fails");
+                    (written, buf) = file.write_at(page * 4096, buf).await;
+                    written.expect("writing a page should succeed");
                     if syncs {
-                        file.sync_data().await.expect("nothing fails");
+                        file.sync_data().await.expect("syncing the file should succeed");
                     }
                     count.set(count.get() + 1);
                 }
@@ -76,15 +79,21 @@ fn random_reads(disk: DiskConfig, files: u64) -> f64 {
     let fs = world.fs(NODE);
     world.env(NODE).spawn(async move {
         for number in 0..files {
-            let file = fs.open(&format!("f{number}"), OpenMode::Create).await.expect("the root exists");
-            file.write_at(0, vec![1; 4096]).await.0.expect("nothing fails");
+            let file = fs
+                .open(&format!("f{number}"), OpenMode::Create)
+                .await
+                .expect("creating the file should succeed");
+            file.write_at(0, vec![1; 4096]).await.0.expect("writing a page should succeed");
         }
-        // A process crash would keep the cache; so all is flushed, and the power fails.
+        // Sync every file, because a power loss follows. Unlike a process crash, it empties the page cache.
         for number in 0..files {
-            let file = fs.open(&format!("f{number}"), OpenMode::Existing).await.expect("it was made");
-            file.sync_data().await.expect("nothing fails");
+            let file = fs
+                .open(&format!("f{number}"), OpenMode::Existing)
+                .await
+                .expect("the file just created should open");
+            file.sync_data().await.expect("syncing the file should succeed");
         }
-        fs.sync_dir("").await.expect("nothing fails");
+        fs.sync_dir("").await.expect("syncing the folder should succeed");
     });
     while world.next(Time::FAR).is_some() {}
     world.crash(NODE);
@@ -92,50 +101,55 @@ fn random_reads(disk: DiskConfig, files: u64) -> f64 {
     let (fs, start) = (world.fs(NODE), world.now());
     world.env(NODE).spawn(async move {
         for number in 0..files {
-            let file = fs.open(&format!("f{number}"), OpenMode::Existing).await.expect("it was synced");
-            file.read_at(0, vec![0; 4096]).await.0.expect("nothing fails");
+            let file = fs
+                .open(&format!("f{number}"), OpenMode::Existing)
+                .await
+                .expect("a synced file should survive the power loss");
+            file.read_at(0, vec![0; 4096]).await.0.expect("reading a page should succeed");
         }
     });
     while world.next(Time::FAR).is_some() {}
-    assert_eq!(world.stats().disk_reads, files, "every read goes to the device");
+    assert_eq!(world.stats().disk_reads, files, "every read should miss the page cache");
     files as f64 / world.now().since(start).as_secs_f64()
 }
 
-fn device() -> Vec<Law> {
+fn device() -> Vec<Property> {
     let hdd = profile("hdd");
-    let Mechanics::Arm(arm) = hdd.mechanics else { unreachable!("a hard disk has an arm") };
+    let Mechanics::Arm(arm) = hdd.mechanics else {
+        unreachable!("the hdd profile should use Mechanics::Arm")
+    };
     let cache_off =
         DiskConfig { mechanics: Mechanics::Arm(Arm { cache_bytes: 0, ..arm }), slow_ppm: 0, ..hdd };
     let mut laws = vec![
-        Law {
+        Property {
             name: "hdd: random reads = 1/(seek + rotation/2)".to_owned(),
             unit: "1/s",
-            expected: Expected::About(78.9, 0.02),
+            expected: Expectation::About(78.9, 0.02),
             measured: random_reads(DiskConfig { slow_ppm: 0, ..hdd }, 20_000),
         },
-        Law {
+        Property {
             name: "hdd, cache off: synced appends = 1/turn".to_owned(),
             unit: "1/s",
-            expected: Expected::About(120.0, 0.01),
+            expected: Expectation::About(120.0, 0.01),
             measured: rounds(cache_off, 1, 60, Pattern::Sequential, true),
         },
     ];
     let latency = Duration::from_micros(100);
     let units = DiskConfig { write: Latency::Constant(latency), parallel: 32, ..profile("ideal") };
     for depth in [1, 8, 32, 128] {
-        laws.push(Law {
+        laws.push(Property {
             name: format!("32 units, {depth} writes at once: min(QD, units)/latency"),
             unit: "1/s",
-            expected: Expected::About(depth.min(32) as f64 / latency.as_secs_f64(), 0.01),
+            expected: Expectation::About(depth.min(32) as f64 / latency.as_secs_f64(), 0.01),
             measured: rounds(units, depth, 2, Pattern::InPlace, false),
         });
     }
     let volume = Volume { iops: 3000, bytes_per_second: 125 << 20, unit_bytes: 256 << 10 };
     let gp3 = DiskConfig { mechanics: Mechanics::Volume(volume), slow_ppm: 0, ..profile("ebs-gp3") };
-    laws.push(Law {
+    laws.push(Property {
         name: "ebs-gp3: 64 writes at once reach its rate".to_owned(),
         unit: "1/s",
-        expected: Expected::About(3000.0, 0.01),
+        expected: Expectation::About(3000.0, 0.01),
         measured: rounds(gp3, 64, 20, Pattern::InPlace, false),
     });
     laws.extend(flash(units));
@@ -143,9 +157,9 @@ fn device() -> Vec<Law> {
     laws
 }
 
-/// A cache that is full takes what the cells take; and on a drive that has been full for long they spend
-/// (1 + OP)/(2 OP) programs on each byte that is written at random.
-fn flash(units: DiskConfig) -> Vec<Law> {
+/// A full write cache limits throughput to that of the flash cells. In steady state, random writes are amplified by
+/// (1 + OP)/(2 OP), where OP is the over-provisioning.
+fn flash(units: DiskConfig) -> Vec<Property> {
     let with_spare = |over_provisioning_permille| {
         let flash = Flash {
             queue_depth: 64,
@@ -157,25 +171,25 @@ fn flash(units: DiskConfig) -> Vec<Law> {
         };
         DiskConfig { mechanics: Mechanics::Flash(flash), ..units }
     };
-    let mut laws = vec![Law {
+    let mut laws = vec![Property {
         name: "flash: a full cache takes what the cells take".to_owned(),
         unit: "1/s",
-        expected: Expected::About(10_000.0, 0.01),
+        expected: Expectation::About(10_000.0, 0.01),
         measured: rounds(with_spare(0), 32, 10, Pattern::Random, false),
     }];
     for op in [70, 280] {
         let share = f64::from(op) / 1000.0;
         let amplification = |pattern| 10_000.0 / rounds(with_spare(op), 32, 10, pattern, false);
-        laws.push(Law {
+        laws.push(Property {
             name: format!("flash, {:.0} % spare: writes of random ones, (1+OP)/(2 OP)", share * 100.0),
             unit: "x",
-            expected: Expected::About((1.0 + share) / (2.0 * share), 0.01),
+            expected: Expectation::About((1.0 + share) / (2.0 * share), 0.01),
             measured: amplification(Pattern::Random),
         });
-        laws.push(Law {
+        laws.push(Property {
             name: format!("flash, {:.0} % spare: writes of sequential ones", share * 100.0),
             unit: "x",
-            expected: Expected::About(1.0, 0.01),
+            expected: Expectation::About(1.0, 0.01),
             measured: amplification(Pattern::Sequential),
         });
     }
@@ -183,7 +197,7 @@ fn flash(units: DiskConfig) -> Vec<Law> {
 }
 
 /// What a system call and a ring make of a device that takes 10 us.
-fn submission(units: DiskConfig) -> Vec<Law> {
+fn submission(units: DiskConfig) -> Vec<Property> {
     let through =
         |submission| DiskConfig { write: Latency::Constant(Duration::from_micros(10)), submission, ..units };
     let shallow = Submission::Ring { syscall: Duration::from_nanos(200), depth: 16 };
@@ -193,10 +207,10 @@ fn submission(units: DiskConfig) -> Vec<Law> {
         ("blocking, 128 tasks: 32 units", Submission::BLOCKING, 128, 32.0 / 10e-6),
         ("ring of 16, 128 tasks: 16 under way", shallow, 128, 16.0 / 10e-6),
     ];
-    let law = |(name, submission, tasks, expected): (&str, _, _, _)| Law {
+    let law = |(name, submission, tasks, expected): (&str, _, _, _)| Property {
         name: name.to_owned(),
         unit: "1/s",
-        expected: Expected::About(expected, 0.01),
+        expected: Expectation::About(expected, 0.01),
         measured: rounds(through(submission), tasks, 1, Pattern::InPlace, false),
     };
     cases.into_iter().map(law).collect()
@@ -207,25 +221,24 @@ fn submission(units: DiskConfig) -> Vec<Law> {
 enum Pattern {
     /// Each over its own page.
     InPlace,
-    /// Each on from where it or another stood, in one of at most eight files.
+    /// Each appends to one of at most eight files.
     Sequential,
     /// All over a file.
     Random,
 }
 
 /// Commits of one client, and of many: a flush takes `f`, and all that wait for it share the next.
-fn commits() -> Vec<Law> {
+fn commits() -> Vec<Property> {
     let mut laws = Vec::new();
     for (name, per_second) in [("nvme", 1.0 / 1.643e-3), ("ebs-gp3", 1_105.0)] {
-        laws.push(Law {
+        laws.push(Property {
             name: format!("{name}: one client commits 1/f"),
             unit: "1/s",
-            expected: Expected::About(per_second, 0.05),
+            expected: Expectation::About(per_second, 0.05),
             measured: rounds(profile(name), 1, 120, Pattern::Sequential, true),
         });
     }
-    // Spells, the write itself and what it makes of the flash are no part of the law: they are off, or as
-    // good as off.
+    // The formula covers only the flush. So slow spells, write latency and flash effects are off or negligible.
     let f = 1.643e-3;
     let nvme = DiskConfig {
         write: Latency::Constant(Duration::from_micros(1)),
@@ -235,10 +248,10 @@ fn commits() -> Vec<Law> {
         ..profile("nvme")
     };
     for tasks in [2, 8, 64, 256] {
-        laws.push(Law {
+        laws.push(Property {
             name: format!("nvme: {tasks} clients commit N/2f to N/f"),
             unit: "1/s",
-            expected: Expected::Between(tasks as f64 / f * 0.5 * 0.99, tasks as f64 / f),
+            expected: Expectation::Between(tasks as f64 / f * 0.5 * 0.99, tasks as f64 / f),
             measured: rounds(nvme, tasks, 60, Pattern::InPlace, true),
         });
     }
@@ -246,9 +259,9 @@ fn commits() -> Vec<Law> {
 }
 
 #[derive(Clone, Debug, Hash)]
-struct Numbered(u32);
+struct Probe(u32);
 
-impl WireSize for Numbered {
+impl WireSize for Probe {
     fn wire_size(&self) -> usize {
         1000
     }
@@ -256,13 +269,12 @@ impl WireSize for Numbered {
 
 /// The delays of messages over one link that are sent at the times of `gaps`, in nanoseconds.
 fn delays(net: NetConfig, count: u32, mut gap: impl FnMut(u32) -> u64) -> Vec<u64> {
-    let world =
-        World::<Numbered>::new(&WorldConfig { seed: Seed(1), nodes: 2, net, ..WorldConfig::default() });
+    let world = World::<Probe>::new(&WorldConfig { seed: Seed(1), nodes: 2, net, ..WorldConfig::default() });
     let (mut sent, mut delays) = (Vec::new(), Vec::new());
     let mut now = Time::ZERO;
     let arrive = |until: Time, sent: &[Time], delays: &mut Vec<u64>| {
         while let Some(event) = world.next(until) {
-            if let Event::Message { message: Numbered(number), .. } = event {
+            if let Event::Message { message: Probe(number), .. } = event {
                 delays.push((world.now() - sent[number as usize]).as_nanos() as u64);
             }
         }
@@ -271,38 +283,38 @@ fn delays(net: NetConfig, count: u32, mut gap: impl FnMut(u32) -> u64) -> Vec<u6
         now = now + Duration::from_nanos(gap(number));
         arrive(now, &sent, &mut delays);
         sent.push(now);
-        world.env(NODE).send(NodeId(2).into(), Numbered(number));
+        world.env(NODE).send(NodeId(2).into(), Probe(number));
     }
     arrive(Time::FAR, &sent, &mut delays);
     delays
 }
 
-fn network() -> Vec<Law> {
+fn network() -> Vec<Property> {
     let mut laws = percentiles();
-    // Poisson arrivals of 1000 bytes at 80 % of 1 MB/s: M/D/1. Its mean number in the system, by
-    // Pollaczek and Khinchine, is 0.8 + 0.64/0.4 = 2.4; by Little it is rate times mean delay.
+    // Poisson arrivals of 1000-byte messages load a 1 MB/s link to 80 %: an M/D/1 queue. By Pollaczek-Khinchine it
+    // holds 0.8 + 0.64/0.4 = 2.4 messages on average. By Little's law, that equals rate times mean delay.
     let bandwidth = Some(Bandwidth { bytes_per_second: 1_000_000, queue_bytes: 1 << 40 });
     let narrow = NetConfig { bandwidth, ..NetConfig::default() };
     let count = 400_000;
     let key = sim::rng::Keys::new(Seed(9)).key(sim::rng::Purpose::new("laws"), 0);
     let gap = |number: u32| {
         let word = sim::rng::philox(key, 0, number.into())[0];
-        // Inverse distribution function of the exponential, by its table's means: 1.25 ms.
+        // Draw an exponential gap with a mean of 1.25 ms, by inverse transform sampling.
         exponential((f64::from(word) + 0.5) / 4_294_967_296.0, 1_250_000.0)
     };
     let delays = delays(narrow, count, gap);
     let mean = delays.iter().sum::<u64>() as f64 / delays.len() as f64 / 1e9;
-    laws.push(Law {
+    laws.push(Property {
         name: "narrow link at 80 %: rate x delay (Little, M/D/1)".to_owned(),
         unit: "messages",
-        expected: Expected::About(2.4, 0.03),
+        expected: Expectation::About(2.4, 0.03),
         measured: 800.0 * mean,
     });
     let burst = self::delays(narrow, 1000, |_| 0);
-    laws.push(Law {
+    laws.push(Property {
         name: "narrow link: a burst leaves at its bandwidth".to_owned(),
         unit: "s",
-        expected: Expected::About(1.0, 1e-6),
+        expected: Expectation::About(1.0, 1e-6),
         measured: burst.iter().max().map_or(0.0, |longest| *longest as f64 / 1e9),
     });
     laws
@@ -320,12 +332,12 @@ fn exponential(u: f64, mean: f64) -> u64 {
     (mean * (halvings * std::f64::consts::LN_2 - 2.0 * series)) as u64
 }
 
-fn percentiles() -> Vec<Law> {
+fn percentiles() -> Vec<Property> {
     let micros = Duration::from_micros;
     let table =
         Quantiles::new(&[(0.0, micros(100)), (0.5, micros(200)), (0.9, micros(1000)), (1.0, micros(9000))])
-            .expect("a table that rises");
-    // At p50, p90 and p99, in microseconds. Log-normal: median · (p99/median)^(z/z99).
+            .expect("the quantiles should be in ascending order");
+    // Each case lists its expected p50, p90 and p99 in microseconds. For the log-normal they are median · (p99/median)^(z/z99).
     let cases: [(&str, Latency, [f64; 3]); 5] = [
         ("constant", Latency::Constant(micros(300)), [300.0, 300.0, 300.0]),
         ("uniform", Latency::Uniform { min: micros(100), max: micros(1100) }, [600.0, 1000.0, 1090.0]),
@@ -338,10 +350,10 @@ fn percentiles() -> Vec<Law> {
         let mut found = delays(NetConfig::with_latency(latency), 100_000, |_| 10_000);
         found.sort_unstable();
         for (percentile, expected) in [50, 90, 99].into_iter().zip(expected) {
-            laws.push(Law {
+            laws.push(Property {
                 name: format!("{name}: p{percentile} of 100 000 messages"),
                 unit: "us",
-                expected: Expected::About(expected, 0.02),
+                expected: Expectation::About(expected, 0.02),
                 measured: found[percentile * 1000] as f64 / 1000.0,
             });
         }
@@ -351,47 +363,50 @@ fn percentiles() -> Vec<Law> {
     found.sort_unstable();
     let shape = [(50_000, 783.0), (90_000, 2180.0), (98_900, 2373.8), (99_500, 9634.0), (99_900, 15_795.0)];
     for (rank, expected) in shape {
-        laws.push(Law {
+        laws.push(Property {
             name: format!("fsync: p{} of 100 000", rank as f64 / 1000.0),
             unit: "us",
-            // Around p99.5 the curve leaps: a rank there says little within 2 %.
-            expected: Expected::About(expected, if rank == 99_500 { 0.1 } else { 0.02 }),
+            // The distribution is steep near p99.5, so that percentile needs a wider tolerance.
+            expected: Expectation::About(expected, if rank == 99_500 { 0.1 } else { 0.02 }),
             measured: found[rank] as f64 / 1000.0,
         });
     }
-    laws.push(Law {
+    laws.push(Property {
         name: "fsync: mean of 100 000".to_owned(),
         unit: "us",
-        expected: Expected::About(1273.0, 0.02),
+        expected: Expectation::About(1273.0, 0.02),
         measured: found.iter().sum::<u64>() as f64 / found.len() as f64 / 1000.0,
     });
     laws
 }
 
-fn drift() -> Law {
+fn drift() -> Property {
     let world = world_on(profile("ideal"));
     let _ = world.inject(&Fault::ClockDrift(ClockDrift { node: NODE, ppm: 150 }));
     let hour = Time(3_600_000_000_000);
-    assert!(world.next(hour).is_none(), "nothing happens in this world");
-    Law {
+    assert!(world.next(hour).is_none(), "an idle world should produce no event");
+    Property {
         name: "a clock that drifts by 150 ppm, after an hour".to_owned(),
         unit: "s",
-        expected: Expected::About(3600.54, 1e-6),
+        expected: Expectation::About(3600.54, 1e-6),
         measured: world.env(NODE).now().as_secs_f64(),
     }
 }
 
 /// A timer counts on the node's own clock: of an hour on a fast one, less passes in the world.
-fn timer_of_a_drifting_clock() -> Law {
+fn timer_of_a_drifting_clock() -> Property {
     let world = world_on(profile("ideal"));
     let _ = world.inject(&Fault::ClockDrift(ClockDrift { node: NODE, ppm: 150 }));
     let hour = Duration::from_secs(3600);
     world.env(NODE).set_timer(contract::TimerId(0), hour..=hour);
-    assert!(matches!(world.next(Time::FAR), Some(Event::Timer { .. })), "the timer is all that happens");
-    Law {
+    assert!(
+        matches!(world.next(Time::FAR), Some(Event::Timer { .. })),
+        "the first event should be the timer"
+    );
+    Property {
         name: "its timer of an hour, in simulated time".to_owned(),
         unit: "s",
-        expected: Expected::About(3600.0 / 1.000_15, 1e-6),
+        expected: Expectation::About(3600.0 / 1.000_15, 1e-6),
         measured: world.now().as_secs_f64(),
     }
 }

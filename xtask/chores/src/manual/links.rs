@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn broken_links_are_found() {
+    fn broken_links_and_anchors_are_reported() {
         let page = crate::root().join("README.md");
         assert!(check(&page, "[a](#limits) [b](docs/faults.md#the-fault-budget)").is_ok());
         assert!(check(&page, "[a](docs/gone.md)").is_err());

@@ -14,7 +14,7 @@ mod tables;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::against::build;
+use crate::release::build;
 use session::Session;
 
 #[derive(clap::Args)]
@@ -108,7 +108,8 @@ mod tests {
     use super::*;
 
     fn update(page: &str) -> Result<String, String> {
-        let session = Session::new(Path::new("/bin/sh"), PathBuf::new()).expect("a folder can be made");
+        let session = Session::new(Path::new("/bin/sh"), PathBuf::new())
+            .expect("creating a temporary folder should succeed");
         updated(crate::root(), page, session).map_err(|error| error.to_string())
     }
 
@@ -124,13 +125,14 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_table_is_replaced() {
-        let new = update("<!--table:options-->\nstale row\n<!--end-->\n").expect("the table exists");
+    fn stale_generated_table_is_replaced() {
+        let new = update("<!--table:options-->\nstale row\n<!--end-->\n")
+            .expect("the `options` table should be generated");
         assert!(new.contains("| `pre-vote` | `true` |") && !new.contains("stale row"), "{new}");
     }
 
     #[test]
-    fn commands_that_fail_or_never_run_are_found() {
+    fn failing_and_unchecked_commands_are_reported() {
         for (page, why) in [
             ("```console\n$ false\n```\n", "expected exit code 0"),
             ("```console\n$ true   # exits with 1\n```\n", "expected exit code 1"),

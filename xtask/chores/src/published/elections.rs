@@ -8,7 +8,7 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::trial::Trial;
-use super::{Line, Tolerance};
+use super::{Comparison, Tolerance};
 
 fn ms(millis: f64) -> Duration {
     Duration::from_secs_f64(millis / 1e3)
@@ -54,12 +54,12 @@ const FIG_16: [((f64, f64), [f64; 4], bool); 9] = [
     ((100.0, 200.0), [85.0, 120.0, 166.0, 277.0], true),
 ];
 
-/// Five servers; two of the four survivors cannot win, for their logs are behind.
+/// Five servers; two of the four survivors cannot win, because their logs lag.
 ///
-/// The paper gives a broadcast time of about 15 ms and not what of it lies on the way of an election. Here that
-/// way is a write at the candidate, a message, a write at the voter and one back, 6 to 7 ms in all: with
-/// the whole 15 ms on it the medians of 12–24 ms would be twice those published, which leave no room for it.
-pub(super) fn figure_16() -> Vec<Line> {
+/// The paper gives a broadcast time of about 15 ms but not an election's share of it. Here an election takes
+/// 6 to 7 ms: a write at the candidate, a message, a write at the voter and a reply. With the whole 15 ms, the
+/// medians for timeouts of 12–24 ms would be twice the published ones.
+pub(super) fn figure_16() -> Vec<Comparison> {
     let mut lines = Vec::new();
     for ((min, max), expected, held) in FIG_16 {
         let options = options(min, max);
@@ -73,7 +73,7 @@ pub(super) fn figure_16() -> Vec<Line> {
         };
         let times = without_leader(&trial, 1000, heartbeat);
         for (share, expected) in [0.1, 0.5, 0.9, 0.99].into_iter().zip(expected) {
-            lines.push(Line {
+            lines.push(Comparison {
                 what: format!("Fig. 16, {min}–{max} ms, p{}", share * 100.0),
                 expected,
                 measured: quantile(&times, share),
@@ -86,7 +86,7 @@ pub(super) fn figure_16() -> Vec<Line> {
 }
 
 /// Ongaro's AvailSim over a wide area: one way takes 30 to 40 ms, time-outs are 300 to 600 ms.
-pub(super) fn wide_area() -> Vec<Line> {
+pub(super) fn wide_area() -> Vec<Comparison> {
     let mut lines = Vec::new();
     for (failed, mean, most) in [(1_u16, 475.0, 1500.0), (2, 650.0, 3000.0)] {
         let options = Options { heartbeat_interval: ms(75.0), ..options(300.0, 600.0) };
@@ -99,14 +99,14 @@ pub(super) fn wide_area() -> Vec<Line> {
         };
         let times = without_leader(&trial, 10_000, Duration::ZERO);
         let share = times.iter().sum::<f64>() / times.len() as f64;
-        lines.push(Line {
+        lines.push(Comparison {
             what: format!("AvailSim, {failed} of 5 failed, mean"),
             expected: mean,
             measured: share,
             unit: "ms",
             tolerance: Tolerance::Share(0.1),
         });
-        lines.push(Line {
+        lines.push(Comparison {
             what: format!("AvailSim, {failed} of 5 failed, p99.9"),
             expected: most,
             measured: quantile(&times, 0.999),
@@ -118,7 +118,7 @@ pub(super) fn wide_area() -> Vec<Line> {
 }
 
 /// With n uniform time-outs on [1, 2] the first is due at 1 + 1/(n + 1) on average.
-pub(super) fn first_timeout() -> Vec<Line> {
+pub(super) fn first_timeout() -> Vec<Comparison> {
     let line = |servers: u16| {
         let trial = Trial {
             options: options(100.0, 200.0),
@@ -128,7 +128,7 @@ pub(super) fn first_timeout() -> Vec<Line> {
             write: Duration::ZERO..=Duration::ZERO,
         };
         let sum: f64 = (0..10_000).map(|n| trial.run(n).first_candidate.as_secs_f64() * 10.0).sum();
-        Line {
+        Comparison {
             what: format!("first time-out of {servers} servers, in least time-outs"),
             expected: 1.0 + 1.0 / (f64::from(servers) + 1.0),
             measured: sum / 10_000.0,

@@ -17,7 +17,7 @@ enum Tolerance {
 }
 
 /// A published value and the measured one.
-struct Line {
+struct Comparison {
     what: String,
     expected: f64,
     measured: f64,
@@ -25,7 +25,7 @@ struct Line {
     tolerance: Tolerance,
 }
 
-impl Line {
+impl Comparison {
     /// `None` if the value has no tolerance.
     fn holds(&self) -> Option<bool> {
         match self.tolerance {
@@ -89,9 +89,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_can_fail() {
-        let line =
-            |measured, tolerance| Line { what: String::new(), expected: 10.0, measured, unit: "", tolerance };
+    fn value_outside_its_tolerance_fails() {
+        let line = |measured, tolerance| Comparison {
+            what: String::new(),
+            expected: 10.0,
+            measured,
+            unit: "",
+            tolerance,
+        };
         let verdicts = [
             line(10.4, Tolerance::Share(0.05)),
             line(10.6, Tolerance::Share(0.05)),
@@ -105,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_timeout_follows_its_closed_form() {
+    fn first_election_timeout_matches_closed_form() {
         assert!(elections::first_timeout().iter().all(|line| line.holds() == Some(true)));
     }
 }

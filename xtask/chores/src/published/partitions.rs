@@ -3,7 +3,7 @@
 //!
 //! *Quorum loss*: everyone reaches only the one in the middle, which does not lead. *Constrained election*:
 //! the same, with the leader away altogether and the log of the middle behind the others'. *Chained*: the
-//! leader, at one end of a row, does not reach the other end.
+//! leader, at one end of a chain, does not reach the other end.
 
 use contract::Seed;
 use testbed::scenario::Scenario;
@@ -11,7 +11,7 @@ use testbed::{RunOptions, registry, run};
 
 /// The least election time-out, in ms.
 const TIMEOUT_MS: f64 = 50.0;
-/// A row is dead if it was without an answer for so long, in ms: half of the partition.
+/// A protocol counts as dead after an outage of this length, in ms: half of the partition.
 const DEAD_MS: f64 = 30_000.0;
 
 const SITUATIONS: [(&str, u16, &str); 3] = [
@@ -35,39 +35,39 @@ const SITUATIONS: [(&str, u16, &str); 3] = [
 ];
 
 /// A protocol, its options, and what the table says of it, where it is not disputed: `true` makes progress.
-struct Row {
+struct Setup {
     name: &'static str,
     protocol: &'static str,
     options: &'static str,
     published: [Option<bool>; 3],
 }
 
-const ROWS: [Row; 5] = [
-    Row {
+const SETUPS: [Setup; 5] = [
+    Setup {
         name: "raft, plain",
         protocol: "raft",
         options: "election-timeout = [\"50ms\", \"100ms\"], heartbeat-interval = \"15ms\", pre-vote = false, check-quorum = false",
         published: [None, Some(false), None],
     },
-    Row {
+    Setup {
         name: "raft, pre-vote and check-quorum",
         protocol: "raft",
         options: "election-timeout = [\"50ms\", \"100ms\"], heartbeat-interval = \"15ms\", pre-vote = true, check-quorum = true",
         published: [Some(true), Some(false), Some(true)],
     },
-    Row {
+    Setup {
         name: "multi-paxos",
         protocol: "multi-paxos",
         options: "election-timeout = [\"50ms\", \"100ms\"], heartbeat-interval = \"15ms\"",
         published: [None, Some(true), None],
     },
-    Row {
+    Setup {
         name: "zab",
         protocol: "zab",
         options: "tick-time = \"25ms\", notification-interval = \"20ms\", finalize-wait = \"20ms\"",
         published: [None, None, None],
     },
-    Row {
+    Setup {
         name: "vr",
         protocol: "vr",
         options: "view-change-timeout = [\"50ms\", \"100ms\"], heartbeat-interval = \"15ms\"",
@@ -76,16 +76,16 @@ const ROWS: [Row; 5] = [
 ];
 
 /// The longest time without an answer, in ms, if the protocol takes these options.
-fn downtime(row: &Row, nodes: u16, faults: &str, seed: u64) -> Option<f64> {
-    let options = row.options;
+fn downtime(setup: &Setup, nodes: u16, faults: &str, seed: u64) -> Option<f64> {
+    let options = setup.options;
     let text = format!(
         "name = \"partial\"\n[cluster]\nnodes = {nodes}\nclients = {nodes}\nprotocol = \"{}\"\noptions = {{ {options} }}\n\
          [net]\nlatency = {{ constant = \"1ms\" }}\n[disk]\nprofile = \"nvme-plp\"\n\
          [[workload]]\nrate = 50.0\n{faults}\
          [budget]\ntime = \"100s\"\nevents = 50_000_000\n",
-        row.protocol
+        setup.protocol
     );
-    let scenario = Scenario::parse(row.name, &text, &[]).ok()?;
+    let scenario = Scenario::parse(setup.name, &text, &[]).ok()?;
     let plan = scenario.plan(Seed(seed), None).ok()?;
     Some(run(&plan, RunOptions::default()).report.availability.longest.as_secs_f64() * 1e3)
 }
@@ -97,10 +97,11 @@ pub(super) fn print() -> Vec<Option<bool>> {
     SITUATIONS.iter().for_each(|(name, ..)| print!(" {name:>26}"));
     println!();
     let mut agrees = Vec::new();
-    for row in ROWS.iter().filter(|row| registry::by_name(row.protocol).is_some()) {
-        print!("{:<34}", row.name);
-        for ((_, nodes, faults), published) in SITUATIONS.iter().zip(row.published) {
-            let mut times: Vec<f64> = (0..5).filter_map(|seed| downtime(row, *nodes, faults, seed)).collect();
+    for setup in SETUPS.iter().filter(|setup| registry::by_name(setup.protocol).is_some()) {
+        print!("{:<34}", setup.name);
+        for ((_, nodes, faults), published) in SITUATIONS.iter().zip(setup.published) {
+            let mut times: Vec<f64> =
+                (0..5).filter_map(|seed| downtime(setup, *nodes, faults, seed)).collect();
             times.sort_by(f64::total_cmp);
             let Some(median) = times.get(times.len() / 2) else {
                 print!(" {:>26}", "invalid options");

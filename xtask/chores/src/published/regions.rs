@@ -9,7 +9,7 @@ use sim::config::{Latency, LinkRule, Links, NetConfig};
 use testbed::scenario::Scenario;
 use testbed::{RunOptions, run};
 
-use super::{Line, Tolerance};
+use super::{Comparison, Tolerance};
 
 /// Round trips between the regions, in ms: 1–2, 1–3, 2–3. The leader is in the third.
 const ROUND_TRIPS: [(u16, u16, f64); 3] = [(1, 2, 21.8), (1, 3, 169.0), (2, 3, 189.2)];
@@ -65,8 +65,8 @@ fn read_and_write(protocol: &str, options: &str, region: u16) -> f64 {
         time = "400s"
         "#
     );
-    let scenario = Scenario::parse("regions", &text, &[]).expect("the scenario is well formed");
-    let mut plan = scenario.plan(Seed(1), None).expect("it can be planned");
+    let scenario = Scenario::parse("regions", &text, &[]).expect("the regions scenario should parse");
+    let mut plan = scenario.plan(Seed(1), None).expect("the regions scenario should yield a plan");
     let mut links: Vec<LinkRule> = Vec::new();
     for (one, other, round_trip) in ROUND_TRIPS {
         let (a, b) = (contract::NodeId(one), contract::NodeId(other));
@@ -97,11 +97,11 @@ fn read_and_write(protocol: &str, options: &str, region: u16) -> f64 {
 }
 
 /// Each protocol with a leader, from each region.
-pub(super) fn latencies() -> Vec<Line> {
+pub(super) fn latencies() -> Vec<Comparison> {
     let mut lines = Vec::new();
     for (protocol, options) in LED {
         for (region, expected) in (1..).zip(PREDICTED) {
-            lines.push(Line {
+            lines.push(Comparison {
                 what: format!("CASPaxos, {protocol} led from region 3, region {region}"),
                 expected,
                 measured: read_and_write(protocol, options, region),

@@ -27,8 +27,8 @@ pub(super) struct Trial {
     pub(super) write: RangeInclusive<Duration>,
 }
 
-/// What a trial came to, in time since the last heartbeat arrived everywhere.
-pub(super) struct Elected {
+/// The result of a trial, in time since the last heartbeat arrived everywhere.
+pub(super) struct ElectionTimes {
     /// When the first of them stood for election.
     pub(super) first_candidate: Duration,
     /// When one of them led.
@@ -49,7 +49,7 @@ struct Server {
     disk_free: Time,
 }
 
-struct Race<'a> {
+struct Election<'a> {
     trial: &'a Trial,
     rng: ChaCha8Rng,
     now: Time,
@@ -61,8 +61,8 @@ struct Race<'a> {
 
 impl Trial {
     /// Runs the trial of a number.
-    pub(super) fn run(&self, number: u64) -> Elected {
-        let mut race = Race {
+    pub(super) fn run(&self, number: u64) -> ElectionTimes {
+        let mut election = Election {
             trial: self,
             rng: ChaCha8Rng::seed_from_u64(number),
             now: Time::ZERO,
@@ -72,13 +72,13 @@ impl Trial {
             numbered: 0,
         };
         for (node, is_complete) in &self.survivors {
-            race.start(*node, *is_complete);
+            election.start(*node, *is_complete);
         }
-        race.until_elected()
+        election.until_elected()
     }
 }
 
-/// What the disk of a server holds that followed node 1 through term 1.
+/// The records of a server that followed node 1 through term 1.
 fn records(entries: u64) -> Vec<Record> {
     let mark = |index| Mark { epoch: Epoch(1), index: Index(index) };
     let entry = |index| Record::Entry(Entry { mark: mark(index), payload: Payload::Noop });
@@ -86,14 +86,14 @@ fn records(entries: u64) -> Vec<Record> {
     [state].into_iter().chain((1..=entries).map(entry)).collect()
 }
 
-impl Race<'_> {
+impl Election<'_> {
     fn start(&mut self, node: NodeId, is_complete: bool) {
         let cluster = Cluster::new(node, self.trial.servers, self.trial.options.clone());
         let recovered = Recovered { records: records(if is_complete { 2 } else { 1 }), applied: Mark::ZERO };
         let host = Host::recover(&cluster, recovered);
         let server = Server { host, armed: BTreeMap::new(), disk_free: Time::ZERO };
         self.servers.insert(node, server);
-        self.tell(node, |host, actions| host.start(actions));
+        self.with_host(node, |host, actions| host.start(actions));
     }
 
     fn draw(&mut self, range: &RangeInclusive<Duration>) -> Duration {
@@ -106,9 +106,16 @@ impl Race<'_> {
         self.queue.push(Reverse((at, self.numbered)));
     }
 
-    fn tell(&mut self, node: NodeId, news: impl FnOnce(&mut Host<Raft, ()>, &mut Vec<Action<Raft, ()>>)) {
+    fn with_host(
+        &mut self,
+        node: NodeId,
+        call: impl FnOnce(&mut Host<Raft, ()>, &mut Vec<Action<Raft, ()>>),
+    ) {
         let mut actions = Vec::new();
-        news(&mut self.servers.get_mut(&node).expect("it survives").host, &mut actions);
+        call(
+            &mut self.servers.get_mut(&node).expect("only surviving servers receive events").host,
+            &mut actions,
+        );
         actions.into_iter().for_each(|action| self.act(node, action));
     }
 
@@ -118,24 +125,24 @@ impl Race<'_> {
             Action::Send { to, message } => self.send(node, to, message),
             Action::Write(Write::Records { token, .. }) => {
                 let takes = self.draw(&trial.write);
-                let server = self.servers.get_mut(&node).expect("it survives");
+                let server = self.servers.get_mut(&node).expect("only surviving servers receive events");
                 server.disk_free = server.disk_free.max(self.now) + takes;
                 let done = server.disk_free;
                 self.schedule(done, Event::Durable { at: node, token });
             }
             Action::SetTimer { timer, within } => {
                 let at = self.now + self.draw(&within);
-                let server = self.servers.get_mut(&node).expect("it survives");
+                let server = self.servers.get_mut(&node).expect("only surviving servers receive events");
                 let armed = server.armed.entry(timer).or_default();
                 *armed += 1;
                 let armed = *armed;
                 self.schedule(at, Event::Fires { at: node, timer, armed });
             }
             Action::CancelTimer(timer) => {
-                let server = self.servers.get_mut(&node).expect("it survives");
+                let server = self.servers.get_mut(&node).expect("only surviving servers receive events");
                 *server.armed.entry(timer).or_default() += 1;
             }
-            // Nobody asks for anything, and nothing is committed before one leads.
+            // The trial has no clients, and ends before any entry commits. So the other actions do not matter.
             _ => {}
         }
     }
@@ -147,23 +154,23 @@ impl Race<'_> {
         }
     }
 
-    fn until_elected(mut self) -> Elected {
+    fn until_elected(mut self) -> ElectionTimes {
         let mut first_candidate = None;
         while let Some(Reverse((at, number))) = self.queue.pop() {
             self.now = at;
-            let node = match self.events.remove(&number).expect("each event is scheduled once") {
+            let node = match self.events.remove(&number).expect("every queued number should have an event") {
                 Event::Arrives { to, from, message } => {
-                    self.tell(to, |host, actions| host.message(from, message, actions));
+                    self.with_host(to, |host, actions| host.message(from, message, actions));
                     to
                 }
                 Event::Fires { at, timer, armed } => {
                     if self.servers[&at].armed[&timer] == armed {
-                        self.tell(at, |host, actions| host.timer(timer, actions));
+                        self.with_host(at, |host, actions| host.timer(timer, actions));
                     }
                     at
                 }
                 Event::Durable { at, token } => {
-                    self.tell(at, |host, actions| host.durable(token, actions));
+                    self.with_host(at, |host, actions| host.durable(token, actions));
                     at
                 }
             };
@@ -173,9 +180,9 @@ impl Race<'_> {
                 first_candidate.get_or_insert(since);
             }
             if let (Role::Leader, Some(first_candidate)) = (role, first_candidate) {
-                return Elected { first_candidate, leader: since };
+                return ElectionTimes { first_candidate, leader: since };
             }
         }
-        unreachable!("election timers are armed until one leads")
+        unreachable!("the event queue ran empty before a leader was elected")
     }
 }

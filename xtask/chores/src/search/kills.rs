@@ -3,15 +3,15 @@
 use std::io;
 use std::path::Path;
 
-use super::Subject;
+use super::Options;
 
-pub(crate) fn run(root: &Path, subject: &Subject, seeds: u64) -> io::Result<()> {
-    let quarries = subject.quarries(root)?;
+pub(crate) fn run(root: &Path, subject: &Options, seeds: u64) -> io::Result<()> {
+    let targets = subject.targets(root)?;
     println!("| bug | swarm | found by | seeds | CPU seconds |\n|---|---|---|---|---|");
     let mut killed = 0;
-    for quarry in &quarries {
-        let most = quarry.affords(seeds);
-        let cells = quarry.search(&format!("sweep --seeds 0..{most}"))?.map(|searched| {
+    for target in &targets {
+        let most = target.affords(seeds);
+        let cells = target.search(&format!("sweep --seeds 0..{most}"))?.map(|searched| {
             killed += usize::from(searched.found);
             let findings =
                 searched.document["scenarios"][0]["tally"]["findings"].as_object().into_iter().flatten();
@@ -23,11 +23,11 @@ pub(crate) fn run(root: &Path, subject: &Subject, seeds: u64) -> io::Result<()> 
         });
         println!(
             "| `{}` | {} | {} |",
-            quarry.bug,
-            quarry.swarm,
+            target.bug,
+            target.swarm,
             cells.as_deref().unwrap_or("– | not run | –")
         );
     }
-    println!("\n{killed} of {} bugs found", quarries.len());
+    println!("\n{killed} of {} bugs found", targets.len());
     Ok(())
 }

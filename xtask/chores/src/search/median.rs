@@ -23,7 +23,7 @@ impl Median {
         let mut took: Vec<f64> = found.into_iter().map(|(_, took)| took).collect();
         took.sort_by(f64::total_cmp);
         let limit = gave_up.into_iter().map(|(_, took)| took).fold(f64::INFINITY, f64::min);
-        let (at, outside) = (|place: usize| took.get(place).copied(), rank(planned) - 1);
+        let (at, outside) = (|index: usize| took.get(index).copied(), rank(planned) - 1);
         let low = at(outside).unwrap_or(limit);
         Self {
             value: at(planned / 2).unwrap_or(limit.max(low)),
@@ -97,13 +97,13 @@ mod tests {
 
     /// The ranks in tables of the sign test.
     #[test]
-    fn intervals_have_the_known_ranks() {
+    fn interval_ranks_match_sign_test_tables() {
         assert_eq!([5, 6, 10, 20, 40, 100].map(rank), [0, 1, 2, 6, 14, 40]);
     }
 
     /// Tables give the means 4.795 to 18.39 for a count of 10, and up to 3.689 for none.
     #[test]
-    fn pooled_searches_have_the_known_intervals() {
+    fn pooled_intervals_match_poisson_tables() {
         let pooled = |found| Median::pooled((0..40).map(|number| (number < found, 25.0 / LN_2)));
         assert_eq!(pooled(10).with_interval(1), "100.0 (54.4 to 208.5)");
         assert_eq!(pooled(0).with_interval(0), ">1000 (271 to ∞)");

@@ -12,13 +12,13 @@ use serde_json::Value;
 use wait4::Wait4;
 
 /// A run with transactions costs several times as much, and so a search gets this many times fewer.
-const DEARER: u64 = 3;
-/// How `seedbed` refuses a bug that a scenario cannot reach: today, and in earlier builds.
+const TRANSACTION_COST: u64 = 3;
+/// How `seedbed` refuses a bug that a scenario cannot reach: `--program` may name an old build with other wording.
 const OUT_OF_REACH: [&str; 2] = ["cannot reach it", "has nothing of that"];
 
 /// Which program searches, and for what.
 #[derive(clap::Args)]
-pub(crate) struct Subject {
+pub(crate) struct Options {
     /// Measure this `seedbed` and its built-in swarms, not a build of this tree.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
@@ -27,7 +27,7 @@ pub(crate) struct Subject {
 }
 
 /// A planted bug, and the general swarm that runs its code.
-struct Quarry {
+struct Target {
     program: PathBuf,
     bug: String,
     /// A built-in scenario, and its row.
@@ -35,7 +35,7 @@ struct Quarry {
 }
 
 /// A search that ended with its first finding, or at its limit.
-struct Searched {
+struct SearchResult {
     /// What `--json` printed.
     document: Value,
     found: bool,
@@ -43,12 +43,12 @@ struct Searched {
     seconds: f64,
 }
 
-impl Subject {
-    fn quarries(&self, root: &Path) -> io::Result<Vec<Quarry>> {
+impl Options {
+    fn targets(&self, root: &Path) -> io::Result<Vec<Target>> {
         let program =
-            self.program.as_ref().map_or_else(|| crate::against::build(root), std::fs::canonicalize)?;
-        let bugs = crate::against::output(Command::new(&program).args(["list", "bugs"]))?;
-        let quarry = |line: &str| {
+            self.program.as_ref().map_or_else(|| crate::release::build(root), std::fs::canonicalize)?;
+        let bugs = crate::process::output(Command::new(&program).args(["list", "bugs"]))?;
+        let target = |line: &str| {
             let (bug, places) = line.split_once(':')?.0.split_once(' ')?;
             let swarm = match places.trim() {
                 "paxos, multi-paxos" => "multi-paxos/swarm".to_owned(),
@@ -58,29 +58,29 @@ impl Subject {
                 _ => "raft/swarm".to_owned(),
             };
             let is_wanted = self.only.is_empty() || self.only.iter().any(|part| bug.contains(part));
-            is_wanted.then(|| Quarry { program: program.clone(), bug: bug.to_owned(), swarm })
+            is_wanted.then(|| Target { program: program.clone(), bug: bug.to_owned(), swarm })
         };
-        Ok(bugs.lines().filter_map(quarry).collect())
+        Ok(bugs.lines().filter_map(target).collect())
     }
 }
 
-impl Quarry {
+impl Target {
     /// How many of its runs take about as long as so many runs without transactions.
     fn affords(&self, runs: u64) -> u64 {
-        if self.swarm.starts_with("percolator") { runs.div_ceil(DEARER) } else { runs }
+        if self.swarm.starts_with("percolator") { runs.div_ceil(TRANSACTION_COST) } else { runs }
     }
 
     /// Runs `seedbed COMMAND SWARM` on one thread. `None` if the swarm does not have the bug's component.
-    fn search(&self, command: &str) -> io::Result<Option<Searched>> {
+    fn search(&self, command: &str) -> io::Result<Option<SearchResult>> {
         let line = format!("{command} {} --bug {} --jobs 1 --max-failures 1 --json", self.swarm, self.bug);
         let (folder, errors) = (tempfile::tempdir()?, tempfile::NamedTempFile::new()?);
         let mut command = Command::new(&self.program);
         command.args(line.split(' ')).current_dir(&folder).stdout(Stdio::piped()).stderr(errors.reopen()?);
         let (mut child, mut out) = (command.spawn()?, Vec::new());
-        child.stdout.take().expect("it is piped").read_to_end(&mut out)?;
+        child.stdout.take().expect("the child's stdout should be piped").read_to_end(&mut out)?;
         let (ended, errors) = (child.wait4()?, std::fs::read_to_string(errors)?);
         match ended.status.code() {
-            Some(code @ (0 | 1 | 3)) => Ok(Some(Searched {
+            Some(code @ (0 | 1 | 3)) => Ok(Some(SearchResult {
                 document: serde_json::from_slice(&out)?,
                 found: code == 1,
                 seconds: (ended.rusage.utime + ended.rusage.stime).as_secs_f64(),

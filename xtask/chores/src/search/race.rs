@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use super::median::Median;
-use super::{Quarry, Searched, Subject};
+use super::{SearchResult, Target};
 
 /// Bugs for which sweeps needed over 300 seeds in the median, or found nothing. Those that no general swarm can show are
 /// left out: they need an expectation, a single step by hand, or the restart of a node whose disk is damaged.
@@ -44,7 +44,7 @@ const BEYOND: f64 = 300.0;
 const ENOUGH: usize = 20;
 
 #[derive(clap::Args)]
-pub(crate) struct Race {
+pub(crate) struct Options {
     /// How often each bug is searched in each way.
     #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u64).range(6..=1000))]
     repetitions: u64,
@@ -55,32 +55,33 @@ pub(crate) struct Race {
     #[arg(long, default_value_t = 3000)]
     runs: u64,
     #[command(flatten)]
-    subject: Subject,
+    subject: super::Options,
 }
 
-impl Race {
+impl Options {
     /// Returns whether the hunt takes at most a fifth in the median of enough rare bugs, and is clearly slower for no bug.
     pub(crate) fn run(&self, root: &Path) -> io::Result<bool> {
-        let mut quarries = self.subject.quarries(root)?;
-        quarries.retain(|it| !self.subject.only.is_empty() || RARE.contains(&it.bug.as_str()));
+        let mut targets = self.subject.targets(root)?;
+        targets.retain(|it| !self.subject.only.is_empty() || RARE.contains(&it.bug.as_str()));
         println!("medians of {}, with 95 % confidence intervals\n", self.repetitions);
         println!("| bug | sweeps found | seeds | CPU seconds | hunts found | CPU seconds | ratio |");
         println!("|---|---|---|---|---|---|---|");
         let (mut ratios, mut slower) = (Vec::new(), 0);
-        for quarry in &quarries {
-            let (sweeps, hunts) = self.search(quarry)?;
-            let runs = |it: &Searched| it.document["scenarios"][0]["tally"]["runs"].as_f64().unwrap_or(0.0);
+        for target in &targets {
+            let (sweeps, hunts) = self.search(target)?;
+            let runs =
+                |it: &SearchResult| it.document["scenarios"][0]["tally"]["runs"].as_f64().unwrap_or(0.0);
             let seeds = Median::pooled(sweeps.iter().map(|it| (it.found, runs(it))));
             let uniform = Median::pooled(sweeps.iter().map(|it| (it.found, it.seconds)));
             let hunt =
                 Median::ranked(hunts.iter().map(|it| (it.found, it.seconds)), self.repetitions as usize);
-            // A hunt that gave up counts as lost, even if no sweep found the bug either.
+            // If most hunts gave up, the ratio is infinite, even if no sweep found the bug either.
             let ratio = if hunt.is_bound { f64::INFINITY } else { hunt.value / uniform.value };
             let shown = match (hunt.is_bound, uniform.is_bound) {
                 (true, _) => "–".to_owned(),
                 (_, is_bound) => format!("{}{ratio:.2}", if is_bound { "<" } else { "" }),
             };
-            let found = |searches: &[Searched]| {
+            let found = |searches: &[SearchResult]| {
                 format!("{} of {}", searches.iter().filter(|it| it.found).count(), searches.len())
             };
             let cells = [
@@ -90,7 +91,7 @@ impl Race {
                 found(&hunts),
                 hunt.with_interval(1),
             ];
-            println!("| `{}` | {} | {shown} |", quarry.bug, cells.join(" | "));
+            println!("| `{}` | {} | {shown} |", target.bug, cells.join(" | "));
             slower += usize::from(uniform.high.is_some_and(|high| hunt.low > high));
             ratios.extend((seeds.value > BEYOND).then_some(ratio));
         }
@@ -105,17 +106,17 @@ impl Race {
 
     /// The two take turns, so that a drift in the machine's speed affects both. Hunts end early if further ones could
     /// change neither their median nor its interval.
-    fn search(&self, quarry: &Quarry) -> io::Result<(Vec<Searched>, Vec<Searched>)> {
+    fn search(&self, target: &Target) -> io::Result<(Vec<SearchResult>, Vec<SearchResult>)> {
         let search = |command: String| {
-            let searched = quarry.search(&command)?;
-            searched.ok_or_else(|| io::Error::other(format!("{} cannot reach {}", quarry.swarm, quarry.bug)))
+            let searched = target.search(&command)?;
+            searched.ok_or_else(|| io::Error::other(format!("{} cannot reach {}", target.swarm, target.bug)))
         };
-        let (mut sweeps, mut hunts) = (Vec::new(), Vec::<Searched>::new());
+        let (mut sweeps, mut hunts) = (Vec::new(), Vec::<SearchResult>::new());
         for seed in (1..=self.repetitions).map(|number| number * APART) {
-            sweeps.push(search(format!("sweep --seeds {seed}..{}", seed + quarry.affords(self.seeds)))?);
+            sweeps.push(search(format!("sweep --seeds {seed}..{}", seed + target.affords(self.seeds)))?);
             let gave_up = hunts.iter().filter(|it| !it.found).count();
             if !Median::is_beyond_limit(gave_up, self.repetitions as usize) {
-                hunts.push(search(format!("hunt --seed {seed} --runs {}", quarry.affords(self.runs)))?);
+                hunts.push(search(format!("hunt --seed {seed} --runs {}", target.affords(self.runs)))?);
             }
         }
         Ok((sweeps, hunts))

@@ -1,0 +1,57 @@
+//! The release build of `seedbed`. It shares every compiled crate with the README's `cargo run --release`.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::process::output;
+
+/// Builds a checkout of any commit, and returns the path of its `seedbed` binary.
+pub(crate) fn build(tree: &Path) -> io::Result<PathBuf> {
+    output(&mut cargo_build(tree))?;
+    Ok(tree.join("target/release/seedbed"))
+}
+
+/// Builds a checkout, and returns the name and rlib of each workspace crate that the binary links.
+pub(crate) fn libraries(tree: &Path) -> io::Result<Vec<(String, PathBuf)>> {
+    let messages = output(cargo_build(tree).arg("--message-format=json-render-diagnostics"))?;
+    let messages = messages.lines().map(serde_json::from_str).collect::<Result<Vec<Value>, _>>()?;
+    Ok(messages.iter().filter_map(workspace_library).collect())
+}
+
+fn cargo_build(tree: &Path) -> Command {
+    let mut cargo = Command::new("cargo");
+    cargo.args(["build", "--release", "--locked", "--quiet", "--package", "seedbed-cli"]);
+    cargo.arg("--target-dir").arg(tree.join("target")).current_dir(tree);
+    cargo
+}
+
+/// Reads an artifact message (Cargo Book, "External tools"). Only the workspace's packages come from a path.
+fn workspace_library(message: &Value) -> Option<(String, PathBuf)> {
+    let files = message["filenames"].as_array()?;
+    let rlib = files.iter().filter_map(Value::as_str).find(|file| file.ends_with(".rlib"))?;
+    let name = message["target"]["name"].as_str()?;
+    message["package_id"].as_str()?.starts_with("path+").then(|| (name.replace('_', "-"), rlib.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_rlibs_of_workspace_crates_are_selected() {
+        let library = |id: &str, files: &[&str]| {
+            workspace_library(
+                &json!({ "package_id": id, "target": { "name": "seedbed_sim" }, "filenames": files }),
+            )
+        };
+        let ours = "path+file:///repository/sim#seedbed-sim@0.2.0";
+        assert_eq!(library(ours, &["a.rmeta", "a.rlib"]), Some(("seedbed-sim".to_owned(), "a.rlib".into())));
+        assert_eq!(library(ours, &["build-script-build"]), None);
+        assert_eq!(library("registry+https://example.org/index#libm@0.2.0", &["a.rlib"]), None);
+    }
+}
