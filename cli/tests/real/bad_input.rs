@@ -6,28 +6,29 @@ use std::net::{Shutdown, TcpStream};
 use contract::NodeId;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::{Client, N1, Servers, eventually, launch, request};
+use super::{N1, RawClient, TestCluster, eventually, launch, request};
 
 const MIB: usize = 1 << 20;
 
-/// The server still serves, and has never held more than so many MiB.
-fn is_unharmed(servers: &Servers, what: &str, most: u64) {
+/// The server still serves, and has never held more than `most` MiB.
+fn assert_unharmed(servers: &TestCluster, what: &str, most: u64) {
     assert_eq!(servers.client(N1).call("SET still alive"), "+OK");
     let peak = servers.peak(N1);
     println!("{what}: {peak} MiB");
-    assert!(peak <= most, "{what}: {peak} MiB");
+    assert!(peak <= most, "{what}: peak memory of {peak} MiB exceeds {most} MiB");
 }
 
 /// Raises this process's limit on open files, and returns it.
 fn open_files() -> u64 {
     let maximum = getrlimit(Resource::Nofile).maximum;
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).expect("up to the hard limit");
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+        .expect("raising the file limit to the hard limit should succeed");
     maximum.unwrap_or(u64::MAX)
 }
 
 #[test]
-fn garbage_and_huge_lengths_are_refused_with_the_reason() {
-    let servers = Servers::start("garbage", 1, "");
+fn malformed_and_oversized_requests_get_protocol_errors() {
+    let servers = TestCluster::start("garbage", 1, "");
     for (input, reply) in [
         (&b"*1\r\n$9999999999\r\n"[..], "-ERR Protocol error: a request may have 4194304 bytes at most\r\n"),
         (b"*9999999999\r\n", "-ERR Protocol error: invalid multibulk length"),
@@ -53,13 +54,13 @@ fn garbage_and_huge_lengths_are_refused_with_the_reason() {
         let _ = client.0.get_ref().shutdown(Shutdown::Write);
         client.rest();
     }
-    is_unharmed(&servers, "garbage", 40);
+    assert_unharmed(&servers, "garbage", 40);
 }
 
 #[test]
-fn every_engine_takes_the_largest_key_and_value_and_no_more() {
+fn every_engine_enforces_key_and_value_size_limits() {
     for (engine, _) in testbed::storage::any::NAMES {
-        let mut servers = Servers::start(&format!("largest-{engine}"), 1, &format!("--engine {engine}"));
+        let mut servers = TestCluster::start(&format!("largest-{engine}"), 1, &format!("--engine {engine}"));
         let (key, value, mut client) = ("k".repeat(4000), "v".repeat(MIB), servers.client(N1));
         assert_eq!(client.call(&format!("SET {key} {value}")), "+OK");
         for (command, what) in [
@@ -78,25 +79,30 @@ fn every_engine_takes_the_largest_key_and_value_and_no_more() {
 }
 
 #[test]
-fn halves_of_large_requests_share_bounded_memory() {
-    let servers = Servers::start("halves", 1, "");
+fn incomplete_large_requests_use_bounded_memory() {
+    let servers = TestCluster::start("halves", 1, "");
     let whole = request(&[b"SET", b"half", &vec![b'v'; MIB]]);
     let half = |_| {
-        let mut stream = TcpStream::connect(servers.cluster.address(N1)).expect("it listens");
-        stream.set_nonblocking(true).expect("a socket");
+        let mut stream =
+            TcpStream::connect(servers.cluster.address(N1)).expect("the server should accept a connection");
+        stream.set_nonblocking(true).expect("making the socket non-blocking should succeed");
         let _ = stream.write_all(&whole[..whole.len() - 10]);
         stream
     };
     let halves: Vec<_> = (0..300).map(half).collect();
-    is_unharmed(&servers, "300 unfinished requests of 1 MiB", 80);
+    assert_unharmed(&servers, "300 unfinished requests of 1 MiB", 80);
     drop(halves);
     assert_eq!(servers.client(N1).call("EXISTS half"), ":0");
-    assert_eq!(servers.client(N1).send(&whole).reply(), "+OK", "their room is free again");
+    assert_eq!(
+        servers.client(N1).send(&whole).reply(),
+        "+OK",
+        "closing the connections should free their buffers"
+    );
 }
 
 #[test]
 fn slow_readers_are_evicted_and_others_are_served() {
-    let servers = Servers::start("slow", 1, "--metrics 127.0.0.1:0");
+    let servers = TestCluster::start("slow", 1, "--metrics 127.0.0.1:0");
     let value = "v".repeat(MIB);
     assert_eq!(servers.client(N1).call(&format!("SET big {value}")), "+OK");
     let slow = |_| {
@@ -106,23 +112,32 @@ fn slow_readers_are_evicted_and_others_are_served() {
     };
     let _slow: Vec<_> = (0..200).map(slow).collect();
     let log = servers.log(N1);
-    let metrics = log.split("http://").nth(1).and_then(|rest| rest.split('/').next()).expect("it is logged");
-    eventually("over half are evicted", || {
-        let page =
-            Client::of(metrics.parse().expect("an address")).send(b"GET /metrics HTTP/1.1\r\n\r\n").rest();
+    let metrics = log
+        .split("http://")
+        .nth(1)
+        .and_then(|rest| rest.split('/').next())
+        .expect("the log should have the metrics address");
+    eventually("over half of the slow clients are evicted", || {
+        let page = RawClient::of(metrics.parse().expect("the metrics address should parse"))
+            .send(b"GET /metrics HTTP/1.1\r\n\r\n")
+            .rest();
         assert!(page.starts_with("HTTP/1.1 200 OK\r\n") && page.ends_with("# EOF\n"), "{page}");
         let evicted = page.lines().find_map(|line| line.strip_prefix("seedbed_evicted_clients_total "));
-        evicted.expect("it is counted").parse::<u32>().expect("a number") > 100
+        evicted
+            .expect("the metrics should count evicted clients")
+            .parse::<u32>()
+            .expect("the eviction count should be a number")
+            > 100
     });
     assert!(servers.client(N1).call("GET big") == value);
-    is_unharmed(&servers, "200 clients that each leave 100 MiB unread", 160);
+    assert_unharmed(&servers, "200 clients that each leave 100 MiB unread", 160);
 }
 
 #[test]
-fn ten_thousand_idle_connections_are_cheap_and_one_more_is_refused() {
-    // Other tests of this process need files too.
+fn idle_connections_use_little_memory_and_obey_max_clients() {
+    // Leave 2500 file descriptors for the other tests in this process.
     let count = open_files().saturating_sub(2500).clamp(100, 10_000) as usize;
-    let servers = Servers::start("idle", 1, &format!("--max-clients {count}"));
+    let servers = TestCluster::start("idle", 1, &format!("--max-clients {count}"));
     let idle = || {
         let mut client = servers.client(N1);
         (client.call("PING") == "+PONG").then_some(client)
@@ -132,18 +147,18 @@ fn ten_thousand_idle_connections_are_cheap_and_one_more_is_refused() {
     assert_eq!(servers.client(N1).call("PING"), "-ERR max number of clients reached");
     assert_eq!(clients[0].call("SET a b"), "+OK");
     clients.truncate(count - 10);
-    eventually("there is room", || idle().is_some());
-    is_unharmed(&servers, &format!("{count} idle connections"), 80);
+    eventually("the server accepts a client again", || idle().is_some());
+    assert_unharmed(&servers, &format!("{count} idle connections"), 80);
 }
 
 #[test]
-fn a_peer_gets_in_although_clients_fill_the_server() {
-    let (mut servers, n2) = (Servers::planned("full", 2), NodeId(2));
-    servers.cluster.start(n2, &launch("--max-clients 1")).expect("it starts");
-    eventually("it listens", || servers.log(n2).contains("listening"));
+fn peer_connects_when_client_limit_is_reached() {
+    let (mut servers, n2) = (TestCluster::unstarted("full", 2), NodeId(2));
+    servers.cluster.start(n2, &launch("--max-clients 1")).expect("the server should start");
+    eventually("n2 listens", || servers.log(n2).contains("listening"));
     let mut only = servers.client(n2);
     assert_eq!(only.call("PING"), "+PONG");
-    servers.cluster.start(N1, &launch("")).expect("it starts");
+    servers.cluster.start(N1, &launch("")).expect("the server should start");
     assert_eq!(only.call("SET a b"), "+OK");
 }
 
@@ -154,10 +169,10 @@ fn frame(payload: &[u8]) -> Vec<u8> {
 
 /// This test plays n1, from the description in `docs/wire.md`.
 #[test]
-fn a_peer_is_refused_by_its_id_or_version_and_dropped_for_a_bad_frame() {
-    let (mut servers, n2) = (Servers::planned("peer", 2), NodeId(2));
-    servers.cluster.start(n2, &launch("")).expect("it starts");
-    eventually("it listens", || servers.log(n2).contains("listening"));
+fn peer_with_bad_handshake_or_frame_is_disconnected() {
+    let (mut servers, n2) = (TestCluster::unstarted("peer", 2), NodeId(2));
+    servers.cluster.start(n2, &launch("")).expect("the server should start");
+    eventually("n2 listens", || servers.log(n2).contains("listening"));
     let greet = |cluster: &str, versions: [u32; 2], from: u16, then: &[u8]| {
         let hello = serde_json::json!({ "hello": {
             "versions": versions, "cluster": cluster, "protocol": "raft", "nodes": 2, "from": from, "to": 2,
@@ -186,9 +201,9 @@ fn a_peer_is_refused_by_its_id_or_version_and_dropped_for_a_bad_frame() {
     assert!(servers.log(n2).contains(r#"but n1 has "other""#));
 }
 
-/// `--data` is a file. So even without the check, no server would come to serve.
+/// `--data` is a file. So no server would start even if the loopback check were missing.
 #[test]
-fn a_peer_beyond_loopback_is_refused_first() {
+fn non_loopback_peer_address_is_refused_at_startup() {
     let place = crate::command::Place::new("real-exposed");
     let ran =
         place.line("serve --data small.toml --listen 127.0.0.1:0 --id 1 --peers 127.0.0.1:1,192.0.2.1:1");

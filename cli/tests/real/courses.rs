@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use super::{N1, Servers};
+use super::{N1, TestCluster};
 use crate::command::Place;
 
 /// `at` is `--data DIR` or `--addr ADDR`. Each command is a process, so a store is opened anew each time.
@@ -25,12 +25,16 @@ fn commands_behave_as_in_kvs(place: &Place, at: &str) {
 }
 
 #[test]
-fn a_store_alone_behaves_as_in_kvs() {
+fn kv_on_local_store_matches_pingcap_kvs() {
     for (engine, _) in testbed::storage::any::NAMES {
         let place = Place::new(&format!("kvs-{engine}"));
-        std::fs::create_dir(place.0.join("store")).expect("a folder");
+        std::fs::create_dir(place.0.join("store")).expect("creating the store folder should succeed");
         commands_behave_as_in_kvs(&place, &format!("--data store --engine {engine}"));
-        assert_eq!(place.line("kv --data store get key2").exits(0).out, "-3\n", "the engine is recognised");
+        assert_eq!(
+            place.line("kv --data store get key2").exits(0).out,
+            "-3\n",
+            "the store's engine should be detected without --engine"
+        );
         let other = if *engine == "log" { "btree" } else { "log" };
         let refused = place.line(&format!("kv --data store --engine {other} set a b")).exits(2);
         assert!(refused.err.contains(&format!(", not {other}")), "{}", refused.err);
@@ -39,8 +43,8 @@ fn a_store_alone_behaves_as_in_kvs() {
 }
 
 #[test]
-fn a_server_behaves_as_in_kvs() {
-    let mut servers = Servers::start("kvs", 1, "--engine btree");
+fn kv_on_server_matches_pingcap_kvs() {
+    let mut servers = TestCluster::start("kvs", 1, "--engine btree");
     let address = servers.cluster.address(N1);
     commands_behave_as_in_kvs(&servers.place, &format!("--addr {address}"));
     let log = servers.log(N1);
@@ -66,22 +70,26 @@ fn wrong_command_lines_fail_and_create_nothing() {
     assert!(!place.0.join("store").exists());
     assert!(place.line("kv --data . set a b").exits(2).err.contains("no store"));
     assert!(place.line("serve --data . --listen 127.0.0.1:0").exits(2).err.contains("no file NODE"));
-    assert_eq!(std::fs::read_dir(&place.0).expect("a folder").count(), 1, "only the scenario");
+    assert_eq!(
+        std::fs::read_dir(&place.0).expect("the test folder should be readable").count(),
+        1,
+        "the test folder should hold only small.toml"
+    );
     assert!(place.line("kv -V").exits(0).out.contains(env!("CARGO_PKG_VERSION")));
 }
 
 /// `concurrent_set` and `concurrent_get`.
 #[test]
-fn many_threads_set_and_get_and_a_restart_keeps_it_all() {
-    let mut servers = Servers::start("concurrent", 3, "--lose-unflushed");
-    let in_threads = |servers: &Servers, work: fn(&mut super::Client, usize)| {
+fn concurrent_writes_survive_cluster_restart() {
+    let mut servers = TestCluster::start("concurrent", 3, "--lose-unflushed");
+    let in_threads = |servers: &TestCluster, work: fn(&mut super::RawClient, usize)| {
         thread::scope(|scope| {
             for (thread, node) in (0..100).zip(Vec::from_iter(servers.cluster.nodes()).into_iter().cycle()) {
                 scope.spawn(move || work(&mut servers.client(node), thread));
             }
         });
     };
-    let get = |client: &mut super::Client, thread| {
+    let get = |client: &mut super::RawClient, thread| {
         for key in (0..100).map(|turn| (turn * 10 + thread) % 1000) {
             assert_eq!(client.call(&format!("GET key{key}")), format!("value{key}"));
         }
@@ -101,8 +109,8 @@ fn many_threads_set_and_get_and_a_restart_keeps_it_all() {
 
 /// The course's thread pools run every job, and lose no worker to one that fails. Here the workers are 1024 sessions.
 #[test]
-fn every_job_runs_once_after_more_clients_have_failed_than_there_are_sessions() {
-    let servers = Servers::start("pool", 1, "");
+fn abandoned_connections_do_not_exhaust_sessions() {
+    let servers = TestCluster::start("pool", 1, "");
     for _ in 0..1100 {
         servers.client(N1).send(b"APPEND abandoned x\r\n*1\r\n$");
     }
@@ -111,9 +119,10 @@ fn every_job_runs_once_after_more_clients_have_failed_than_there_are_sessions() 
             scope.spawn(|| {
                 let mut client = servers.client(N1);
                 client.send(&b"APPEND counter x\r\n".repeat(50));
-                let lengths: Vec<u32> =
-                    (0..50).map(|_| client.reply()[1..].parse().expect("a length")).collect();
-                assert!(lengths.is_sorted(), "replies keep their order");
+                let lengths: Vec<u32> = (0..50)
+                    .map(|_| client.reply()[1..].parse().expect("APPEND should reply with a length"))
+                    .collect();
+                assert!(lengths.is_sorted(), "pipelined replies arrived out of order");
             });
         }
     });

@@ -15,8 +15,8 @@ use rig::cluster::{Cluster, Launch};
 
 use crate::command::Place;
 
-/// Far beyond what anything takes, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Far longer than any operation takes, even on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 const N1: NodeId = NodeId(1);
 
 /// The program `redis-cli` or `redis-server`. Without it a test says so and passes, unless `REDIS_CLI` is set.
@@ -36,48 +36,51 @@ fn launch(more: &str) -> Launch {
     Launch { program: env!("CARGO_BIN_EXE_seedbed").into(), arguments }
 }
 
-/// Waits until something holds.
+/// Waits until `holds` returns true. `what` describes the condition.
 #[track_caller]
 fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     let pause = Duration::from_millis(20);
-    for _ in 0..PATIENCE.as_millis() / pause.as_millis() {
+    for _ in 0..TIMEOUT.as_millis() / pause.as_millis() {
         if holds() {
             return;
         }
         rig::block_on(rig::sleep(pause));
     }
-    panic!("never: {what}");
+    panic!("timed out waiting until {what}");
 }
 
-struct Servers {
+struct TestCluster {
     cluster: Cluster,
     place: Place,
 }
 
-impl Servers {
+impl TestCluster {
     fn start(name: &str, nodes: u16, more: &str) -> Self {
-        let mut servers = Self::planned(name, nodes);
+        let mut servers = Self::unstarted(name, nodes);
         servers.restart(more);
         servers
     }
 
-    fn planned(name: &str, nodes: u16) -> Self {
+    fn unstarted(name: &str, nodes: u16) -> Self {
         let place = Place::new(&format!("real-{name}"));
-        Self { cluster: Cluster::new(&place.0, nodes, 0).expect("ports and folders"), place }
+        Self {
+            cluster: Cluster::new(&place.0, nodes, 0).expect("reserving ports and folders should succeed"),
+            place,
+        }
     }
 
-    /// Starts those that are down, and returns the leader.
+    /// Starts the servers that are down, and returns the leader.
     fn restart(&mut self, more: &str) -> NodeId {
-        self.cluster.start_all(&launch(more)).expect("they start");
+        self.cluster.start_all(&launch(more)).expect("the servers should start");
         self.leader()
     }
 
     fn leader(&mut self) -> NodeId {
-        rig::block_on(self.cluster.settle(PATIENCE)).expect("they elect a leader")
+        rig::block_on(self.cluster.settle(TIMEOUT)).expect("the servers should elect a leader")
     }
 
-    fn client(&self, node: NodeId) -> Client {
-        Client::of(self.cluster.address(node))
+    fn client(&self, node: NodeId) -> RawClient {
+        RawClient::of(self.cluster.address(node))
     }
 
     fn info(&self, node: NodeId, field: &str) -> String {
@@ -90,16 +93,21 @@ impl Servers {
 
     /// The most memory that a node has held, in MiB (`VmHWM` in proc_pid_status(5)).
     fn peak(&self, node: NodeId) -> u64 {
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", self.cluster.process(node).expect("it runs")));
-        let status = status.expect("Linux has it");
-        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("Linux has it");
-        line.trim_end_matches("kB").trim().parse::<u64>().expect("a number") >> 10
+        let status = std::fs::read_to_string(format!(
+            "/proc/{}/status",
+            self.cluster.process(node).expect("the node should be running")
+        ));
+        let status = status.expect("/proc/PID/status should be readable");
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix("VmHWM:"))
+            .expect("/proc/PID/status should list VmHWM");
+        line.trim_end_matches("kB").trim().parse::<u64>().expect("VmHWM should be a number") >> 10
     }
 }
 
 /// A client that blocks, and can send anything.
-struct Client(BufReader<TcpStream>);
+struct RawClient(BufReader<TcpStream>);
 
 fn request(words: &[&[u8]]) -> Vec<u8> {
     let bulk = |word: &&[u8]| [format!("${}\r\n", word.len()).as_bytes(), word, b"\r\n"].concat();
@@ -110,42 +118,46 @@ fn request(words: &[&[u8]]) -> Vec<u8> {
         .collect()
 }
 
-impl Client {
+impl RawClient {
     fn of(address: SocketAddr) -> Self {
-        let stream = TcpStream::connect(address).expect("the server listens");
-        stream.set_read_timeout(Some(PATIENCE)).expect("it is not zero");
+        let stream = TcpStream::connect(address).expect("the server should accept a connection");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("setting a read timeout should succeed");
         Self(BufReader::with_capacity(256, stream))
     }
 
     fn send(&mut self, bytes: &[u8]) -> &mut Self {
-        self.0.get_mut().write_all(bytes).expect("the server takes it");
+        self.0.get_mut().write_all(bytes).expect("sending to the server should succeed");
         self
     }
 
     /// A string's content, or else the reply's first line.
     fn reply(&mut self) -> String {
         let mut line = String::new();
-        self.0.read_line(&mut line).expect("the server replies");
+        self.0.read_line(&mut line).expect("the server should reply");
         let Some(Ok(length)) = line.trim_end().strip_prefix('$').map(str::parse::<usize>) else {
             return line.trim_end().to_owned();
         };
         let mut bytes = vec![0; length + 2];
-        self.0.read_exact(&mut bytes).expect("the server replies");
+        self.0.read_exact(&mut bytes).expect("the server should reply");
         String::from_utf8_lossy(&bytes[..length]).into_owned()
     }
 
-    /// Sends words that spaces divide. A command that timed out on a busy machine is sent again.
+    /// Sends a command whose words are separated by spaces. A command that timed out on a busy machine is sent again.
     fn call(&mut self, line: &str) -> String {
         let request = request(&Vec::from_iter(line.split(' ').map(str::as_bytes)));
         let mut replies = (0..10).map(|_| self.send(&request).reply());
-        replies.find(|reply| !reply.starts_with("-TIMEOUT")).expect("the cluster answers")
+        replies.find(|reply| !reply.starts_with("-TIMEOUT")).expect("the command timed out ten times")
     }
 
-    /// All that comes until the server closes the connection.
+    /// Reads until the server closes the connection.
     fn rest(&mut self) -> String {
         let mut bytes = Vec::new();
         if let Err(error) = self.0.read_to_end(&mut bytes) {
-            assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset, "the server closes");
+            assert_eq!(
+                error.kind(),
+                std::io::ErrorKind::ConnectionReset,
+                "the server should close the connection"
+            );
         }
         String::from_utf8_lossy(&bytes).into_owned()
     }

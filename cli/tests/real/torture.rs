@@ -4,7 +4,7 @@ use super::redis;
 use crate::command::Place;
 
 #[test]
-fn every_protocol_passes_while_it_is_upgraded() {
+fn every_protocol_passes_torture_during_rolling_upgrade() {
     let place = Place::new("real-torture");
     std::thread::scope(|scope| {
         for (protocol, engine) in [("raft", "btree"), ("multi-paxos", "lsm"), ("zab", "btree"), ("vr", "lsm")]
@@ -14,19 +14,23 @@ fn every_protocol_passes_while_it_is_upgraded() {
                 let line = format!(
                     "torture --protocol {protocol} --engine {engine} --time 8s --json --upgrade-from"
                 );
-                let told = place.run(&Vec::from_iter(line.split(' ').chain([program]))).exits(0).json();
+                let report = place.run(&Vec::from_iter(line.split(' ').chain([program]))).exits(0).json();
                 assert!(
-                    told["answered"].as_u64() > Some(0) && told["faults"] != serde_json::json!({}),
-                    "{told}"
+                    report["answered"].as_u64() > Some(0) && report["faults"] != serde_json::json!({}),
+                    "{report}"
                 );
             });
         }
     });
-    assert_eq!(std::fs::read_dir(place.0.join("runs")).expect("a folder").count(), 0, "nothing is kept");
+    assert_eq!(
+        std::fs::read_dir(place.0.join("runs")).expect("the folder should be readable").count(),
+        0,
+        "passing runs should delete their folders"
+    );
 }
 
 #[test]
-fn a_server_that_keeps_nothing_is_found_and_its_history_fails_again() {
+fn torture_catches_redis_without_persistence() {
     let Some(program) = redis("redis-server") else { return };
     let place = Place::new("real-torture-redis");
     let torture = |more: &str| {
@@ -41,7 +45,7 @@ fn a_server_that_keeps_nothing_is_found_and_its_history_fails_again() {
 }
 
 #[test]
-fn a_torture_that_would_prove_nothing_is_refused() {
+fn torture_refuses_unusable_settings() {
     let place = Place::new("real-torture-refused");
     for (line, why) in [
         ("--start true", "write {port} there"),
@@ -59,5 +63,9 @@ fn calibrate_writes_a_scenario_that_runs() {
     let place = Place::new("real-calibrate");
     assert!(place.line("calibrate --time 200ms --runs 1").exits(0).row("flush ").starts_with("p50 "));
     assert_eq!(place.line("run machine.toml").exits(0).row("verdict"), "Ok");
-    assert_eq!(std::fs::read_dir(&place.0).expect("a folder").count(), 2, "only the two scenarios are left");
+    assert_eq!(
+        std::fs::read_dir(&place.0).expect("the folder should be readable").count(),
+        2,
+        "calibrate should leave only machine.toml beside small.toml"
+    );
 }

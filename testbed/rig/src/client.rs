@@ -35,7 +35,7 @@ pub enum Reply {
 #[derive(Debug)]
 pub struct Connection {
     stream: BufReader<TcpStream>,
-    patience: Duration,
+    time_limit: Duration,
     buffer: Vec<u8>,
 }
 
@@ -44,11 +44,11 @@ fn invalid() -> io::Error {
 }
 
 impl Connection {
-    /// Connects. This, and each later call, fails after `patience`.
-    pub async fn open(address: SocketAddr, patience: Duration) -> io::Result<Self> {
-        let stream = timeout(patience, TcpStream::connect(address)).await??;
+    /// Connects. This, and each later call, fails after `time_limit`.
+    pub async fn open(address: SocketAddr, time_limit: Duration) -> io::Result<Self> {
+        let stream = timeout(time_limit, TcpStream::connect(address)).await??;
         stream.set_nodelay(true)?;
-        Ok(Self { stream: BufReader::new(stream), patience, buffer: Vec::new() })
+        Ok(Self { stream: BufReader::new(stream), time_limit, buffer: Vec::new() })
     }
 
     /// Sends a command and reads its reply.
@@ -60,12 +60,12 @@ impl Connection {
             self.buffer.extend_from_slice(word);
             self.buffer.extend_from_slice(b"\r\n");
         }
-        let patience = self.patience;
+        let time_limit = self.time_limit;
         let exchange = async {
             self.stream.write_all(&self.buffer).await?;
             self.reply(DEPTH_MAX).await
         };
-        timeout(patience, exchange).await?
+        timeout(time_limit, exchange).await?
     }
 
     /// The fields of `INFO`.

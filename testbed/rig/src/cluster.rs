@@ -18,8 +18,8 @@ use crate::client::{Connection, Reply};
 
 /// How long a server has to stop before it is killed.
 const GRACE: Duration = Duration::from_secs(5);
-/// How long a server has to tell its state.
-const ASKING: Duration = Duration::from_millis(500);
+/// How long a server has to report its state.
+const INFO_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(10);
 
 /// A server's command line. No shell reads it.
@@ -37,11 +37,11 @@ pub struct Launch {
 /// Some servers. Dropping it kills them.
 #[derive(Debug)]
 pub struct Cluster {
-    nodes: Vec<Node>,
+    nodes: Vec<ServerProcess>,
 }
 
 #[derive(Debug)]
-struct Node {
+struct ServerProcess {
     address: SocketAddr,
     /// Keeps the port from others while the server is down.
     _held: Option<TcpSocket>,
@@ -55,7 +55,7 @@ struct Node {
 /// Binds a loopback port without listening. Port 0 picks a free one.
 ///
 /// On Linux a server can bind the same port if both set `SO_REUSEADDR` (socket(7)). Elsewhere the port is released.
-fn hold(port: u16) -> io::Result<(SocketAddr, Option<TcpSocket>)> {
+fn reserve_port(port: u16) -> io::Result<(SocketAddr, Option<TcpSocket>)> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(cfg!(unix))?;
     socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
@@ -65,11 +65,11 @@ fn hold(port: u16) -> io::Result<(SocketAddr, Option<TcpSocket>)> {
 impl Cluster {
     /// Reserves a port and a folder in `folder` for each node. Ports count up from `first_port`, unless that is 0.
     pub fn new(folder: &Path, nodes: u16, first_port: u16) -> Result<Self, RigError> {
-        let node = |place: u16| {
-            let port = if first_port == 0 { 0 } else { first_port.saturating_add(place) };
-            let (address, held) = hold(port).map_err(RigError::io(format!("use port {port}")))?;
-            let data = folder.join(NodeId::new(place + 1).to_string());
-            Ok(Node { address, _held: held, peers: Vec::new(), data, child: None })
+        let node = |index: u16| {
+            let port = if first_port == 0 { 0 } else { first_port.saturating_add(index) };
+            let (address, held) = reserve_port(port).map_err(RigError::io(format!("use port {port}")))?;
+            let data = folder.join(NodeId::new(index + 1).to_string());
+            Ok(ServerProcess { address, _held: held, peers: Vec::new(), data, child: None })
         };
         let mut nodes = (0..nodes).map(node).collect::<Result<Vec<_>, RigError>>()?;
         let addresses: Vec<_> = nodes.iter().map(|node| node.address).collect();
@@ -109,7 +109,7 @@ impl Cluster {
     /// Starts a node that is down. Its standard input stays open for as long as this process lives.
     pub fn start(&mut self, id: NodeId, launch: &Launch) -> Result<(), RigError> {
         let (log, node) = (self.log(id), &mut self.nodes[id.slot()]);
-        assert!(node.child.is_none(), "{id} runs once at a time");
+        assert!(node.child.is_none(), "cannot start {id}: it is already running");
         let peers: Vec<_> = node.peers.iter().map(ToString::to_string).collect();
         let expand = |word: &String| {
             let word = word.replace("{id}", &id.0.to_string()).replace("{peers}", &peers.join(","));
@@ -124,7 +124,7 @@ impl Cluster {
         let mut command = Command::new(&launch.program);
         command.args(launch.arguments.iter().map(expand)).stdin(Stdio::piped());
         command.stdout(output()?).stderr(output()?);
-        // Ctrl-C then reaches only this process, which stops its children in order.
+        // Give the child its own process group, so that Ctrl-C reaches only this process, which then stops its children.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let child = command.spawn().map_err(RigError::io(format!("start {}", launch.program.display())))?;
@@ -141,7 +141,7 @@ impl Cluster {
     /// Sends SIGKILL to some nodes at once, and waits until they are gone.
     pub fn kill(&mut self, nodes: &[NodeId]) {
         let mut children: Vec<_> = nodes.iter().filter_map(|id| self.nodes[id.slot()].child.take()).collect();
-        // Both fail only if the child has ended already.
+        // Ignore errors: `kill` and `wait` fail only if the child has already ended.
         children.iter_mut().for_each(|child| drop(child.kill()));
         children.iter_mut().for_each(|child| drop(child.wait()));
     }
@@ -206,13 +206,13 @@ impl Cluster {
     /// The fields of a node's `INFO`, if it runs and answers.
     pub async fn info(&self, node: NodeId) -> Option<BTreeMap<String, String>> {
         self.process(node)?;
-        let mut connection = Connection::open(self.address(node), ASKING).await.ok()?;
-        // Redis answers `INFO` while it loads its data, but not this.
+        let mut connection = Connection::open(self.address(node), INFO_TIMEOUT).await.ok()?;
+        // Send `PING` first: while Redis loads its data, it answers `INFO` but refuses `PING`.
         matches!(connection.call(&[b"PING"]).await.ok()?, Reply::Status(_)).then_some(())?;
         connection.info().await.ok()
     }
 
-    /// Waits until all nodes that run answer, one leads, and none is still looking for it. Returns the leader.
+    /// Waits until all running nodes answer and know the leader. Returns the leader.
     pub async fn settle(&mut self, patience: Duration) -> Result<NodeId, RigError> {
         let deadline = Instant::now() + patience;
         loop {
@@ -227,7 +227,7 @@ impl Cluster {
         }
     }
 
-    /// The leader, or what is missing. A server that tells no role counts as a leader.
+    /// The leader, or what is missing. A server that reports no role counts as a leader.
     pub async fn leader(&self) -> Result<NodeId, String> {
         let mut leader = None;
         for node in self.nodes().filter(|node| self.process(*node).is_some()) {

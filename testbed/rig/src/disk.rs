@@ -27,12 +27,12 @@ pub enum Flush {
     Bulk,
 }
 
-/// In the pieces of a journal's, because they decide the size of the page cache's folios.
+/// Writes zeros in pieces of the size that a journal uses, because that size decides the size of the page cache's folios.
 fn fill(file: &mut File) -> io::Result<()> {
     (0..FILE_BYTES >> 16).try_for_each(|_| file.write_all(&[0; 1 << 16]))
 }
 
-/// Writes, and flushes on another thread, at least once. `writers` do so at the same moments, as replicas on one disk do.
+/// Writes and flushes for `time`, and at least once. All `writers` flush simultaneously, as replicas on one disk do.
 ///
 /// A latency is the time in which the flush waited, and used no CPU.
 pub async fn flushes(folder: &Path, flush: Flush, writers: u16, time: Duration) -> io::Result<Sample> {
@@ -66,7 +66,7 @@ pub async fn flushes(folder: &Path, flush: Flush, writers: u16, time: Duration) 
     drop(files);
     paths.iter().try_for_each(fs::remove_file)?;
     sample.cpu = cpu.try_elapsed()?;
-    // The file system frees their space at its next commit, which must not fall into another measurement.
+    // Force a file system commit now. Otherwise freeing the deleted files would slow down the next measurement.
     File::create(&paths[0])?.sync_all()?;
     Ok(sample)
 }

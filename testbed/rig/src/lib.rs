@@ -1,12 +1,15 @@
 //! Starts, loads and breaks real servers on this machine. It sees them from outside, as processes that speak the Redis
 //! protocol, and knows nothing of their code.
 //!
-//! **Invariant:** a signal goes only to a child of this process that has not been reaped. So its number is its own.
+//! **Invariant:** a signal goes only to a child of this process that has not been reaped. So its process id cannot
+//! have been reused.
 //!
 //! **Invariant:** a cluster uses only loopback ports that this process holds.
 //!
-//! Reading order: [`client`], [`cluster`], then [`torture`], or [`load`], [`disk`] and [`sample`].
+//! Reading order: [`client`], [`cluster`], then [`torture`], or [`load`], [`disk`], [`sample`] and
+//! [`calibrate`].
 
+pub mod calibrate;
 pub mod client;
 pub mod cluster;
 pub mod disk;
@@ -38,9 +41,9 @@ pub enum RigError {
     /// A server ended although nobody stopped it.
     #[error("{node} ended by itself ({status}); {} ends with:\n{last_words}", log.display())]
     Exited {
-        /// Which.
+        /// The server.
         node: NodeId,
-        /// How.
+        /// Its exit status.
         status: ExitStatus,
         /// The file with its output.
         log: PathBuf,
@@ -69,7 +72,7 @@ impl RigError {
 /// If the process has no file descriptor left.
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {
     let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
-    runtime.expect("a runtime needs only a few file descriptors").block_on(future)
+    runtime.expect("failed to start a tokio runtime").block_on(future)
 }
 
 /// Waits, in a future that [`block_on`] runs.

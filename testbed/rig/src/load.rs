@@ -59,7 +59,7 @@ impl Client for Pinger {
 }
 
 impl Pinger {
-    /// Pings for so long, and blocks the thread before each ping, so that idle cores go to sleep.
+    /// Pings for `time`, and blocks the thread before each ping, so that idle cores go to sleep.
     pub async fn between_pauses(&mut self, time: Duration) -> io::Result<Sample> {
         let (began, mut sample) = (Instant::now(), Sample::default());
         while sample.time < time {
@@ -83,7 +83,7 @@ pub async fn connect(address: SocketAddr, clients: usize) -> io::Result<Vec<Conn
     Ok(connections)
 }
 
-/// Runs the clients for so long. They stay connected.
+/// Runs the clients for `time`. They stay connected.
 ///
 /// # Errors
 /// The first error of any client.

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 /// How a link treats bytes, in both directions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub(crate) enum LinkState {
     Open,
     /// Each piece waits this long.
     Slow(Duration),
@@ -26,14 +26,14 @@ pub(crate) enum State {
 /// Dropping it closes its port and its connections.
 pub(crate) struct Proxy {
     pub(crate) address: SocketAddr,
-    state: watch::Sender<State>,
+    state: watch::Sender<LinkState>,
 }
 
 impl Proxy {
     pub(crate) async fn start(to: SocketAddr) -> io::Result<Self> {
-        assert!(to.ip().is_loopback(), "a proxy leads only to this machine");
+        assert!(to.ip().is_loopback(), "the proxy target {to} is not a loopback address");
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-        let (address, (state, watched)) = (listener.local_addr()?, watch::channel(State::Open));
+        let (address, (state, watched)) = (listener.local_addr()?, watch::channel(LinkState::Open));
         spawn_local(async move {
             let (mut connections, mut alive) = (JoinSet::new(), watched.clone());
             loop {
@@ -49,12 +49,12 @@ impl Proxy {
         Ok(Self { address, state })
     }
 
-    pub(crate) fn set(&self, state: State) {
+    pub(crate) fn set(&self, state: LinkState) {
         self.state.send_replace(state);
     }
 }
 
-async fn relay(mut near: TcpStream, to: SocketAddr, mut state: watch::Receiver<State>) -> io::Result<()> {
+async fn relay(mut near: TcpStream, to: SocketAddr, mut state: watch::Receiver<LinkState>) -> io::Result<()> {
     let mut far = TcpStream::connect(to).await?;
     near.set_nodelay(true)?;
     far.set_nodelay(true)?;
@@ -62,7 +62,7 @@ async fn relay(mut near: TcpStream, to: SocketAddr, mut state: watch::Receiver<S
     let (there, back) = (pump(from_near, to_far, state.clone()), pump(from_far, to_near, state.clone()));
     tokio::select! {
         biased;
-        _ = state.wait_for(|state| *state == State::Broken) => Ok(()),
+        _ = state.wait_for(|state| *state == LinkState::Broken) => Ok(()),
         ended = there => ended,
         ended = back => ended,
     }
@@ -71,13 +71,14 @@ async fn relay(mut near: TcpStream, to: SocketAddr, mut state: watch::Receiver<S
 async fn pump(
     mut from: ReadHalf<'_>,
     mut to: WriteHalf<'_>,
-    mut state: watch::Receiver<State>,
+    mut state: watch::Receiver<LinkState>,
 ) -> io::Result<()> {
     let mut buffer = vec![0; 64 << 10];
     loop {
         let read = from.read(&mut buffer).await;
-        let passable = *state.wait_for(|state| *state != State::Silent).await.map_err(io::Error::other)?;
-        if let State::Slow(delay) = passable {
+        let passable =
+            *state.wait_for(|state| *state != LinkState::Silent).await.map_err(io::Error::other)?;
+        if let LinkState::Slow(delay) = passable {
             sleep(delay).await;
         }
         match read? {

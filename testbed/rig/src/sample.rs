@@ -10,7 +10,7 @@ use hdrhistogram::Histogram;
 #[derive(Clone, Debug)]
 pub struct Sample {
     nanos: Histogram<u64>,
-    /// How long was measured.
+    /// The length of the measurement.
     pub time: Duration,
     /// The CPU time that this process used meanwhile.
     pub cpu: Duration,
@@ -31,7 +31,7 @@ pub struct Speed {
 
 impl Default for Sample {
     fn default() -> Self {
-        let nanos = Histogram::new(3).expect("three digits are allowed");
+        let nanos = Histogram::new(3).expect("hdrhistogram should accept three significant digits");
         Self { nanos, time: Duration::ZERO, cpu: Duration::ZERO }
     }
 }

@@ -9,7 +9,7 @@ use rig::RigError;
 use rig::cluster::Cluster;
 use server::{NODES_MAX, Protocol};
 
-use super::Build;
+use super::ServerOptions;
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
@@ -27,12 +27,12 @@ pub(crate) struct ClusterArgs {
     #[arg(long, value_name = "N", default_value_t = 7001, value_parser = value_parser!(u16).range(..=65_000))]
     port: u16,
     #[command(flatten)]
-    build: Build,
+    server: ServerOptions,
 }
 
 pub(crate) fn run(args: &ClusterArgs, term: &Term) -> Result<Exit, Problem> {
     let stop = stop_on_interrupt();
-    let launch = args.build.launch("local", &[])?;
+    let launch = args.server.launch("local", &[])?;
     rig::block_on(async {
         let mut cluster = Cluster::new(&args.data, args.nodes, args.port)?;
         cluster.start_all(&launch)?;
@@ -44,10 +44,10 @@ pub(crate) fn run(args: &ClusterArgs, term: &Term) -> Result<Exit, Problem> {
     })
 }
 
-/// Tells each change of leader. A node that ends later stays down, so that users can watch a failover.
+/// Prints each change of leader. A node that ends later stays down, so that users can watch a failover.
 async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Term) -> Result<(), Problem> {
     let say = |text: String| term.write(Out::Stdout, &format!("{text}\n"));
-    let (mut is_up, mut told) = (false, None);
+    let (mut is_up, mut last_printed) = (false, None);
     while !stop.load(Ordering::Relaxed) {
         match cluster.check() {
             Err(RigError::Exited { node, status, log, .. })
@@ -56,10 +56,10 @@ async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Term) -> Result<
                 say(format!("{node} ended ({status}); see {}", log.display()));
             }
             Err(error) => return Err(Problem::refused(error.to_string(), "its log tells why")),
-            Ok(()) if !is_up => is_up = introduce(cluster, term).await,
+            Ok(()) if !is_up => is_up = list_nodes(cluster, term).await,
             Ok(()) => {
                 let leader = cluster.leader().await;
-                if told.replace(leader.clone().ok()) != Some(leader.clone().ok()) {
+                if last_printed.replace(leader.clone().ok()) != Some(leader.clone().ok()) {
                     say(leader.map_or_else(|why| format!("waiting: {why}"), |node| format!("{node} leads")));
                 }
             }
@@ -70,7 +70,7 @@ async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Term) -> Result<
 }
 
 /// Lists the nodes, if all of them answer.
-async fn introduce(cluster: &Cluster, term: &Term) -> bool {
+async fn list_nodes(cluster: &Cluster, term: &Term) -> bool {
     let (mut text, mut runs) = (String::new(), (String::new(), String::new()));
     for node in cluster.nodes() {
         let (Some(mut info), Some(process)) = (cluster.info(node).await, cluster.process(node)) else {

@@ -19,14 +19,14 @@ use crate::term::Term;
 
 const NOT_FOUND: &str = "Key not found\n";
 /// Longer than a server takes to give up.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The pairs that a scan reads at once.
 const PAGE: usize = 100;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct KvArgs {
     #[command(subcommand)]
-    action: Action,
+    action: KvCommand,
     /// Nodes of a cluster; the first that can be reached is used
     #[arg(long, global = true, value_name = "ADDR,ADDR", value_parser = address, value_delimiter = ',')]
     #[arg(default_value = ADDRESS)]
@@ -40,7 +40,7 @@ pub(crate) struct KvArgs {
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Action {
+enum KvCommand {
     /// Print a key's value, or "Key not found"
     Get { key: OsString },
     /// Set a key
@@ -63,7 +63,9 @@ pub(crate) fn run(args: &KvArgs, term: &Term) -> Result<Exit, Problem> {
     match (&args.data, &args.engine) {
         (Some(folder), engine) => on_store(folder, engine.as_deref(), &args.action, term),
         (None, Some(_)) => Err(Problem::refused("a cluster has its own engine", "give --data with --engine")),
-        (None, None) => rig::block_on(async { Node::reach(&args.addr).await?.act(&args.action, term).await }),
+        (None, None) => {
+            rig::block_on(async { NodeClient::connect(&args.addr).await?.act(&args.action, term).await })
+        }
     }
 }
 
@@ -95,22 +97,22 @@ fn show_pair(key: &[u8], value: &[u8], term: &Term) {
     term.bytes(&line);
 }
 
-fn on_store(folder: &Path, engine: Option<&str>, action: &Action, term: &Term) -> Result<Exit, Problem> {
+fn on_store(folder: &Path, engine: Option<&str>, action: &KvCommand, term: &Term) -> Result<Exit, Problem> {
     let store = match action {
-        Action::Set { .. } => Some(Store::create(folder, engine)?),
+        KvCommand::Set { .. } => Some(Store::create(folder, engine)?),
         _ => Store::open(folder, engine)?,
     };
     let get = |key: &OsString| store.as_ref().map_or(Ok(None), |store| store.get(key.as_encoded_bytes()));
     match (action, &store) {
-        (Action::Get { key }, _) => return Ok(show_value(get(key)?, term)),
-        (Action::Rm { key }, Some(store)) if get(key)?.is_some() => {
+        (KvCommand::Get { key }, _) => return Ok(show_value(get(key)?, term)),
+        (KvCommand::Rm { key }, Some(store)) if get(key)?.is_some() => {
             store.set(key.as_encoded_bytes(), None)?
         }
-        (Action::Rm { .. }, _) => return Ok(show_removal(false, term)),
-        (Action::Set { key, value }, Some(store)) => {
+        (KvCommand::Rm { .. }, _) => return Ok(show_removal(false, term)),
+        (KvCommand::Set { key, value }, Some(store)) => {
             store.set(key.as_encoded_bytes(), Some(value.as_encoded_bytes()))?;
         }
-        (Action::Scan { prefix }, Some(store)) => {
+        (KvCommand::Scan { prefix }, Some(store)) => {
             let (prefix, mut from) = (prefix.as_encoded_bytes(), Some(prefix.as_encoded_bytes().to_vec()));
             while let Some(key) = from {
                 let mut pairs = store.scan(&key, PAGE + 1)?;
@@ -119,21 +121,21 @@ fn on_store(folder: &Path, engine: Option<&str>, action: &Action, term: &Term) -
                 pairs.iter().for_each(|(key, value)| show_pair(key, value, term));
             }
         }
-        (Action::Set { .. } | Action::Scan { .. }, None) => {}
+        (KvCommand::Set { .. } | KvCommand::Scan { .. }, None) => {}
     }
     Ok(Exit::Holds)
 }
 
-struct Node {
+struct NodeClient {
     address: SocketAddr,
     connection: Connection,
 }
 
-impl Node {
-    async fn reach(addresses: &[SocketAddr]) -> Result<Self, Problem> {
+impl NodeClient {
+    async fn connect(addresses: &[SocketAddr]) -> Result<Self, Problem> {
         let mut errors = Vec::new();
         for &address in addresses {
-            match Connection::open(address, PATIENCE).await {
+            match Connection::open(address, TIMEOUT).await {
                 Ok(connection) => return Ok(Self { address, connection }),
                 Err(error) => errors.push(format!("{address}: {error}")),
             }
@@ -154,25 +156,25 @@ impl Node {
         }
     }
 
-    async fn act(mut self, action: &Action, term: &Term) -> Result<Exit, Problem> {
+    async fn act(mut self, action: &KvCommand, term: &Term) -> Result<Exit, Problem> {
         match action {
-            Action::Get { key } => {
+            KvCommand::Get { key } => {
                 Ok(show_value(self.call(&[b"GET", key.as_encoded_bytes()], bulk).await?, term))
             }
-            Action::Set { key, value } => {
+            KvCommand::Set { key, value } => {
                 let done = |reply| matches!(reply, Reply::Status(_)).then_some(Exit::Holds);
                 self.call(&[b"SET", key.as_encoded_bytes(), value.as_encoded_bytes()], done).await
             }
-            Action::Rm { key } => {
+            KvCommand::Rm { key } => {
                 let count = |reply| if let Reply::Integer(count) = reply { Some(count) } else { None };
                 Ok(show_removal(self.call(&[b"DEL", key.as_encoded_bytes()], count).await? > 0, term))
             }
-            Action::Scan { prefix } => self.scan(prefix.as_encoded_bytes(), term).await,
+            KvCommand::Scan { prefix } => self.scan(prefix.as_encoded_bytes(), term).await,
         }
     }
 
     async fn scan(&mut self, prefix: &[u8], term: &Term) -> Result<Exit, Problem> {
-        // A pattern is limited in length, so a long prefix is checked here.
+        // The server limits a pattern's length. So send only the start of the prefix, and filter the keys below.
         let pattern: Vec<u8> = prefix.iter().take(100).flat_map(|byte| [b'\\', *byte]).chain(*b"*").collect();
         let (count, mut cursor) = (PAGE.to_string(), b"0".to_vec());
         loop {

@@ -19,12 +19,12 @@ use testbed::storage::any::NAMES;
 use crate::problem::Problem;
 use crate::values::{bug_parser, table};
 
-/// Where a server listens unless told otherwise.
+/// Where a server listens by default.
 const ADDRESS: &str = "127.0.0.1:7001";
 
 /// What each server runs.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct Build {
+pub(crate) struct ServerOptions {
     /// The replication protocol [default: the folder's own, or raft]
     #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(PROTOCOLS.map(|it| it.name)))]
     protocol: Option<String>,
@@ -58,7 +58,7 @@ fn address(text: &str) -> Result<SocketAddr, String> {
         .ok_or_else(|| format!("give an IP address and a port, like {ADDRESS}"))
 }
 
-impl Build {
+impl ServerOptions {
     fn protocol(&self) -> Protocol {
         self.protocol.as_deref().and_then(Protocol::named).unwrap_or(PROTOCOLS[0])
     }

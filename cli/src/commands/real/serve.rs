@@ -11,7 +11,7 @@ use server::Config;
 use testbed::Bugs;
 use tracing::level_filters::LevelFilter;
 
-use super::{ADDRESS, Build, address};
+use super::{ADDRESS, ServerOptions, address};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
@@ -35,7 +35,7 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "NAME", value_parser = name)]
     cluster_id: Option<String>,
     #[command(flatten)]
-    build: Build,
+    server: ServerOptions,
     /// An address for OpenMetrics over HTTP, at /metrics
     #[arg(long, value_name = "ADDR", value_parser = address)]
     metrics: Option<SocketAddr>,
@@ -64,14 +64,14 @@ fn name(text: &str) -> Result<String, String> {
 pub(crate) fn run(args: ServeArgs) -> Result<Exit, Problem> {
     let mut config = Config::new(args.data, args.listen);
     (config.peers, config.id, config.cluster) = (args.peers, args.id, args.cluster_id);
-    (config.protocol, config.engine) = (args.build.protocol, args.build.engine);
+    (config.protocol, config.engine) = (args.server.protocol, args.server.engine);
     (config.metrics, config.max_clients, config.insecure) = (args.metrics, args.max_clients, args.insecure);
-    (config.lose_unflushed, config.bugs) = (args.lose_unflushed, Bugs(args.build.bug));
-    if let Some(Ok(serde_json::Value::Object(options))) = args.build.options.as_deref().map(table) {
+    (config.lose_unflushed, config.bugs) = (args.lose_unflushed, Bugs(args.server.bug));
+    if let Some(Ok(serde_json::Value::Object(options))) = args.server.options.as_deref().map(table) {
         config.options = options;
     }
     let logs = tracing_subscriber::fmt().with_max_level(args.log).with_target(false).with_writer(io::stderr);
-    // A program that embeds this command may have its own subscriber.
+    // Ignore a failure: a program that embeds this command may have installed its own subscriber.
     let _ = logs.log_internal_errors(false).try_init();
     let stop = stop_on_interrupt();
     if args.stop_with_stdin {

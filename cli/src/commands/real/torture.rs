@@ -15,7 +15,7 @@ use server::NODES_MAX;
 use testbed::checker::formats::{Recording, jsonl};
 use testbed::checker::{Budget, Verdict, judge_kv};
 
-use super::{Build, scratch};
+use super::{ServerOptions, scratch};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
@@ -34,7 +34,7 @@ pub(crate) struct TortureArgs {
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=NODES_MAX.into()))]
     nodes: Option<u16>,
     #[command(flatten)]
-    build: Build,
+    server: ServerOptions,
     /// How long faults go on
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
     time: Duration,
@@ -78,7 +78,7 @@ impl TortureArgs {
     }
 
     fn check(&self) -> Result<(), Problem> {
-        let (protocol, operations) = (self.build.protocol(), self.time.as_secs_f64() * f64::from(self.rate));
+        let (protocol, operations) = (self.server.protocol(), self.time.as_secs_f64() * f64::from(self.rate));
         if operations > OPERATIONS_MAX {
             let what = format!("--time and --rate allow over {} operations", count(OPERATIONS_MAX as u64));
             return Err(Problem::refused(what, "lower one of them"));
@@ -89,8 +89,8 @@ impl TortureArgs {
                 "give --nodes 3",
             ));
         }
-        let spared = |bug| testbed::planting::spared_by_server(protocol.name, self.build.engine(), bug);
-        match self.build.bug.and_then(spared) {
+        let spared = |bug| testbed::planting::spared_by_server(protocol.name, self.server.engine(), bug);
+        match self.server.bug.and_then(spared) {
             Some(why) => Err(Problem::InVain { what: "these servers cannot reach it".to_owned(), why }),
             None => Ok(()),
         }
@@ -98,14 +98,14 @@ impl TortureArgs {
 
     fn torture(&self, folder: &Path) -> Result<Torture, Problem> {
         let launch =
-            self.start.clone().map_or_else(|| self.build.launch("torture", &["--lose-unflushed"]), Ok)?;
+            self.start.clone().map_or_else(|| self.server.launch("torture", &["--lose-unflushed"]), Ok)?;
         let old = self.upgrade_from.as_ref().map(|old| Launch { program: old.into(), ..launch.clone() });
         Ok(Torture {
             folder: folder.to_owned(),
             nodes: self.nodes(),
             launch,
             old,
-            is_durable: self.build.protocol().is_durable,
+            is_durable: self.server.protocol().is_durable,
             has_cas: self.start.is_none(),
             time: self.time,
             rate: self.rate,
@@ -117,26 +117,27 @@ impl TortureArgs {
 pub(crate) fn run(args: &TortureArgs, term: &Term) -> Result<Exit, Problem> {
     args.check()?;
     let (mut folder, stop) = (scratch(&args.out, "torture-")?, stop_on_interrupt());
-    let shown = args.out.join(folder.path().file_name().expect("it has a name"));
+    let shown = args.out.join(folder.path().file_name().expect("a temporary folder should have a file name"));
     let log = RefCell::new((String::new(), Duration::ZERO));
-    let tell = |at: Duration, fault: &str| {
-        let (line, (text, told)) = (format!("{:8.3} s  {fault}\n", at.as_secs_f64()), &mut *log.borrow_mut());
+    let log_fault = |at: Duration, fault: &str| {
+        let (line, (text, last_printed)) =
+            (format!("{:8.3} s  {fault}\n", at.as_secs_f64()), &mut *log.borrow_mut());
         *text += &line;
-        if term.watched || at >= *told + PROGRESS {
-            *told = at;
+        if term.watched || at >= *last_printed + PROGRESS {
+            *last_printed = at;
             term.write(Out::Stderr, &line);
         }
     };
-    let tortured = match rig::block_on(args.torture(&shown)?.run(&stop, tell)) {
+    let tortured = match rig::block_on(args.torture(&shown)?.run(&stop, log_fault)) {
         Ok(tortured) => tortured,
         Err(error) => {
-            // The error may name a log in it.
+            // Keep the folder if the error refers to a server's log.
             folder.disable_cleanup(!matches!(error, RigError::Io { .. }));
             return Err(error.into());
         }
     };
-    let verdict =
-        judge_kv(&tortured.history, Budget::default()).expect("each client has one operation at a time");
+    let verdict = judge_kv(&tortured.history, Budget::default())
+        .expect("a torture client should have at most one operation in flight");
     let (exit, mut text, mut document) = summary(args, &tortured, &verdict, term);
     if exit != Exit::Holds || args.keep {
         folder.disable_cleanup(true);
@@ -183,7 +184,7 @@ fn summary(
     };
     let runs = match &args.start {
         Some(launch) => launch.program.to_string_lossy().into_owned(),
-        None => format!("{} on {}", args.build.protocol().name, args.build.engine()),
+        None => format!("{} on {}", args.server.protocol().name, args.server.engine()),
     };
     let took = history.events().last().map_or(Duration::ZERO, |event| Duration::from_nanos(event.time.0));
     let mut text =

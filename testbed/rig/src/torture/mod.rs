@@ -41,7 +41,7 @@ pub struct Torture {
     pub is_durable: bool,
     /// Whether the servers know `SET … IFEQ`.
     pub has_cas: bool,
-    /// How long new faults begin.
+    /// New faults begin only during this time.
     pub time: Duration,
     /// Operations per second, at most.
     pub rate: u32,
@@ -61,7 +61,7 @@ pub struct Tortured {
 }
 
 impl Tortured {
-    /// How many operations were answered, and how many of those were no reads.
+    /// How many operations were answered, and how many of those were writes.
     pub fn answered(&self) -> (u64, u64) {
         let count = |(all, writes), event: &Event<Op, Ret>| match &event.kind {
             EventKind::Return(Outcome::Ok(ret)) => {
@@ -74,11 +74,15 @@ impl Tortured {
 }
 
 impl Torture {
-    /// Runs until the time is over or `stop` is set. Tells each fault as it begins.
+    /// Runs until the time is over or `stop` is set. Calls `on_fault` as each fault begins.
     ///
     /// # Errors
     /// If the servers cannot be started.
-    pub async fn run(&self, stop: &AtomicBool, tell: impl Fn(Duration, &str)) -> Result<Tortured, RigError> {
+    pub async fn run(
+        &self,
+        stop: &AtomicBool,
+        on_fault: impl Fn(Duration, &str),
+    ) -> Result<Tortured, RigError> {
         let cluster = Cluster::new(&self.folder, self.nodes, 0)?;
         let addresses: Vec<_> = cluster.nodes().map(|node| cluster.address(node)).collect();
         let mut nemesis = Nemesis::start(self, cluster).await?;
@@ -86,7 +90,7 @@ impl Torture {
         let workload = Workload::new(self, began);
         let faults = async {
             while began.elapsed() < self.time && !stop.load(Ordering::Relaxed) {
-                nemesis.strike(began.elapsed(), |what| tell(began.elapsed(), what)).await?;
+                nemesis.inject_fault(began.elapsed(), |what| on_fault(began.elapsed(), what)).await?;
             }
             sleep(nemesis::REST).await;
             Ok(())

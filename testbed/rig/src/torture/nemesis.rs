@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use super::{RECOVERY, Torture};
 use crate::RigError;
 use crate::cluster::{Cluster, Launch};
-use crate::proxy::{Proxy, State};
+use crate::proxy::{LinkState, Proxy};
 
 /// The least time between a recovery and the next fault.
 pub(super) const REST: Duration = Duration::from_millis(200);
@@ -69,7 +69,7 @@ pub(super) struct Nemesis<'a> {
     upgraded: u16,
     random: fastrand::Rng,
     deck: Vec<Fault>,
-    struck: BTreeMap<&'static str, u32>,
+    fault_counts: BTreeMap<&'static str, u32>,
 }
 
 impl<'a> Nemesis<'a> {
@@ -87,8 +87,15 @@ impl<'a> Nemesis<'a> {
             }
         }
         let (upgraded, random) = (0, fastrand::Rng::with_seed(torture.seed));
-        let mut nemesis =
-            Self { torture, cluster, proxies, upgraded, random, deck: Vec::new(), struck: BTreeMap::new() };
+        let mut nemesis = Self {
+            torture,
+            cluster,
+            proxies,
+            upgraded,
+            random,
+            deck: Vec::new(),
+            fault_counts: BTreeMap::new(),
+        };
         nemesis.heal().await?;
         Ok(nemesis)
     }
@@ -111,38 +118,42 @@ impl<'a> Nemesis<'a> {
             self.deck = DECK.into_iter().filter(|fault| self.is_possible(*fault)).collect();
             self.random.shuffle(&mut self.deck);
         }
-        self.deck.pop().expect("a leader can always be killed")
+        self.deck.pop().expect("the deck should always contain KillLeader")
     }
 
     /// Lets the cluster work a while, injects a fault, heals it, and waits for the recovery.
-    pub(super) async fn strike(&mut self, now: Duration, tell: impl Fn(&str)) -> Result<(), RigError> {
+    pub(super) async fn inject_fault(
+        &mut self,
+        now: Duration,
+        on_fault: impl Fn(&str),
+    ) -> Result<(), RigError> {
         sleep(REST.mul_f64(1.0 + self.random.f64())).await;
         let leader = self.cluster.settle(RECOVERY).await?;
         let nodes = u32::from(self.torture.nodes);
-        // Upgrades are spread evenly, so that faults meet every mix of builds.
+        // Spread the upgrades over the run, so that every mix of old and new builds gets some faults.
         let next_upgrade = self.torture.time * (u32::from(self.upgraded) + 1) / (nodes + 1);
         if self.torture.old.is_some() && u32::from(self.upgraded) < nodes && now >= next_upgrade {
             self.upgraded += 1;
             let node = NodeId::new(self.upgraded);
-            tell(&format!("upgrade {node}"));
-            *self.struck.entry("upgrade").or_default() += 1;
+            on_fault(&format!("upgrade {node}"));
+            *self.fault_counts.entry("upgrade").or_default() += 1;
             self.cluster.stop(&[node]).await;
             return self.heal().await;
         }
         let all: Vec<_> = self.cluster.nodes().collect();
         let others: Vec<_> = all.iter().copied().filter(|node| *node != leader).collect();
         let (fault, follower) = (self.deal(), self.random.choice(others).unwrap_or(leader));
-        let cut = if self.random.bool() { State::Silent } else { State::Broken };
-        let slow = State::Slow(Duration::from_millis(self.random.u64(5..100)));
+        let cut = if self.random.bool() { LinkState::Silent } else { LinkState::Broken };
+        let slow = LinkState::Slow(Duration::from_millis(self.random.u64(5..100)));
         let lasts = Duration::from_millis(self.random.u64(LASTS_MS));
-        let whom = match fault {
+        let targets = match fault {
             Fault::KillAll | Fault::SlowLinks => String::new(),
             Fault::KillFollower => format!(" {follower}"),
             Fault::CutLink => format!(" {leader} {follower}"),
             Fault::KillLeader | Fault::PauseLeader | Fault::IsolateLeader => format!(" {leader}"),
         };
-        tell(&format!("{}{whom} for {lasts:?}", fault.name()));
-        *self.struck.entry(fault.name()).or_default() += 1;
+        on_fault(&format!("{}{targets} for {lasts:?}", fault.name()));
+        *self.fault_counts.entry(fault.name()).or_default() += 1;
         match fault {
             Fault::KillLeader => self.cluster.kill(&[leader]),
             Fault::KillFollower => self.cluster.kill(&[follower]),
@@ -160,7 +171,7 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Sets the links that have all of `ends` among their ends.
-    fn set_links(&self, state: State, ends: &[NodeId]) {
+    fn set_links(&self, state: LinkState, ends: &[NodeId]) {
         for ((from, to), proxy) in &self.proxies {
             if ends.iter().all(|end| [from, to].contains(&end)) {
                 proxy.set(state);
@@ -169,7 +180,7 @@ impl<'a> Nemesis<'a> {
     }
 
     async fn heal(&mut self) -> Result<(), RigError> {
-        self.set_links(State::Open, &[]);
+        self.set_links(LinkState::Open, &[]);
         for node in self.cluster.nodes() {
             if self.cluster.process(node).is_none() {
                 self.cluster.start(node, self.launch(node))?;
@@ -182,6 +193,6 @@ impl<'a> Nemesis<'a> {
     pub(super) async fn finish(mut self) -> (BTreeMap<&'static str, u32>, Option<RigError>) {
         let exited = self.cluster.check().err();
         self.cluster.stop(&Vec::from_iter(self.cluster.nodes())).await;
-        (self.struck, exited)
+        (self.fault_counts, exited)
     }
 }

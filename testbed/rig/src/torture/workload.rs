@@ -23,7 +23,7 @@ const CLIENTS_PER_NODE: u16 = 4;
 const KEYS: u64 = 4;
 const OPERATIONS_PER_ROUND: u64 = 400;
 /// How long a client waits for a reply. Longer than most faults, so that most outcomes are known.
-const PATIENCE: Duration = Duration::from_secs(2);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 const RECONNECT: Duration = Duration::from_millis(20);
 
 pub(super) struct Workload<'a> {
@@ -49,8 +49,11 @@ impl<'a> Workload<'a> {
     /// Runs until it is dropped. Operations in flight then stay open.
     pub(super) async fn run(&self, nodes: &[SocketAddr]) -> Infallible {
         let client =
-            |place: u16| self.client(ClientId(place + 1), nodes[usize::from(place / CLIENTS_PER_NODE)]);
-        join_all((0..self.clients()).map(client)).await.pop().expect("there is a client")
+            |index: u16| self.client(ClientId(index + 1), nodes[usize::from(index / CLIENTS_PER_NODE)]);
+        join_all((0..self.clients()).map(client))
+            .await
+            .pop()
+            .expect("the workload should have at least one client")
     }
 
     async fn client(&self, me: ClientId, node: SocketAddr) -> Infallible {
@@ -147,7 +150,7 @@ impl<'a> Workload<'a> {
 
 /// The kernel accepts connections for a server that is not ready. A ping spares the history an unknown outcome.
 async fn connect(node: SocketAddr) -> std::io::Result<Connection> {
-    let mut connection = Connection::open(node, PATIENCE).await?;
+    let mut connection = Connection::open(node, REPLY_TIMEOUT).await?;
     match connection.call(&[b"PING"]).await? {
         Reply::Status(_) => Ok(connection),
         other => Err(std::io::Error::other(format!("{other:?}"))),
@@ -162,11 +165,11 @@ fn words(op: &Op) -> Vec<&[u8]> {
         Op::Delete { key } => vec![b"DEL", key],
         Op::Cas { key, expected: None, value } => vec![b"SET", key, value, b"NX"],
         Op::Cas { key, expected: Some(old), value } => vec![b"SET", key, value, b"IFEQ", old],
-        Op::Scan { .. } | Op::Decide { .. } => unreachable!("{op} is never drawn"),
+        Op::Scan { .. } | Op::Decide { .. } => unreachable!("the torture workload never generates {op}"),
     }
 }
 
-/// `None` for an error, or any other reply that does not tell the outcome.
+/// `None` for an error, or any other reply that leaves the outcome unknown.
 fn ret(op: &Op, reply: Reply) -> Option<Ret> {
     match (op, reply) {
         (Op::Get { .. }, Reply::Bulk(value)) => Some(Ret::Value(value.map(Bytes::from))),

@@ -2,7 +2,7 @@
 
 type Vector = [f64; 3];
 
-const STEPS: usize = 3;
+const ITERATIONS: usize = 3;
 
 fn determinant([a, b, c]: [Vector; 3]) -> f64 {
     (0..3).map(|i| a[i] * (b[(i + 1) % 3] * c[(i + 2) % 3] - b[(i + 2) % 3] * c[(i + 1) % 3])).sum()
@@ -18,21 +18,22 @@ pub(super) fn fit<E>(
 ) -> Result<Vector, E> {
     let error = |value: Vector| (0..3).map(|i| (value[i] / aim[i] - 1.0).powi(2)).sum::<f64>();
     let (mut at, mut value, mut slopes) = (start, of(start)?, [[0.0; 3]; 3]);
-    for (place, slope) in slopes.iter_mut().enumerate() {
+    for (index, slope) in slopes.iter_mut().enumerate() {
         let mut further = start;
-        further[place] += strides[place];
+        further[index] += strides[index];
         let there = of(further)?;
-        *slope = std::array::from_fn(|i| (there[i] - value[i]) / strides[place]);
+        *slope = std::array::from_fn(|i| (there[i] - value[i]) / strides[index]);
     }
     let mut best = (error(value), start);
-    for _ in 0..STEPS {
-        for place in 0..3 {
-            // Cramer's rule.
+    for _ in 0..ITERATIONS {
+        for index in 0..3 {
+            // Solve `slopes × step = aim - value` for this argument by Cramer's rule.
             let mut columns = slopes;
-            columns[place] = std::array::from_fn(|i| aim[i] - value[i]);
+            columns[index] = std::array::from_fn(|i| aim[i] - value[i]);
             let step = determinant(columns) / determinant(slopes);
+            // The determinant is zero if the arguments have no independent effects.
             if step.is_finite() {
-                at[place] = (at[place] + step).clamp(0.0, start[place].max(10.0 * strides[place]));
+                at[index] = (at[index] + step).clamp(0.0, start[index].max(10.0 * strides[index]));
             }
         }
         value = of(at)?;
@@ -48,25 +49,29 @@ mod tests {
     use super::*;
 
     fn fitted(aim: Vector, of: fn(Vector) -> Vector) -> Vector {
-        fit(([1.0; 3], [1.0; 3]), aim, |at| Ok::<_, ()>(of(at))).expect("nothing fails")
+        fit(([1.0; 3], [1.0; 3]), aim, |at| Ok::<_, ()>(of(at))).expect("the test function cannot fail")
     }
 
-    fn bent([x, y, z]: Vector) -> Vector {
+    fn nearly_linear([x, y, z]: Vector) -> Vector {
         [9.0 + 4.0 * x + y + 0.05 * x * x, 20.0 + x + 5.0 * y, 7.0 + 2.0 * x + 3.0 * z]
     }
 
     #[test]
-    fn it_finds_arguments_that_act_together() {
-        let found = fitted(bent([3.0, 0.5, 6.0]), bent);
+    fn fit_converges_for_coupled_arguments() {
+        let found = fitted(nearly_linear([3.0, 0.5, 6.0]), nearly_linear);
         assert!(found.iter().zip([3.0, 0.5, 6.0]).all(|(found, it)| (found - it).abs() < 0.01), "{found:?}");
     }
 
     #[test]
-    fn an_aim_out_of_reach_leaves_costs_within_bounds() {
+    fn unreachable_target_keeps_arguments_within_bounds() {
         assert_eq!(
-            fitted(bent([-1.0, 2.0, 99.0]), bent).map(|it| it == 0.0 || it == 10.0),
+            fitted(nearly_linear([-1.0, 2.0, 99.0]), nearly_linear).map(|it| it == 0.0 || it == 10.0),
             [true, false, true]
         );
-        assert_eq!(fitted([5.0; 3], |_| [2.0; 3]), [1.0; 3], "nothing has an effect");
+        assert_eq!(
+            fitted([5.0; 3], |_| [2.0; 3]),
+            [1.0; 3],
+            "a constant function should leave the start unchanged"
+        );
     }
 }
