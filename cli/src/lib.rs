@@ -5,9 +5,7 @@
 
 mod args;
 mod commands;
-mod draft;
 mod exit;
-mod fingerprint;
 mod interrupt;
 mod limits;
 mod lines;

@@ -10,9 +10,9 @@ use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 
 /// The minimum interval between memory measurements. Their cost grows with memory use, so they are also limited to `1 /
-/// COUNTED_SHARE` of the run's time.
-const COUNTED_EVERY: Duration = Duration::from_millis(1);
-const COUNTED_SHARE: u32 = 100;
+/// MEASURE_SHARE` of the run's time.
+const MEASURE_EVERY: Duration = Duration::from_millis(1);
+const MEASURE_SHARE: u32 = 100;
 
 /// A run that holds less is not stopped when the machine runs low on memory.
 const SMALL_BYTES: u64 = 16 << 20;
@@ -54,7 +54,7 @@ impl Limits {
             let holds = memory::held()?.saturating_sub(before);
             let share = || (holds > SMALL_BYTES).then(|| memory::share(self.jobs)).flatten();
             let most = self.memory.or_else(share);
-            next = begun.elapsed() + COUNTED_EVERY.max((begun.elapsed() - took) * COUNTED_SHARE);
+            next = begun.elapsed() + MEASURE_EVERY.max((begun.elapsed() - took) * MEASURE_SHARE);
             most.filter(|most| holds > *most).map(Exceeded::Memory)
         }
     }
@@ -68,23 +68,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_that_takes_too_much_memory_ends_and_gives_it_back() {
+    fn run_over_memory_limit_ends_and_frees_its_memory() {
         let limits = || Limits::new(LimitArgs { timeout: None, memory: Some(1 << 20) }, 1);
-        assert!(matches!(limits(), Err(Problem::MemoryNotCounted)), "nobody has said how");
+        assert!(
+            matches!(limits(), Err(Problem::MemoryNotCounted)),
+            "a memory limit should be refused before count_memory is called"
+        );
         crate::count_memory(allocator::held);
         let text = "name = \"small\"\n[[workload]]\nkind = \"kv\"\n";
-        let plan = Scenario::parse("small.toml", text, &[]).expect("it is well formed").plan(Seed(7), None);
-        let plan = plan.expect("it can be planned");
+        let plan = Scenario::parse("small.toml", text, &[])
+            .expect("the test scenario should parse")
+            .plan(Seed(7), None);
+        let plan = plan.expect("the test scenario should have a valid plan");
         let run = || {
-            let mut watch = limits().expect("memory is counted").watch();
+            let mut watch = limits().expect("a memory limit should be accepted after count_memory").watch();
             testbed::run_within(&plan, RunOptions::default(), &mut watch)
                 .err()
-                .expect("it takes more than that")
+                .expect("the run should exceed 1 MiB")
         };
-        // What is made once in a process stays.
+        // The first run allocates statics that are never freed, so measure the second run.
         assert_eq!(run().limit, Exceeded::Memory(1 << 20));
         let before = allocator::held();
         run();
-        assert!(allocator::held() <= before, "it gives back what it took");
+        assert!(allocator::held() <= before, "the aborted run leaked memory");
     }
 }

@@ -1,6 +1,6 @@
 //! Seedbed's only wall clock. It measures speed and enforces time limits.
 
-#![expect(clippy::disallowed_types, reason = "what is measured here is Seedbed, not what it simulates")]
+#![expect(clippy::disallowed_types, reason = "this clock times Seedbed itself, and no simulation reads it")]
 
 use std::time::{Duration, Instant};
 

@@ -1,28 +1,35 @@
-//! The thread pool for commands that run many plans.
+//! The threads for commands that run many plans.
 
 use std::num::NonZero;
+use std::{panic, thread};
 
 use testbed::shrink::{Shared, Workers};
 
-/// A fixed number of threads.
-pub(crate) struct ThreadPool(rayon::ThreadPool);
+/// Runs each batch of jobs on at most this many threads, which end with the batch.
+pub(crate) struct ThreadPool(usize);
 
 impl ThreadPool {
-    /// Starts `jobs` threads, by default one per core.
+    /// A pool of `jobs` threads, by default one per core.
     pub(crate) fn of(jobs: Option<u16>) -> Self {
-        let pool = rayon::ThreadPoolBuilder::new().num_threads(threads(jobs)).build();
-        Self(pool.expect("threads can be started"))
+        Self(threads(jobs))
     }
 }
 
 /// The number of threads for `--jobs`.
 pub(crate) fn threads(jobs: Option<u16>) -> usize {
-    jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, NonZero::get), usize::from)
+    jobs.map_or_else(|| thread::available_parallelism().map_or(1, NonZero::get), usize::from)
 }
 
 impl Workers for ThreadPool {
     fn until(&self, jobs: usize, job: &(dyn Fn(usize) -> bool + Sync)) {
         let shared = Shared::default();
-        self.0.broadcast(|_| shared.work(jobs, job));
+        thread::scope(|scope| {
+            let workers =
+                Vec::from_iter((0..self.0.min(jobs)).map(|_| scope.spawn(|| shared.work(jobs, job))));
+            // Join explicitly, because the scope would replace a worker's panic message with its own.
+            for worker in workers {
+                worker.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
+            }
+        });
     }
 }

@@ -36,16 +36,20 @@ fn repository(name: &str) -> Place {
 
 /// The parts of a sweep's JSON that must not depend on how it was run.
 pub(crate) fn results(sweep: &Value) -> Value {
-    let tallies = sweep["scenarios"].as_array().expect("a list").iter().map(|scenario| &scenario["tally"]);
+    let tallies = sweep["scenarios"]
+        .as_array()
+        .expect("`scenarios` should be a JSON array")
+        .iter()
+        .map(|scenario| &scenario["tally"]);
     json!([sweep["digest"], sweep["seeds_done"], Vec::from_iter(tallies)])
 }
 
 #[test]
-fn one_command_gives_junit_annotations_and_replays() {
+fn sweep_writes_junit_annotations_and_replays() {
     let place = repository("pipeline");
     let mut command = place.command(&["sweep"]);
     command.env("GITHUB_ACTIONS", "true").env("GITHUB_WORKSPACE", place.0.join(".."));
-    let ran = Ran::from(command.output().expect("it starts")).exits(1);
+    let ran = Ran::from(command.output().expect("seedbed should start")).exits(1);
     let annotation =
         ran.row("::error file=pipeline/scenarios/flaky.toml,line=8,title=expect/replicated in flaky::");
     let (replay, junit) = (ran.row("    replay:"), place.read("junit.xml"));
@@ -58,17 +62,23 @@ fn one_command_gives_junit_annotations_and_replays() {
     assert_eq!((again.row("  digest"), again.row("    replay:")), (ran.row("  digest"), replay));
     assert!(!again.out.contains("::error"), "{}", again.out);
     place.line("sweep --fresh --timeout 1us").exits(3);
-    assert!(place.read("junit.xml").contains(r#"failures="0" errors="3""#), "an unfinished run is no pass");
+    assert!(
+        place.read("junit.xml").contains(r#"failures="0" errors="3""#),
+        "unfinished runs should be JUnit errors"
+    );
 
     place.write("scenarios/flaky.toml", FLAKY.replace("clients", "client"));
-    Ran::from(command.output().expect("it starts"))
+    Ran::from(command.output().expect("seedbed should start"))
         .exits(2)
         .row("::error file=pipeline/scenarios/flaky.toml,line=6,");
-    assert!(place.read("junit.xml").contains("refused or killed"), "the earlier report is gone");
+    assert!(
+        place.read("junit.xml").contains("refused or killed"),
+        "a refused sweep should overwrite the earlier report"
+    );
 }
 
 #[test]
-fn a_run_is_known_only_while_its_inputs_stay_the_same() {
+fn resume_skips_only_runs_with_unchanged_inputs() {
     let place = repository("known");
     let known = |flags: &str| {
         let sweep = |more| place.line(&format!("sweep --json --tag quick {flags} {more}")).json();
@@ -90,19 +100,20 @@ fn a_run_is_known_only_while_its_inputs_stay_the_same() {
         assert_eq!(known(flags), runs, "{flags}");
     }
     place.write("scenarios/flaky.toml", FLAKY.replace("1s", "2s"));
-    assert_eq!(known("--seeds 0..4"), 4, "only the other scenario is known");
+    assert_eq!(known("--seeds 0..4"), 4, "only the unchanged scenario should have known runs");
 }
 
 #[test]
-fn a_torn_row_runs_again_and_deleted_replays_come_back() {
+fn resume_reruns_torn_record_and_restores_deleted_replay() {
     let place = Place::new("torn-row");
     let sweep =
         || place.line(&format!("sweep small.toml --seeds 0..3 --resume --json --set {IMPOSSIBLE}")).json();
     let first = sweep();
     let (file, replay) = (place.only("runs/known"), &first["scenarios"][0]["replays"]["liveness"]["0"]);
-    let (rows, replay) = (place.read(&file), place.0.join(replay.as_str().expect("a path")));
-    place.write(&file, &rows[..rows.len() - 9]);
-    fs::remove_file(&replay).expect("it was saved");
+    let (records, replay) =
+        (place.read(&file), place.0.join(replay.as_str().expect("a replay path should be a JSON string")));
+    place.write(&file, &records[..records.len() - 9]);
+    fs::remove_file(&replay).expect("the sweep should have saved the replay");
     for known in [2, 3] {
         let again = sweep();
         assert_eq!((results(&again), &again["known"]), (results(&first), &json!(known)));
@@ -111,7 +122,7 @@ fn a_torn_row_runs_again_and_deleted_replays_come_back() {
 }
 
 #[test]
-fn rows_add_up_to_the_tally_of_the_reports() {
+fn tally_of_run_records_equals_tally_of_reports() {
     let place = Place::new("rows-and-reports");
     for text in [FLAKY, "name = 't'\nbudget.time = '1s'\n[transactions]\n[[workload]]\nkind = 'bank'\n"] {
         let (scenario, mut tally) = (
@@ -131,7 +142,7 @@ fn rows_add_up_to_the_tally_of_the_reports() {
 }
 
 #[test]
-fn names_and_tags_select_and_a_typo_is_refused() {
+fn filters_select_scenarios_and_reject_typos() {
     let place = repository("select");
     for (flags, names) in [
         ("--tag quick", json!(["flaky", "small/b"])),
@@ -140,7 +151,11 @@ fn names_and_tags_select_and_a_typo_is_refused() {
         ("scenarios/seedbed.toml scenarios/flaky.toml", json!(["flaky"])),
     ] {
         let sweep = place.line(&format!("sweep --seeds 0 --json {flags}")).json();
-        let swept = sweep["scenarios"].as_array().expect("a list").iter().map(|it| it["scenario"].clone());
+        let swept = sweep["scenarios"]
+            .as_array()
+            .expect("`scenarios` should be a JSON array")
+            .iter()
+            .map(|it| it["scenario"].clone());
         assert_eq!(Value::from_iter(swept), names, "{flags}");
     }
     for (flags, why) in [
@@ -156,7 +171,7 @@ fn names_and_tags_select_and_a_typo_is_refused() {
 }
 
 #[test]
-fn bad_settings_name_their_line_and_remedy() {
+fn settings_errors_show_line_and_remedy() {
     let place = Place::new("bad-settings");
     for (line, remedy) in [
         ("max_failures = 1", "`max-failures`"),
@@ -173,7 +188,7 @@ fn bad_settings_name_their_line_and_remedy() {
 }
 
 #[test]
-fn summary_and_help_are_short() {
+fn sweep_summary_and_help_limit_their_length() {
     let place = Place::new("screen");
     let rows: String = (0..28).map(|row| format!("[[row]]\nname = 'r{row}'\n")).collect();
     place.write("rows.toml", format!("check.sometimes = ['crash']\n{FLAKY}{rows}"));
@@ -207,16 +222,18 @@ fn escape_codes_in_names_never_reach_the_terminal() {
 }
 
 #[test]
-fn compare_keeps_values_whole_and_cells_as_text() {
+fn compare_parses_quoted_commas_and_escapes_csv_formulas() {
     let place = Place::new("cells");
     let vary = ["--vary", r#"about==1,+a,-a,@a,"x,\"y""#, "--vary", "net.loss={ min = 0, max = 0.01 }"];
     let ran = place
         .run(&[&["compare", "small.toml", "--seeds", "0", "--csv", "c.csv"][..], &vary].concat())
         .exits(0);
     assert!(!ran.out.contains("NaN"), "{}", ran.out);
-    let records = csv::Reader::from_path(place.0.join("c.csv")).expect("it was written").into_records();
-    let cells: Vec<String> =
-        records.map(|record| record.expect("all rows are equally long")[0].to_owned()).collect();
+    let records =
+        csv::Reader::from_path(place.0.join("c.csv")).expect("compare should write c.csv").into_records();
+    let cells: Vec<String> = records
+        .map(|record| record.expect("all CSV lines should have the same number of fields")[0].to_owned())
+        .collect();
     assert_eq!(
         cells,
         ["'=1", "'+a", "'-a", "'@a", r#""x,\"y""#].map(|it| format!("{it} {{ min = 0, max = 0.01 }}"))

@@ -1,4 +1,4 @@
-//! A sweep in pieces, by shards or by interruptions, has the results of a sweep in one piece.
+//! A sharded or resumed sweep has the same results as an uninterrupted sweep on one machine.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -25,17 +25,25 @@ fn shard(place: &Place, index: u64) -> Ran {
 
 fn start(place: &Place, line: &str) -> Child {
     let mut command = place.command(&Vec::from_iter(line.split(' ')));
-    command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts")
+    command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("seedbed should start")
 }
 
-/// Signals the child once `folder` holds more than `rows` lines. The test follows the work, not a clock.
-fn signal_after(child: &mut Child, place: &Place, folder: &str, rows: usize, signal: &str) {
-    while lines_in(place, folder) <= rows {
-        assert_eq!(child.try_wait().expect("it is our child"), None, "it ended before the signal");
+/// Signals the child once `folder` holds more than `lines` lines. So the timing depends on progress, not on a clock.
+fn signal_after(child: &mut Child, place: &Place, folder: &str, lines: usize, signal: &str) {
+    while lines_in(place, folder) <= lines {
+        assert_eq!(
+            child.try_wait().expect("polling the child should succeed"),
+            None,
+            "the child exited before it was signalled"
+        );
         std::thread::yield_now();
     }
     assert!(
-        Command::new("kill").args([signal, &child.id().to_string()]).status().expect("kill starts").success()
+        Command::new("kill")
+            .args([signal, &child.id().to_string()])
+            .status()
+            .expect("`kill` should start")
+            .success()
     );
 }
 
@@ -45,10 +53,10 @@ fn lines_in(place: &Place, folder: &str) -> usize {
 }
 
 #[test]
-fn shards_merge_into_the_sweep_of_one_machine() {
+fn merged_shards_equal_a_single_machine_sweep() {
     let place = planned("shards");
     let alone = place.line(&format!("sweep {WORK} --json")).exits(1).json();
-    // The plan holds the scenarios.
+    // Break the scenario file: shards must use the copy in the plan.
     place.write("flaky.toml", "broken");
     shard(&place, 1);
     assert_eq!(place.line("sweep missing r").exits(0).out, "0,2-4\n");
@@ -58,10 +66,10 @@ fn shards_merge_into_the_sweep_of_one_machine() {
     for (variable, index) in [("SLURM_ARRAY_TASK_ID", "2"), ("JOB_COMPLETION_INDEX", "1")] {
         let mut command = place.command(&["sweep", "shard", "r", "--index", "auto", "--offset", "2"]);
         command.env_remove("SLURM_ARRAY_TASK_ID").env(variable, index);
-        Ran::from(command.output().expect("it starts")).exits(0);
+        Ran::from(command.output().expect("seedbed should start")).exits(0);
     }
     for mut racing in [0, 0, 2, 2].map(|index| start(&place, &format!("sweep shard r --index {index}"))) {
-        assert!(racing.wait().expect("it ends").success());
+        assert!(racing.wait().expect("waiting for the child should succeed").success());
     }
     assert_eq!(shard(&place, 1).out, "shard 1: already done\n");
     assert_eq!(place.line("sweep missing r").exits(0).out, "");
@@ -72,12 +80,12 @@ fn shards_merge_into_the_sweep_of_one_machine() {
 }
 
 #[test]
-fn a_damaged_shard_is_missing() {
+fn damaged_shard_is_reported_and_run_again() {
     let place = planned("damaged-shard");
     shard(&place, 0);
     shard(&place, 1);
     let whole = place.read("r/rows/0.jsonl");
-    let (first, others) = whole.split_once('\n').expect("it has rows");
+    let (first, others) = whole.split_once('\n').expect("a shard file should have several lines");
     for damaged in
         ["", first, others, &whole.replacen("\"ns\":", "\"ns\":1", 1), &place.read("r/rows/1.jsonl")]
     {
@@ -89,20 +97,20 @@ fn a_damaged_shard_is_missing() {
 }
 
 #[test]
-fn a_shard_that_differs_the_second_time_fails_the_merge() {
+fn shard_digest_conflict_fails_the_merge() {
     let place = planned("conflict");
     (0..5).for_each(|index| drop(shard(&place, index)));
     place.line("sweep shard r --index 3 --again").exits(0);
-    let mut rows = place.read("r/rows/3.jsonl");
-    let digest = rows.rfind("digest\":\"").expect("the trailer has one") + 9;
-    rows.replace_range(digest..digest + 32, &"0".repeat(32));
-    place.write("r/rows/3.jsonl", rows);
+    let mut file = place.read("r/rows/3.jsonl");
+    let digest = file.rfind("digest\":\"").expect("the trailer should have a digest") + 9;
+    file.replace_range(digest..digest + 32, &"0".repeat(32));
+    place.write("r/rows/3.jsonl", file);
     place.line("sweep shard r --index 3 --again").exits(4);
     assert_eq!(place.line("sweep merge r --json").exits(4).json()["conflicting_shards"], json!([3]));
 }
 
 #[test]
-fn results_of_other_plans_and_programs_do_not_mix() {
+fn mismatched_plans_and_programs_are_rejected() {
     let place = planned("foreign");
     place.line(&format!("sweep plan {WORK} --shard-seeds 3 --out r")).exits(0);
     place.write("edited/plan.json", place.read("r/plan.json").replace("@salt", "@pepper"));
@@ -125,18 +133,20 @@ fn results_of_other_plans_and_programs_do_not_mix() {
 }
 
 fn shell(place: &Place, script: &str) -> Ran {
-    Command::new("sh").args(["-c", script]).current_dir(&place.0).output().expect("sh starts").into()
+    Command::new("sh").args(["-c", script]).current_dir(&place.0).output().expect("`sh` should start").into()
 }
 
 #[test]
-fn submissions_cover_the_missing_shards() {
+fn submit_schedules_the_missing_shards() {
     let place = Place::new("it's submitted");
     place.line("sweep plan small.toml --seeds 0..1003 --shard-seeds 1 --out r").exits(0);
     shard(&place, 1001);
     let printed = place.line("sweep submit r --to slurm --print -- --time=5").exits(0).out;
-    let [first, second] = Vec::from_iter(printed.lines())[..] else { panic!("two arrays: {printed}") };
+    let [first, second] = Vec::from_iter(printed.lines())[..] else {
+        panic!("expected two sbatch commands: {printed}")
+    };
     assert!(first.contains(" --array=0-999 ") && second.contains(" --array=0,2 "), "{printed}");
-    // This function stands in for sbatch, and runs one task of the array.
+    // This shell function replaces sbatch. It runs one task of the job array.
     let sbatch = r#"sbatch() { for a; do case $a in --chdir=*) cd "${a#*=}";; --wrap=*) eval "${a#*=}";; esac; done; }"#;
     shell(&place, &format!("{sbatch}; export SLURM_ARRAY_TASK_ID=2; {second}")).exits(0);
     assert_eq!(place.line("sweep missing r").out, "0-1000\n");
@@ -147,20 +157,21 @@ fn submissions_cover_the_missing_shards() {
     );
 
     let mut parallel = place.command(&["sweep", "submit", "r", "--to", "parallel"]);
-    let mut error = || Ran::from(parallel.env("PATH", &place.0).output().expect("it starts")).exits(2).err;
+    let mut error =
+        || Ran::from(parallel.env("PATH", &place.0).output().expect("seedbed should start")).exits(2).err;
     assert!(error().contains("install it"));
     shell(&place, "printf '#!/bin/sh\\nexit 7' > parallel; chmod +x parallel").exits(0);
     assert!(error().contains("exit status: 7"));
 }
 
 #[test]
-fn a_killed_shard_leaves_no_rows() {
+fn killed_shard_publishes_no_file() {
     let place = Place::new("killed-shard");
     place.line("sweep plan small.toml --seeds 0..200 --out r").exits(0);
     for (signal, code) in [("-TERM", Some(75)), ("-KILL", None)] {
         let mut child = start(&place, "sweep shard r --index 0 --jobs 1");
         signal_after(&mut child, &place, "r/rows/.drafts", 0, signal);
-        assert_eq!(child.wait().expect("it ends").code(), code);
+        assert_eq!(child.wait().expect("waiting for the child should succeed").code(), code);
         assert!(!place.0.join("r/rows/0.jsonl").exists());
     }
     shard(&place, 0);
@@ -168,17 +179,17 @@ fn a_killed_shard_leaves_no_rows() {
 }
 
 #[test]
-fn twenty_interruptions_change_nothing() {
+fn sweep_resumed_twenty_times_equals_uninterrupted_sweep() {
     let place = Place::new("twenty");
     place.write("flaky.toml", FLAKY);
     for round in 0..20_u8 {
-        // Without an end, the sweep cannot finish before its signal.
+        // The seed range is open, so the sweep cannot finish before the signal arrives.
         let mut child = start(&place, "sweep flaky.toml small.toml --seeds 0.. --jobs 2 --resume");
         let (signal, code) =
             [("-INT", Some(75)), ("-TERM", Some(75)), ("-KILL", None)][usize::from(round % 3)];
-        let rows = lines_in(&place, "runs/known") + crc32c::crc32c(&[round]) as usize % 16;
-        signal_after(&mut child, &place, "runs/known", rows, signal);
-        assert_eq!(child.wait().expect("it ends").code(), code);
+        let lines = lines_in(&place, "runs/known") + crc32c::crc32c(&[round]) as usize % 16;
+        signal_after(&mut child, &place, "runs/known", lines, signal);
+        assert_eq!(child.wait().expect("waiting for the child should succeed").code(), code);
     }
     let sweep =
         format!("sweep flaky.toml small.toml --json --seeds 0..{}", lines_in(&place, "runs/known") / 2 + 20);
@@ -188,12 +199,15 @@ fn twenty_interruptions_change_nothing() {
 }
 
 #[test]
-fn events_arrive_while_the_sweep_runs() {
+fn json_events_stream_while_the_sweep_runs() {
     let place = Place::new("events");
     place.write("flaky.toml", FLAKY);
     let mut child = start(&place, "sweep flaky.toml --seeds 0.. --jobs 1 --resume --json=lines");
-    let lines = BufReader::new(child.stdout.take().expect("a pipe")).lines();
-    let mut events = lines.map(|line| serde_json::from_str::<Value>(&line.expect("text")).expect("an event"));
+    let lines = BufReader::new(child.stdout.take().expect("the child's stdout should be piped")).lines();
+    let mut events = lines.map(|line| {
+        serde_json::from_str::<Value>(&line.expect("stdout should be UTF-8"))
+            .expect("each line should be a JSON event")
+    });
     let mut next = |name: &str| events.find(|event| event["event"] == name).expect(name);
     next("start");
     let (finding, progress) = (next("finding"), next("progress"));
@@ -202,7 +216,9 @@ fn events_arrive_while_the_sweep_runs() {
         next("end")["go_on"],
         "seedbed sweep flaky.toml --seeds 0.. --jobs 1 --out runs --resume --json=lines"
     );
-    assert_eq!(child.wait().expect("it ends").code(), Some(75));
+    assert_eq!(child.wait().expect("waiting for the child should succeed").code(), Some(75));
     assert!(progress["violations"].as_u64() > Some(0), "{progress}");
-    place.run(&["replay", finding["replay"].as_str().expect("a path")]).exits(1);
+    place
+        .run(&["replay", finding["replay"].as_str().expect("a replay path should be a JSON string")])
+        .exits(1);
 }

@@ -4,20 +4,18 @@ use std::fmt::Write as _;
 use std::num::NonZero;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use testbed::programs::Testbed;
 use testbed::registry::Protocol;
 use testbed::replay::Replay;
 use testbed::report::Finding;
-use testbed::scenario::{Scenario, Source};
+use testbed::scenario::{Scenario, Seeds, Source};
 use testbed::show::{self, Logging, Recording};
 use testbed::shrink::{Effort, Shared, Shrunk, Workers, shrink};
-use testbed::sweep::Tally;
-use testbed::twice::{self, Difference};
+use testbed::sweep::{Sweep, Tally, Work};
 use testbed::view::page;
-use testbed::{RunOptions, Seed, Verdict, registry};
+use testbed::{Seed, Verdict, registry};
 
 /// The environment variable that names a replay. The test that saved the replay runs it instead of its seeds.
 const REPLAY: &str = "SEEDBED_REPLAY";
@@ -151,7 +149,7 @@ impl Trial {
         let workload = if protocol.transacts() == Some(true) { "list-append" } else { "kv" };
         let fields = self.workload.drain(..).map(|field| format!("workload.{workload}-1.{field}"));
         self.set.splice(0..0, fields);
-        // Other tests may run the same one.
+        // Register the protocol under the test's name, because other tests may register the same protocol.
         protocol.named.name = self.name;
         registry::enlist(protocol);
         if let Some(path) = std::env::var_os(REPLAY) {
@@ -160,21 +158,26 @@ impl Trial {
         self.set.push(format!("cluster.protocol=\"{}\"", self.name));
         let scenario = match &self.scenario {
             Some(file) => Scenario::load(file, &self.set),
-            None => Scenario::parse("test.toml", &self.usual(workload), &self.set),
+            None => Scenario::parse("test.toml", &self.default_scenario(workload), &self.set),
         };
         let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
-        match self.sweep(&scenario) {
-            None => {}
-            Some((seed, Failed::Violation(finding))) => panic!("{}", self.tell(&scenario, seed, &finding)),
-            Some((seed, Failed::Differs(difference))) => {
-                panic!(
-                    "seed {seed} ran differently the second time: the test is not deterministic\n{difference}"
-                )
-            }
-        }
+        let tally = self.sweep(&scenario);
+        assert!(
+            !tally.is_silent(),
+            "no operation was answered in {} runs: a test in which nothing succeeds shows nothing",
+            tally.runs
+        );
+        let asked = scenario.sometimes();
+        let missed: Vec<_> = tally.missed(&asked).into_iter().map(|some| some.situation.as_str()).collect();
+        assert!(
+            missed.is_empty(),
+            "not reached as often as asked in {} runs: {}",
+            tally.runs,
+            missed.join(", ")
+        );
     }
 
-    fn usual(&self, workload: &str) -> String {
+    fn default_scenario(&self, workload: &str) -> String {
         let name = self.name.rsplit("::").next().unwrap_or_default();
         let judged = match workload {
             "kv" => "",
@@ -189,54 +192,33 @@ impl Trial {
         )
     }
 
-    /// The first failing seed and its failure. The result does not depend on the number of threads.
-    fn sweep(&self, scenario: &Scenario) -> Option<(Seed, Failed)> {
-        let found: Mutex<Option<(Seed, Failed)>> = Mutex::default();
-        let tally: Mutex<Tally> = Mutex::default();
-        let seeds = usize::try_from(self.seeds.end.saturating_sub(self.seeds.start)).unwrap_or(usize::MAX);
-        Threads.until(seeds, &|number| {
-            let seed = Seed(self.seeds.start + number as u64);
-            let plan = scenario.plan(seed, None).unwrap_or_else(|error| panic!("{error}"));
-            let run = || testbed::run(&plan, RunOptions::default()).report;
-            let report = run();
-            lock(&tally).add(&report);
-            let differs = twice::is_due(number as u64, &report) && !twice::agree(&report, &run());
-            let failed = match report.verdict {
-                _ if differs => Failed::Differs(Difference::of(&plan)),
-                Verdict::Violation(finding) => Failed::Violation(finding),
-                _ => return false,
-            };
-            let mut found = lock(&found);
-            if found.as_ref().is_none_or(|(first, _)| seed < *first) {
-                *found = Some((seed, failed));
-            }
-            true
-        });
-        let found = found.into_inner().unwrap_or_else(PoisonError::into_inner);
-        let tally = tally.into_inner().unwrap_or_else(PoisonError::into_inner);
-        assert!(
-            found.is_some() || !tally.is_silent(),
-            "no operation was answered in {} runs: a test in which nothing succeeds shows nothing",
-            tally.runs
-        );
-        let asked = scenario.sometimes();
-        let missed: Vec<_> = tally.missed(&asked).into_iter().map(|some| some.situation.as_str()).collect();
-        assert!(
-            found.is_some() || missed.is_empty(),
-            "not reached as often as asked in {} runs: {}",
-            tally.runs,
-            missed.join(", ")
-        );
-        found
+    /// Runs all seeds, and panics for the first that fails. That seed does not depend on the number of threads.
+    #[track_caller]
+    fn sweep(&self, scenario: &Scenario) -> Tally {
+        if self.seeds.is_empty() {
+            return Tally::default();
+        }
+        let work = Work::new(vec![scenario.clone()], Seeds::range(self.seeds.start, self.seeds.end));
+        let mut sweep = Sweep::new(&work);
+        let failure = sweep.run_until_failure(&CoreThreads).unwrap_or_else(|error| panic!("{error}"));
+        let Some(record) = failure else { return sweep.total() };
+        let seed = record.seed();
+        if let Some(difference) = sweep.difference() {
+            panic!(
+                "seed {seed} ran differently the second time: the test is not deterministic\n{difference}"
+            );
+        }
+        let finding = record.finding().expect("a deterministic failure should have a finding");
+        panic!("{}", self.failure_message(scenario, seed, finding));
     }
 
     /// Shrinks and saves a failure, and returns the test's failure message.
-    fn tell(&self, scenario: &Scenario, seed: Seed, finding: &Finding) -> String {
+    fn failure_message(&self, scenario: &Scenario, seed: Seed, finding: &Finding) -> String {
         let source = scenario.source().clone();
-        let plan = scenario.plan(seed, None).expect("it was planned before");
+        let plan = scenario.plan(seed, None).expect("a seed that has run should have a valid plan");
         let shrunk = (!self.shrink_for.is_zero()).then(|| {
-            shrink(&plan, Effort::default(), &Threads, until(self.shrink_for))
-                .expect("the same seed fails again")
+            shrink(&plan, Effort::default(), &CoreThreads, until(self.shrink_for))
+                .expect("the failing seed should fail again when it is shrunk")
         });
         let mut text = format!("seed {seed} fails\n{}", reason(finding));
         let plan = match shrunk {
@@ -262,28 +244,29 @@ impl Trial {
                 plan
             }
         };
-        text + &self.keep(source, plan)
+        text + &self.save_replay(source, plan)
     }
 
     /// Saves a replay and returns instructions for running it.
-    fn keep(&self, source: Source, plan: testbed::plan::Plan) -> String {
+    fn save_replay(&self, source: Source, plan: testbed::plan::Plan) -> String {
         let file = self.file("json");
         let replay = Replay::record(source, plan);
         let saved = std::fs::create_dir_all(folder()).map_err(|error| error.to_string());
         if let Err(error) = saved.and_then(|()| replay.save(&file).map_err(|error| error.to_string())) {
             return format!("the replay was not saved: {error}\n");
         }
-        format!("{}run it again: {}\n", self.look(&replay, &file).1, self.again(&file))
+        format!("{}run it again: {}\n", self.replay_to_page(&replay, &file).1, self.replay_command(&file))
     }
 
     /// Runs a replay and writes its page. Returns the verdict and a line with the page's path.
-    fn look(&self, replay: &Replay, file: &Path) -> (Verdict, String) {
+    fn replay_to_page(&self, replay: &Replay, file: &Path) -> (Verdict, String) {
         let filter =
             std::env::var(LOG).ok().map(|text| text.parse().unwrap_or_else(|error| panic!("{LOG}: {error}")));
         let logging = filter.map(|filter| Logging { filter, echo: Box::new(|line| println!("{line}")) });
         let (run, timeline) = Recording { logging, ..Recording::default() }.run(&replay.plan);
-        let html =
-            page::html(&[show::chapter(&replay.plan, &run.report, self.again(file)).pack(Some(timeline), 1)]);
+        let html = page::html(&[
+            show::chapter(&replay.plan, &run.report, self.replay_command(file)).pack(Some(timeline), 1)
+        ]);
         let path = self.file("html");
         let line = match std::fs::create_dir_all(folder()).and_then(|()| std::fs::write(&path, html)) {
             Ok(()) => format!("see it: {}\n", path.display()),
@@ -297,8 +280,8 @@ impl Trial {
     }
 
     /// The command that runs a replay in this test.
-    fn again(&self, file: &Path) -> String {
-        // The name of a test does not begin with its crate's.
+    fn replay_command(&self, file: &Path) -> String {
+        // Drop the crate's name, because Cargo's test filter does not include it.
         let test = self.name.split_once("::").map_or(self.name, |(_, test)| test);
         let package = std::env::var("CARGO_PKG_NAME").map_or(String::new(), |name| format!(" -p {name}"));
         format!("{REPLAY}={} cargo test{package} {test}", file.display())
@@ -310,7 +293,7 @@ impl Trial {
             println!("skipped: {REPLAY} belongs to the test {}", replay.plan.protocol);
             return;
         }
-        let (verdict, page) = self.look(&replay, path);
+        let (verdict, page) = self.replay_to_page(&replay, path);
         if let Verdict::Violation(finding) = &verdict {
             panic!("the replay fails\n{}{page}", reason(finding));
         }
@@ -318,16 +301,10 @@ impl Trial {
     }
 }
 
-/// How a seed fails.
-enum Failed {
-    Violation(Finding),
-    Differs(Difference),
-}
-
 /// Returns a predicate that is true until `time` has passed.
 #[expect(
     clippy::disallowed_types,
-    reason = "how long a person waits for a test is real time, and no run depends on it"
+    reason = "the shrinking budget is wall-clock time, and no run depends on it"
 )]
 fn until<T>(time: Duration) -> impl FnMut(T) -> bool {
     let began = std::time::Instant::now();
@@ -350,19 +327,15 @@ fn reason(finding: &Finding) -> String {
 /// The folder for saved failures, inside Cargo's target directory.
 fn folder() -> PathBuf {
     let program = std::env::current_exe().unwrap_or_default();
-    // As in target/debug/deps/test-0123.
+    // A test binary lies in target/debug/deps, and Cargo marks `target` with CACHEDIR.TAG.
     let target = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
     target.map_or_else(std::env::temp_dir, Path::to_path_buf).join("seedbed")
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// As many threads as there are cores.
-struct Threads;
+struct CoreThreads;
 
-impl Workers for Threads {
+impl Workers for CoreThreads {
     fn until(&self, jobs: usize, job: &(dyn Fn(usize) -> bool + Sync)) {
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get).min(jobs);
         let shared = Shared::default();

@@ -12,14 +12,13 @@ use clap::{Args, ValueHint};
 use testbed::hunt::{Hunt, Trial};
 use testbed::report::Finding;
 use testbed::shrink::Workers;
+use testbed::sweep::saved::ReplayFolder;
+use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
 use testbed::{RunOptions, Seed, Verdict};
 
 use super::sweep::args::WorkArgs;
-use super::sweep::keep::{Folder, Kept};
 use super::sweep::progress::{Counts, Progress};
-use super::sweep::results::End;
-use super::sweep::work::Work;
 use crate::args::{Changes, JOBS_MAX, LimitArgs};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
@@ -29,6 +28,7 @@ use crate::stopwatch::Stopwatch;
 use crate::term::Term;
 use crate::thread_pool::{ThreadPool, threads};
 use crate::values::duration;
+use crate::version::VERSION;
 use share::Share;
 
 #[derive(Debug, Args)]
@@ -85,7 +85,7 @@ struct Found {
     run: u64,
     seed: Seed,
     branches: usize,
-    kept: Kept,
+    kept: SavedReplays,
 }
 
 /// The means to run rounds.
@@ -102,8 +102,8 @@ struct Party<'a> {
 
 pub(crate) fn run(args: &HuntArgs, term: &Term) -> Result<Exit, Problem> {
     let (scenarios, changes) = (args.scenarios.clone(), args.changes.clone());
-    let work = Work::of(&WorkArgs { scenarios, changes, ..WorkArgs::default() })?;
-    let folder = Folder::open(&args.out)?;
+    let work = WorkArgs { scenarios, changes, ..WorkArgs::default() }.load()?;
+    let folder = ReplayFolder::open(&args.out, VERSION)?;
     let time = args.time.or(args.runs.is_none().then_some(Duration::from_secs(60)));
     let party = Party {
         args,
@@ -129,7 +129,7 @@ pub(crate) fn run(args: &HuntArgs, term: &Term) -> Result<Exit, Problem> {
 }
 
 impl Party<'_> {
-    fn search(&self, hunts: &mut [Hunt<'_>], bag: &mut Bag, folder: &Folder) -> Result<End, Problem> {
+    fn search(&self, hunts: &mut [Hunt<'_>], bag: &mut Bag, folder: &ReplayFolder) -> Result<End, Problem> {
         loop {
             if let Some(end) = bag.end(self.args).or_else(|| self.cut_short()) {
                 return Ok(end);
@@ -194,7 +194,13 @@ impl Bag {
         (!self.found.iter().any(is_same)).then_some(finding)
     }
 
-    fn add(&mut self, hunt: &Hunt<'_>, number: u64, trial: &Trial, folder: &Folder) -> Result<(), Problem> {
+    fn add(
+        &mut self,
+        hunt: &Hunt<'_>,
+        number: u64,
+        trial: &Trial,
+        folder: &ReplayFolder,
+    ) -> Result<(), Problem> {
         self.runs += 1;
         self.met_bug |= trial.met_bug;
         if let Verdict::Inconclusive { what } = &trial.verdict {
@@ -205,7 +211,7 @@ impl Bag {
         if finding.is_none() && (number > 0 || trial.verdict != Verdict::Ok) {
             return Ok(());
         }
-        let (plan, mut kept) = (hunt.plan(number)?, Kept::default());
+        let (plan, mut kept) = (hunt.plan(number)?, SavedReplays::default());
         if testbed::run(&plan, RunOptions::default()).report.digest != trial.digest {
             self.difference = Some(Difference::of(&plan));
         }

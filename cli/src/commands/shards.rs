@@ -1,32 +1,38 @@
-//! A sweep on many machines. They share one folder, and an existing batch engine schedules the work.
+//! The commands for a sweep on many machines. An existing batch scheduler distributes the shards.
 //!
-//! `plan` divides the seeds into shards. `shard` runs one and publishes its rows atomically. `merge` adds them up.
-//!
-//! - A shard is done exactly if its file is whole. There is no other state, so any process may die at any time.
-//! - A shard that is done exits with 0, even with findings. An engine would otherwise retry a real bug for ever.
-//! - Running a shard twice is harmless. The two digests are compared.
+//! A shard that is done exits with 0, even with findings. A scheduler would otherwise retry a real bug for ever.
 
 pub(crate) mod args;
 mod merge;
 mod plan;
-mod rows;
 mod shard;
 mod status;
 mod submit;
 
+use testbed::sweep::saved::shards::ShardedSweep;
+
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::term::Term;
+use crate::text::{myself, quoted};
 use args::ShardCommand;
-use plan::Planned;
 
 pub(crate) fn run(command: ShardCommand, term: &Term) -> Result<Exit, Problem> {
     match command {
         ShardCommand::Plan(args) => plan::run(*args, term),
-        ShardCommand::Submit(args) => submit::run(&Planned::open(&args.of.dir)?, &args, term),
-        ShardCommand::Shard(args) => shard::run(&Planned::open(&args.of.dir)?, &args, term),
-        ShardCommand::Status { of, json } => status::show(&Planned::open(&of.dir)?, json, term),
-        ShardCommand::Missing { of } => status::missing(&Planned::open(&of.dir)?, term),
-        ShardCommand::Merge { of, output } => merge::run(&Planned::open(&of.dir)?, &output, term),
+        ShardCommand::Submit(args) => submit::run(&ShardedSweep::open(&args.of.dir)?, &args, term),
+        ShardCommand::Shard(args) => shard::run(&ShardedSweep::open(&args.of.dir)?, &args, term),
+        ShardCommand::Status { of, json } => status::show(&ShardedSweep::open(&of.dir)?, json, term),
+        ShardCommand::Missing { of } => status::missing(&ShardedSweep::open(&of.dir)?, term),
+        ShardCommand::Merge { of, output } => merge::run(&ShardedSweep::open(&of.dir)?, &output, term),
     }
+}
+
+/// The command line of a subcommand for the sweep's folder.
+fn subcommand_line(sharded: &ShardedSweep, subcommand: &str) -> String {
+    format!("{} sweep {subcommand} {}", quoted(&myself()), quoted(&sharded.folder().to_string_lossy()))
+}
+
+fn submit_line(sharded: &ShardedSweep) -> String {
+    subcommand_line(sharded, "submit") + " --to ENGINE"
 }

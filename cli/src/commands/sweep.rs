@@ -1,31 +1,32 @@
 //! `seedbed sweep`: runs scenarios with many seeds.
 //!
 //! ```text
-//! flags, seedbed.toml → Work → workers ─┐         ┌→ summary, JSON
-//!                 earlier sweeps (known) ┼→ Row → Sweep → JUnit, annotations
-//!                 files of shards ───────┘         └→ replays, page
+//!                                       ┌→ summary, JSON
+//! flags, seedbed.toml → Work → Sweep ───┼→ JUnit, annotations
+//!                                       └→ page
 //! ```
 //!
-//! A [`Sweep`] is a sum of rows. Their source and their order do not change its digest or its findings.
+//! The sweep itself is [`testbed::sweep`]. This module adds threads, signals, the wall clock and all outputs.
 
 mod annotations;
 pub(crate) mod args;
 pub(super) mod config;
+mod errors;
+mod finding;
 mod json;
 mod junit;
-pub(super) mod keep;
-mod known;
 mod notes;
 mod page;
 pub(super) mod progress;
-pub(super) mod results;
-pub(super) mod row;
 mod summary;
-pub(super) mod work;
+mod work;
 pub(super) mod workers;
+mod xml;
 
 use std::time::Duration;
 
+use testbed::sweep::saved::{ReplayFolder, SweepStore};
+use testbed::sweep::{End, Sweep};
 use testbed::units::format_duration;
 
 use crate::exit::Exit;
@@ -33,19 +34,25 @@ use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 use crate::term::Term;
 use crate::text::command_line;
+use crate::version::VERSION;
 use args::{MAX_FAILURES, OutputArgs, SweepArgs, flag, option};
-use keep::Folder;
-use known::Known;
-use progress::Progress;
-use results::{End, Sweep};
-use work::Work;
+use progress::{Counts, Progress};
+
+/// A sweep that has ended, with the facts that only the command knows.
+pub(super) struct SweepReport<'a> {
+    pub(super) sweep: Sweep<'a>,
+    /// Elapsed time; for a merge, the sum over all shards.
+    pub(super) took: Duration,
+    /// The command that does the remaining work.
+    pub(super) go_on: Option<String>,
+}
 
 /// Runs a sweep on this machine.
 pub(crate) fn run(mut args: SweepArgs, term: &Term) -> Result<Exit, Problem> {
-    let work = config::apply(&mut args, term).and_then(|()| Work::of(&args.work));
+    let work = config::apply(&mut args, term).and_then(|()| args.work.load());
     let work = work.inspect_err(|problem| {
         term.write(Term::people(args.output.json.is_some()), &annotations::of_problem(problem));
-        // An earlier sweep's report must not pass for this one's. If this fails too, the first error matters more.
+        // Overwrite an earlier sweep's reports, so that CI does not show them. If that fails, report the first error.
         let _ = prepare(&args.output);
     })?;
     if args.work.seeds.is_none() && args.time.is_none() {
@@ -54,29 +61,31 @@ pub(crate) fn run(mut args: SweepArgs, term: &Term) -> Result<Exit, Problem> {
             "add --seeds 0..1000, or set `seeds` in seedbed.toml",
         ));
     }
-    let folder = Folder::open(args.out())?;
+    let mut store = SweepStore::new(ReplayFolder::open(args.out(), VERSION)?);
     prepare(&args.output)?;
     let watch = Stopwatch::start();
-    let mut sweep = Sweep::new(&work, folder);
+    let mut sweep = Sweep::new(&work);
     let mut progress = Progress::start(work.runs(), args.time, args.output.json, term);
-    let mut known = args.resume.then(|| Known::restore(args.out(), &mut sweep, &progress)).transpose()?;
+    if args.resume {
+        store.resume(&mut sweep, &mut progress)?;
+    }
     progress.skip(sweep.known);
 
     let max_failures = args.max_failures.unwrap_or(MAX_FAILURES);
     let ended = workers::run(&work, sweep.pending(), args.jobs, |done| {
-        if let Some((place, row)) = done {
-            known.iter_mut().for_each(|known| known.add(&row, &progress));
-            sweep.add(place, row, &progress);
+        if let Some((task, record)) = done {
+            store.add(&mut sweep, task, &record, &mut progress);
         }
-        progress.tick(watch.elapsed(), || sweep.counts());
+        progress.tick(watch.elapsed(), || Counts::of(&sweep));
         let is_late = args.time.is_some_and(|time| watch.elapsed() >= time);
         let is_enough = sweep.findings().count() >= max_failures as usize;
         Ok(is_enough.then_some(End::Failures).or(is_late.then_some(End::Time)))
     });
     drop(progress);
-    (sweep.end, sweep.took) = (*ended.as_ref().unwrap_or(&End::Refused), watch.elapsed());
-    sweep.go_on = go_on(&args, &sweep);
-    let exit = show(&sweep, &args.output, term)?;
+    sweep.end = *ended.as_ref().unwrap_or(&End::Refused);
+    let took = watch.elapsed();
+    let go_on = go_on(&args, &sweep, took);
+    let exit = show(&SweepReport { sweep, took, go_on }, &args.output, term)?;
     ended.map(|_| exit)
 }
 
@@ -87,20 +96,21 @@ pub(super) fn prepare(output: &OutputArgs) -> Result<(), Problem> {
 }
 
 /// Writes every output of a sweep that has ended.
-pub(super) fn show(sweep: &Sweep<'_>, output: &OutputArgs, term: &Term) -> Result<Exit, Problem> {
+pub(super) fn show(report: &SweepReport<'_>, output: &OutputArgs, term: &Term) -> Result<Exit, Problem> {
     let out = Term::people(output.json.is_some());
-    json::end(sweep, output.json, term);
-    term.write(out, &annotations::of(sweep));
-    term.write(out, &summary::text(sweep, output.verbose, out, term));
-    output.junit.as_deref().map_or(Ok(()), |path| junit::write(sweep, path))?;
-    output.page.write(term, || page::chapters(sweep))?;
-    Ok(sweep.exit())
+    json::end(report, output.json, term);
+    term.write(out, &annotations::of(&report.sweep));
+    term.write(out, &summary::text(report, output.verbose, out, term));
+    output.junit.as_deref().map_or(Ok(()), |path| junit::write(report, path))?;
+    output.page.write(term, || page::chapters(report))?;
+    Ok(report.sweep.conclusion().into())
 }
 
-/// The command that runs the remaining seeds. It gets the rest of each budget, or a new budget if none is left.
-fn go_on(args: &SweepArgs, sweep: &Sweep<'_>) -> Option<String> {
-    let rest = sweep.rest()?;
-    let time = args.time.map(|time| match time.saturating_sub(sweep.took) {
+/// The command that runs the remaining seeds. It gets the rest of `--for` and `--max-failures`, or the full
+/// value if nothing is left.
+fn go_on(args: &SweepArgs, sweep: &Sweep<'_>, took: Duration) -> Option<String> {
+    let rest = sweep.seeds_left()?;
+    let time = args.time.map(|time| match time.saturating_sub(took) {
         Duration::ZERO => time,
         left => Duration::from_secs(left.as_secs() + 1).min(time),
     });

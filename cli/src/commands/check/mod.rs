@@ -17,11 +17,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Sender;
 
-use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use serde_json::{Value, json};
 use testbed::checker::formats::{FormatError, Recording, Skipped};
 use testbed::checker::models::AnyModel;
 use testbed::checker::{Budget, Consistency, Exhausted, Resource, Verdict};
+use testbed::shrink::Workers;
 use testbed::view::page::Packed;
 
 use self::transactions::Came;
@@ -32,6 +32,7 @@ use crate::problem::{BadHistory, Problem};
 use crate::stopwatch::Stopwatch;
 use crate::term::{Out, Style, Term};
 use crate::text::{bytes, count, counted, span};
+use crate::thread_pool::ThreadPool;
 
 /// An upper estimate of a history's memory use per byte of its file.
 const MEMORY_PER_BYTE: u64 = 16;
@@ -68,9 +69,11 @@ pub(crate) fn run(args: &CheckArgs, term: &Term) -> Result<Exit, Problem> {
         let is_large = |(_, file): &(usize, &PathBuf)| size(file) > memory / MEMORY_PER_BYTE;
         let (large, others): (Vec<_>, Vec<_>) = owned.files.iter().enumerate().partition(is_large);
         for files in [others, large] {
-            files.into_par_iter().for_each_with(results.clone(), |results, (place, file)| {
+            ThreadPool::of(None).until(files.len(), &|job| {
+                let (place, file) = files[job];
                 // The send fails only if the receiver has stopped waiting.
                 let _ = results.send((place, check(file, &owned)));
+                false
             });
         }
     };

@@ -12,10 +12,9 @@ use std::time::Duration;
 
 use testbed::hunt::{Hunt, Trial};
 use testbed::shrink::Workers;
+use testbed::sweep::saved::{Draft, fingerprint};
 
 use super::HuntArgs;
-use crate::draft::Draft;
-use crate::fingerprint;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 
@@ -88,7 +87,7 @@ impl Share {
 
 fn publish(path: &Path, trials: &[Trial]) -> io::Result<()> {
     let mut draft = Draft::of(path)?;
-    draft.file.write_all(&serde_json::to_vec(trials)?)?;
+    draft.write_all(&serde_json::to_vec(trials)?)?;
     draft.publish().map(drop)
 }
 

@@ -5,11 +5,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use testbed::Digest;
 use testbed::hunt::Hunt;
+use testbed::sweep::{End, summary_evidence};
 
 use super::{Bag, Found, HuntArgs};
 use crate::commands::replay_line;
-use crate::commands::sweep::results::End;
-use crate::commands::sweep::row::evidence;
 use crate::exit::Exit;
 use crate::show::not_met;
 use crate::term::{Style, Term};
@@ -63,7 +62,7 @@ pub(super) fn show(
         lines.extend(
             [&finding.message]
                 .into_iter()
-                .chain(evidence(finding))
+                .chain(summary_evidence(finding))
                 .map(|line| wrapped("    ", &one_line(line))),
         );
         lines.extend(kept.first().map(|path| format!("    replay: {}", replay_line(path))));

@@ -84,7 +84,7 @@ pub(crate) struct SubmitArgs {
     pub(super) of: FolderArg,
     /// The batch engine
     #[arg(long, value_name = "ENGINE")]
-    pub(super) to: Engine,
+    pub(super) to: Scheduler,
     /// Print the command or manifest, and submit nothing
     #[arg(long)]
     pub(super) print: bool,
@@ -110,7 +110,7 @@ pub(crate) struct SubmitArgs {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-pub(super) enum Engine {
+pub(super) enum Scheduler {
     Slurm,
     Kubernetes,
     Parallel,

@@ -1,4 +1,4 @@
-//! `sweep submit`: hands the missing shards to a batch engine.
+//! `sweep submit`: hands the missing shards to a batch scheduler.
 
 use std::fs;
 use std::io::{self, Write};
@@ -6,10 +6,11 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use serde_json::json;
+use testbed::sweep::saved::shards::ShardedSweep;
 
-use super::args::{Engine, SubmitArgs};
-use super::plan::Planned;
-use super::status::{Status, ranges};
+use super::args::{Scheduler, SubmitArgs};
+use super::status::ranges;
+use super::subcommand_line;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::term::{Out, Term};
@@ -25,35 +26,38 @@ const MOUNT: &str = "/sweep";
 /// How often Kubernetes retries a shard.
 const RETRIES: u32 = 3;
 
-/// One call of an engine's program.
-struct Call {
+/// One call of a scheduler's program.
+struct SchedulerCall {
     words: Vec<String>,
     /// Goes to its standard input.
     manifest: Option<String>,
 }
 
 struct Submission<'a> {
-    planned: &'a Planned,
+    sharded: &'a ShardedSweep,
     args: &'a SubmitArgs,
     /// Absolute, since tasks start elsewhere.
     folder: PathBuf,
     missing: Vec<u64>,
 }
 
-pub(super) fn run(planned: &Planned, args: &SubmitArgs, term: &Term) -> Result<Exit, Problem> {
-    let missing = Status::of(planned)?.missing;
-    // sbatch would accept an empty array.
+pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Term) -> Result<Exit, Problem> {
+    let missing = sharded.status()?.missing;
+    // Stop here, because sbatch would not reject an empty array.
     if missing.is_empty() {
-        term.write(Out::Stderr, &format!("all shards are done\nnext: {}\n", planned.line("merge")));
+        term.write(
+            Out::Stderr,
+            &format!("all shards are done\nnext: {}\n", subcommand_line(sharded, "merge")),
+        );
         return Ok(Exit::Holds);
     }
-    let folder =
-        fs::canonicalize(&planned.folder).map_err(|error| Problem::Read(planned.folder.clone(), error))?;
-    let submission = Submission { planned, args, folder, missing };
+    let folder = fs::canonicalize(sharded.folder())
+        .map_err(|error| Problem::Read(sharded.folder().to_owned(), error))?;
+    let submission = Submission { sharded, args, folder, missing };
     let calls = match args.to {
-        Engine::Slurm => submission.slurm()?,
-        Engine::Kubernetes => vec![submission.kubernetes()],
-        Engine::Parallel => vec![submission.parallel()?],
+        Scheduler::Slurm => submission.slurm()?,
+        Scheduler::Kubernetes => vec![submission.kubernetes()],
+        Scheduler::Parallel => vec![submission.parallel()?],
     };
     for call in calls {
         if args.print {
@@ -69,7 +73,7 @@ pub(super) fn run(planned: &Planned, args: &SubmitArgs, term: &Term) -> Result<E
         })?;
     }
     if !args.print {
-        term.write(Out::Stdout, &format!("next: {}\n", planned.line("status")));
+        term.write(Out::Stdout, &format!("next: {}\n", subcommand_line(sharded, "status")));
     }
     Ok(Exit::Holds)
 }
@@ -77,17 +81,17 @@ pub(super) fn run(planned: &Planned, args: &SubmitArgs, term: &Term) -> Result<E
 impl Submission<'_> {
     /// The command of a task that sees the sweep in `folder`. The index must follow.
     fn task(&self, folder: &str) -> Vec<String> {
-        let (program, jobs) = (format!("{folder}/{}", self.planned.program()), self.args.jobs.to_string());
+        let (program, jobs) = (format!("{folder}/{}", self.sharded.program()), self.args.jobs.to_string());
         [&program, "sweep", "shard", folder, "--jobs", &jobs, "--index"].map(str::to_owned).to_vec()
     }
 
     fn memory_mib(&self) -> u64 {
         PROGRAM_MIB
             + u64::from(self.args.jobs)
-                * self.planned.memory().map_or(RUN_MIB, |bytes| bytes.div_ceil(1 << 20))
+                * self.sharded.memory().map_or(RUN_MIB, |bytes| bytes.div_ceil(1 << 20))
     }
 
-    /// The folder's path, unless the engine would expand part of it.
+    /// The folder's path, unless the scheduler would expand part of it.
     fn path_without(&self, special: &[char]) -> Result<&str, Problem> {
         self.folder.to_str().filter(|path| !path.contains(special)).ok_or_else(|| {
             let what = format!("{}: the engine cannot take this path", self.folder.display());
@@ -96,7 +100,7 @@ impl Submission<'_> {
     }
 
     /// Job arrays, as in sbatch(1). The user's arguments come later, so they override ours.
-    fn slurm(&self) -> Result<Vec<Call>, Problem> {
+    fn slurm(&self) -> Result<Vec<SchedulerCall>, Problem> {
         let (folder, logs) = (self.path_without(&['%', '\\'])?, self.folder.join("logs"));
         fs::create_dir_all(&logs).map_err(|error| Problem::Write(logs, error))?;
         let array = |shards: &[u64]| {
@@ -110,19 +114,19 @@ impl Submission<'_> {
                 ranges(&Vec::from_iter(shards.iter().map(|shard| shard - offset)))
             ));
             words.push(format!("--cpus-per-task={}", self.args.jobs));
-            // Without a request, a task may get a whole node's memory. The forms of `--mem` exclude each other.
+            // Request memory, or a task may reserve a whole node's. But sbatch rejects `--mem` together with `--mem-per-*`.
             if !self.args.more.iter().any(|word| word.starts_with("--mem-per-")) {
                 words.push(format!("--mem={}M", self.memory_mib()));
             }
             words.extend(self.args.more.clone());
             words.push(format!("--wrap=exec {} auto --offset {offset}", command_line(&self.task("."))));
-            Call { words, manifest: None }
+            SchedulerCall { words, manifest: None }
         };
         Ok(self.missing.chunk_by(|one, next| one / ARRAY_MAX == next / ARRAY_MAX).map(array).collect())
     }
 
     /// An Indexed Job. It has no list of indexes, so pods for shards that are done start and exit at once.
-    fn kubernetes(&self) -> Call {
+    fn kubernetes(&self) -> SchedulerCall {
         let SubmitArgs { image, claim, sub_path, pods, jobs, more, .. } = self.args;
         let name = self.folder.file_name().unwrap_or_default().to_string_lossy();
         let container = json!({
@@ -136,11 +140,11 @@ impl Submission<'_> {
         let job = json!({
             "apiVersion": "batch/v1",
             "kind": "Job",
-            "metadata": { "name": format!("seedbed-{}-{}", &self.planned.id()[..12], self.missing.len()) },
+            "metadata": { "name": format!("seedbed-{}-{}", &self.sharded.id()[..12], self.missing.len()) },
             "spec": {
                 "completionMode": "Indexed",
-                "completions": self.planned.shards(),
-                "parallelism": self.planned.shards().min(*pods),
+                "completions": self.sharded.shards(),
+                "parallelism": self.sharded.shards().min(*pods),
                 "backoffLimitPerIndex": RETRIES,
                 // An evicted pod does not use up a retry.
                 "podFailurePolicy": { "rules": [
@@ -154,24 +158,25 @@ impl Submission<'_> {
             },
         });
         let words = [&["kubectl", "create", "--filename=-"].map(str::to_owned)[..], more].concat();
-        Call { words, manifest: Some(format!("{job:#}")) }
+        SchedulerCall { words, manifest: Some(format!("{job:#}")) }
     }
 
     /// parallel(1) appends each index to the command. A percentage in `--jobs` refers to each machine's cores.
-    fn parallel(&self) -> Result<Call, Problem> {
+    fn parallel(&self) -> Result<SchedulerCall, Problem> {
         let mut words = vec!["parallel".to_owned(), format!("--jobs={}%", (100 / self.args.jobs).max(1))];
         words.extend(self.args.more.clone());
         words.extend([command_line(&self.task(self.path_without(&['{'])?)), ":::".to_owned()]);
         words.extend(self.missing.iter().map(u64::to_string));
-        Ok(Call { words, manifest: None })
+        Ok(SchedulerCall { words, manifest: None })
     }
 }
 
-impl Call {
+impl SchedulerCall {
     fn run(&self) -> io::Result<()> {
         let mut child = Command::new(&self.words[0]).args(&self.words[1..]).stdin(Stdio::piped()).spawn()?;
         let input = self.manifest.as_deref().unwrap_or_default();
-        let written = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
+        let written =
+            child.stdin.take().expect("the child's stdin should be piped").write_all(input.as_bytes());
         let status = child.wait()?;
         if status.success() { written } else { Err(io::Error::other(status.to_string())) }
     }

@@ -6,15 +6,16 @@ use std::path::{MAIN_SEPARATOR, Path};
 use std::{env, fs};
 
 use testbed::scenario::Scenario;
+use testbed::sweep::Sweep;
 
-use super::notes;
-use super::results::Sweep;
+use super::{finding, notes};
 use crate::exit::Exit;
 use crate::problem::Problem;
 
 pub(super) fn of(sweep: &Sweep<'_>) -> String {
-    let findings =
-        sweep.findings().map(|it| about("error", Some(it.scenario), it.signature, &it.lines().join("\n")));
+    let findings = sweep
+        .findings()
+        .map(|it| about("error", Some(it.scenario), it.signature, &finding::lines(&it).join("\n")));
     let notes = notes::all(sweep).into_iter().map(|note| {
         about(
             if note.exit == Exit::Holds { "warning" } else { "error" },
@@ -37,20 +38,20 @@ pub(super) fn of_problem(problem: &Problem) -> String {
 }
 
 fn about(level: &str, scenario: Option<&Scenario>, what: &str, message: &str) -> String {
-    let place = scenario.map(|scenario| (scenario.source().file.as_str(), scenario.line(what)));
+    let location = scenario.map(|scenario| (scenario.source().file.as_str(), scenario.line(what)));
     let title = scenario.map_or(what.to_owned(), |scenario| format!("{what} in {}", scenario.name()));
-    annotation(level, place, &title, message)
+    annotation(level, location, &title, message)
 }
 
 /// Empty outside GitHub Actions.
-fn annotation(level: &str, place: Option<(&str, usize)>, title: &str, message: &str) -> String {
+fn annotation(level: &str, location: Option<(&str, usize)>, title: &str, message: &str) -> String {
     if env::var_os("GITHUB_ACTIONS").is_none_or(|value| value != "true") {
         return String::new();
     }
-    let place = place.and_then(|(file, line)| {
+    let location = location.and_then(|(file, line)| {
         Some(format!("file={},line={line},", property(&in_repository(file.as_ref())?)))
     });
-    format!("::{level} {}title={}::{}\n", place.unwrap_or_default(), property(title), data(message))
+    format!("::{level} {}title={}::{}\n", location.unwrap_or_default(), property(title), data(message))
 }
 
 /// The path from the repository's root, since a step may run in a subfolder. A built-in scenario has none.

@@ -32,7 +32,7 @@ const KEYS: [(&str, &str); 11] = [
     ("resume", "false"),
 ];
 
-/// Fills in what the command line leaves open.
+/// Takes each setting that the command line omits from the file.
 pub(crate) fn apply(args: &mut SweepArgs, term: &Term) -> Result<(), Problem> {
     let path = args.work.config.clone().or_else(|| find(&args.work.scenarios));
     let Some(path) = path.filter(|_| !args.work.no_config) else { return Ok(()) };
@@ -42,7 +42,7 @@ pub(crate) fn apply(args: &mut SweepArgs, term: &Term) -> Result<(), Problem> {
     if work.scenarios.is_empty() {
         work.scenarios = file.work.scenarios;
     }
-    // These two go together: the file's seeds must not cut `--for 1h` short.
+    // Take `seeds` and `for` from the file only as a pair, so that its seeds cannot cut `--for 1h` short.
     if work.seeds.is_none() && args.time.is_none() {
         (work.seeds, args.time) = (file.work.seeds, file.time);
     }
@@ -74,7 +74,7 @@ fn read(path: &Path) -> Result<SweepArgs, Problem> {
     };
     let table = DeTable::parse(&text)
         .map_err(|error| invalid(error.span().unwrap_or_default(), error.message().to_owned(), None))?;
-    let folder = path.parent().expect("a file lies in a folder");
+    let folder = path.parent().expect("the settings file's path should have a parent");
     let mut args = SweepArgs { resume: true, ..SweepArgs::default() };
     args.work.scenarios = vec![if folder.as_os_str().is_empty() { ".".into() } else { folder.join("") }];
     for (key, value) in table.get_ref() {
@@ -112,7 +112,7 @@ fn set(args: &mut SweepArgs, key: &str, value: &DeValue<'_>, folder: &Path) -> R
         "max-failures" => args.max_failures = Some(number(value, u32::MAX)?),
         "require-sometimes" => args.work.require_sometimes = boolean()?,
         "resume" => args.resume = boolean()?,
-        _ => unreachable!("every known key is read: {key}"),
+        _ => unreachable!("the settings key `{key}` is in KEYS but has no parser"),
     }
     Ok(())
 }

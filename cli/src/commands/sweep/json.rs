@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use testbed::sweep::{ScenarioTotals, Sweep};
 
+use super::SweepReport;
 use super::args::Json;
-use super::results::{Part, Sweep};
 use crate::term::Term;
 
 /// Prints an event, if events are wanted.
@@ -16,48 +17,51 @@ pub(super) fn event(form: Option<Json>, term: &Term, name: &str, mut fields: Val
     }
 }
 
-pub(super) fn end(sweep: &Sweep<'_>, form: Option<Json>, term: &Term) {
+pub(super) fn end(report: &SweepReport<'_>, form: Option<Json>, term: &Term) {
     match form {
-        Some(Json::Document) => term.json(&document(sweep)),
-        Some(Json::Lines) => event(form, term, "end", document(sweep)),
+        Some(Json::Document) => term.json(&document(report)),
+        Some(Json::Lines) => event(form, term, "end", document(report)),
         None => {}
     }
 }
 
-fn document(sweep: &Sweep<'_>) -> Value {
-    let unstable = sweep.parts.iter().flat_map(|part| {
-        part.unstable.iter().map(|seed| json!({ "file": part.scenario.source().file, "seed": seed }))
+fn document(SweepReport { sweep, took, go_on }: &SweepReport<'_>) -> Value {
+    let unstable = sweep.scenarios.iter().flat_map(|totals| {
+        totals.unstable.iter().map(|seed| json!({ "file": totals.scenario.source().file, "seed": seed }))
     });
     json!({
-        "scenarios": Vec::from_iter(sweep.parts.iter().map(|part| scenario(sweep, part))),
+        "scenarios": Vec::from_iter(sweep.scenarios.iter().map(|totals| scenario(sweep, totals))),
         "digest": sweep.total().digest,
-        "bug": sweep.work.changes.bug,
-        "set": sweep.work.changes.set,
+        "bug": sweep.work.bug,
+        "set": sweep.work.scenarios.first().map(|scenario| &scenario.source().set),
         "end": sweep.end,
         "known": sweep.known,
-        "seeds_done": sweep.done().map(|seeds| seeds.to_string()),
-        "seeds_left": sweep.rest().map(|seeds| seeds.to_string()),
-        "go_on": sweep.go_on,
-        "seconds": sweep.took.as_secs_f64(),
+        "seeds_done": sweep.seeds_done().map(|seeds| seeds.to_string()),
+        "seeds_left": sweep.seeds_left().map(|seeds| seeds.to_string()),
+        "go_on": go_on,
+        "seconds": took.as_secs_f64(),
         "not_deterministic": Vec::from_iter(unstable),
         "conflicting_shards": sweep.conflicts,
     })
 }
 
-fn scenario(sweep: &Sweep<'_>, part: &Part<'_>) -> Value {
-    let unfinished = part
+fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
+    let unfinished = totals
         .unfinished
         .iter()
-        .map(|(place, why)| json!({ "seed": sweep.work.seeds.get(*place), "why": why }));
-    let saved = part.kept.iter().map(|(signature, kept)| (signature, &kept.saved));
-    let evidence = part.kept.iter().map(|(signature, kept)| (signature, &kept.evidence));
-    let lost = part.kept.iter().filter_map(|(signature, kept)| Some((signature, kept.lost.as_ref()?)));
+        .map(|(index, why)| json!({ "seed": sweep.work.seeds.get(*index), "why": why }));
+    let saved = totals.details.iter().map(|(signature, details)| (signature, &details.replays.saved));
+    let evidence = totals.details.iter().map(|(signature, details)| (signature, &details.evidence));
+    let lost = totals
+        .details
+        .iter()
+        .filter_map(|(signature, details)| Some((signature, details.replays.lost.as_ref()?)));
     json!({
-        "file": part.scenario.source().file,
-        "scenario": part.scenario.name(),
-        "tally": part.tally,
+        "file": totals.scenario.source().file,
+        "scenario": totals.scenario.name(),
+        "tally": totals.tally,
         "not_finished": Vec::from_iter(unfinished),
-        "not_reached": part.tally.missed(&part.scenario.sometimes()),
+        "not_reached": totals.tally.missed(&totals.scenario.sometimes()),
         "evidence": BTreeMap::from_iter(evidence),
         "replays": BTreeMap::from_iter(saved),
         "not_saved": BTreeMap::from_iter(lost),

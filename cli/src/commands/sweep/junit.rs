@@ -5,82 +5,84 @@
 use std::fs;
 use std::path::Path;
 
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use testbed::sweep::{ScenarioTotals, Sweep, SweepFinding};
 
 use super::notes::{self, Note};
-use super::results::{Finding, Part, Sweep};
-use super::summary;
+use super::xml::Element;
+use super::{SweepReport, finding, summary};
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::text::counted;
 use crate::views;
 
-/// The test case for errors that belong to no scenario.
-const WHOLE: &str = "the whole sweep";
-
 /// Writes the report that stays if the sweep never ends.
 pub(super) fn begin(path: &Path) -> Result<(), Problem> {
     views::prepare(path)?;
-    let (mut suite, mut status) =
-        (TestSuite::new("sweep"), TestCaseStatus::non_success(NonSuccessKind::Error));
-    status.set_message("the sweep was refused or killed; see its log");
-    suite.add_test_case(TestCase::new(WHOLE, status));
-    save(suite, path)
+    let error = Element::new("error").attribute("message", "the sweep was refused or killed; see its log");
+    save(vec![whole_sweep_case(error)], None, path)
 }
 
-pub(super) fn write(sweep: &Sweep<'_>, path: &Path) -> Result<(), Problem> {
-    let mut suite = TestSuite::new("sweep");
-    suite.set_time(sweep.took).add_property(("seeds".to_owned(), sweep.work.seeds.to_string()));
-    suite.add_test_cases(sweep.parts.iter().map(|part| case(sweep, part)));
-    suite.add_test_cases(error(&notes::of_sweep(sweep)).map(|status| TestCase::new(WHOLE, status)));
-    save(suite, path)
+pub(super) fn write(report: &SweepReport<'_>, path: &Path) -> Result<(), Problem> {
+    let sweep = &report.sweep;
+    let cases = sweep.scenarios.iter().map(|totals| scenario_case(sweep, totals));
+    save(cases.chain(error(&notes::of_sweep(sweep)).map(whole_sweep_case)).collect(), Some(report), path)
 }
 
-fn save(suite: TestSuite, path: &Path) -> Result<(), Problem> {
-    let mut report = Report::new("seedbed");
-    report.add_test_suite(suite);
-    let xml = report.to_string().expect("writing to memory succeeds");
-    // The schema has no `skipped` on the root element. XML 1.0 (§2.2) forbids the two characters.
-    let xml = xml
-        .replacen(&format!(" skipped=\"{}\"", report.skipped), "", 1)
-        .replace(['\u{fffe}', '\u{ffff}'], "");
-    fs::write(path, xml).map_err(|error| Problem::Write(path.to_owned(), error))
+fn save(cases: Vec<Element>, report: Option<&SweepReport<'_>>, path: &Path) -> Result<(), Problem> {
+    let [skipped, errors, failures] = ["skipped", "error", "failure"]
+        .map(|status| cases.iter().filter(|case| case.has_child(status)).count());
+    // The schema has no `skipped` on the root element.
+    let root = Element::new("testsuites")
+        .attribute("name", "seedbed")
+        .attribute("tests", cases.len())
+        .attribute("failures", failures)
+        .attribute("errors", errors);
+    let mut suite = Element::new("testsuite")
+        .attribute("name", "sweep")
+        .attribute("tests", cases.len())
+        .attribute("skipped", skipped)
+        .attribute("errors", errors)
+        .attribute("failures", failures);
+    let mut properties = None;
+    if let Some(SweepReport { sweep, took, .. }) = report {
+        suite = suite.attribute("time", format!("{:.3}", took.as_secs_f64()));
+        let seeds = Element::new("property").attribute("name", "seeds").attribute("value", &sweep.work.seeds);
+        properties = Some(Element::new("properties").children([seeds]));
+    }
+    let document = root.children([suite.children(properties.into_iter().chain(cases))]).document();
+    document.and_then(|xml| fs::write(path, xml)).map_err(|error| Problem::Write(path.to_owned(), error))
 }
 
-fn case(sweep: &Sweep<'_>, part: &Part<'_>) -> TestCase {
-    let (findings, notes) = (Vec::from_iter(part.findings(sweep.work)), notes::of_part(sweep, part));
-    let passed = if part.tally.runs > 0 { TestCaseStatus::success() } else { TestCaseStatus::skipped() };
-    let mut case =
-        TestCase::new(part.scenario.name(), failure(&findings).or_else(|| error(&notes)).unwrap_or(passed));
-    let mut lines = vec![summary::verdicts(&part.tally)];
+/// The test case for an error that belongs to no scenario.
+fn whole_sweep_case(error: Element) -> Element {
+    Element::new("testcase").attribute("name", "the whole sweep").children([error])
+}
+
+fn scenario_case(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Element {
+    let (findings, notes) = (Vec::from_iter(totals.findings()), notes::of_scenario(sweep, totals));
+    let skipped = (totals.tally.runs == 0).then(|| Element::new("skipped"));
+    let status = failure(&findings).or_else(|| error(&notes)).or(skipped);
+    let mut lines = vec![summary::verdicts(&totals.tally)];
     lines.extend(notes.iter().map(|note| format!("{}: {}", note.label, note.text)));
-    // GitLab and Jenkins's JUnit Attachments plugin link a file that is named like this.
-    let replays = findings.iter().filter_map(|finding| finding.kept.first());
+    // GitLab and Jenkins's JUnit Attachments plugin turn this syntax into a link to the file.
+    let replays = findings.iter().filter_map(|finding| finding.details.replays.first());
     lines.extend(replays.map(|path| format!("[[ATTACHMENT|{}]]", path.display())));
-    case.set_classname(&part.scenario.source().file).set_system_out(lines.join("\n"));
-    case
+    Element::new("testcase")
+        .attribute("name", totals.scenario.name())
+        .attribute("classname", &totals.scenario.source().file)
+        .children(status.into_iter().chain([Element::new("system-out").text(&lines.join("\n"))]))
 }
 
-fn failure(findings: &[Finding<'_>]) -> Option<TestCaseStatus> {
-    let (first, mut status) = (findings.first()?, TestCaseStatus::non_success(NonSuccessKind::Failure));
-    let described = findings.iter().map(|finding| {
-        format!(
-            "{}: {}\n{}\n",
-            finding.signature,
-            counted(finding.group.seeds, "seed"),
-            finding.lines().join("\n")
-        )
+fn failure(findings: &[SweepFinding<'_>]) -> Option<Element> {
+    let first = findings.first()?;
+    let described = findings.iter().map(|it| {
+        format!("{}: {}\n{}\n", it.signature, counted(it.group.seeds, "seed"), finding::lines(it).join("\n"))
     });
-    status
-        .set_type(first.signature)
-        .set_message(&first.group.message)
-        .set_description(String::from_iter(described));
-    Some(status)
+    let failure = Element::new("failure").attribute("message", &first.group.message);
+    Some(failure.attribute("type", first.signature).text(&String::from_iter(described)))
 }
 
-fn error(notes: &[Note<'_>]) -> Option<TestCaseStatus> {
-    let note = notes.iter().find(|note| note.exit != Exit::Holds)?;
-    let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-    status.set_type(note.label).set_message(format!("{}: {}", note.label, note.text));
-    Some(status)
+fn error(notes: &[Note<'_>]) -> Option<Element> {
+    let Note { label, text, .. } = notes.iter().find(|note| note.exit != Exit::Holds)?;
+    Some(Element::new("error").attribute("message", format!("{label}: {text}")).attribute("type", label))
 }

@@ -1,29 +1,32 @@
 //! The page of a sweep: its summary, then a run of each finding.
 
 use testbed::show::{self, Recording};
+use testbed::sweep::{ScenarioTotals, SweepFinding};
 use testbed::view::page::{Chapter, Mark, Packed, Plot, Tone};
 
-use super::results::{Finding, Part, Sweep};
 use super::summary::{ending, pace, simulated, title};
+use super::{SweepReport, finding};
 use crate::exit::Exit;
 use crate::text::{as_called, count, counted};
 
 /// This many findings are shown with a run. They share the page's size limit.
 const RUNS_MAX: usize = 10;
 
-pub(super) fn chapters(sweep: &Sweep<'_>) -> Vec<Packed> {
+pub(super) fn chapters(report: &SweepReport<'_>) -> Vec<Packed> {
+    let sweep = &report.sweep;
     let chapters = 1 + sweep.findings().take(RUNS_MAX).count();
-    let runs = sweep.findings().take(RUNS_MAX).map(|finding| {
-        let plan = finding.scenario.plan(finding.group.first, sweep.work.changes.bug).expect("it was run");
+    let runs = sweep.findings().take(RUNS_MAX).map(|found| {
+        let plan = found.plan();
         let (run, timeline) = Recording::default().run(&plan);
-        show::chapter(&plan, &run.report, finding.reproduce()).pack(Some(timeline), chapters)
+        show::chapter(&plan, &run.report, finding::command(&found)).pack(Some(timeline), chapters)
     });
-    [summary(sweep).pack(None, chapters)].into_iter().chain(runs).collect()
+    [summary(report).pack(None, chapters)].into_iter().chain(runs).collect()
 }
 
-fn summary(sweep: &Sweep<'_>) -> Chapter {
+fn summary(report: &SweepReport<'_>) -> Chapter {
+    let sweep = &report.sweep;
     let all = sweep.total();
-    let (tone, verdict) = match (sweep.exit(), sweep.findings().count() as u64) {
+    let (tone, verdict) = match (Exit::from(sweep.conclusion()), sweep.findings().count() as u64) {
         (Exit::Diverged, _) => (Tone::Bad, "Not deterministic".to_owned()),
         (Exit::Holds, _) => (Tone::Good, "Ok".to_owned()),
         (_, 0) => (Tone::Open, "Inconclusive".to_owned()),
@@ -32,11 +35,11 @@ fn summary(sweep: &Sweep<'_>) -> Chapter {
         }
     };
     let mut chapter = Chapter::new(format!("Sweep of {}", title(sweep)), tone, verdict);
-    (chapter.reason, chapter.reproduce) = (ending(sweep), as_called());
-    chapter.evidence.extend(sweep.difference.iter().map(ToString::to_string));
-    chapter.facts = vec![("Runs", count(all.runs)), ("Simulated", simulated(&all)), ("Took", pace(sweep))];
-    chapter.facts.extend(show::planted(sweep.work.changes.bug));
-    let found = sweep.findings().map(|Finding { scenario, signature, group, .. }| {
+    (chapter.reason, chapter.reproduce) = (ending(report), as_called());
+    chapter.evidence.extend(sweep.difference().map(ToString::to_string));
+    chapter.facts = vec![("Runs", count(all.runs)), ("Simulated", simulated(&all)), ("Took", pace(report))];
+    chapter.facts.extend(show::planted(sweep.work.bug));
+    let found = sweep.findings().map(|SweepFinding { scenario, signature, group, .. }| {
         [
             signature.to_owned(),
             count(group.seeds),
@@ -60,7 +63,7 @@ fn summary(sweep: &Sweep<'_>) -> Chapter {
         "A sweep says nothing about a situation that no run reached.",
         vec![plot],
     );
-    let scenarios = sweep.parts.iter().map(|Part { scenario, tally, unfinished, .. }| {
+    let scenarios = sweep.scenarios.iter().map(|ScenarioTotals { scenario, tally, unfinished, .. }| {
         let missed: Vec<String> =
             tally.missed(&scenario.sometimes()).iter().map(|some| some.situation.clone()).collect();
         let open = tally.inconclusive + unfinished.len() as u64;

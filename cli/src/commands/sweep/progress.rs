@@ -1,15 +1,20 @@
 //! The output of a running sweep: a bar on a terminal, an occasional line elsewhere, and JSON events.
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::json;
+use testbed::replay::ReplayError;
+use testbed::sweep::saved::Observer;
+use testbed::sweep::{Sweep, SweepFinding};
 
 use super::args::Json;
+use super::finding;
 use super::json::event;
-use super::results::Finding;
+use crate::stopwatch::Stopwatch;
 use crate::term::{Out, Term};
 use crate::text::{count, counted, one_line, short, span};
 
@@ -25,15 +30,22 @@ pub(crate) struct Progress {
     time: Option<Duration>,
     /// Runs that took no time, since they were known.
     skipped: u64,
+    watch: Stopwatch,
     last_tick: Duration,
     /// A signature is announced once, however many scenarios have it.
-    announced: RefCell<BTreeSet<String>>,
+    announced: BTreeSet<String>,
 }
 
 #[derive(Clone, Copy)]
 pub(crate) struct Counts {
     pub(crate) runs: u64,
     pub(crate) violations: u64,
+}
+
+impl Counts {
+    pub(super) fn of(sweep: &Sweep<'_>) -> Self {
+        Self { runs: sweep.runs(), violations: sweep.violations() }
+    }
 }
 
 impl Progress {
@@ -43,7 +55,9 @@ impl Progress {
         let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(runs, target);
         let template = if runs.is_some() { "{bar:12} {wide_msg}" } else { "{spinner} {wide_msg}" };
-        bar.set_style(ProgressStyle::with_template(template).expect("the template is well-formed"));
+        bar.set_style(
+            ProgressStyle::with_template(template).expect("the progress bar template should parse"),
+        );
         Self {
             bar,
             term: *term,
@@ -51,8 +65,9 @@ impl Progress {
             runs,
             time,
             skipped: 0,
+            watch: Stopwatch::start(),
             last_tick: Duration::ZERO,
-            announced: RefCell::default(),
+            announced: BTreeSet::new(),
         }
     }
 
@@ -62,19 +77,6 @@ impl Progress {
 
     pub(crate) fn say(&self, line: &str) {
         self.bar.suspend(|| self.term.write(Out::Stderr, &format!("{}\n", one_line(line))));
-    }
-
-    /// Announces the first failure of a finding.
-    pub(super) fn found(&self, finding: Finding<'_>) {
-        let (scenario, signature, seed) = (finding.scenario.name(), finding.signature, finding.group.first);
-        let fields = json!({
-            "scenario": scenario, "signature": signature, "seed": seed, "message": finding.group.message,
-            "replay": finding.kept.first().map(|path| path.to_string_lossy()), "reproduce": finding.reproduce(),
-        });
-        self.bar.suspend(|| event(self.json, &self.term, "finding", fields));
-        if self.announced.borrow_mut().insert(signature.to_owned()) {
-            self.say(&format!("finding: {signature} of {scenario} with seed {seed}"));
-        }
     }
 
     pub(crate) fn tick(&mut self, elapsed: Duration, counts: impl FnOnce() -> Counts) {
@@ -108,6 +110,33 @@ impl Progress {
             text += &format!(", {} left", span(Duration::from_secs_f64(left.min(1e9))));
         }
         text + &format!(", {} runs/s", short(rate))
+    }
+}
+
+impl Observer for Progress {
+    fn on_finding(&mut self, found: SweepFinding<'_>) {
+        let (scenario, signature, seed) = (found.scenario.name(), found.signature, found.group.first);
+        let fields = json!({
+            "scenario": scenario, "signature": signature, "seed": seed, "message": found.group.message,
+            "replay": found.details.replays.first().map(|path| path.to_string_lossy()),
+            "reproduce": finding::command(&found),
+        });
+        self.bar.suspend(|| event(self.json, &self.term, "finding", fields));
+        if self.announced.insert(signature.to_owned()) {
+            self.say(&format!("finding: {signature} of {scenario} with seed {seed}"));
+        }
+    }
+
+    fn on_replay_not_saved(&mut self, error: &ReplayError) {
+        self.say(&format!("its replay could not be saved: {error}"));
+    }
+
+    fn on_record_not_saved(&mut self, file: &Path, error: &io::Error) {
+        self.say(&format!("{}: {error}; further results are not saved for --resume", file.display()));
+    }
+
+    fn on_shard_merged(&mut self, sweep: &Sweep<'_>) {
+        self.tick(self.watch.elapsed(), || Counts::of(sweep));
     }
 }
 

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testbed::sweep::Tally;
+use testbed::sweep::{End, Sweep, SweepFinding, Tally};
 
-use super::notes;
-use super::results::{End, Finding, Sweep};
+use super::{SweepReport, finding, notes};
 use crate::term::{Out, Style, Term};
 use crate::text::{count, counted, one_line, percent, short, span, table};
 
@@ -17,13 +16,14 @@ const FINDINGS_LINES: usize = 13;
 /// Missing shards can split the seeds that are done into thousands of ranges.
 const RANGES_MAX: usize = 4;
 
-pub(super) fn text(sweep: &Sweep<'_>, verbose: bool, out: Out, term: &Term) -> String {
+pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: Out, term: &Term) -> String {
+    let sweep = &report.sweep;
     let (summary, total) = (Summary { sweep, verbose, out, term }, sweep.total());
-    let head = summary.totals(&total);
+    let head = summary.totals(&total, &pace(report));
     let tail = match sweep.end {
-        // After Ctrl-C, the command to resume is the last line.
-        End::Interrupted => summary.notes() + &summary.findings() + &ending(sweep),
-        _ => summary.notes() + &ending(sweep) + &summary.findings(),
+        // After Ctrl-C, print the command that resumes the sweep last.
+        End::Interrupted => summary.notes() + &summary.findings() + &ending(report),
+        _ => summary.notes() + &ending(report) + &summary.findings(),
     };
     let whole = format!("{head}{}{}{tail}", summary.situations(&total), summary.scenarios());
     if verbose || whole.lines().count() <= SCREEN_LINES {
@@ -45,15 +45,14 @@ impl Summary<'_> {
         self.term.paint(self.out, style, one_line(text)).to_string()
     }
 
-    fn totals(&self, total: &Tally) -> String {
+    fn totals(&self, total: &Tally, pace: &str) -> String {
         let style = match (total.violations(), total.inconclusive, total.ok) {
             (0, 0, 1..) => Style::Green,
             (0, ..) => Style::Yellow,
             _ => Style::Red,
         };
         let (title, runs) = (self.paint(Style::Bold, &title(self.sweep)), counted(total.runs, "run"));
-        let mut text =
-            format!("{title}: {runs} in {}\n  {}\n", pace(self.sweep), self.paint(style, &verdicts(total)));
+        let mut text = format!("{title}: {runs} in {pace}\n  {}\n", self.paint(style, &verdicts(total)));
         text.extend(
             total.digest.map(|digest| format!("  digest {digest}, {} simulated\n", simulated(total))),
         );
@@ -64,23 +63,26 @@ impl Summary<'_> {
     }
 
     fn situations(&self, tally: &Tally) -> String {
-        let mut rows = vec![["situation", "in runs", "total"].map(str::to_owned).to_vec()];
+        let mut lines = vec![["situation", "in runs", "total"].map(str::to_owned).to_vec()];
         let shown = tally.counts.iter().filter(|(_, times)| self.verbose || times.runs > 0);
-        rows.extend(
+        lines.extend(
             shown.map(|(name, times)| {
                 vec![one_line(name), percent(times.runs, tally.runs), count(times.total)]
             }),
         );
-        if rows.len() > 1 { table(2, &rows) } else { String::new() }
+        if lines.len() > 1 { table(2, &lines) } else { String::new() }
     }
 
     fn scenarios(&self) -> String {
         let mut text = String::new();
-        for part in self.sweep.parts.iter().filter(|_| self.verbose && self.sweep.parts.len() > 1) {
-            text +=
-                &format!("{}\n  {}\n", self.paint(Style::Bold, &part.scenario.name()), verdicts(&part.tally));
-            text.extend(part.tally.digest.map(|digest| format!("  digest {digest}\n")));
-            text += &self.situations(&part.tally);
+        for totals in self.sweep.scenarios.iter().filter(|_| self.verbose && self.sweep.scenarios.len() > 1) {
+            text += &format!(
+                "{}\n  {}\n",
+                self.paint(Style::Bold, &totals.scenario.name()),
+                verdicts(&totals.tally)
+            );
+            text.extend(totals.tally.digest.map(|digest| format!("  digest {digest}\n")));
+            text += &self.situations(&totals.tally);
         }
         text
     }
@@ -88,16 +90,16 @@ impl Summary<'_> {
     fn notes(&self) -> String {
         let notes = notes::all(self.sweep);
         let lines = notes.iter().map(|note| {
-            let scenario = note.scenario.filter(|_| self.sweep.parts.len() > 1);
-            let place = scenario.map_or(String::new(), |scenario| format!(" in {}", scenario.name()));
+            let scenario = note.scenario.filter(|_| self.sweep.scenarios.len() > 1);
+            let location = scenario.map_or(String::new(), |scenario| format!(" in {}", scenario.name()));
             format!(
                 "  {}{}\n",
                 self.paint(Style::Yellow, note.label),
-                one_line(&format!("{place}: {}", note.text))
+                one_line(&format!("{location}: {}", note.text))
             )
         });
         let mut text = self.first(lines.collect(), NOTES_MAX, "more note");
-        text.extend(self.sweep.difference.iter().map(ToString::to_string));
+        text.extend(self.sweep.difference().map(ToString::to_string));
         text
     }
 
@@ -105,27 +107,28 @@ impl Summary<'_> {
         let mut signatures = BTreeSet::new();
         let (distinct, repeated): (Vec<_>, Vec<_>) =
             self.sweep.findings().partition(|it| signatures.insert(it.signature));
-        // One piece of evidence for each signature leaves room for more findings.
-        let again = |it: &Finding<'_>| if self.verbose { it.lines() } else { it.brief_lines() };
-        let distinct = distinct.iter().map(|finding| self.finding(finding, finding.lines()));
+        // Show evidence only once per signature, to leave room for more findings.
+        let again =
+            |it: &SweepFinding<'_>| if self.verbose { finding::lines(it) } else { finding::brief_lines(it) };
+        let distinct = distinct.iter().map(|it| self.finding(it, finding::lines(it)));
         let all: Vec<String> =
             distinct.chain(repeated.iter().map(|finding| self.finding(finding, again(finding)))).collect();
-        // A finding with evidence takes the room of several others.
+        // Count lines instead of findings, because evidence makes a finding several times longer.
         let fits =
             |shown: &usize| all.iter().take(*shown).flat_map(|it| it.lines()).count() <= FINDINGS_LINES;
         let shown = (1..=FINDINGS_LINES).take_while(fits).last().unwrap_or(1);
         let mut text = self.first(all, shown, "more finding");
-        // The output is the only copy of these, so they are printed whatever the room.
-        let unsaved = self.sweep.findings().filter(|finding| finding.kept.saved.is_empty());
-        for lost in unsaved.filter_map(|finding| finding.kept.lost.as_ref()) {
-            let replay = serde_json::to_string(&lost.replay).expect("a replay is plain data");
+        // Print unsaved replays even if they overflow the screen: the output is their only copy.
+        let unsaved = self.sweep.findings().filter(|finding| finding.details.replays.saved.is_empty());
+        for lost in unsaved.filter_map(|finding| finding.details.replays.lost.as_ref()) {
+            let replay = serde_json::to_string(&lost.replay).expect("a replay should serialise to JSON");
             text += &format!("save the next line as a file for `seedbed replay`:\n{replay}\n");
         }
         text
     }
 
-    fn finding(&self, finding: &Finding<'_>, lines: Vec<String>) -> String {
-        let of = if self.sweep.parts.len() > 1 {
+    fn finding(&self, finding: &SweepFinding<'_>, lines: Vec<String>) -> String {
+        let of = if self.sweep.scenarios.len() > 1 {
             format!(" of {}", finding.scenario.name())
         } else {
             String::new()
@@ -149,9 +152,9 @@ impl Summary<'_> {
 }
 
 pub(super) fn title(sweep: &Sweep<'_>) -> String {
-    match &sweep.parts[..] {
-        [part] => part.scenario.name(),
-        parts => counted(parts.len() as u64, "scenario"),
+    match &sweep.scenarios[..] {
+        [totals] => totals.scenario.name(),
+        all => counted(all.len() as u64, "scenario"),
     }
 }
 
@@ -169,31 +172,27 @@ pub(super) fn simulated(tally: &Tally) -> String {
 }
 
 /// The elapsed time, and the rate of the runs that were not known.
-pub(super) fn pace(sweep: &Sweep<'_>) -> String {
-    match sweep.counts().runs - sweep.known {
-        0 => span(sweep.took),
-        new => format!(
-            "{}, {} per second",
-            span(sweep.took),
-            short(new as f64 / sweep.took.as_secs_f64().max(1e-3))
-        ),
+pub(super) fn pace(SweepReport { sweep, took, .. }: &SweepReport<'_>) -> String {
+    match sweep.runs() - sweep.known {
+        0 => span(*took),
+        new => format!("{}, {} per second", span(*took), short(new as f64 / took.as_secs_f64().max(1e-3))),
     }
 }
 
-pub(super) fn ending(sweep: &Sweep<'_>) -> String {
-    let mut done = sweep.done().map_or("none".to_owned(), |seeds| seeds.to_string());
+pub(super) fn ending(SweepReport { sweep, go_on, .. }: &SweepReport<'_>) -> String {
+    let mut done = sweep.seeds_done().map_or("none".to_owned(), |seeds| seeds.to_string());
     if let Some((end, _)) = done.match_indices(',').nth(RANGES_MAX - 1) {
         done.replace_range(end.., ",…");
     }
     let why = match sweep.end {
-        _ if sweep.rest().is_none() => return format!("seeds {done} are done\n"),
+        _ if sweep.seeds_left().is_none() => return format!("seeds {done} are done\n"),
         End::Done => "some runs did not finish",
         End::Time => "the time is up",
         End::Failures => "--max-failures is reached",
         End::Interrupted => "interrupted",
-        End::Refused => "stopped by an error",
         End::Missing => "shards are missing",
+        _ => "stopped by an error",
     };
-    let go_on = sweep.go_on.as_ref().map_or(String::new(), |command| format!("; go on with\n  {command}"));
+    let go_on = go_on.as_ref().map_or(String::new(), |command| format!("; go on with\n  {command}"));
     format!("{why}; seeds done: {done}{go_on}\n")
 }

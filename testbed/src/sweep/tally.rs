@@ -1,4 +1,4 @@
-//! The results of many runs: findings by signature, and counts of the situations reached.
+//! The sum of many runs: findings by signature, and counts of the situations reached.
 //!
 //! A tally is a plain sum. Partial tallies give the same total in any order and on any number of threads.
 

@@ -1,0 +1,34 @@
+//! A finding as lines of text, which all outputs share.
+
+use testbed::sweep::SweepFinding;
+
+use crate::args::Changes;
+use crate::commands::{replay_line, reproduce};
+
+/// The command that runs the finding's lowest seed.
+pub(super) fn command(finding: &SweepFinding<'_>) -> String {
+    let source = finding.scenario.source();
+    let changes = Changes { set: source.set.clone(), bug: finding.work.bug, row: None };
+    reproduce(source, &changes, finding.group.first)
+}
+
+/// The finding's message and evidence, and the commands that repeat it.
+pub(super) fn lines(finding: &SweepFinding<'_>) -> Vec<String> {
+    lines_with(finding, &finding.details.evidence)
+}
+
+/// The same lines without the evidence.
+pub(super) fn brief_lines(finding: &SweepFinding<'_>) -> Vec<String> {
+    lines_with(finding, &[])
+}
+
+fn lines_with(finding: &SweepFinding<'_>, evidence: &[String]) -> Vec<String> {
+    let replays = &finding.details.replays;
+    let replay = replays.first().map(|path| format!("replay:    {}", replay_line(path)));
+    let lost = || replays.lost.as_ref().map(|lost| format!("not saved: {}", lost.error));
+    let mut lines = vec![finding.group.message.clone()];
+    lines.extend(evidence.iter().map(|line| format!("  {line}")));
+    lines.extend(replay.or_else(lost));
+    lines.push(format!("reproduce: {}", command(finding)));
+    lines
+}

@@ -1,0 +1,128 @@
+//! The conclusion of a sweep, and everything besides findings that weakens it.
+
+use contract::{Bug, Seed};
+
+use super::{End, ScenarioTotals, Sweep};
+use crate::plan::Sometimes;
+
+/// What a sweep has shown. A later variant overrides an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Conclusion {
+    /// All checks passed.
+    Holds,
+    /// No check failed, but some runs prove nothing.
+    Inconclusive,
+    /// A check failed.
+    Violation,
+    /// Two runs of one seed differed.
+    NotDeterministic,
+    /// The sweep was interrupted, or lacks shards.
+    Incomplete,
+    /// A scenario is invalid for one of the seeds.
+    InvalidScenario,
+}
+
+/// A fact that weakens a sweep's conclusion.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Caveat {
+    /// The sweep was interrupted, or lacks shards.
+    SeedsMissing,
+    /// A scenario is invalid for one of the seeds.
+    InvalidScenario,
+    /// The time budget ended before the first run.
+    NoRun,
+    /// This shard ran twice with different digests.
+    ShardConflict(u64),
+    /// No run reached this planted bug.
+    BugNotReached(Bug),
+    /// Two runs differ. This is the lowest such seed.
+    Unstable(Seed),
+    /// A time or memory limit ended some runs.
+    Unfinished {
+        /// The number of those runs.
+        runs: u64,
+        /// The seed of the first.
+        first: Seed,
+        /// The limit that ended the first.
+        why: String,
+    },
+    /// Some runs ended without a verdict.
+    Inconclusive {
+        /// The number of those runs.
+        runs: u64,
+        /// Their lowest seeds.
+        seeds: Vec<Seed>,
+    },
+    /// No run had an answered operation.
+    NoOperationAnswered,
+    /// Too few runs reached a situation of `check.sometimes`.
+    SituationNotReached {
+        /// The scenario's demand.
+        sometimes: Sometimes,
+        /// See [`Work::require_sometimes`](super::Work::require_sometimes).
+        is_required: bool,
+    },
+}
+
+impl Caveat {
+    /// The best conclusion that this caveat allows. [`Conclusion::Holds`] makes it a warning.
+    pub fn conclusion(&self) -> Conclusion {
+        match self {
+            Self::BugNotReached(_) | Self::SituationNotReached { is_required: false, .. } => {
+                Conclusion::Holds
+            }
+            Self::NoRun
+            | Self::Unfinished { .. }
+            | Self::Inconclusive { .. }
+            | Self::NoOperationAnswered
+            | Self::SituationNotReached { is_required: true, .. } => Conclusion::Inconclusive,
+            Self::ShardConflict(_) | Self::Unstable(_) => Conclusion::NotDeterministic,
+            Self::SeedsMissing => Conclusion::Incomplete,
+            Self::InvalidScenario => Conclusion::InvalidScenario,
+        }
+    }
+}
+
+impl Sweep<'_> {
+    /// The gravest conclusion of all findings and caveats.
+    pub fn conclusion(&self) -> Conclusion {
+        let of_scenarios = self.scenarios.iter().flat_map(|totals| self.caveats_of(totals));
+        let caveats = self.caveats().into_iter().chain(of_scenarios).map(|caveat| caveat.conclusion());
+        caveats.chain(self.findings().map(|_| Conclusion::Violation)).max().unwrap_or(Conclusion::Holds)
+    }
+
+    /// The caveats that belong to no single scenario.
+    pub fn caveats(&self) -> Vec<Caveat> {
+        let mut caveats = Vec::from_iter(match self.end {
+            End::Interrupted | End::Missing => Some(Caveat::SeedsMissing),
+            End::Refused => Some(Caveat::InvalidScenario),
+            End::Time if self.runs() == 0 => Some(Caveat::NoRun),
+            End::Done | End::Time | End::Failures => None,
+        });
+        caveats.extend(self.conflicts.iter().copied().map(Caveat::ShardConflict));
+        caveats.extend(self.work.bug.filter(|_| !self.met_bug).map(Caveat::BugNotReached));
+        caveats
+    }
+
+    /// The caveats of one of this sweep's scenarios.
+    pub fn caveats_of(&self, totals: &ScenarioTotals<'_>) -> Vec<Caveat> {
+        let ScenarioTotals { scenario, tally, unfinished, unstable, .. } = totals;
+        let mut caveats = Vec::from_iter(unstable.first().copied().map(Caveat::Unstable));
+        if let Some((index, why)) = unfinished.first_key_value() {
+            let (runs, first) = (unfinished.len() as u64, self.work.seeds.get(*index));
+            caveats.push(Caveat::Unfinished { runs, first, why: why.clone() });
+        }
+        if tally.inconclusive > 0 {
+            let (runs, seeds) = (tally.inconclusive, tally.inconclusive_seeds.clone());
+            caveats.push(Caveat::Inconclusive { runs, seeds });
+        }
+        caveats.extend(tally.is_silent().then_some(Caveat::NoOperationAnswered));
+        let is_required = self.work.require_sometimes;
+        for sometimes in tally.missed(&scenario.sometimes()) {
+            caveats.push(Caveat::SituationNotReached { sometimes: sometimes.clone(), is_required });
+        }
+        caveats
+    }
+}

@@ -1,0 +1,33 @@
+//! Sweeps: scenarios run with many seeds.
+//!
+//! ```text
+//! Work → the caller's workers ─┐
+//!   records of earlier sweeps ─┼→ RunRecord → Sweep → findings, caveats, Conclusion
+//!             files of shards ─┘
+//! ```
+//!
+//! A [`Sweep`] is a sum of run records. Their source and their order do not change its digest or its findings.
+//!
+//! This module starts no thread and reads no clock. The caller supplies workers and limits to [`Work::run`].
+//!
+//! The Cargo feature `saved-sweeps` adds the module `saved`, which has everything that uses files.
+
+mod caveat;
+mod index_set;
+mod record;
+#[cfg(feature = "saved-sweeps")]
+pub mod saved;
+mod select;
+mod tally;
+mod totals;
+mod work;
+
+pub use caveat::{Caveat, Conclusion};
+pub use record::{RunRecord, summary_evidence};
+pub use select::{Selection, SelectionError};
+pub use tally::{Count, Group, Outcome, Tally};
+pub use totals::{End, FindingDetails, SavedReplays, ScenarioTotals, Sweep, SweepFinding, UnsavedReplay};
+pub use work::{Task, Work};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,139 @@
+//! The result of one run, as a sweep adds it up and stores it.
+
+use std::collections::BTreeMap;
+
+use contract::Seed;
+use runner::limit::Exceeded;
+use serde::{Deserialize, Serialize};
+use sim::Digest;
+
+use super::{Outcome, Tally, Task, Work};
+use crate::registry::run_within;
+use crate::report::{Finding, Report, SITUATIONS, Verdict, lasting};
+use crate::run::RunOptions;
+use crate::scenario::ScenarioError;
+use crate::twice;
+
+/// The result of one run. `docs/formats.md` describes its JSON.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct RunRecord {
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) scenario: usize,
+    seed: u64,
+    /// With seeds written as `N@TEXT`, the number from which the seed is derived.
+    #[serde(skip_serializing_if = "is_default")]
+    number: Option<u64>,
+    /// `None` if the run is unfinished.
+    pub(super) digest: Option<Digest>,
+    /// Simulated time.
+    ns: u64,
+    /// Counts in the order of [`SITUATIONS`]. A count that does not apply is `None`, or omitted at the end.
+    counts: Vec<Option<u64>>,
+    /// Counts of a program's own situations.
+    #[serde(skip_serializing_if = "is_default")]
+    own: BTreeMap<String, u64>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) outcome: Outcome,
+    /// See [`summary_evidence`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) evidence: Vec<String>,
+    /// The time or memory limit that ended the run.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) unfinished: Option<String>,
+    /// A second run differed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) unstable: bool,
+    /// This run, or an earlier one of its process, reached the planted bug.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) met_bug: bool,
+    #[serde(skip)]
+    finding: Option<Box<Finding>>,
+}
+
+/// The evidence that a summary shows. The message of a liveness finding says nothing without the nodes' states.
+pub fn summary_evidence(finding: &Finding) -> &[String] {
+    const LINES_MAX: usize = 9;
+    if finding.check == "liveness" { &finding.evidence[..finding.evidence.len().min(LINES_MAX)] } else { &[] }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+impl RunRecord {
+    /// Runs a task. Some tasks run twice, as a check of determinism.
+    pub(super) fn run<L: FnMut() -> Option<Exceeded>>(
+        work: &Work,
+        task: Task,
+        limits: impl Fn() -> L,
+    ) -> Result<Self, ScenarioError> {
+        let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
+        let plan = work.scenarios[task.scenario].plan(seed, work.bug)?;
+        let run = || run_within(&plan, RunOptions::default(), &mut limits()).map(|run| run.report);
+        let record = run().and_then(|report| {
+            let unstable = twice::is_due(task.seed_index, &report) && !twice::agree(&report, &run()?);
+            Ok(Self { unstable, ..Self::of(&report) })
+        });
+        let record =
+            record.unwrap_or_else(|why| Self { unfinished: Some(why.to_string()), ..Self::default() });
+        let number = (number != seed.0).then_some(number);
+        Ok(Self { scenario: task.scenario, seed: seed.0, number, ..record })
+    }
+
+    fn of(report: &Report) -> Self {
+        let mut counts: Vec<_> = SITUATIONS.iter().map(|situation| (situation.count)(report)).collect();
+        while counts.pop_if(|count| count.is_none()).is_some() {}
+        let own = report.counts().skip(counts.iter().flatten().count());
+        let finding = if let Verdict::Violation(finding) = &report.verdict { Some(finding) } else { None };
+        Self {
+            digest: Some(report.digest),
+            ns: report.simulated.0,
+            own: own.map(|(name, times)| (name.to_owned(), times)).collect(),
+            counts,
+            outcome: Outcome::from(&report.verdict),
+            evidence: finding.map_or(Vec::new(), |finding| summary_evidence(finding).to_vec()),
+            met_bug: report.bug.is_some_and(|bug| bug.was_consulted()),
+            finding: finding.cloned().map(Box::new),
+            ..Self::default()
+        }
+    }
+
+    /// The run's seed.
+    pub fn seed(&self) -> Seed {
+        Seed(self.seed)
+    }
+
+    /// The number that stands for the seed in the list of seeds.
+    pub(super) fn number(&self) -> u64 {
+        self.number.unwrap_or(self.seed)
+    }
+
+    /// The violation with all its evidence. A record that was read from a file has none.
+    pub fn finding(&self) -> Option<&Finding> {
+        self.finding.as_deref()
+    }
+
+    /// Whether the run violated a check, or differed from its repetition.
+    pub(super) fn is_failure(&self) -> bool {
+        self.unstable || matches!(self.outcome, Outcome::Violation { .. })
+    }
+
+    /// An unfinished run adds nothing, so that a tally never depends on the machine.
+    pub(super) fn add_to(&self, tally: &mut Tally) {
+        let Some(digest) = self.digest else { return };
+        let counts = SITUATIONS
+            .iter()
+            .zip(&self.counts)
+            .filter_map(|(situation, times)| Some((situation.name, (*times)?)));
+        let own = self.own.iter().map(|(name, times)| (lasting(name), *times));
+        tally.add_run(self.seed(), digest, self.ns, &self.outcome, counts.chain(own));
+    }
+
+    /// The record as one line of a file.
+    #[cfg(feature = "saved-sweeps")]
+    pub(super) fn line(&self) -> String {
+        serde_json::to_string(self).expect("a run record should serialise to JSON") + "\n"
+    }
+}

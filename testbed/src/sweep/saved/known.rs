@@ -1,0 +1,79 @@
+//! The run records of earlier sweeps, for resuming.
+//!
+//! Each scenario appends to one file. A hash of all inputs of the scenario's runs names the file. The files are a cache:
+//! they are never synced, and a line that does not parse only makes its seed run again.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+
+use super::{SweepError, fingerprint};
+use crate::scenario::{Scenario, Source};
+use crate::sweep::{RunRecord, Work};
+
+#[derive(Debug)]
+pub(super) struct KnownRuns {
+    /// By scenario.
+    files: Vec<PathBuf>,
+}
+
+impl KnownRuns {
+    pub(super) fn open(out: &Path, work: &Work) -> Result<Self, SweepError> {
+        let (folder, program) = (out.join("known"), fingerprint::of_program()?);
+        fs::create_dir_all(&folder).map_err(SweepError::io(&folder))?;
+        let file = |scenario: &Scenario| {
+            let Source { text, set, row, file: _ } = scenario.source();
+            let key = fingerprint::of(&(&program, text, set, row, work.bug, work.seeds.salt()));
+            folder.join(format!("{}.jsonl", &key[..32]))
+        };
+        Ok(Self { files: work.scenarios.iter().map(file).collect() })
+    }
+
+    /// Passes each stored record to `take`.
+    pub(super) fn read(&self, mut take: impl FnMut(RunRecord)) -> Result<(), SweepError> {
+        for (scenario, path) in self.files.iter().enumerate() {
+            let take = |mut record: RunRecord| {
+                // The earlier sweep may have listed the scenario at another index.
+                record.scenario = scenario;
+                take(record);
+            };
+            read_file(path, take).map_err(SweepError::io(path))?;
+        }
+        Ok(())
+    }
+
+    /// The file in which a record belongs.
+    pub(super) fn file(&self, record: &RunRecord) -> &Path {
+        &self.files[record.scenario]
+    }
+
+    /// Stores a record, unless its run is unfinished.
+    pub(super) fn append(&self, record: &RunRecord) -> io::Result<()> {
+        if record.unfinished.is_some() {
+            return Ok(());
+        }
+        open_file(self.file(record))?.write_all(record.line().as_bytes())
+    }
+}
+
+/// With `O_APPEND`, lines of concurrent sweeps do not overwrite each other (POSIX, `write`).
+fn open_file(path: &Path) -> io::Result<File> {
+    File::options().read(true).append(true).create(true).open(path)
+}
+
+fn read_file(path: &Path, mut take: impl FnMut(RunRecord)) -> io::Result<()> {
+    let (mut file, mut line) = (BufReader::new(open_file(path)?), Vec::new());
+    while file.read_until(b'\n', &mut line)? > 0 {
+        if let Ok(record) = serde_json::from_slice::<RunRecord>(&line)
+            && record.digest.is_some()
+        {
+            take(record);
+        }
+        if !line.ends_with(b"\n") {
+            // End the torn last line, or the next appended record would become part of it.
+            return file.get_mut().write_all(b"\n");
+        }
+        line.clear();
+    }
+    Ok(())
+}

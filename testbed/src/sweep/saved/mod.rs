@@ -1,0 +1,115 @@
+//! The files of sweeps: scenario folders, replays, run records for resuming, and [`shards`].
+//!
+//! This module needs the Cargo feature `saved-sweeps`.
+
+mod draft;
+mod error;
+pub mod fingerprint;
+mod known;
+mod replays;
+mod scenario_files;
+pub mod shards;
+
+use std::io;
+use std::path::Path;
+
+pub use draft::Draft;
+pub use error::SweepError;
+pub use replays::ReplayFolder;
+pub use scenario_files::scenario_files;
+
+use super::{Outcome, RunRecord, Sweep, SweepFinding, Task};
+use crate::replay::ReplayError;
+use known::KnownRuns;
+
+/// Receives the news of a running sweep.
+pub trait Observer {
+    /// A finding has its first failure.
+    fn on_finding(&mut self, finding: SweepFinding<'_>);
+
+    /// The replay of a failure could not be saved.
+    fn on_replay_not_saved(&mut self, error: &ReplayError);
+
+    /// A run record could not be appended to `file`. The sweep goes on, and saves no further record.
+    fn on_record_not_saved(&mut self, file: &Path, error: &io::Error);
+
+    /// A merge has added all run records of one shard.
+    fn on_shard_merged(&mut self, sweep: &Sweep<'_>);
+}
+
+/// Adds run records to a [`Sweep`], and saves the replays of its failures.
+#[derive(Debug)]
+pub struct SweepStore {
+    folder: ReplayFolder,
+    /// `None` unless run records are saved.
+    known: Option<KnownRuns>,
+}
+
+impl SweepStore {
+    /// A store that saves replays in `folder`.
+    pub fn new(folder: ReplayFolder) -> Self {
+        Self { folder, known: None }
+    }
+
+    /// Adds the run records that earlier sweeps saved in the folder. Later calls of [`add`](Self::add) save their
+    /// records too.
+    ///
+    /// # Errors
+    /// If the records or this program's file cannot be read.
+    pub fn resume(&mut self, sweep: &mut Sweep<'_>, observer: &mut dyn Observer) -> Result<(), SweepError> {
+        let known = KnownRuns::open(self.folder.path(), sweep.work)?;
+        known.read(|record| {
+            if let Some(task) = sweep.task_for(&record, &(0..u64::MAX)) {
+                sweep.known += 1;
+                self.add_to_totals(sweep, task, &record, observer);
+            }
+        })?;
+        self.known = Some(known);
+        Ok(())
+    }
+
+    /// Adds the record of a new run.
+    ///
+    /// # Panics
+    /// As [`Sweep::add`] does.
+    pub fn add(
+        &mut self,
+        sweep: &mut Sweep<'_>,
+        task: Task,
+        record: &RunRecord,
+        observer: &mut dyn Observer,
+    ) {
+        if let Some(known) = &self.known
+            && let Err(error) = known.append(record)
+        {
+            // A full disk costs only the ability to resume, so the sweep goes on.
+            observer.on_record_not_saved(known.file(record), &error);
+            self.known = None;
+        }
+        self.add_to_totals(sweep, task, record, observer);
+    }
+
+    fn add_to_totals(
+        &self,
+        sweep: &mut Sweep<'_>,
+        task: Task,
+        record: &RunRecord,
+        observer: &mut dyn Observer,
+    ) {
+        sweep.add(task, record);
+        let (Outcome::Violation { signature, .. }, Some(digest)) = (&record.outcome, record.digest) else {
+            return;
+        };
+        let totals = &mut sweep.scenarios[task.scenario];
+        let details = totals.details.get_mut(signature).expect("Sweep::add should record each violation");
+        let plan = || sweep.work.plan_again(totals.scenario, record.seed());
+        let saved = self.folder.keep(&mut details.replays, totals.scenario.source(), digest, plan);
+        let finding = totals.finding(signature);
+        if finding.group.seeds == 1 {
+            observer.on_finding(finding);
+        }
+        if let Err(error) = saved {
+            observer.on_replay_not_saved(&error);
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Saves failures as replays, in a folder that several sweeps may share.
+
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use sim::Digest;
+
+use super::SweepError;
+use crate::plan::Plan;
+use crate::replay::{Replay, ReplayError};
+use crate::scenario::Source;
+use crate::sweep::{SavedReplays, UnsavedReplay};
+
+const REPLAYS_PER_FINDING: usize = 10;
+/// The size of the file that probes for free space, about that of a replay.
+const PROBE_BYTES: usize = 1 << 16;
+/// A file name has at most 255 bytes (`NAME_MAX` in limits.h). This leaves room for the bug, seed and checksum.
+const SCENARIO_BYTES_MAX: usize = 120;
+
+/// A folder for replays. Dropping it removes the folder if it is new and empty.
+#[derive(Debug)]
+pub struct ReplayFolder {
+    path: PathBuf,
+    /// The version of Seedbed that each replay names.
+    version: String,
+    is_new: bool,
+}
+
+impl ReplayFolder {
+    /// A folder that is created with its first replay.
+    pub(super) fn at(path: &Path, version: &str) -> Self {
+        Self { path: path.to_owned(), version: version.to_owned(), is_new: !path.exists() }
+    }
+
+    /// Creates the folder. Its replays will name `version` as their version of Seedbed.
+    ///
+    /// # Errors
+    /// If no replay can be saved there. So the caller learns this before it spends time on runs.
+    pub fn open(path: &Path, version: &str) -> Result<Self, SweepError> {
+        let folder = Self::at(path, version);
+        let probe = || {
+            fs::create_dir_all(path)?;
+            tempfile::NamedTempFile::new_in(path)?.write_all(&[0; PROBE_BYTES])
+        };
+        probe().map_err(|cause| SweepError::NoRoomForReplays { folder: path.to_owned(), cause })?;
+        Ok(folder)
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Records and saves a replay, unless its finding has enough `replays` or the file exists.
+    ///
+    /// # Errors
+    /// If the file cannot be written. The first such replay stays in [`SavedReplays::lost`].
+    pub fn keep(
+        &self,
+        replays: &mut SavedReplays,
+        source: &Source,
+        digest: Digest,
+        plan: impl FnOnce() -> Plan,
+    ) -> Result<(), ReplayError> {
+        if replays.attempts >= REPLAYS_PER_FINDING {
+            return Ok(());
+        }
+        replays.attempts += 1;
+        let plan = plan();
+        let (seed, path) = (plan.seed, self.path.join(file_name(&plan, digest)));
+        if !Replay::load(&path).is_ok_and(|saved| saved.plan == plan) {
+            let replay = Replay { seedbed: self.version.clone(), ..Replay::record(source.clone(), plan) };
+            if let Err(error) = replay.save(&path) {
+                replays.lost.get_or_insert(Box::new(UnsavedReplay { error: error.to_string(), replay }));
+                return Err(error);
+            }
+        }
+        replays.saved.insert(seed, path);
+        Ok(())
+    }
+}
+
+impl Drop for ReplayFolder {
+    fn drop(&mut self) {
+        if self.is_new {
+            // This fails, as intended, if the folder is not empty.
+            let _ = fs::remove_dir(&self.path);
+        }
+    }
+}
+
+/// Two replays share a name only if they have the same plan and digest.
+fn file_name(plan: &Plan, digest: Digest) -> String {
+    let mut scenario = String::new();
+    for c in plan.scenario.chars() {
+        if scenario.len() + c.len_utf8() > SCENARIO_BYTES_MAX {
+            break;
+        }
+        scenario.push(if c.is_alphanumeric() || c == '-' { c } else { '_' });
+    }
+    let bug = plan.bugs.0.map_or(String::new(), |bug| format!("{bug}-"));
+    let text = serde_json::to_vec(plan).expect("a plan should serialise to JSON");
+    let content = crc32c::crc32c_append(crc32c::crc32c(&text), &digest.0.to_le_bytes());
+    format!("{scenario}-{bug}{}-{content:08x}.json", plan.seed)
+}

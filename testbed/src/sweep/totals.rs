@@ -1,0 +1,286 @@
+//! The sum of a sweep's run records.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use contract::Seed;
+use serde::Serialize;
+
+use super::index_set::IndexSet;
+use super::{Group, Outcome, RunRecord, Tally, Task, Work};
+use crate::plan::Plan;
+use crate::replay::Replay;
+use crate::scenario::{Scenario, ScenarioError, Seeds};
+use crate::shrink::Workers;
+use crate::twice::Difference;
+
+/// The results of a [`Work`] so far.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Sweep<'a> {
+    /// The description of the sweep.
+    pub work: &'a Work,
+    /// The results of each scenario, in the order of [`Work::scenarios`].
+    pub scenarios: Vec<ScenarioTotals<'a>>,
+    /// The number of run records that came from earlier sweeps.
+    pub known: u64,
+    /// The shards that ran twice with different digests.
+    pub conflicts: Vec<u64>,
+    /// Why the sweep ended. A caller that stops it early sets this.
+    pub end: End,
+    /// Whether any run reached the planted bug.
+    pub(super) met_bug: bool,
+    difference: Option<Difference>,
+}
+
+/// The results of one scenario.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ScenarioTotals<'a> {
+    /// The scenario.
+    pub scenario: &'a Scenario,
+    /// The sum of its finished runs.
+    pub tally: Tally,
+    /// The limit that ended each unfinished run, by seed index.
+    pub unfinished: BTreeMap<u64, String>,
+    /// The seeds whose second run differed from the first.
+    pub unstable: BTreeSet<Seed>,
+    /// The details of each finding in the tally, by signature.
+    pub details: BTreeMap<String, FindingDetails>,
+    work: &'a Work,
+    /// The indexes of the seeds that have a run record.
+    recorded: IndexSet,
+}
+
+/// The evidence and the replays of one finding.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct FindingDetails {
+    /// The [evidence](super::summary_evidence) of the lowest seed.
+    pub evidence: Vec<String>,
+    /// Empty unless the sweep saves replays.
+    pub replays: SavedReplays,
+}
+
+/// The replays of one finding.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct SavedReplays {
+    /// The file of each saved replay.
+    pub saved: BTreeMap<Seed, PathBuf>,
+    /// The first replay that could not be saved.
+    pub lost: Option<Box<UnsavedReplay>>,
+    /// How often saving was tried.
+    pub attempts: usize,
+}
+
+/// A replay whose file could not be written.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct UnsavedReplay {
+    /// The error's message.
+    pub error: String,
+    /// The replay.
+    pub replay: Replay,
+}
+
+/// Why a sweep ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum End {
+    /// Every task has run.
+    Done,
+    /// The time budget is spent.
+    Time,
+    /// The sweep has enough findings.
+    Failures,
+    /// A signal stopped the sweep.
+    Interrupted,
+    /// A scenario is invalid for one of the seeds.
+    Refused,
+    /// A merge lacks some shards.
+    Missing,
+}
+
+/// The failures of one scenario that share a signature.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct SweepFinding<'a> {
+    /// The sweep that found it.
+    pub work: &'a Work,
+    /// The scenario that failed.
+    pub scenario: &'a Scenario,
+    /// The kind of failure.
+    pub signature: &'a str,
+    /// The failing seeds.
+    pub group: &'a Group,
+    /// The evidence and the replays.
+    pub details: &'a FindingDetails,
+}
+
+impl<'a> Sweep<'a> {
+    /// A sweep without any run record.
+    pub fn new(work: &'a Work) -> Self {
+        let totals = |scenario| ScenarioTotals {
+            scenario,
+            tally: Tally::default(),
+            unfinished: BTreeMap::new(),
+            unstable: BTreeSet::new(),
+            details: BTreeMap::new(),
+            work,
+            recorded: IndexSet::default(),
+        };
+        Self {
+            work,
+            scenarios: work.scenarios.iter().map(totals).collect(),
+            known: 0,
+            conflicts: Vec::new(),
+            end: End::Done,
+            met_bug: false,
+            difference: None,
+        }
+    }
+
+    /// Runs the pending tasks without limits, until a run violates a check or differs from its repetition.
+    ///
+    /// Returns the record of the first such task, which is the only failure that is added. The record does not depend
+    /// on the number of workers.
+    ///
+    /// # Errors
+    /// If a scenario is invalid for a seed that comes before any failure.
+    pub fn run_until_failure(&mut self, workers: &dyn Workers) -> Result<Option<RunRecord>, ScenarioError> {
+        let (work, tasks) = (self.work, self.pending());
+        let shared = Mutex::new((&mut *self, BTreeMap::new()));
+        let unlimited = || || None;
+        work.run(tasks, workers, unlimited, |task, result| {
+            let (sweep, failures) = &mut *shared.lock().expect("adding a run record should not panic");
+            match result {
+                Ok(record) if !record.is_failure() => sweep.add(task, &record),
+                failure => drop(failures.insert(task, failure)),
+            }
+            !failures.is_empty()
+        });
+        // Tasks start in order and all started tasks finish, so no task before the first failure was skipped.
+        let (_, mut failures) = shared.into_inner().expect("adding a run record should not panic");
+        let Some((task, result)) = failures.pop_first() else { return Ok(None) };
+        self.end = if result.is_ok() { End::Failures } else { End::Refused };
+        let record = result?;
+        self.add(task, &record);
+        Ok(Some(record))
+    }
+
+    /// The task of a stored run record, if its seed is within `seed_indexes` and has no record yet.
+    pub fn task_for(&self, record: &RunRecord, seed_indexes: &Range<u64>) -> Option<Task> {
+        let recorded = &self.scenarios.get(record.scenario)?.recorded;
+        let is_free = |index: &u64| seed_indexes.contains(index) && !recorded.contains(*index);
+        let seed_index = self.work.seeds.places(record.number()).find(is_free)?;
+        Some(Task { seed_index, scenario: record.scenario })
+    }
+
+    /// Adds the record of a task. The first unstable run is repeated here, to locate its [difference](Self::difference).
+    ///
+    /// # Panics
+    /// If the task already has a record.
+    pub fn add(&mut self, task: Task, record: &RunRecord) {
+        let (totals, index) = (&mut self.scenarios[task.scenario], task.seed_index);
+        assert!(!totals.recorded.contains(index), "duplicate run record for {task:?}");
+        totals.recorded.insert(index..index + 1);
+        record.add_to(&mut totals.tally);
+        totals.unfinished.extend(record.unfinished.clone().map(|why| (index, why)));
+        self.met_bug |= record.met_bug;
+        if record.unstable {
+            totals.unstable.insert(record.seed());
+            let plan = || self.work.plan_again(totals.scenario, record.seed());
+            self.difference.get_or_insert_with(|| Difference::of(&plan()));
+        }
+        if let (Outcome::Violation { signature, .. }, Some(_)) = (&record.outcome, record.digest) {
+            let details = totals.details.entry(signature.clone()).or_default();
+            if totals.tally.findings[signature].first == record.seed() {
+                details.evidence.clone_from(&record.evidence);
+            }
+        }
+    }
+
+    /// The tasks that have no run record at the time of this call.
+    pub fn pending(&self) -> impl Iterator<Item = Task> + use<> {
+        let recorded: Vec<_> = self.scenarios.iter().map(|totals| totals.recorded.clone()).collect();
+        let tasks = self.work.tasks(0..self.work.seeds.len());
+        tasks.filter(move |task| !recorded[task.scenario].contains(task.seed_index))
+    }
+
+    /// The indexes of the seeds that some scenario has not finished.
+    fn incomplete(&self) -> IndexSet {
+        let mut incomplete = IndexSet::default();
+        for totals in &self.scenarios {
+            let unfinished = totals.unfinished.keys().map(|index| *index..index + 1);
+            totals.recorded.gaps().chain(unfinished).for_each(|indexes| incomplete.insert(indexes));
+        }
+        incomplete
+    }
+
+    /// The seeds that every scenario has finished.
+    pub fn seeds_done(&self) -> Option<Seeds> {
+        self.work.seeds.at(self.incomplete().gaps())
+    }
+
+    /// The seeds that some scenario has not finished.
+    pub fn seeds_left(&self) -> Option<Seeds> {
+        self.work.seeds.at(self.incomplete().ranges())
+    }
+
+    /// The sum over all scenarios.
+    pub fn total(&self) -> Tally {
+        let mut total = Tally::default();
+        self.scenarios.iter().for_each(|totals| total.merge(totals.tally.clone()));
+        total
+    }
+
+    /// The number of run records, including those of unfinished runs.
+    pub fn runs(&self) -> u64 {
+        self.scenarios.iter().map(|totals| totals.tally.runs + totals.unfinished.len() as u64).sum()
+    }
+
+    /// The number of runs with a violation.
+    pub fn violations(&self) -> u64 {
+        self.scenarios.iter().map(|totals| totals.tally.violations()).sum()
+    }
+
+    /// All findings, by scenario and then by signature.
+    pub fn findings(&self) -> impl Iterator<Item = SweepFinding<'_>> {
+        self.scenarios.iter().flat_map(ScenarioTotals::findings)
+    }
+
+    /// Where the first unstable run differs from its repetition.
+    pub fn difference(&self) -> Option<&Difference> {
+        self.difference.as_ref()
+    }
+}
+
+impl ScenarioTotals<'_> {
+    /// The scenario's findings, by signature.
+    pub fn findings(&self) -> impl Iterator<Item = SweepFinding<'_>> {
+        self.tally.findings.keys().map(|signature| self.finding(signature))
+    }
+
+    pub(super) fn finding<'a>(&'a self, signature: &'a str) -> SweepFinding<'a> {
+        let (group, details) = (&self.tally.findings[signature], &self.details[signature]);
+        SweepFinding { work: self.work, scenario: self.scenario, signature, group, details }
+    }
+}
+
+impl SweepFinding<'_> {
+    /// The plan of the lowest failing seed.
+    pub fn plan(&self) -> Plan {
+        self.work.plan_again(self.scenario, self.group.first)
+    }
+}
+
+impl SavedReplays {
+    /// The file of the replay with the lowest seed.
+    pub fn first(&self) -> Option<&PathBuf> {
+        self.saved.values().next()
+    }
+}

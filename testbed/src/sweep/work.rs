@@ -1,0 +1,92 @@
+//! The runs of a sweep: each scenario with each seed.
+
+use std::ops::Range;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use contract::{Bug, Seed};
+use runner::limit::Exceeded;
+
+use super::RunRecord;
+use crate::plan::Plan;
+use crate::scenario::{Scenario, ScenarioError, Seeds};
+use crate::shrink::Workers;
+
+/// The description of a sweep.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Work {
+    /// The scenarios to run.
+    pub scenarios: Vec<Scenario>,
+    /// The seeds for each scenario.
+    pub seeds: Seeds,
+    /// The bug to plant in each run.
+    pub bug: Option<Bug>,
+    /// The wall-clock limit of one run. The caller of [`Work::run`] enforces it.
+    pub timeout: Option<Duration>,
+    /// The memory limit of one run, in bytes. The caller of [`Work::run`] enforces it.
+    pub memory: Option<u64>,
+    /// Whether a missed `check.sometimes` makes the sweep inconclusive.
+    pub require_sometimes: bool,
+}
+
+/// One run, as indexes into a [`Work`]. Tasks are ordered as [`Work::tasks`] lists them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Task {
+    /// The index in the list of seeds.
+    pub seed_index: u64,
+    /// The index in the list of scenarios.
+    pub scenario: usize,
+}
+
+impl Work {
+    /// A sweep without a planted bug and without limits.
+    pub fn new(scenarios: Vec<Scenario>, seeds: Seeds) -> Self {
+        Self { scenarios, seeds, bug: None, timeout: None, memory: None, require_sometimes: false }
+    }
+
+    /// The number of runs, unless the seeds have no end.
+    pub fn runs(&self) -> Option<u64> {
+        (!self.seeds.is_open()).then(|| self.seeds.len().saturating_mul(self.scenarios.len() as u64))
+    }
+
+    /// The tasks for a range of seeds. Every scenario gets one seed before any gets the next, so a sweep that stops
+    /// early has covered all scenarios.
+    pub fn tasks(&self, seed_indexes: Range<u64>) -> impl Iterator<Item = Task> + use<> {
+        let scenarios = self.scenarios.len();
+        seed_indexes
+            .flat_map(move |seed_index| (0..scenarios).map(move |scenario| Task { seed_index, scenario }))
+    }
+
+    /// Starts `tasks` in order on `workers`, and passes each result to `take` on the worker's thread.
+    ///
+    /// Once `take` returns `true`, no further task starts. Every task that has started is still taken.
+    ///
+    /// `limits` is called at the start of each run. It returns the callback for [`run_within`](crate::run_within).
+    pub fn run<L: FnMut() -> Option<Exceeded>>(
+        &self,
+        tasks: impl Iterator<Item = Task> + Send,
+        workers: &dyn Workers,
+        limits: impl Fn() -> L + Sync,
+        take: impl Fn(Task, Result<RunRecord, ScenarioError>) -> bool + Sync,
+    ) {
+        let queue = Mutex::new(Some(tasks));
+        let queue = || queue.lock().expect("the task iterator should not panic");
+        let next = || queue().as_mut()?.next();
+        // Each worker takes one job, which drains the queue. So the number of tasks may be unknown.
+        workers.until(usize::MAX, &|_| {
+            while let Some(task) = next() {
+                if take(task, RunRecord::run(self, task, &limits)) {
+                    *queue() = None;
+                }
+            }
+            true
+        });
+    }
+
+    /// Draws the plan of a run that has a record.
+    pub(super) fn plan_again(&self, scenario: &Scenario, seed: Seed) -> Plan {
+        scenario.plan(seed, self.bug).expect("a seed that has run should have a valid plan")
+    }
+}
