@@ -4,6 +4,7 @@
 //! Rules that need the product are tests, in `chores/src/repository_tests/`.
 
 mod dependencies;
+mod features;
 mod folders;
 mod layers;
 mod names;
@@ -23,6 +24,7 @@ pub(crate) fn check(root: &Path) -> io::Result<Vec<String>> {
     let layers = read_toml(root, layers::FILE)?.try_into().map_err(|error| invalid(layers::FILE, &error))?;
     let mut complaints = Vec::from_iter(folders::check(&files));
     complaints.extend(members.iter().flat_map(dependencies::check));
+    complaints.extend(features::check(root)?);
     for path in files.iter().filter(|path| path.ends_with(".rs")) {
         let text = read(root, path)?;
         complaints.extend(ratchet::check(&limits, path, &text));
