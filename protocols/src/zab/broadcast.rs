@@ -4,26 +4,27 @@
 //! A follower that is still synchronising receives proposals too, after the history in its stream. Its acknowledgements
 //! count once it has acknowledged the history.
 
-use contract::{Bug, Effect, Effects, Entry, Index, Mark, Membership, NodeId, Payload};
+use contract::{Effect, Effects, Entry, Index, Mark, Membership, NodeId, Payload};
 
 use super::message::Message;
-use super::{Law, Phase, Stage, Standing, Then, Zab};
+use super::{Law, LeaderStage, LearnerPhase, NextRole, RoleState, Zab, bugs};
 
 /// The leader's side.
 impl Zab {
-    /// Proposes a transaction. The leader itself counts towards the quorum when its write is durable,
-    /// like everyone else.
+    /// Proposes a transaction. Like a follower, the leader counts towards the quorum once its own write is durable.
     pub(super) fn broadcast(&mut self, payload: Payload, fx: &mut Effects<Self>) -> Mark {
-        assert!(self.serves_as_leader(), "only an established leader broadcasts");
+        assert!(self.serves_as_leader(), "broadcast called before the leader is established");
         let mark = Mark { epoch: self.accepted, index: self.log.last().index.next() };
-        assert!(self.counter_of(mark) <= self.cluster.options.max_counter, "counters do not overflow");
+        assert!(
+            self.counter_of(mark) <= self.cluster.options.max_counter,
+            "the zxid counter exceeds max-counter"
+        );
         let entry = Entry { mark, payload };
         self.store(vec![entry.clone()], fx);
-        let planted = self.cluster.bugs.has(Bug::ProposalsToSyncedOnly);
-        let leading = self.leading_mut();
-        for (node, learner) in &mut leading.learners {
-            let is_told = if planted { learner.is_synced() } else { learner.is_forwarded() };
-            if is_told && !learner.observes {
+        let is_skipped = bugs::skipped_learners(self);
+        for (node, learner) in &mut self.leading_mut().learners {
+            // Include followers that are still synchronising, or their histories would have a gap.
+            if learner.is_forwarded() && !learner.observes && !is_skipped(learner) {
                 fx.send(*node, Message::Propose { entry: entry.clone() }, None);
                 learner.sent = mark.index;
             }
@@ -31,13 +32,13 @@ impl Zab {
         mark
     }
 
-    /// A transaction's place in its leader's epoch, from 1: the counter of its zxid.
+    /// The counter of a transaction's zxid: its position in the leader's epoch, from 1.
     fn counter_of(&self, mark: Mark) -> u64 {
         mark.index.0 - self.leading().first.0 + 1
     }
 
     /// Whether the next transaction would need a new epoch.
-    pub(super) fn is_used_up(&self) -> bool {
+    pub(super) fn is_counter_exhausted(&self) -> bool {
         let next = Mark { epoch: self.accepted, index: self.log.last().index.next() };
         self.counter_of(next) > self.cluster.options.max_counter
     }
@@ -45,8 +46,9 @@ impl Zab {
     pub(super) fn on_ack(&mut self, from: NodeId, index: Index, fx: &mut Effects<Self>) {
         let last = self.log.last().index;
         let learner = self.learner_mut(from);
+        // A learner cannot acknowledge an entry that this leader has not sent.
         if index > last || !learner.is_forwarded() {
-            return self.breaks(Law::Integrity);
+            return self.record_violation(Law::Integrity);
         }
         learner.acked = index.max(learner.acked);
         self.advance(fx);
@@ -56,6 +58,7 @@ impl Zab {
     /// the new voters. Earlier entries need only the old voters.
     fn agreed(&self) -> Index {
         let held = |node: NodeId| {
+            // A follower's acks count only after it has durably adopted this leader's history.
             let learner = self.leading().learners.get(&node).filter(|learner| learner.is_synced());
             match node == self.cluster.me {
                 true => self.log.durable(),
@@ -76,29 +79,29 @@ impl Zab {
         }
     }
 
-    /// Commits what a quorum holds, in order.
+    /// Commits the entries that a quorum holds, in order.
     pub(super) fn advance_commit(&mut self, fx: &mut Effects<Self>) {
         let agreed = self.agreed();
         if agreed > self.commit {
-            let regrouped = self.commit_to(agreed, fx);
+            let membership_committed = self.commit_to(agreed, fx);
             for (node, learner) in &self.leading().learners {
                 if learner.is_forwarded() && !learner.observes {
                     fx.send(*node, Message::Commit { index: agreed }, None);
                 }
             }
             self.inform_observers(fx);
-            if regrouped {
+            if membership_committed {
                 return self.activate(fx);
             }
         }
-        self.go_on_with_change(fx);
+        self.continue_change(fx);
     }
 
     /// Sends newly committed transactions to the observers.
     pub(super) fn inform_observers(&mut self, fx: &mut Effects<Self>) {
         let commit = self.commit;
-        let Self { log, standing: Standing::Leading(leading), .. } = self else {
-            panic!("only leaders inform")
+        let Self { log, role: RoleState::Leading(leading), .. } = self else {
+            panic!("inform_observers called on a non-leader")
         };
         for (node, learner) in &mut leading.learners {
             if learner.is_forwarded() && learner.observes {
@@ -115,14 +118,17 @@ impl Zab {
     pub(super) fn on_propose(&mut self, from: NodeId, entry: Entry, fx: &mut Effects<Self>) {
         let (index, epoch) = (entry.mark.index, entry.mark.epoch);
         let following = self.following_mut();
-        if following.phase < Phase::Acknowledged || epoch != following.epoch {
-            return self.breaks(Law::PrimaryOrder);
+        // Proposals follow NEWLEADER in the stream, and belong to the leader's epoch.
+        if following.phase < LearnerPhase::Acknowledged || epoch != following.epoch {
+            return self.record_violation(Law::PrimaryOrder);
         }
         let prev = self.history_end();
+        // The stream is FIFO, so a gap means that the leader broke primary order.
         if index != prev.index.next() {
-            return self.breaks(Law::PrimaryOrder);
+            return self.record_violation(Law::PrimaryOrder);
         }
-        if let Some(token) = self.take_in(vec![entry], fx) {
+        if let Some(token) = self.append_from_leader(vec![entry], fx) {
+            // The leader may commit on this ack, so send it only once the entry is durable.
             fx.send(from, Message::Ack { index }, Some(token));
         }
     }
@@ -130,22 +136,22 @@ impl Zab {
     /// Commits up to `index`. Delivery waits for UPTODATE.
     pub(super) fn on_commit(&mut self, index: Index, fx: &mut Effects<Self>) {
         if index > self.history_end().index {
-            return self.breaks(Law::Integrity);
+            return self.record_violation(Law::Integrity);
         }
-        let regrouped = self.commit_to(index.min(self.log.last().index).max(self.commit), fx);
-        // Who is not a member yet stays: it was invited.
-        if regrouped && !self.group.contains(self.cluster.me) {
-            self.abandon(Then::Rest, fx);
+        let membership_committed = self.commit_to(index.min(self.log.last().index).max(self.commit), fx);
+        // Leave only if a committed change excludes this server. An invited non-member stays until its change commits.
+        if membership_committed && !self.group.contains(self.cluster.me) {
+            self.abandon(NextRole::Rest, fx);
         }
     }
 
     /// Handles committed transactions on an observer.
     pub(super) fn on_inform(&mut self, entries: Vec<Entry>, commit: Index, fx: &mut Effects<Self>) {
         let prev = self.history_end();
-        if self.following_mut().phase < Phase::Acknowledged || !self.follows_on(prev, &entries) {
-            return self.breaks(Law::PrimaryOrder);
+        if self.following_mut().phase < LearnerPhase::Acknowledged || !self.extends_history(prev, &entries) {
+            return self.record_violation(Law::PrimaryOrder);
         }
-        self.take_in(entries, fx);
+        self.append_from_leader(entries, fx);
         self.on_commit(commit, fx);
     }
 }
@@ -153,32 +159,32 @@ impl Zab {
 impl Zab {
     /// Whether this server leads, and a quorum has acknowledged that.
     pub(super) fn serves_as_leader(&self) -> bool {
-        matches!(&self.standing, Standing::Leading(leading) if leading.stage == Stage::Broadcast)
+        matches!(&self.role, RoleState::Leading(leading) if leading.stage == LeaderStage::Broadcast)
     }
 
     /// Whether transactions may be delivered. A learner waits for UPTODATE, when its truncation and adopted history are
     /// durable. So the service never diverges from the journal.
     fn may_deliver(&self) -> bool {
-        match &self.standing {
-            Standing::Leading(leading) => leading.stage == Stage::Broadcast,
-            Standing::Following(following) => following.phase == Phase::Broadcast,
-            Standing::Looking(_) | Standing::Resting => false,
+        match &self.role {
+            RoleState::Leading(leading) => leading.stage == LeaderStage::Broadcast,
+            RoleState::Following(following) => following.phase == LearnerPhase::Broadcast,
+            RoleState::Looking(_) | RoleState::Resting => false,
         }
     }
 
     /// Advances the commit index. Returns whether a pending membership committed.
     pub(super) fn commit_to(&mut self, index: Index, fx: &mut Effects<Self>) -> bool {
-        assert!(index >= self.commit, "a commit index never falls");
-        assert!(index <= self.log.last().index, "only transactions that exist are committed");
-        assert!(!self.is_installing(), "the service's state is being replaced");
+        assert!(index >= self.commit, "the commit index must not decrease");
+        assert!(index <= self.log.last().index, "cannot commit past the end of the log");
+        assert!(!self.is_installing(), "cannot commit while a snapshot is being installed");
         let pending = self.log.pending_membership(self.commit);
         self.commit = index;
-        let regrouped = pending.is_some_and(|pending| pending <= index);
-        if regrouped {
-            self.regroup();
+        let membership_committed = pending.is_some_and(|pending| pending <= index);
+        if membership_committed {
+            self.update_membership();
         }
         self.deliver(fx);
-        regrouped
+        membership_committed
     }
 
     /// Delivers committed transactions in order. A membership waits until it is durable here, so the membership of the

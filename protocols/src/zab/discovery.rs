@@ -6,33 +6,35 @@
 
 use std::collections::BTreeSet;
 
-use contract::{Bug, Effect, Effects, Epoch, NodeId, Token};
+use contract::{Effect, Effects, Epoch, NodeId, Token};
 
-use super::learner::{Learner, Promise, Step};
+use super::learner::{EpochPromise, Learner, LearnerState};
 use super::message::{Message, Vote};
-use super::read::Reads;
+use super::read::ReadQueue;
 use super::record::Record;
-use super::{Following, Law, Leading, Phase, Stage, Standing, Then, Timer, Zab};
+use super::{
+    FollowerState, Law, LeaderStage, LeaderState, LearnerPhase, NextRole, RoleState, Timer, Zab, bugs,
+};
 
 /// The leader's side.
 impl Zab {
     /// Starts to lead after an election or a handover, and waits for learners.
     pub(super) fn lead(&mut self, vote: Vote, fx: &mut Effects<Self>) {
         tracing::info!(target: "zab", "is elected, and begins discovery");
-        assert!(self.group.votes(self.cluster.me), "only voters lead");
-        assert!(!self.is_installing(), "a leader's history stands");
+        assert!(self.group.votes(self.cluster.me), "a non-voter cannot lead");
+        assert!(!self.is_installing(), "cannot lead while a snapshot is being installed");
         let early = std::mem::take(&mut self.early);
         let group = &self.group;
         let learners = early.into_iter().map(|(node, epoch)| (node, Learner::new(epoch, !group.votes(node))));
-        self.standing = Standing::Leading(Leading {
+        self.role = RoleState::Leading(LeaderState {
             vote,
-            stage: Stage::Connecting,
+            stage: LeaderStage::Connecting,
             learners: learners.collect(),
             own: None,
             first: self.log.last().index.next(),
-            reads: Reads::default(),
+            reads: ReadQueue::default(),
             change: None,
-            heirs: BTreeSet::new(),
+            successors: BTreeSet::new(),
             uninvited: 0,
         });
         self.incoming = None;
@@ -43,21 +45,26 @@ impl Zab {
 
     /// Handles a connecting learner.
     pub(super) fn on_cepoch(&mut self, from: NodeId, accepted: Epoch, fx: &mut Effects<Self>) {
-        match &mut self.standing {
-            Standing::Leading(leading) => {
+        match &mut self.role {
+            RoleState::Leading(leading) => {
                 leading.learners.insert(from, Learner::new(accepted, !self.group.votes(from)));
-                // What it asked over an earlier connection it does not wait for any more.
+                // The learner rejected its pending reads when its previous connection ended, so drop them here too.
                 leading.reads.forget(from);
-                if leading.stage > Stage::Connecting {
+                // The epoch is already chosen. Send it to the late learner once the leader's own epoch record is
+                // durable.
+                if leading.stage > LeaderStage::Connecting {
                     let (epoch, own) = (self.accepted, leading.own);
                     return fx.send(from, Message::NewEpoch { epoch }, own);
                 }
                 self.advance(fx);
             }
-            Standing::Looking(_) => drop(self.early.insert(from, accepted)),
-            // The leader itself looks for another one. What it says goes with the connection over which it came.
-            Standing::Following(following) if following.leader == from => self.abandon(Then::Look, fx),
-            Standing::Following(_) | Standing::Resting => fx.disconnect(from),
+            // The sender finished the election first. Remember it in case this server wins.
+            RoleState::Looking(_) => drop(self.early.insert(from, accepted)),
+            // The chosen leader wants to follow this server, so neither leads. Close the connection and drop the
+            // CEPOCH.
+            RoleState::Following(following) if following.leader == from => self.abandon(NextRole::Look, fx),
+            // This server does not lead. Closing the connection sends the learner back to the election.
+            RoleState::Following(_) | RoleState::Resting => fx.disconnect(from),
         }
     }
 
@@ -66,13 +73,14 @@ impl Zab {
         if !self.has_quorum(|_| true) {
             return;
         }
+        // Any two quorums intersect, so this epoch is above that of every leader established so far.
         let known = self.leading().learners.values().map(|learner| learner.accepted);
         let highest = known.fold(self.accepted, Epoch::max);
         self.accepted = highest.next();
         let token = self.save_epochs(fx);
         let epoch = self.accepted;
         let leading = self.leading_mut();
-        leading.stage = Stage::Electing;
+        leading.stage = LeaderStage::Electing;
         leading.own = Some(token);
         for node in leading.learners.keys() {
             fx.send(*node, Message::NewEpoch { epoch }, Some(token));
@@ -81,20 +89,24 @@ impl Zab {
     }
 
     /// A learner accepted the epoch.
-    pub(super) fn on_ack_epoch(&mut self, from: NodeId, promise: Promise, fx: &mut Effects<Self>) {
+    pub(super) fn on_ack_epoch(&mut self, from: NodeId, promise: EpochPromise, fx: &mut Effects<Self>) {
         let votes = self.group.votes(from);
         let own = self.summary();
         let leading = self.leading_mut();
-        let learner = leading.learners.get_mut(&from).expect("it was found where the message entered");
-        if learner.step != Step::Connected || leading.stage == Stage::Connecting {
+        let learner =
+            leading.learners.get_mut(&from).expect("on_message checked that the sender is a learner");
+        // Ignore an ACKEPOCH that does not answer a NEWEPOCH on this connection.
+        if learner.state != LearnerState::Connected || leading.stage == LeaderStage::Connecting {
             return;
         }
-        learner.step = Step::Promised(promise);
-        if leading.stage > Stage::Electing {
+        learner.state = LearnerState::Promised(promise);
+        // A quorum has already fixed the epoch's initial history, so a late learner just adopts it.
+        if leading.stage > LeaderStage::Electing {
             return self.synchronise(from, fx);
         }
+        // A voter with a more recent history may hold commits that this leader lacks, so give up.
         if votes && promise.fresh && self.is_ahead(promise.summary, own) {
-            return self.abandon(Then::Pause, fx);
+            return self.abandon(NextRole::Pause, fx);
         }
         self.advance(fx);
     }
@@ -104,17 +116,20 @@ impl Zab {
         if !self.has_quorum(Learner::promised) {
             return;
         }
-        assert!(self.current < self.accepted, "an epoch begins once");
-        assert!(self.log.last().epoch < self.accepted, "nothing was proposed in an epoch before it begins");
+        assert!(self.current < self.accepted, "synchronisation began twice in one epoch");
+        assert!(
+            self.log.last().epoch < self.accepted,
+            "the log holds an entry of an epoch that has not begun"
+        );
         self.current = self.accepted;
         let token = self.save_epochs(fx);
         let first = self.log.last().index.next();
         let leading = self.leading_mut();
-        leading.stage = Stage::Synchronisation;
+        leading.stage = LeaderStage::Synchronisation;
         leading.own = Some(token);
         leading.first = first;
         let promised =
-            leading.learners.iter().filter(|(_, learner)| matches!(learner.step, Step::Promised(_)));
+            leading.learners.iter().filter(|(_, learner)| matches!(learner.state, LearnerState::Promised(_)));
         for node in promised.map(|(node, _)| *node).collect::<Vec<_>>() {
             self.synchronise(node, fx);
         }
@@ -126,22 +141,22 @@ impl Zab {
 impl Zab {
     pub(super) fn follow(&mut self, vote: Vote, fx: &mut Effects<Self>) {
         let leader = vote.leader;
-        assert!(leader != self.cluster.me, "nobody follows themselves");
-        assert!(!self.is_installing(), "what a learner tells of its history stands");
-        // Whoever took this server for the leader was wrong.
+        assert!(leader != self.cluster.me, "a server cannot follow itself");
+        assert!(!self.is_installing(), "cannot start following while a snapshot is being installed");
+        // Disconnect the learners that expected this server to lead, so that they return to the election.
         for (peer, _) in std::mem::take(&mut self.early) {
             if peer != leader {
                 fx.disconnect(peer);
             }
         }
-        self.standing = Standing::Following(Following {
+        self.role = RoleState::Following(FollowerState {
             leader,
             vote,
-            phase: Phase::Discovery,
+            phase: LearnerPhase::Discovery,
             epoch: Epoch::ZERO,
             syncs: Default::default(),
             last_sync: 0,
-            unlogged: Vec::new(),
+            unlogged: Default::default(),
         });
         fx.send(leader, Message::CEpoch { accepted: self.accepted }, None);
         self.arm_init_limit(fx);
@@ -150,16 +165,18 @@ impl Zab {
     /// Handles the leader's proposed epoch. An epoch below `acceptedEpoch` is always refused. Accepting the same epoch
     /// again is not a promise, because the first may have gone to another leader that found no quorum.
     pub(super) fn on_new_epoch(&mut self, from: NodeId, epoch: Epoch, fx: &mut Effects<Self>) {
-        let planted = self.cluster.bugs.has(Bug::LowerEpochAccepted);
-        if epoch < self.accepted && !planted {
-            return self.abandon(Then::Pause, fx);
+        // This server promised to follow no leader below `acceptedEpoch`.
+        let is_stale = epoch < self.accepted;
+        if bugs::is_stale_epoch(self, is_stale) {
+            return self.abandon(NextRole::Pause, fx);
         }
         let following = self.following_mut();
-        if following.phase != Phase::Discovery {
-            return self.breaks(Law::EpochUniqueness);
+        if following.phase != LearnerPhase::Discovery {
+            return self.record_violation(Law::EpochUniqueness);
         }
-        (following.phase, following.epoch) = (Phase::Synchronisation, epoch);
+        (following.phase, following.epoch) = (LearnerPhase::Synchronisation, epoch);
         let fresh = epoch != self.accepted;
+        // A new promise must be durable before ACKEPOCH leaves, or a restart could break it.
         let after = fresh.then(|| {
             self.accepted = epoch;
             self.save_epochs(fx)
@@ -172,7 +189,7 @@ impl Zab {
 
 impl Zab {
     pub(super) fn save_epochs(&self, fx: &mut Effects<Self>) -> Token {
-        assert!(self.accepted >= self.current, "an epoch is accepted before its history is");
+        assert!(self.accepted >= self.current, "currentEpoch is above acceptedEpoch");
         fx.persist(vec![Record::Epochs { accepted: self.accepted, current: self.current }])
     }
 
@@ -190,13 +207,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_comes_over_a_connection_that_is_given_up_goes_with_it() {
+    fn cepoch_from_chosen_leader_restarts_election() {
         let mut fx = Effects::default();
         let durable = Recovered { records: Vec::new(), applied: Mark::ZERO };
         let mut zab = Zab::start(&Cluster::new(NodeId(3), 3, Default::default()), durable, &mut fx);
-        zab.abandon(Then::Follow(NodeId(1)), &mut fx);
+        zab.abandon(NextRole::Follow(NodeId(1)), &mut fx);
         zab.on_message(NodeId(1), Message::CEpoch { accepted: Epoch(1) }, &mut fx);
-        assert!(matches!(zab.standing, Standing::Looking(_)), "neither follows the other");
-        assert!(zab.early.is_empty(), "it will come over another connection, if it comes");
+        assert!(matches!(zab.role, RoleState::Looking(_)), "the server should return to the election");
+        assert!(zab.early.is_empty(), "a CEPOCH from a closed connection should be dropped");
     }
 }

@@ -25,16 +25,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use contract::{Bug, Effect, Effects, Mark, NodeId};
+use contract::{Effect, Effects, Mark, NodeId};
 
 use super::message::{Message, PeerState, Summary, Vote};
-use super::{Phase, Stage, Standing, Then, Timer, Zab};
+use super::{LeaderStage, LearnerPhase, NextRole, RoleState, Timer, Zab, bugs};
 
 /// The election state of a looking server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Looking {
-    mode: Mode,
-    /// Its own vote.
+pub(super) struct ElectionState {
+    mode: ElectionMode,
+    /// This server's vote.
     vote: Vote,
     /// The votes of this round, its own among them (ZooKeeper's received set).
     votes: BTreeMap<NodeId, Vote>,
@@ -51,21 +51,21 @@ pub(super) struct Looking {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Mode {
-    /// It waits before it begins.
+enum ElectionMode {
+    /// The server waits before it starts to vote.
     Pausing,
     Voting,
-    /// A quorum shares its vote.
+    /// A quorum shares this server's vote.
     Finalizing,
 }
 
-impl Looking {
+impl ElectionState {
     pub(super) fn votes_now(&self) -> bool {
-        self.mode != Mode::Pausing
+        self.mode != ElectionMode::Pausing
     }
 
     /// The connection to a peer broke.
-    pub(super) fn is_cut_off(&mut self, peer: NodeId) {
+    pub(super) fn on_disconnect(&mut self, peer: NodeId) {
         self.cut_off.insert(peer);
     }
 }
@@ -78,10 +78,7 @@ impl Zab {
 
     /// Whether a history is more recent than another: epochs first.
     pub(super) fn is_ahead(&self, one: Summary, other: Summary) -> bool {
-        if self.cluster.bugs.has(Bug::ElectionIgnoresEpoch) {
-            return one.last.index > other.last.index;
-        }
-        one > other
+        bugs::is_ahead(self, one > other, one, other)
     }
 
     fn outranks(&self, one: Vote, other: Vote) -> bool {
@@ -92,17 +89,14 @@ impl Zab {
     /// Begins a round of elections.
     pub(super) fn look(&mut self, fx: &mut Effects<Self>) {
         tracing::debug!(target: "zab", "looks for a leader");
-        assert!(
-            !self.is_installing(),
-            "a server whose history is being replaced does not stand for election"
-        );
+        assert!(!self.is_installing(), "cannot start an election while a snapshot is being installed");
         self.round += 1;
         let me = self.cluster.me;
         let vote = Vote { summary: self.summary(), leader: me };
         let votes = self.group.votes(me).then_some((me, vote)).into_iter().collect();
         let interval = self.cluster.options.notification_interval;
-        self.standing = Standing::Looking(Looking {
-            mode: Mode::Voting,
+        self.role = RoleState::Looking(ElectionState {
+            mode: ElectionMode::Voting,
             vote,
             votes,
             settled: BTreeMap::new(),
@@ -116,12 +110,12 @@ impl Zab {
         self.count_votes(fx);
     }
 
-    /// Waits before it looks, so that a server that cannot follow anybody does not keep the others busy.
+    /// Waits before the next election, so that a server that keeps failing to follow does not keep the others busy.
     pub(super) fn pause(&mut self, fx: &mut Effects<Self>) {
         let vote = Vote { summary: self.summary(), leader: self.cluster.me };
         let tick = self.cluster.options.tick_time;
-        self.standing = Standing::Looking(Looking {
-            mode: Mode::Pausing,
+        self.role = RoleState::Looking(ElectionState {
+            mode: ElectionMode::Pausing,
             vote,
             votes: BTreeMap::new(),
             settled: BTreeMap::new(),
@@ -139,20 +133,20 @@ impl Zab {
 
     /// The notification that carries this server's vote.
     fn notification(&self) -> Option<Message> {
-        let (vote, state) = match &self.standing {
-            Standing::Looking(looking) if self.group.votes(self.cluster.me) => {
+        let (vote, state) = match &self.role {
+            RoleState::Looking(looking) if self.group.votes(self.cluster.me) => {
                 (looking.vote, PeerState::Looking)
             }
-            Standing::Looking(looking) => (looking.vote, PeerState::Asking),
-            Standing::Following(following) => (following.vote, PeerState::Following),
-            Standing::Leading(leading) => (leading.vote, PeerState::Leading),
-            Standing::Resting => return None,
+            RoleState::Looking(looking) => (looking.vote, PeerState::Asking),
+            RoleState::Following(following) => (following.vote, PeerState::Following),
+            RoleState::Leading(leading) => (leading.vote, PeerState::Leading),
+            RoleState::Resting => return None,
         };
         Some(Message::Notification { round: self.round, vote, state })
     }
 
     fn notify_all(&self, fx: &mut Effects<Self>) {
-        let notification = self.notification().expect("who looks has a vote");
+        let notification = self.notification().expect("a looking server has a vote");
         for voter in self.voters() {
             fx.send(voter, notification.clone(), None);
         }
@@ -166,10 +160,12 @@ impl Zab {
         state: PeerState,
         fx: &mut Effects<Self>,
     ) {
-        let Standing::Looking(looking) = &mut self.standing else {
-            if state == PeerState::Looking && self.would_rather(vote) {
+        let RoleState::Looking(looking) = &mut self.role else {
+            // This server has chosen a leader, but may switch to a better one until the epoch starts.
+            if state == PeerState::Looking && self.prefers(vote) {
                 return self.agree(from, round, vote, fx);
             }
+            // Answer only servers that are looking. Two settled servers would answer each other for ever.
             if matches!(state, PeerState::Looking | PeerState::Asking) {
                 match self.notification() {
                     Some(notification) => fx.send(from, notification, None),
@@ -182,27 +178,30 @@ impl Zab {
             return;
         }
         looking.heard.insert(from);
-        // Two servers that repeat their votes at the same moments could each break, every time, the connection over
-        // which the other one's is coming. Who comes back is told again.
+        // Resend the vote to a peer that has reconnected. Otherwise two servers whose timers fire together could keep
+        // closing the connection that carries the other's vote.
         if looking.cut_off.remove(&from) && state == PeerState::Looking && round == self.round {
-            let notification = self.notification().expect("who looks has a vote");
+            let notification = self.notification().expect("a looking server has a vote");
             fx.send(from, notification, None);
         }
-        let Standing::Looking(looking) = &mut self.standing else { unreachable!("it looks") };
+        let RoleState::Looking(looking) = &mut self.role else {
+            unreachable!("the server is still in the election")
+        };
         match state {
-            // It hears of a leader as soon as there is one.
+            // A non-voter has no vote to count. It learns the leader by asking again after the election.
             PeerState::Asking => return,
             PeerState::Looking if !self.group.votes(self.cluster.me) => {
                 return self.answer_without_vote(from, round, vote, state, fx);
             }
-            // It may vote in a group that this server does not know of.
+            // The sender may be a voter in a membership that this server has not seen yet.
             PeerState::Looking if !self.group.votes(from) => {
-                let standing = looking.vote;
-                if self.outranks(vote, standing) {
+                let own = looking.vote;
+                if self.outranks(vote, own) {
                     self.agree(from, round, vote, fx);
                 }
                 return;
             }
+            // The sender agrees to the vote but will not connect by itself, so the winner must invite it.
             PeerState::Resting => {
                 looking.settled.remove(&from);
                 if round == self.round && self.group.votes(from) {
@@ -210,17 +209,18 @@ impl Zab {
                     looking.resting.insert(from);
                 }
             }
-            // It missed the beginning of this round.
+            // The sender is in an older round. Ignore its vote and send it the current one.
             PeerState::Looking if round < self.round => {
-                let notification = self.notification().expect("who looks has a vote");
+                let notification = self.notification().expect("a looking server has a vote");
                 return fx.send(from, notification, None);
             }
             PeerState::Looking => {
                 looking.settled.remove(&from);
                 self.join_round(round, vote, fx);
-                let Standing::Looking(looking) = &mut self.standing else { return };
+                let RoleState::Looking(looking) = &mut self.role else { return };
                 looking.votes.insert(from, vote);
             }
+            // The sender already has a leader. Join that leader once a quorum confirms it, without a new election.
             PeerState::Following | PeerState::Leading => {
                 looking.settled.insert(from, (vote.leader, state == PeerState::Leading));
                 if round == self.round && self.group.votes(from) {
@@ -236,19 +236,19 @@ impl Zab {
     }
 
     /// Whether `vote` outranks this server's chosen leader, possibly itself, whose epoch has not started yet.
-    fn would_rather(&self, vote: Vote) -> bool {
-        match &self.standing {
-            Standing::Following(following) if following.phase == Phase::Discovery => {
+    fn prefers(&self, vote: Vote) -> bool {
+        match &self.role {
+            RoleState::Following(following) if following.phase == LearnerPhase::Discovery => {
                 self.outranks(vote, following.vote)
             }
-            Standing::Leading(leading) if leading.stage < Stage::Synchronisation => {
+            RoleState::Leading(leading) if leading.stage < LeaderStage::Synchronisation => {
                 self.outranks(vote, leading.vote)
             }
             _ => false,
         }
     }
 
-    /// Agrees to another server's vote, without one of its own.
+    /// Agrees to another server's vote, without becoming a candidate.
     fn agree(&self, to: NodeId, round: u64, vote: Vote, fx: &mut Effects<Self>) {
         fx.send(to, Message::Notification { round, vote, state: PeerState::Resting }, None);
     }
@@ -261,6 +261,7 @@ impl Zab {
         state: PeerState,
         fx: &mut Effects<Self>,
     ) {
+        // The history is being replaced, so this server cannot compare it with the candidate's.
         if self.is_installing() {
             return;
         }
@@ -272,36 +273,40 @@ impl Zab {
 
     /// Handles a non-voter's commit mark. If it commits a pending membership, the election restarts.
     pub(super) fn on_known(&mut self, from: NodeId, commit: Mark, fx: &mut Effects<Self>) {
-        let Standing::Looking(looking) = &mut self.standing else { return };
+        let RoleState::Looking(looking) = &mut self.role else { return };
         looking.heard.insert(from);
-        let is_news = commit.index > self.commit && self.log.holds(commit) && !self.is_installing();
-        if is_news && self.commit_to(commit.index, fx) {
-            self.abandon(Then::Look, fx);
+        let is_newer = commit.index > self.commit && self.log.holds(commit) && !self.is_installing();
+        if is_newer && self.commit_to(commit.index, fx) {
+            self.abandon(NextRole::Look, fx);
         }
     }
 
     /// Handles a vote of this round or a later one. Adopts the better vote and announces any change.
     fn join_round(&mut self, round: u64, vote: Vote, fx: &mut Effects<Self>) {
         let me = self.cluster.me;
-        assert!(self.group.votes(me), "an observer is no candidate");
+        assert!(self.group.votes(me), "a non-voter cannot be a candidate");
         let own = Vote { summary: self.summary(), leader: me };
-        let Standing::Looking(looking) = &self.standing else { panic!("only who looks votes") };
+        let RoleState::Looking(looking) = &self.role else { panic!("join_round called outside an election") };
         let later = round > self.round;
-        let standing = if later { own } else { looking.vote };
-        let better = if self.outranks(vote, standing) { vote } else { standing };
-        if !later && better == standing {
+        // A later round discards the vote so far, so compare with this server's own history.
+        let current = if later { own } else { looking.vote };
+        let better = if self.outranks(vote, current) { vote } else { current };
+        if !later && better == current {
             return;
         }
         self.round = round;
-        let Standing::Looking(looking) = &mut self.standing else { panic!("only who looks votes") };
+        let RoleState::Looking(looking) = &mut self.role else {
+            panic!("join_round called outside an election")
+        };
         looking.vote = better;
         if later {
             looking.votes.clear();
             looking.resting.clear();
         }
         looking.votes.insert(me, better);
-        if looking.mode == Mode::Finalizing {
-            looking.mode = Mode::Voting;
+        // The quorum agreed on the previous vote, so the new vote must gather its own.
+        if looking.mode == ElectionMode::Finalizing {
+            looking.mode = ElectionMode::Voting;
             fx.push(Effect::CancelTimer(Timer::Finalize));
         }
         self.notify_all(fx);
@@ -310,7 +315,7 @@ impl Zab {
     /// Whether the settled servers confirm the leader in `vote`. It must lead or be this server, and a quorum must
     /// follow it or have voted for it in this round.
     fn is_settled_on(&self, vote: Vote, round: u64) -> bool {
-        let Standing::Looking(looking) = &self.standing else { return false };
+        let RoleState::Looking(looking) = &self.role else { return false };
         let (me, leader) = (self.cluster.me, vote.leader);
         let leads = looking.settled.get(&leader).is_some_and(|(_, leads)| *leads);
         let follow = |node| looking.settled.get(&node).is_some_and(|(whom, _)| *whom == leader);
@@ -322,9 +327,9 @@ impl Zab {
 
     /// Whether a quorum shares this server's vote.
     fn is_shared(&self) -> bool {
-        let Standing::Looking(looking) = &self.standing else { return false };
-        let leads_itself = looking.vote.leader != self.cluster.me || self.group.votes(self.cluster.me);
-        leads_itself && self.group.is_quorum(|node| looking.votes.get(&node) == Some(&looking.vote))
+        let RoleState::Looking(looking) = &self.role else { return false };
+        let is_eligible = looking.vote.leader != self.cluster.me || self.group.votes(self.cluster.me);
+        is_eligible && self.group.is_quorum(|node| looking.votes.get(&node) == Some(&looking.vote))
     }
 
     /// Finalises a unanimous vote at once, and a quorum's vote after a wait.
@@ -332,14 +337,15 @@ impl Zab {
         if !self.is_shared() {
             return;
         }
-        let Standing::Looking(looking) = &mut self.standing else { return };
+        let RoleState::Looking(looking) = &mut self.role else { return };
         let vote = looking.vote;
         let mut voters = self.group.voters.iter().chain(&self.group.outgoing);
+        // Every voter agrees, so there is no better vote to wait for.
         if voters.all(|voter| looking.votes.get(voter) == Some(&vote)) {
             return self.conclude(vote, fx);
         }
-        if looking.mode == Mode::Voting {
-            looking.mode = Mode::Finalizing;
+        if looking.mode == ElectionMode::Voting {
+            looking.mode = ElectionMode::Finalizing;
             let wait = self.cluster.options.finalize_wait;
             fx.push(Effect::SetTimer { timer: Timer::Finalize, within: wait..=wait });
         }
@@ -347,19 +353,21 @@ impl Zab {
 
     pub(super) fn on_finalize_timer(&mut self, fx: &mut Effects<Self>) {
         let shared = self.is_shared();
-        let Standing::Looking(looking) = &mut self.standing else { return };
+        let RoleState::Looking(looking) = &mut self.role else { return };
         if shared {
             let vote = looking.vote;
             return self.conclude(vote, fx);
         }
-        looking.mode = Mode::Voting;
+        looking.mode = ElectionMode::Voting;
     }
 
     fn conclude(&mut self, vote: Vote, fx: &mut Effects<Self>) {
         fx.push(Effect::CancelTimer(Timer::Notify));
         fx.push(Effect::CancelTimer(Timer::Finalize));
         if vote.leader == self.cluster.me {
-            let Standing::Looking(looking) = &mut self.standing else { panic!("only who looks concludes") };
+            let RoleState::Looking(looking) = &mut self.role else {
+                panic!("conclude called outside an election")
+            };
             let resting = std::mem::take(&mut looking.resting);
             self.lead(vote, fx);
             for node in resting {
@@ -372,16 +380,16 @@ impl Zab {
 
     /// Repeats the vote. Reopens silent streams, which may still be stalled by data lost in a healed partition.
     pub(super) fn on_notify_timer(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Looking(looking) = &mut self.standing else { return };
+        let RoleState::Looking(looking) = &mut self.role else { return };
         if !looking.votes_now() {
-            return self.begin(Then::Look, fx);
+            return self.begin(NextRole::Look, fx);
         }
         let longest = self.cluster.options.max_notification_interval;
         looking.interval = (2 * looking.interval).min(longest);
         let interval = looking.interval;
         let heard = std::mem::take(&mut looking.heard);
         fx.push(Effect::SetTimer { timer: Timer::Notify, within: interval..=interval });
-        // Whoever came to follow was heard.
+        // A voter that has already connected as a learner is alive, so keep its stream.
         let silent = |voter: &NodeId| !heard.contains(voter) && !self.early.contains_key(voter);
         for voter in self.voters().filter(silent) {
             fx.disconnect(voter);

@@ -1,8 +1,8 @@
-//! The laws that a replica checks against other replicas' messages.
+//! The invariants that a replica checks against other replicas' messages.
 
 use std::fmt;
 
-/// A law that holds while every replica follows the protocol and every disk keeps its durable writes.
+/// An invariant that holds while every replica follows the protocol and every disk keeps its durable writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Law {
     /// At most one leader is acknowledged in an epoch.
@@ -16,7 +16,7 @@ pub enum Law {
 }
 
 impl Law {
-    /// The law's name.
+    /// The invariant's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::EpochUniqueness => "epoch uniqueness",

@@ -1,6 +1,6 @@
 //! A leader's state for one learner, which is a follower or an observer.
 //!
-//! A learner goes through the protocol's steps once per connection. Once the leader has sent it the history, it also
+//! A learner goes through the protocol's phases once per connection. Once the leader has sent it the history, it also
 //! sends every proposal (to an observer, every commit), without waiting for an acknowledgement. The stream is ordered,
 //! so there is no gap.
 
@@ -12,7 +12,7 @@ use super::message::Summary;
 pub(super) struct Learner {
     /// Its `acceptedEpoch` when it connected.
     pub(super) accepted: Epoch,
-    pub(super) step: Step,
+    pub(super) state: LearnerState,
     /// Whether it is an observer, which receives only committed transactions.
     pub(super) observes: bool,
     /// The last index sent to it.
@@ -26,13 +26,13 @@ pub(super) struct Learner {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Step {
+pub(super) enum LearnerState {
     /// It connected and reported its `acceptedEpoch`.
     Connected,
     /// It accepted the leader's epoch.
-    Promised(Promise),
+    Promised(EpochPromise),
     /// It needs compacted entries, and is receiving a snapshot.
-    Receiving(Transfer),
+    Receiving(SnapshotTransfer),
     /// It was sent the history up to this mark, followed by NEWLEADER.
     Synchronising(Mark),
     /// It acknowledged NEWLEADER.
@@ -41,7 +41,7 @@ pub(super) enum Step {
 
 /// A learner's answer to the proposed epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Promise {
+pub(super) struct EpochPromise {
     pub(super) summary: Summary,
     /// Whether the epoch was new to the learner. Only then does the promise count.
     pub(super) fresh: bool,
@@ -50,7 +50,7 @@ pub(super) struct Promise {
 
 /// A snapshot being sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Transfer {
+pub(super) struct SnapshotTransfer {
     /// The snapshot, or `None` until its first part is read.
     pub(super) snapshot: Option<Mark>,
     /// The offset of the part being read.
@@ -63,7 +63,7 @@ impl Learner {
     pub(super) fn new(accepted: Epoch, observes: bool) -> Self {
         Self {
             accepted,
-            step: Step::Connected,
+            state: LearnerState::Connected,
             observes,
             sent: Index::ZERO,
             acked: Index::ZERO,
@@ -74,15 +74,15 @@ impl Learner {
 
     /// Whether it has been sent the whole history, and so receives new transactions.
     pub(super) fn is_forwarded(&self) -> bool {
-        matches!(self.step, Step::Synchronising(_) | Step::Synced)
+        matches!(self.state, LearnerState::Synchronising(_) | LearnerState::Synced)
     }
 
     pub(super) fn is_synced(&self) -> bool {
-        self.step == Step::Synced
+        self.state == LearnerState::Synced
     }
 
     /// Whether it made a promise that counts.
     pub(super) fn promised(&self) -> bool {
-        matches!(self.step, Step::Promised(Promise { fresh: true, .. }))
+        matches!(self.state, LearnerState::Promised(EpochPromise { fresh: true, .. }))
     }
 }

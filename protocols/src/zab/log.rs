@@ -52,21 +52,21 @@ impl Log {
         self.entries.iter()
     }
 
-    fn place(&self, index: Index) -> Option<usize> {
-        index.0.checked_sub(self.start.index.0 + 1).map(|place| place as usize)
+    fn position(&self, index: Index) -> Option<usize> {
+        index.0.checked_sub(self.start.index.0 + 1).map(|position| position as usize)
     }
 
     /// The epoch at an index, or `None` before the start or after the last entry.
     fn epoch_at(&self, index: Index) -> Option<Epoch> {
-        match self.place(index) {
-            Some(place) => self.entries.get(place).map(|entry| entry.mark.epoch),
+        match self.position(index) {
+            Some(position) => self.entries.get(position).map(|entry| entry.mark.epoch),
             None => (index == self.start.index).then_some(self.start.epoch),
         }
     }
 
     /// The mark at an index that the log holds.
     pub(super) fn mark_at(&self, index: Index) -> Mark {
-        let epoch = self.epoch_at(index).expect("the log holds the index");
+        let epoch = self.epoch_at(index).expect("the index should be within the log");
         Mark { epoch, index }
     }
 
@@ -83,20 +83,20 @@ impl Log {
         }
         let below = self.entries.partition_point(|entry| entry.mark.epoch <= last.epoch);
         let agreed = below.min((last.index.0 - self.start.index.0) as usize);
-        Some(agreed.checked_sub(1).map_or(self.start, |place| self.entries[place].mark))
+        Some(agreed.checked_sub(1).map_or(self.start, |position| self.entries[position].mark))
     }
 
     /// The entries after `after` up to `to`.
     pub(super) fn between(&self, after: Index, to: Index) -> Vec<Entry> {
-        assert!(after >= self.start.index, "what left the log is not there: {after} is before its start");
-        assert!(after <= to && to <= self.last().index, "the log holds what is asked for");
-        let place = |index: Index| (index.0 - self.start.index.0) as usize;
-        self.entries.range(place(after)..place(to)).cloned().collect()
+        assert!(after >= self.start.index, "index {after} is before the start of the log");
+        assert!(after <= to && to <= self.last().index, "the range is reversed or ends past the log");
+        let position = |index: Index| (index.0 - self.start.index.0) as usize;
+        self.entries.range(position(after)..position(to)).cloned().collect()
     }
 
     fn add(&mut self, entry: Entry) {
-        assert_eq!(entry.mark.index, self.last().index.next(), "a log has no gaps");
-        assert!(entry.mark.epoch >= self.last().epoch, "epochs never fall along a log");
+        assert_eq!(entry.mark.index, self.last().index.next(), "log indices must be consecutive");
+        assert!(entry.mark.epoch >= self.last().epoch, "epochs must not decrease along the log");
         if let Payload::Membership(membership) = &entry.payload {
             self.memberships.push((entry.mark.index, membership.clone()));
         }
@@ -110,7 +110,7 @@ impl Log {
         match self.writes.back_mut() {
             Some((last, covers)) if *last == token => *covers = index,
             back => {
-                assert!(back.is_none_or(|(last, _)| *last < token), "writes are issued in order");
+                assert!(back.is_none_or(|(last, _)| *last < token), "write tokens must increase");
                 self.writes.push_back((token, index));
             }
         }
@@ -118,10 +118,11 @@ impl Log {
 
     /// Removes the entries after `last`.
     pub(super) fn truncate(&mut self, last: Index) {
-        assert!(last >= self.start.index, "what left the log is committed and cannot be cut off");
-        assert!(last < self.last().index, "a truncation removes something");
+        assert!(last >= self.start.index, "cannot truncate before the start of the log");
+        assert!(last < self.last().index, "a truncation must remove at least one entry");
         self.entries.truncate((last.0 - self.start.index.0) as usize);
         self.durable = self.durable.min(last);
+        // A write in flight must not count as durability for the entries that replace the truncated ones.
         for (_, covers) in &mut self.writes {
             *covers = last.min(*covers);
         }
@@ -136,13 +137,13 @@ impl Log {
             self.durable = self.durable.max(covers);
             self.writes.pop_front();
         }
-        assert!(self.durable <= self.last().index, "only entries that exist are durable");
+        assert!(self.durable <= self.last().index, "the durable index is past the end of the log");
     }
 
     /// Drops the entries up to `mark`, which the service durably includes.
     pub(super) fn compact(&mut self, mark: Mark) {
-        assert!(mark.index > self.start.index, "a compaction removes something");
-        assert!(self.holds(mark), "a log is compacted at an entry that it holds");
+        assert!(mark.index > self.start.index, "a compaction must remove at least one entry");
+        assert!(self.holds(mark), "the compaction mark is not in the log");
         let membership = self.membership_at(mark.index).clone();
         self.entries.drain(..(mark.index.0 - self.start.index.0) as usize);
         self.memberships.retain(|(index, _)| *index > mark.index);
@@ -153,7 +154,7 @@ impl Log {
 
     /// Empties the log after installing a snapshot up to `mark`.
     pub(super) fn reset(&mut self, mark: Mark, membership: Membership) {
-        assert!(mark.index > self.start.index, "a snapshot only ever moves the log forward");
+        assert!(mark.index > self.start.index, "a snapshot must be past the start of the log");
         self.entries.clear();
         self.writes.clear();
         self.memberships = vec![(mark.index, membership)];
@@ -164,7 +165,7 @@ impl Log {
     /// The membership as of an index at or after the log's start.
     pub(super) fn membership_at(&self, index: Index) -> &Membership {
         let known = self.memberships.iter().rfind(|(from, _)| *from <= index);
-        &known.expect("one holds as of the start").1
+        &known.expect("the log has a membership for its start index").1
     }
 
     /// The entry with a membership that is not known to be committed, if there is one.
@@ -210,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_entry_is_not_durable_by_its_predecessors_write() {
+    fn truncated_write_does_not_make_replacement_durable() {
         let mut log = log(&[1, 1]);
         log.append(entry(3, 1), Token(1));
         log.append(entry(4, 1), Token(2));
@@ -220,7 +221,7 @@ mod tests {
         assert_eq!(
             log.durable(),
             Index(2),
-            "the writes of what was cut off tell nothing of what replaced it"
+            "writes of truncated entries must not make their replacements durable"
         );
         log.on_durable(Token(3));
         assert_eq!(log.durable(), Index(3));
@@ -232,9 +233,9 @@ mod tests {
         let agreement = |index, epoch| log.agreement(Mark { epoch: Epoch(epoch), index: Index(index) });
         let at = |index| Some(log.mark_at(Index(index)));
         assert_eq!(agreement(5, 5), at(5), "the same history: an empty DIFF");
-        assert_eq!(agreement(9, 5), at(5), "a longer one of the same epoch: TRUNC");
-        assert_eq!(agreement(4, 4), at(4), "an epoch that is not here, behind all that is");
-        assert_eq!(agreement(4, 2), at(2), "all of epoch 3 stands behind an epoch 2 that is not here");
+        assert_eq!(agreement(9, 5), at(5), "a longer history of the same epoch: TRUNC");
+        assert_eq!(agreement(4, 4), at(4), "unknown epoch 4: the histories agree up to the end of epoch 3");
+        assert_eq!(agreement(4, 2), at(2), "unknown epoch 2: the histories agree up to the end of epoch 1");
         assert_eq!(agreement(1, 1), at(1), "a prefix: DIFF");
         assert_eq!(agreement(0, 0), Some(Mark::ZERO));
     }
@@ -249,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_membership_is_pending_until_it_is_committed_and_gone_when_it_is_cut_off() {
+    fn pending_membership_ends_on_commit_or_truncation() {
         let mut log = log(&[1]);
         let change = Entry { payload: Payload::Membership(nodes(&[2, 3, 4])), ..entry(2, 1) };
         log.append(change, Token(1));
@@ -261,7 +262,11 @@ mod tests {
         assert_eq!(log.volatile_membership(Index(1)), None);
         let mut compacted = log.clone();
         compacted.compact(log.mark_at(Index(2)));
-        assert_eq!(compacted.group(Index(2)), nodes(&[2, 3, 4]), "it outlives its entry");
+        assert_eq!(
+            compacted.group(Index(2)),
+            nodes(&[2, 3, 4]),
+            "the membership should survive compaction of its entry"
+        );
         log.truncate(Index(1));
         assert_eq!(log.group(Index(1)), nodes(&[1, 2, 3]));
     }

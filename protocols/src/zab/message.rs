@@ -14,7 +14,7 @@ pub struct Summary {
     pub last: Mark,
 }
 
-/// A vote: a server, and what the voter knows of its history.
+/// A vote: a candidate, and the voter's knowledge of the candidate's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Vote {
     /// Its history.

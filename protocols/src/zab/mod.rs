@@ -8,7 +8,7 @@
 //!
 //! A leader turns commands into *transactions* and broadcasts them. A *zxid* identifies a transaction by the leader's
 //! *epoch* and a counter within it. A server's transactions are its *history*. Unlike in Paxos, a new leader does not
-//! recover earlier proposals one by one. A quorum adopts its whole history in one step, and then it broadcasts. So each
+//! recover earlier proposals one by one. A quorum adopts its whole history at once, and then it broadcasts. So each
 //! epoch's transactions follow all earlier commits, in the order that its leader proposed them. A primary may therefore
 //! propose dependent changes without waiting (§2, *primary order*).
 //!
@@ -28,7 +28,7 @@
 //!
 //! There are also linearizable reads (`read.rs`), membership and leader changes (`reconfiguration.rs`), and observers,
 //! which receive committed transactions and do not vote. Followers and observers together are *learners*. Reading
-//! order: `message.rs`, then the phases.
+//! order: `message.rs`, then the phases. Calls to `bugs::` are planted bugs, which a reader can skip.
 //!
 //! # Streams
 //!
@@ -70,8 +70,8 @@
 //!   the membership of the service's state is always known.
 //! - During a snapshot installation, the history does not change and the server takes no part in elections.
 //!
-//! These are asserted. Laws that depend on *other* replicas following the protocol are not. A message that breaks one
-//! is dropped, and [`Zab::broken_law`] reports it.
+//! These are asserted. Invariants that depend on *other* replicas following the protocol ([`Law`]) are not. A message
+//! that breaks one is dropped, and [`Zab::broken_law`] reports it.
 //!
 //! # Deviations from ZooKeeper and the papers
 //!
@@ -83,7 +83,7 @@
 //! - A server that has not yet heard from its chosen leader, or that leads no learner yet, agrees to a vote for a more
 //!   recent history and accepts invitations. ZooKeeper's servers wait for `initLimit`.
 //! - A server that fails to follow the elected leader waits one to two ticks before it looks again. `init-limit`
-//!   applies to each step of a recovery, not to the whole. A learner that receives a snapshot is kept as long as it
+//!   applies to each stage of a recovery, not to the whole. A learner that receives a snapshot is kept as long as it
 //!   answers pings.
 //! - Acknowledgements and commits are cumulative. A leader sends even its uncommitted transactions before NEWLEADER.
 //!   ZooKeeper sends those afterwards, as proposals.
@@ -104,6 +104,7 @@
 //! - There are no sessions, ACLs, weights or groups of servers.
 
 mod broadcast;
+mod bugs;
 mod discovery;
 mod election;
 mod law;
@@ -114,8 +115,8 @@ mod options;
 mod read;
 mod reconfiguration;
 mod record;
+mod role;
 mod snapshot;
-mod standing;
 mod synchronisation;
 
 use std::collections::BTreeMap;
@@ -133,8 +134,8 @@ pub use record::Record;
 
 use learner::Learner;
 use log::Log;
-use snapshot::Incoming;
-use standing::{Following, Leading, Phase, Stage, Standing, Then};
+use role::{FollowerState, LeaderStage, LeaderState, LearnerPhase, NextRole, RoleState};
+use snapshot::IncomingSnapshot;
 
 /// A replica's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -155,7 +156,7 @@ pub struct Zab {
     cluster: Arc<Cluster<Options>>,
     /// `acceptedEpoch`: no leader of an older epoch is followed.
     accepted: Epoch,
-    /// `currentEpoch`: the epoch whose leader's history this is.
+    /// `currentEpoch`: the epoch of the last leader whose history this server adopted.
     current: Epoch,
     log: Log,
     /// The last index known to be committed.
@@ -166,14 +167,14 @@ pub struct Zab {
     durable: Mark,
     /// The current membership. During a change it includes the outgoing voters.
     group: Membership,
-    /// The logical clock: the round of elections.
+    /// The election round (ZooKeeper's logical clock).
     round: u64,
-    standing: Standing,
+    role: RoleState,
     /// Learners that connected before this server knew that it leads.
     early: BTreeMap<NodeId, Epoch>,
     /// A snapshot that is being received.
-    incoming: Option<Incoming>,
-    /// The journal refused a write: nothing can be promised any more.
+    incoming: Option<IncomingSnapshot>,
+    /// A journal write failed, so the server must make no more promises.
     failed: bool,
     broken: Option<Law>,
 }
@@ -187,9 +188,9 @@ impl Replica for Zab {
     type Record = Record;
 
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, fx: &mut Effects<Self>) -> Self {
-        assert_eq!(cluster.options.check(), Ok(()), "options were checked when they were read");
+        assert_eq!(cluster.options.check(), Ok(()), "invalid ZAB options");
         let applied = durable.applied;
-        let record::Folded { accepted, current, log, was_reset } =
+        let record::RecoveredState { accepted, current, log, was_reset } =
             record::fold(durable.records, applied, &cluster.founders);
         let mut zab = Self {
             cluster: Arc::new(cluster.clone()),
@@ -201,18 +202,19 @@ impl Replica for Zab {
             delivered: applied.index,
             durable: applied,
             round: 0,
-            standing: Standing::Resting,
+            role: RoleState::Resting,
             early: BTreeMap::new(),
             incoming: None,
             failed: false,
             broken: None,
         };
+        // The service's state is not part of the recovered log, so persist the log's new start.
         if was_reset {
             let membership = zab.log.membership_at(applied.index).clone();
-            zab.begin_log_behind(Record::Reset { mark: applied, membership }, fx);
+            zab.persist_log_start(Record::Reset { mark: applied, membership }, fx);
         }
-        zab.begin(Then::Look, fx);
-        zab.assert_laws();
+        zab.begin(NextRole::Look, fx);
+        zab.assert_invariants();
         zab
     }
 
@@ -220,7 +222,7 @@ impl Replica for Zab {
         if self.failed {
             return;
         }
-        assert!(from != self.cluster.me, "nobody writes to themselves");
+        assert!(from != self.cluster.me, "received a message from this node itself");
         match message {
             Message::Notification { round, vote, state } => {
                 self.on_notification(from, round, vote, state, fx);
@@ -228,36 +230,37 @@ impl Replica for Zab {
             Message::CEpoch { accepted } => self.on_cepoch(from, accepted, fx),
             Message::Known { commit } => self.on_known(from, commit, fx),
             Message::Invite { epoch } => self.on_invite(from, epoch, fx),
-            said => match &mut self.standing {
-                Standing::Leading(leading) => {
+            message => match &mut self.role {
+                RoleState::Leading(leading) => {
                     if let Some(learner) = leading.learners.get_mut(&from) {
                         learner.silent = 0;
-                        self.on_learners_word(from, said, fx);
+                        self.on_learner_message(from, message, fx);
                     }
                 }
-                Standing::Following(following) if following.leader == from => {
+                RoleState::Following(following) if following.leader == from => {
                     self.arm_limit(fx);
-                    self.on_leaders_word(from, said, fx);
+                    self.on_leader_message(from, message, fx);
                 }
-                // What was said to another part that this server, or the sender, has given up.
-                Standing::Following(_) | Standing::Looking(_) | Standing::Resting => {}
+                // Drop a late message: it belongs to a leader or learner role that one side has abandoned.
+                RoleState::Following(_) | RoleState::Looking(_) | RoleState::Resting => {}
             },
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_disconnect(&mut self, peer: NodeId, fx: &mut Effects<Self>) {
         self.early.remove(&peer);
-        match &mut self.standing {
-            Standing::Following(following) if following.leader == peer => {
-                let served = following.phase == Phase::Broadcast;
-                self.abandon(if served { Then::Look } else { Then::Pause }, fx);
+        match &mut self.role {
+            RoleState::Following(following) if following.leader == peer => {
+                // Pause after a failed recovery, or the server would elect the same leader again at once.
+                let served = following.phase == LearnerPhase::Broadcast;
+                self.abandon(if served { NextRole::Look } else { NextRole::Pause }, fx);
             }
-            Standing::Leading(leading) => drop(leading.learners.remove(&peer)),
-            Standing::Looking(looking) => looking.is_cut_off(peer),
-            Standing::Following(_) | Standing::Resting => {}
+            RoleState::Leading(leading) => drop(leading.learners.remove(&peer)),
+            RoleState::Looking(looking) => looking.on_disconnect(peer),
+            RoleState::Following(_) | RoleState::Resting => {}
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_timer(&mut self, timer: Timer, fx: &mut Effects<Self>) {
@@ -268,7 +271,7 @@ impl Replica for Zab {
             Timer::Tick => self.on_tick(fx),
             Timer::Limit => self.on_limit_timer(fx),
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_durable(&mut self, token: Token, fx: &mut Effects<Self>) {
@@ -276,36 +279,37 @@ impl Replica for Zab {
             return;
         }
         self.log.on_durable(token);
-        self.installation_goes_on(token, fx);
+        self.continue_installation(token, fx);
         self.deliver(fx);
-        if let Standing::Leading(leading) = &mut self.standing {
+        if let RoleState::Leading(leading) = &mut self.role {
+            // The leader counts towards a quorum only once its own epoch record is durable.
             leading.own.take_if(|own| *own <= token);
             self.advance(fx);
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_failed(&mut self, _token: Token, fx: &mut Effects<Self>) {
         if !self.failed {
             self.failed = true;
-            self.abandon(Then::Rest, fx);
+            self.abandon(NextRole::Rest, fx);
         }
     }
 
     fn on_applied(&mut self, applied: Index, durable: Mark, fx: &mut Effects<Self>) {
-        // The entries that this tells of are about to be replaced, or can no longer be written down.
+        // Skip compaction: a failed journal cannot record it, and an installation is about to replace the log.
         if self.failed || self.is_installing() {
             return;
         }
-        assert!(applied <= self.delivered, "only what was delivered is applied");
-        assert!(durable.index <= applied, "only what is applied is durable");
+        assert!(applied <= self.delivered, "the service applied an entry that was never delivered");
+        assert!(durable.index <= applied, "the service's durable index is above its applied index");
         self.durable = durable;
         let options = &self.cluster.options;
         let (keep, most) = (options.keep_entries, options.snapshot_entries);
         if durable.index.0.saturating_sub(self.log.start().index.0) > most {
             self.compact(keep, fx);
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
@@ -315,15 +319,15 @@ impl Replica for Zab {
     fn propose(&mut self, request: RequestId, command: Command, fx: &mut Effects<Self>) {
         if let Some(reason) = self.refusal() {
             fx.push(Effect::Reject { request, reason });
-            // As ZooKeeper does when the counter of its zxids has come to its end.
-            if self.serves_as_leader() && self.is_used_up() && !self.failed {
-                self.abandon(Then::Look, fx);
+            // The zxid counter is exhausted. Step down to force a new epoch, as ZooKeeper does.
+            if self.serves_as_leader() && self.is_counter_exhausted() && !self.failed {
+                self.abandon(NextRole::Look, fx);
             }
             return;
         }
         let mark = self.broadcast(Payload::Command(command), fx);
         fx.push(Effect::Proposed { request, mark });
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn read(&mut self, request: RequestId, fx: &mut Effects<Self>) {
@@ -331,20 +335,20 @@ impl Replica for Zab {
             return fx.push(Effect::Reject { request, reason: Rejection::Stopped });
         }
         self.serve_read(request, fx);
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn control(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {
-        self.obey(request, control, fx);
-        self.assert_laws();
+        self.on_control(request, control, fx);
+        self.assert_invariants();
     }
 
     fn view(&self) -> View {
-        let role = match &self.standing {
-            Standing::Looking(_) if self.group.votes(self.cluster.me) => Role::Candidate,
-            Standing::Leading(leading) if leading.stage < Stage::Synchronisation => Role::Candidate,
-            Standing::Leading(_) => Role::Leader,
-            Standing::Looking(_) | Standing::Following(_) | Standing::Resting => Role::Follower,
+        let role = match &self.role {
+            RoleState::Looking(_) if self.group.votes(self.cluster.me) => Role::Candidate,
+            RoleState::Leading(leading) if leading.stage < LeaderStage::Synchronisation => Role::Candidate,
+            RoleState::Leading(_) => Role::Leader,
+            RoleState::Looking(_) | RoleState::Following(_) | RoleState::Resting => Role::Follower,
         };
         View {
             role,
@@ -362,7 +366,7 @@ impl Replica for Zab {
 }
 
 impl Zab {
-    /// The first law that another replica's message broke, if any.
+    /// The first invariant that another replica's message broke, if any.
     pub fn broken_law(&self) -> Option<Law> {
         self.broken
     }
@@ -372,15 +376,15 @@ impl Zab {
         (self.log.start(), self.log.entries())
     }
 
-    fn breaks(&mut self, law: Law) {
+    fn record_violation(&mut self, law: Law) {
         self.broken.get_or_insert(law);
     }
 
     /// Handles a learner's message on the leader.
-    fn on_learners_word(&mut self, from: NodeId, said: Message, fx: &mut Effects<Self>) {
-        match said {
+    fn on_learner_message(&mut self, from: NodeId, message: Message, fx: &mut Effects<Self>) {
+        match message {
             Message::AckEpoch { summary, fresh, staged } => {
-                self.on_ack_epoch(from, learner::Promise { summary, fresh, staged }, fx);
+                self.on_ack_epoch(from, learner::EpochPromise { summary, fresh, staged }, fx);
             }
             Message::SnapAck { snapshot, offset } => self.on_snap_ack(from, snapshot, offset, fx),
             Message::Installed { snapshot } => self.on_learner_installed(from, snapshot, fx),
@@ -388,13 +392,14 @@ impl Zab {
             Message::Ack { index } => self.on_ack(from, index, fx),
             Message::Pong { round } => self.on_pong(from, round, fx),
             Message::Sync { number } => self.on_sync(from, number, fx),
-            _ => self.breaks(Law::EpochUniqueness),
+            // Only a leader sends the remaining messages, so the sender claims this server's role.
+            _ => self.record_violation(Law::EpochUniqueness),
         }
     }
 
     /// Handles the leader's message on a learner.
-    fn on_leaders_word(&mut self, from: NodeId, said: Message, fx: &mut Effects<Self>) {
-        match said {
+    fn on_leader_message(&mut self, from: NodeId, message: Message, fx: &mut Effects<Self>) {
+        match message {
             Message::NewEpoch { epoch } => self.on_new_epoch(from, epoch, fx),
             Message::Trunc { to } => self.on_trunc(to, fx),
             Message::Diff { prev, entries } => self.on_diff(prev, entries, fx),
@@ -407,17 +412,18 @@ impl Zab {
             Message::Ping { round } => fx.send(from, Message::Pong { round }, None),
             Message::Synced { number, index } => self.on_synced(number, index, fx),
             Message::HandOver { epoch } => self.on_hand_over(epoch, fx),
-            _ => self.breaks(Law::EpochUniqueness),
+            // Only a learner sends the remaining messages, but the sender should be the leader.
+            _ => self.record_violation(Law::EpochUniqueness),
         }
     }
 
     /// Advances the leader's current stage, if possible.
     fn advance(&mut self, fx: &mut Effects<Self>) {
         match self.leading().stage {
-            Stage::Connecting => self.propose_epoch(fx),
-            Stage::Electing => self.begin_synchronisation(fx),
-            Stage::Synchronisation => self.establish(fx),
-            Stage::Broadcast => self.advance_commit(fx),
+            LeaderStage::Connecting => self.propose_epoch(fx),
+            LeaderStage::Electing => self.begin_synchronisation(fx),
+            LeaderStage::Synchronisation => self.establish(fx),
+            LeaderStage::Broadcast => self.advance_commit(fx),
         }
     }
 
@@ -437,7 +443,8 @@ impl Zab {
             Some(Rejection::Stopped)
         } else if !self.serves_as_leader() {
             Some(Rejection::NotLeader { leader: self.serving_leader() })
-        } else if self.is_leaving() || self.is_used_up() {
+        // Do not name a leader: this one is about to step down, and its successor is not established.
+        } else if self.is_leaving() || self.is_counter_exhausted() {
             Some(Rejection::NotLeader { leader: None })
         } else if outstanding >= self.cluster.options.max_outstanding {
             Some(Rejection::Overloaded)
@@ -447,23 +454,23 @@ impl Zab {
     }
 
     /// Recomputes the membership from the log.
-    fn regroup(&mut self) {
+    fn update_membership(&mut self) {
         self.group = self.log.group(self.commit);
     }
 
-    fn assert_laws(&self) {
-        assert!(self.accepted >= self.current, "an epoch is accepted before its history is");
-        assert!(
-            self.accepted >= self.log.last().epoch,
-            "no transaction is of an epoch that was not accepted"
-        );
-        assert!(self.commit <= self.log.last().index, "only transactions that exist are committed");
-        assert!(self.delivered <= self.commit, "only what is committed is delivered");
-        assert!(self.log.start().index <= self.delivered, "only what was delivered leaves the log");
-        if let Standing::Leading(leading) = &self.standing {
-            assert!(!self.is_installing(), "a leader's history stands");
-            let begun = leading.stage > Stage::Electing;
-            assert!(!begun || self.current == self.accepted, "a leader's history is its epoch's");
+    fn assert_invariants(&self) {
+        assert!(self.accepted >= self.current, "currentEpoch is above acceptedEpoch");
+        assert!(self.accepted >= self.log.last().epoch, "the log's last epoch is above acceptedEpoch");
+        assert!(self.commit <= self.log.last().index, "the commit index is past the end of the log");
+        assert!(self.delivered <= self.commit, "an uncommitted entry was delivered");
+        assert!(self.log.start().index <= self.delivered, "an undelivered entry was compacted");
+        if let RoleState::Leading(leading) = &self.role {
+            assert!(!self.is_installing(), "a leader must not install a snapshot");
+            let begun = leading.stage > LeaderStage::Electing;
+            assert!(
+                !begun || self.current == self.accepted,
+                "after discovery, a leader's currentEpoch must equal its acceptedEpoch"
+            );
         }
     }
 }

@@ -15,7 +15,7 @@ pub struct Options {
     /// `sync-limit` are in ticks.
     #[serde(with = "duration")]
     pub tick_time: Duration,
-    /// Ticks allowed for each step of a recovery.
+    /// Ticks allowed for each stage of a recovery.
     pub init_limit: u32,
     /// Silent ticks before a leader or learner drops the other.
     pub sync_limit: u32,
@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_that_cannot_work_are_refused() {
+    fn invalid_options_are_refused() {
         let with = |change: fn(&mut Options)| {
             let mut options = Options::default();
             change(&mut options);
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn options_read_as_people_write_them() {
+    fn options_round_trip_through_json() {
         let options: Options = serde_json::from_str(r#"{"tick-time": "10ms", "max-counter": 50}"#).unwrap();
         assert_eq!((options.tick_time, options.max_counter), (Duration::from_millis(10), 50));
         let written = serde_json::to_string(&options).unwrap();

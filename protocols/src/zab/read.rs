@@ -12,47 +12,48 @@ use std::collections::VecDeque;
 use contract::{Effect, Effects, Index, NodeId, Rejection, RequestId};
 
 use super::message::Message;
-use super::{Law, Phase, Standing, Zab};
+use super::{Law, LearnerPhase, RoleState, Zab};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Reads {
+pub(super) struct ReadQueue {
     /// The latest round that began.
     pub(super) round: u64,
     /// Reads whose round has begun, in order of rounds.
-    begun: VecDeque<Read>,
+    begun: VecDeque<PendingRead>,
     /// Readers that join the next round.
-    queued: Vec<Reader>,
+    queued: Vec<ReadOrigin>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Read {
-    reader: Reader,
+struct PendingRead {
+    reader: ReadOrigin,
     round: u64,
     /// The commit index when its round began.
     index: Index,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Reader {
+enum ReadOrigin {
     Client(RequestId),
     /// A learner, by its number for the read.
     Learner(NodeId, u64),
 }
 
-impl Reads {
+impl ReadQueue {
     /// Drops a learner's pending reads.
     pub(super) fn forget(&mut self, learner: NodeId) {
-        let is_its = |reader: &Reader| matches!(reader, Reader::Learner(node, _) if *node == learner);
-        self.begun.retain(|read| !is_its(&read.reader));
-        self.queued.retain(|reader| !is_its(reader));
+        let is_from_learner =
+            |reader: &ReadOrigin| matches!(reader, ReadOrigin::Learner(node, _) if *node == learner);
+        self.begun.retain(|read| !is_from_learner(&read.reader));
+        self.queued.retain(|reader| !is_from_learner(reader));
     }
 
     /// The clients whose reads were not served, in order of arrival.
     pub(super) fn into_requests(self) -> impl Iterator<Item = RequestId> {
         let readers = self.begun.into_iter().map(|read| read.reader).chain(self.queued);
         readers.filter_map(|reader| match reader {
-            Reader::Client(request) => Some(request),
-            Reader::Learner(..) => None,
+            ReadOrigin::Client(request) => Some(request),
+            ReadOrigin::Learner(..) => None,
         })
     }
 }
@@ -60,12 +61,12 @@ impl Reads {
 impl Zab {
     pub(super) fn serve_read(&mut self, request: RequestId, fx: &mut Effects<Self>) {
         if self.serves_as_leader() {
-            return self.queue_read(Reader::Client(request), fx);
+            return self.queue_read(ReadOrigin::Client(request), fx);
         }
         let leader = self.serving_leader();
         let shared = self.cluster.options.follower_reads;
-        match &mut self.standing {
-            Standing::Following(following) if shared && following.phase == Phase::Broadcast => {
+        match &mut self.role {
+            RoleState::Following(following) if shared && following.phase == LearnerPhase::Broadcast => {
                 following.last_sync += 1;
                 following.syncs.push_back((following.last_sync, request));
                 fx.send(following.leader, Message::Sync { number: following.last_sync }, None);
@@ -74,16 +75,16 @@ impl Zab {
         }
     }
 
-    /// Handles a learner's `sync`. A learner sends none before its leader is established, so an earlier one breaks a
-    /// law.
+    /// Handles a learner's `sync`. A learner sends none before its leader is established, so an earlier one is a
+    /// violation.
     pub(super) fn on_sync(&mut self, from: NodeId, number: u64, fx: &mut Effects<Self>) {
         if !self.serves_as_leader() {
-            return self.breaks(Law::Integrity);
+            return self.record_violation(Law::Integrity);
         }
-        self.queue_read(Reader::Learner(from, number), fx);
+        self.queue_read(ReadOrigin::Learner(from, number), fx);
     }
 
-    fn queue_read(&mut self, reader: Reader, fx: &mut Effects<Self>) {
+    fn queue_read(&mut self, reader: ReadOrigin, fx: &mut Effects<Self>) {
         self.leading_mut().reads.queued.push(reader);
         self.begin_reads(fx);
     }
@@ -92,12 +93,13 @@ impl Zab {
     fn begin_reads(&mut self, fx: &mut Effects<Self>) {
         let index = self.commit;
         let reads = &mut self.leading_mut().reads;
+        // A read cannot join a round in flight: that round's pings were sent before the read arrived.
         if reads.queued.is_empty() || !reads.begun.is_empty() {
             return;
         }
         reads.round += 1;
         let round = reads.round;
-        reads.begun.extend(reads.queued.drain(..).map(|reader| Read { reader, round, index }));
+        reads.begun.extend(reads.queued.drain(..).map(|reader| PendingRead { reader, round, index }));
         self.ping(fx);
         self.finish_reads(fx);
     }
@@ -108,12 +110,13 @@ impl Zab {
             if !self.has_quorum(|learner| learner.is_synced() && learner.round >= round) {
                 return;
             }
-            let read = self.leading_mut().reads.begun.pop_front().expect("it was there just now");
-            assert!(read.index <= self.commit, "a commit index never falls");
+            let read =
+                self.leading_mut().reads.begun.pop_front().expect("the loop condition found a pending read");
+            assert!(read.index <= self.commit, "a read's index is above the commit index");
             match read.reader {
-                Reader::Client(request) => fx.push(Effect::ReadAt { request, index: read.index }),
-                Reader::Learner(node, number) => {
-                    // It may have gone meanwhile, and asks again elsewhere.
+                ReadOrigin::Client(request) => fx.push(Effect::ReadAt { request, index: read.index }),
+                ReadOrigin::Learner(node, number) => {
+                    // Skip a learner that has disconnected: it rejects its own pending reads.
                     if self.leading().learners.get(&node).is_some_and(super::Learner::is_synced) {
                         fx.send(node, Message::Synced { number, index: read.index }, None);
                     }
@@ -126,15 +129,16 @@ impl Zab {
     pub(super) fn ping(&self, fx: &mut Effects<Self>) {
         let round = self.leading().reads.round;
         for (node, learner) in &self.leading().learners {
-            if learner.step != super::learner::Step::Connected {
+            if learner.state != super::learner::LearnerState::Connected {
                 fx.send(*node, Message::Ping { round }, None);
             }
         }
     }
 
     pub(super) fn on_pong(&mut self, from: NodeId, round: u64, fx: &mut Effects<Self>) {
+        // A learner cannot echo a round that has not begun.
         if round > self.leading().reads.round {
-            return self.breaks(Law::Integrity);
+            return self.record_violation(Law::Integrity);
         }
         let learner = self.learner_mut(from);
         learner.round = round.max(learner.round);
@@ -148,10 +152,11 @@ impl Zab {
         let commit = self.commit;
         let following = self.following_mut();
         match following.syncs.pop_front() {
+            // The stream is FIFO, so answers arrive in request order and after the commits that they cover.
             Some((asked, request)) if asked == number && index <= commit => {
                 fx.push(Effect::ReadAt { request, index });
             }
-            _ => self.breaks(Law::Integrity),
+            _ => self.record_violation(Law::Integrity),
         }
     }
 }

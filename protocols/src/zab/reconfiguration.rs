@@ -15,20 +15,20 @@ use std::collections::BTreeSet;
 use contract::{Control, Effect, Effects, Epoch, Membership, NodeId, Payload, Rejection, RequestId};
 
 use super::message::{Message, Vote};
-use super::{Law, Learner, Phase, Stage, Standing, Then, Zab};
+use super::{Law, LeaderStage, Learner, LearnerPhase, NextRole, RoleState, Zab};
 
 /// A pending membership change or handover.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Change {
+pub(super) struct PendingChange {
     /// The operator's request, or `None` if a removed leader started the handover itself.
     pub(super) request: Option<RequestId>,
-    pub(super) what: What,
-    /// How long it has waited.
+    pub(super) kind: ChangeKind,
+    /// Ticks since the change was requested.
     ticks: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum What {
+pub(super) enum ChangeKind {
     /// To propose a membership, once its voters keep up.
     Reconfigure(Membership),
     /// To hand over, once the successor is up to date.
@@ -36,14 +36,14 @@ pub(super) enum What {
 }
 
 impl Zab {
-    pub(super) fn obey(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {
+    pub(super) fn on_control(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {
         let reject = |reason, fx: &mut Effects<Self>| fx.push(Effect::Reject { request, reason });
         match control {
             _ if self.failed => reject(Rejection::Stopped, fx),
             Control::Campaign if !self.group.votes(self.cluster.me) => reject(Rejection::Unsupported, fx),
             Control::Campaign => {
-                if !matches!(self.standing, Standing::Leading(_)) && !self.is_installing() {
-                    self.abandon(Then::Look, fx);
+                if !matches!(self.role, RoleState::Leading(_)) && !self.is_installing() {
+                    self.abandon(NextRole::Look, fx);
                 }
                 fx.push(Effect::Controlled { request });
             }
@@ -57,6 +57,7 @@ impl Zab {
                 reject(Rejection::NotLeader { leader: self.serving_leader() }, fx);
             }
             Control::Transfer { to } if to == self.cluster.me => fx.push(Effect::Controlled { request }),
+            // Allow one change at a time: a joint quorum covers only two memberships.
             Control::Transfer { .. } | Control::Reconfigure { .. } if self.is_changing() => {
                 reject(Rejection::Overloaded, fx);
             }
@@ -65,14 +66,14 @@ impl Zab {
                 if !synced || !self.group.votes(to) {
                     return reject(Rejection::Unsupported, fx);
                 }
-                self.change(Some(request), What::HandOver { to, asked: false }, fx);
+                self.change(Some(request), ChangeKind::HandOver { to, asked: false }, fx);
             }
             Control::Reconfigure { to } => {
                 if to.voters.is_empty() || to.is_joint() || !to.witnesses.is_empty() {
                     return reject(Rejection::Unsupported, fx);
                 }
-                self.change(Some(request), What::Reconfigure(to), fx);
-                // Unless that took the last that its epoch had left.
+                self.change(Some(request), ChangeKind::Reconfigure(to), fx);
+                // The change may have found the zxid counter exhausted, and made this leader step down.
                 if self.serves_as_leader() {
                     self.invite_absent(fx);
                 }
@@ -88,40 +89,43 @@ impl Zab {
     /// Whether the leader is about to go, so that it takes no more proposals.
     pub(super) fn is_leaving(&self) -> bool {
         let change = self.leading().change.as_ref();
-        let hands_over = change.is_some_and(|change| matches!(change.what, What::HandOver { .. }));
+        let hands_over = change.is_some_and(|change| matches!(change.kind, ChangeKind::HandOver { .. }));
         hands_over || !self.group.voters.contains(&self.cluster.me)
     }
 
-    fn change(&mut self, request: Option<RequestId>, what: What, fx: &mut Effects<Self>) {
-        self.leading_mut().change = Some(Change { request, what, ticks: 0 });
-        self.go_on_with_change(fx);
+    fn change(&mut self, request: Option<RequestId>, kind: ChangeKind, fx: &mut Effects<Self>) {
+        self.leading_mut().change = Some(PendingChange { request, kind, ticks: 0 });
+        self.continue_change(fx);
     }
 
     /// Continues a pending change if its condition is met.
-    pub(super) fn go_on_with_change(&mut self, fx: &mut Effects<Self>) {
+    pub(super) fn continue_change(&mut self, fx: &mut Effects<Self>) {
         let (me, last, epoch) = (self.cluster.me, self.log.last().index, self.accepted);
-        let used_up = self.is_used_up();
+        let exhausted = self.is_counter_exhausted();
         let leading = self.leading_mut();
         let Some(change) = &mut leading.change else { return };
-        match &mut change.what {
-            What::Reconfigure(to) => {
+        match &mut change.kind {
+            ChangeKind::Reconfigure(to) => {
                 let learners = &leading.learners;
                 let synced = |node| learners.get(&node).is_some_and(Learner::is_synced);
+                // Wait until a quorum of the new voters is synced, or the change would stall all commits.
                 if to.is_quorum(|node| node == me || synced(node)) {
-                    if used_up {
-                        return self.abandon(Then::Look, fx);
+                    // The membership entry needs a zxid, so an exhausted counter forces a new epoch first.
+                    if exhausted {
+                        return self.abandon(NextRole::Look, fx);
                     }
                     let (request, to) = (change.request, to.clone());
                     leading.change = None;
                     self.propose_membership(request, to, fx);
                 }
             }
-            What::HandOver { to, asked } => {
+            ChangeKind::HandOver { to, asked } => {
                 let to = *to;
+                // The successor must hold the whole history, or it would lose discovery to a more recent voter.
                 let holds_all = leading.learners.get(&to).is_some_and(|l| l.is_synced() && l.acked >= last);
                 if holds_all && !*asked {
                     *asked = true;
-                    leading.heirs.insert(to);
+                    leading.successors.insert(to);
                     fx.send(to, Message::HandOver { epoch }, None);
                 }
             }
@@ -129,10 +133,11 @@ impl Zab {
     }
 
     fn propose_membership(&mut self, request: Option<RequestId>, to: Membership, fx: &mut Effects<Self>) {
-        // Who is to vote is sent proposals from here on, this one first.
+        // New voters need every proposal from here on. First send the uncommitted entries that they missed as
+        // observers.
         let last = self.log.last().index;
-        let Self { log, standing: Standing::Leading(leading), .. } = self else {
-            panic!("only leaders propose")
+        let Self { log, role: RoleState::Leading(leading), .. } = self else {
+            panic!("propose_membership called on a non-leader")
         };
         for (node, learner) in &mut leading.learners {
             if to.votes(*node) && learner.observes {
@@ -155,26 +160,27 @@ impl Zab {
     /// Activates a committed membership, and drops the learners outside it.
     pub(super) fn activate(&mut self, fx: &mut Effects<Self>) {
         let group = &self.group;
-        assert!(!group.is_joint(), "a committed membership needs no other");
+        assert!(!group.is_joint(), "a committed membership must not be joint");
         let me = self.cluster.me;
-        let Standing::Leading(leading) = &mut self.standing else { panic!("leaders activate") };
+        let RoleState::Leading(leading) = &mut self.role else { panic!("activate called on a non-leader") };
         leading.learners.retain(|node, _| group.contains(*node));
         for (node, learner) in &mut leading.learners {
             learner.observes = !group.votes(*node);
         }
         if group.votes(me) {
-            // Whose word reads still wait for may have no say any more, and will not be heard again.
+            // Recheck pending reads: they may be waiting only for voters that were just removed.
             return self.finish_reads(fx);
         }
+        // This leader is not a voter in the new membership. Hand over to the voter with the longest history.
         let synced = leading.learners.iter().filter(|(_, learner)| learner.is_synced() && !learner.observes);
         match synced.max_by_key(|(node, learner)| (learner.acked, **node)).map(|(node, _)| *node) {
-            Some(to) => self.change(None, What::HandOver { to, asked: false }, fx),
-            None => self.abandon(Then::Look, fx),
+            Some(to) => self.change(None, ChangeKind::HandOver { to, asked: false }, fx),
+            None => self.abandon(NextRole::Look, fx),
         }
     }
 
-    /// A tick: a change that waits for too long is given up.
-    pub(super) fn count_change(&mut self, fx: &mut Effects<Self>) {
+    /// Counts one tick of a pending change, and abandons the change after `init-limit` ticks.
+    pub(super) fn tick_change(&mut self, fx: &mut Effects<Self>) {
         let limit = self.cluster.options.init_limit;
         let Some(change) = &mut self.leading_mut().change else { return };
         change.ticks += 1;
@@ -183,7 +189,7 @@ impl Zab {
         }
         match self.leading_mut().change.take().and_then(|change| change.request) {
             Some(request) => fx.push(Effect::Reject { request, reason: Rejection::Unsupported }),
-            None => self.abandon(Then::Look, fx),
+            None => self.abandon(NextRole::Look, fx),
         }
     }
 
@@ -193,8 +199,8 @@ impl Zab {
         let (me, epoch) = (self.cluster.me, self.accepted);
         self.leading_mut().uninvited = 0;
         let leading = self.leading();
-        let planned = match leading.change.as_ref().map(|change| &change.what) {
-            Some(What::Reconfigure(to)) => Some(to),
+        let planned = match leading.change.as_ref().map(|change| &change.kind) {
+            Some(ChangeKind::Reconfigure(to)) => Some(to),
             _ => None,
         };
         let mut absent: BTreeSet<NodeId> = self.group.all().collect();
@@ -211,32 +217,35 @@ impl Zab {
             return;
         }
         let is_of_this_epoch = epoch == Some(self.accepted);
-        match &mut self.standing {
-            // Whatever its epoch: an older one than was accepted is refused in discovery.
-            Standing::Resting | Standing::Looking(_) => {
-                self.abandon(Then::Follow(from), fx);
+        match &mut self.role {
+            // Accept an invitation of any epoch: discovery refuses a leader whose epoch is too old.
+            RoleState::Resting | RoleState::Looking(_) => {
+                self.abandon(NextRole::Follow(from), fx);
             }
-            Standing::Following(following)
-                if following.leader != from && (following.phase == Phase::Discovery || is_of_this_epoch) =>
+            // Switch if the chosen leader has not answered yet, or if it has handed its epoch over to the sender.
+            RoleState::Following(following)
+                if following.leader != from
+                    && (following.phase == LearnerPhase::Discovery || is_of_this_epoch) =>
             {
-                self.abandon(Then::Follow(from), fx);
+                self.abandon(NextRole::Follow(from), fx);
             }
-            // It leads nobody yet, and may have agreed to whoever invites it.
-            Standing::Leading(leading) if leading.stage < Stage::Synchronisation => {
-                self.abandon(Then::Follow(from), fx);
+            // This leader's epoch has not started, and it may have agreed to the sender's vote, so yield.
+            RoleState::Leading(leading) if leading.stage < LeaderStage::Synchronisation => {
+                self.abandon(NextRole::Follow(from), fx);
             }
-            Standing::Leading(leading) if leading.stage > Stage::Electing && is_of_this_epoch => {
-                if !leading.heirs.contains(&from) {
-                    return self.breaks(Law::EpochUniqueness);
+            RoleState::Leading(leading) if leading.stage > LeaderStage::Electing && is_of_this_epoch => {
+                // Only a successor that this leader asked to take over may invite with this leader's epoch.
+                if !leading.successors.contains(&from) {
+                    return self.record_violation(Law::EpochUniqueness);
                 }
-                if let Some(Change { request: Some(request), what, .. }) = leading.change.take() {
-                    fx.push(match what {
-                        What::HandOver { to, .. } if to == from => Effect::Controlled { request },
+                if let Some(PendingChange { request: Some(request), kind, .. }) = leading.change.take() {
+                    fx.push(match kind {
+                        ChangeKind::HandOver { to, .. } if to == from => Effect::Controlled { request },
                         _ => Effect::Reject { request, reason: Rejection::NotLeader { leader: Some(from) } },
                     });
                 }
                 let member = self.group.contains(self.cluster.me);
-                self.abandon(if member { Then::Follow(from) } else { Then::Rest }, fx);
+                self.abandon(if member { NextRole::Follow(from) } else { NextRole::Rest }, fx);
             }
             _ => {}
         }
@@ -245,13 +254,13 @@ impl Zab {
     /// The leader hands over to this server.
     pub(super) fn on_hand_over(&mut self, epoch: Epoch, fx: &mut Effects<Self>) {
         let following = self.following_mut();
-        if following.phase != Phase::Broadcast || following.epoch != epoch {
-            return self.breaks(Law::PrimaryOrder);
+        if following.phase != LearnerPhase::Broadcast || following.epoch != epoch {
+            return self.record_violation(Law::PrimaryOrder);
         }
         let leader = following.leader;
         if self.group.votes(self.cluster.me) {
-            self.abandon(Then::Lead, fx);
-            // The old leader hears it too, whether it is a member still or not.
+            self.abandon(NextRole::Lead, fx);
+            // Invite the old leader even if it was removed: the invitation confirms the handover.
             let members = self.group.all().filter(|node| *node != leader && *node != self.cluster.me);
             for node in members.chain([leader]) {
                 fx.send(node, Message::Invite { epoch: Some(epoch) }, None);
@@ -271,32 +280,32 @@ mod tests {
 
     use super::*;
 
-    /// It agreed to somebody while it led nobody, and somebody else came first.
+    /// The server agreed to another candidate's vote before its own epoch started. That candidate's invitation is late.
     #[test]
-    fn an_invitation_from_an_election_comes_too_late_for_one_who_leads() {
+    fn synchronising_leader_ignores_invitation_without_epoch() {
         let mut fx = Effects::default();
         let durable = Recovered { records: Vec::new(), applied: Mark::ZERO };
         let mut zab = Zab::start(&Cluster::new(NodeId(2), 3, Default::default()), durable, &mut fx);
-        zab.abandon(Then::Lead, &mut fx);
-        zab.leading_mut().stage = Stage::Synchronisation;
+        zab.abandon(NextRole::Lead, &mut fx);
+        zab.leading_mut().stage = LeaderStage::Synchronisation;
         zab.on_message(NodeId(3), Message::Invite { epoch: None }, &mut fx);
-        assert!(matches!(zab.standing, Standing::Leading(_)), "it goes on");
-        assert_eq!(zab.broken_law(), None, "nobody has claimed its epoch");
+        assert!(matches!(zab.role, RoleState::Leading(_)), "the server should still lead");
+        assert_eq!(zab.broken_law(), None, "an invitation without an epoch is not a violation");
         zab.on_message(NodeId(3), Message::Invite { epoch: Some(zab.accepted) }, &mut fx);
         assert_eq!(zab.broken_law(), Some(Law::EpochUniqueness));
     }
 
-    /// A sweep found it: the word of the successor was lost on its way, and came after the leader had given the change up.
+    /// The successor's invitation is delayed, and arrives after the leader has abandoned the handover.
     #[test]
-    fn whoever_was_asked_to_take_over_may_do_so_late() {
+    fn successor_may_take_over_after_handover_is_abandoned() {
         let mut fx = Effects::default();
         let durable = Recovered { records: Vec::new(), applied: Mark::ZERO };
         let mut zab = Zab::start(&Cluster::new(NodeId(2), 3, Default::default()), durable, &mut fx);
-        zab.abandon(Then::Lead, &mut fx);
-        zab.leading_mut().stage = Stage::Broadcast;
-        zab.leading_mut().heirs.insert(NodeId(1));
+        zab.abandon(NextRole::Lead, &mut fx);
+        zab.leading_mut().stage = LeaderStage::Broadcast;
+        zab.leading_mut().successors.insert(NodeId(1));
         zab.on_message(NodeId(1), Message::Invite { epoch: Some(zab.accepted) }, &mut fx);
         assert_eq!(zab.broken_law(), None);
-        assert!(matches!(&zab.standing, Standing::Following(following) if following.leader == NodeId(1)));
+        assert!(matches!(&zab.role, RoleState::Following(following) if following.leader == NodeId(1)));
     }
 }

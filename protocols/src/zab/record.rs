@@ -83,7 +83,7 @@ impl fmt::Display for Record {
 
 /// The state recovered from the journal and the service's durable state.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Folded {
+pub(super) struct RecoveredState {
     pub(super) accepted: Epoch,
     pub(super) current: Epoch,
     pub(super) log: Log,
@@ -92,9 +92,9 @@ pub(super) struct Folded {
     pub(super) was_reset: bool,
 }
 
-/// A journal as far as it has been read.
+/// The state built from the journal records read so far.
 #[derive(Default)]
-struct Fold {
+struct JournalReplay {
     accepted: Epoch,
     current: Epoch,
     /// The index before the first entry.
@@ -108,16 +108,19 @@ struct Fold {
 }
 
 /// Replays a journal whose oldest segments may be purged, and reconciles it with the service's state.
-pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -> Folded {
-    let mut fold =
-        Fold { start_epoch: Some(Epoch::ZERO), membership: Some(founders.clone()), ..Fold::default() };
+pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -> RecoveredState {
+    let mut fold = JournalReplay {
+        start_epoch: Some(Epoch::ZERO),
+        membership: Some(founders.clone()),
+        ..JournalReplay::default()
+    };
     for record in records {
         fold.replay(record);
     }
     fold.settle(applied, founders)
 }
 
-impl Fold {
+impl JournalReplay {
     fn last(&self) -> Index {
         Index(self.start.0 + self.entries.len() as u64)
     }
@@ -125,41 +128,44 @@ impl Fold {
     fn replay(&mut self, record: Record) {
         match record {
             Record::Epochs { accepted, current } => {
-                assert!(accepted >= self.accepted && current >= self.current, "epochs never fall");
+                assert!(
+                    accepted >= self.accepted && current >= self.current,
+                    "a journal record lowers acceptedEpoch or currentEpoch"
+                );
                 (self.accepted, self.current) = (accepted, current);
             }
             Record::Entry(entry) => self.replace_from(entry),
             Record::Truncated { last } => self.truncate(last),
             Record::Installing { mark, membership } => self.installing = Some((mark, membership)),
-            // An older compaction, whose suffix went in a later one: only that tells the start, and who takes part
-            // then. Until it comes the oldest entry or truncation that is left stands in.
+            // Skip an old compaction record whose following entries were purged. A later compaction record gives the
+            // log's start and membership. Until then, the oldest surviving entry or truncation marks the start.
             Record::Compacted { mark, .. } if mark.index < self.start => {
-                assert!(self.membership.is_none(), "a log's start only moves forward");
+                assert!(self.membership.is_none(), "a compaction record is before the log's known start");
             }
             Record::Compacted { mark, membership } => {
                 let left = (mark.index.0 - self.start.0) as usize;
                 if let Some(entry) = left.checked_sub(1).and_then(|last| self.entries.get(last)) {
-                    assert_eq!(entry.mark, mark, "a log is compacted at an entry that it holds");
+                    assert_eq!(entry.mark, mark, "a compaction record does not match the entry at its index");
                 }
                 self.entries.drain(..left.min(self.entries.len()));
-                self.start_behind(mark, membership);
+                self.start_after(mark, membership);
             }
             Record::Reset { mark, membership } => {
                 self.entries.clear();
                 self.installing = None;
-                self.start_behind(mark, membership);
+                self.start_after(mark, membership);
             }
         }
     }
 
-    fn start_behind(&mut self, mark: Mark, membership: Membership) {
+    fn start_after(&mut self, mark: Mark, membership: Membership) {
         (self.start, self.start_epoch, self.membership) = (mark.index, Some(mark.epoch), Some(membership));
     }
 
     fn replace_from(&mut self, entry: Entry) {
         let index = entry.mark.index;
-        assert!(index > Index::ZERO, "the first entry has index 1");
-        // What stood between was purged, or what is left of the log so far was itself replaced.
+        assert!(index > Index::ZERO, "log indices start at 1");
+        // Restart the log at this entry if the entries before it were purged, or if it replaces all surviving entries.
         let follows_purged = self.entries.is_empty() && index > self.start.next();
         if follows_purged || (index <= self.start && self.start_epoch.is_none()) {
             self.entries.clear();
@@ -167,35 +173,38 @@ impl Fold {
             self.start_epoch = (index.prev() == Index::ZERO).then_some(Epoch::ZERO);
             self.membership = self.membership.take().filter(|_| self.start_epoch.is_some());
         }
-        assert!(index > self.start, "{index} is in the service's state and cannot be replaced");
-        assert!(index <= self.last().next(), "a log has no holes: {index} follows {}", self.last());
+        assert!(index > self.start, "entry {index} would replace a compacted entry");
+        assert!(index <= self.last().next(), "gap in the log: entry {index} follows {}", self.last());
         self.entries.truncate((index.0 - self.start.0 - 1) as usize);
         self.entries.push(entry);
     }
 
     fn truncate(&mut self, last: Mark) {
+        // A truncation point outside the surviving entries was purged, so it becomes the log's start.
         let purged = self.entries.is_empty() && last.index > self.start;
         if purged || (last.index < self.start && self.start_epoch.is_none()) {
             self.entries.clear();
             (self.start, self.start_epoch, self.membership) = (last.index, Some(last.epoch), None);
         }
-        assert!(last.index >= self.start, "{last} is in the service's state: nothing behind it is cut off");
-        assert!(last.index <= self.last(), "a truncation removes something");
+        assert!(last.index >= self.start, "truncation to {last} is before the start of the log");
+        assert!(last.index <= self.last(), "a truncation record is past the end of the log");
         self.entries.truncate((last.index.0 - self.start.0) as usize);
     }
 
-    fn settle(mut self, applied: Mark, founders: &Membership) -> Folded {
+    fn settle(mut self, applied: Mark, founders: &Membership) -> RecoveredState {
         let start_is_known = self.start_epoch.is_some();
-        // Without a known start the epoch of `applied` stands in: all up to there is in the service.
+        // If no record gave the start's epoch and the service has applied exactly up to the start, use the applied
+        // epoch.
         let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
         if self.start_epoch.is_none() && applied.index == self.start && follows {
             self.start_epoch = Some(applied.epoch);
         }
         let held = match applied.index.0.checked_sub(self.start.0) {
             Some(0) => self.start_epoch,
-            Some(place) => self.entries.get(place as usize - 1).map(|entry| entry.mark.epoch),
-            None => panic!("what left the log is in the service: {} is beyond {applied}", self.start),
+            Some(position) => self.entries.get(position as usize - 1).map(|entry| entry.mark.epoch),
+            None => panic!("the log starts at {}, after the service's applied mark {applied}", self.start),
         };
+        // The service's state is committed. If the log lacks its last entry, the log is stale and restarts there.
         let was_reset = held != Some(applied.epoch);
         if was_reset || self.start_epoch.is_none() {
             let membership = self.membership_at(applied).or(self.membership.take());
@@ -204,17 +213,22 @@ impl Fold {
                 true => self.entries.clear(),
                 false => drop(self.entries.drain(..covered)),
             }
-            self.start_behind(applied, membership.unwrap_or_else(|| founders.clone()));
+            self.start_after(applied, membership.unwrap_or_else(|| founders.clone()));
         }
-        let start = Mark { epoch: self.start_epoch.expect("settled above"), index: self.start };
+        let start =
+            Mark { epoch: self.start_epoch.expect("the start epoch was set above"), index: self.start };
         let membership = self.membership.unwrap_or_else(|| founders.clone());
         let log = Log::recovered(start, membership, self.entries);
-        assert!(self.accepted >= self.current, "an epoch is accepted before its history is");
-        // Behind a start that a record tells, the promises that were written with it are there too.
-        let vouched = start_is_known && !was_reset;
+        assert!(self.accepted >= self.current, "currentEpoch is above acceptedEpoch");
+        // A start record is written after the epochs. So if the start is known, the recovered epochs must cover the
+        // log.
+        let epochs_are_complete = start_is_known && !was_reset;
         let newest = log.last().epoch;
-        assert!(!vouched || self.accepted >= newest, "an epoch is accepted before its transactions come");
-        Folded { accepted: self.accepted.max(newest), current: self.current, log, was_reset }
+        assert!(
+            !epochs_are_complete || self.accepted >= newest,
+            "the recovered log's last epoch is above acceptedEpoch"
+        );
+        RecoveredState { accepted: self.accepted.max(newest), current: self.current, log, was_reset }
     }
 
     /// The membership as of the applied mark, from the installed snapshot or the last membership entry up to it. A
@@ -268,12 +282,12 @@ mod tests {
 
     /// Where the log begins, the epochs of its entries, `acceptedEpoch`, and whether it was reset.
     fn folded(records: &[Record], applied: Mark) -> (Mark, Vec<u64>, u64, bool) {
-        let Folded { accepted, log, was_reset, .. } = fold(records.to_vec(), applied, &founders());
+        let RecoveredState { accepted, log, was_reset, .. } = fold(records.to_vec(), applied, &founders());
         (log.start(), log.entries().map(|entry| entry.mark.epoch.0).collect(), accepted.0, was_reset)
     }
 
     #[test]
-    fn entries_and_truncations_replace_what_stood_behind() {
+    fn truncation_record_drops_later_entries() {
         let journal = [epochs(1, 1), entry(1, 1), entry(2, 1), entry(3, 1), epochs(2, 1), truncated(1, 1)];
         assert_eq!(folded(&journal, Mark::ZERO), (Mark::ZERO, vec![1], 2, false));
         let journal = [&journal[..], &[entry(2, 2)]].concat();
@@ -283,8 +297,8 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_may_begin_in_the_middle() {
-        // Segments with the entries up to 4 are gone; entry 5 was cut off before the compaction.
+    fn recovery_handles_purged_journal_prefix() {
+        // The segments with entries up to 4 are purged. Entry 5 was truncated before the compaction.
         let journal = [
             entry(5, 1),
             truncated(4, 1),
@@ -295,35 +309,48 @@ mod tests {
             compacted(6, 2),
         ];
         assert_eq!(folded(&journal, mark(7, 2)), (mark(6, 2), vec![2], 2, false));
-        // What is left begins with a truncation of what is gone, or was itself cut off from further back.
+        // The surviving records start with a truncation to a purged entry.
         let journal = [truncated(4, 1), entry(5, 2), epochs(2, 2), compacted(5, 2)];
         assert_eq!(folded(&journal, mark(5, 2)), (mark(5, 2), vec![], 2, false));
-        // The log was compacted before that truncation, and again behind it.
+        // The log was compacted once below the truncation point, and once above it.
         let journal =
             [truncated(4, 1), entry(5, 2), epochs(2, 2), compacted(2, 1), entry(6, 2), compacted(5, 2)];
         assert_eq!(folded(&journal, mark(6, 2)), (mark(5, 2), vec![2], 2, false));
+        // The oldest surviving entry is itself truncated.
         let journal = [entry(9, 1), truncated(4, 1), entry(5, 2), epochs(2, 2), compacted(5, 2)];
         assert_eq!(folded(&journal, mark(5, 2)), (mark(5, 2), vec![], 2, false));
     }
 
     #[test]
-    fn an_older_compaction_tells_nothing_when_its_suffix_is_gone() {
-        let behind = [epochs(1, 1), compacted(3, 1), entry(7, 1), entry(8, 1), entry(9, 1), compacted(8, 1)];
-        assert_eq!(folded(&behind, mark(8, 1)), (mark(8, 1), vec![1], 1, false));
+    fn old_compaction_with_purged_suffix_is_ignored() {
+        let after = [epochs(1, 1), compacted(3, 1), entry(7, 1), entry(8, 1), entry(9, 1), compacted(8, 1)];
+        assert_eq!(folded(&after, mark(8, 1)), (mark(8, 1), vec![1], 1, false));
         let before = [entry(7, 1), epochs(1, 1), compacted(3, 1), entry(8, 1), entry(9, 1), compacted(8, 1)];
         assert_eq!(folded(&before, mark(9, 1)), (mark(8, 1), vec![1], 1, false));
     }
 
     #[test]
-    fn a_service_beyond_the_log_resets_it() {
+    fn log_resets_when_applied_mark_is_missing() {
         let journal = [epochs(1, 1), entry(1, 1), entry(2, 1), entry(3, 1)];
-        assert_eq!(folded(&journal, mark(9, 1)), (mark(9, 1), vec![], 1, true), "beyond its end");
-        assert_eq!(folded(&journal, mark(9, 3)), (mark(9, 3), vec![], 3, true), "of an epoch that was lost");
-        assert_eq!(folded(&journal, mark(2, 2)), (mark(2, 2), vec![], 2, true), "at another entry's place");
+        assert_eq!(
+            folded(&journal, mark(9, 1)),
+            (mark(9, 1), vec![], 1, true),
+            "the applied mark is past the end of the log"
+        );
+        assert_eq!(
+            folded(&journal, mark(9, 3)),
+            (mark(9, 3), vec![], 3, true),
+            "the applied mark has an epoch that the journal lost"
+        );
+        assert_eq!(
+            folded(&journal, mark(2, 2)),
+            (mark(2, 2), vec![], 2, true),
+            "the log has another entry at the applied index"
+        );
     }
 
     #[test]
-    fn a_membership_survives_whatever_lost_its_entry() {
+    fn recovery_finds_membership_without_its_entry() {
         let group = |records: &[Record], applied: Mark| {
             fold(records.to_vec(), applied, &founders()).log.group(applied.index)
         };
@@ -331,19 +358,27 @@ mod tests {
         let change = Entry { mark: mark(2, 1), payload: Payload::Membership(four.clone()) };
         let journal = [epochs(1, 1), entry(1, 1), Record::Entry(change), entry(3, 1)];
         assert_eq!(group(&journal, mark(3, 1)), four);
-        assert_eq!(group(&journal, mark(9, 1)), four, "the service is beyond the log");
+        assert_eq!(group(&journal, mark(9, 1)), four, "the applied mark is past the end of the log");
         let installing = Record::Installing { mark: mark(9, 1), membership: nodes(&[4]) };
         let journal = [&journal[..], &[installing]].concat();
-        assert_eq!(group(&journal, mark(3, 1)), four, "the installation did not happen");
-        assert_eq!(group(&journal, mark(9, 1)), nodes(&[4]), "it did, and nothing else was written");
+        assert_eq!(
+            group(&journal, mark(3, 1)),
+            four,
+            "the snapshot was not installed, so its membership is ignored"
+        );
+        assert_eq!(
+            group(&journal, mark(9, 1)),
+            nodes(&[4]),
+            "the snapshot was installed, so its membership applies"
+        );
         let purged =
             [entry(7, 1), epochs(1, 1), Record::Compacted { mark: mark(8, 1), membership: four.clone() }];
-        assert_eq!(group(&purged, mark(8, 1)), four, "its entry left the journal");
+        assert_eq!(group(&purged, mark(8, 1)), four, "the compaction record supplies the purged membership");
     }
 
     #[test]
-    #[should_panic(expected = "what left the log is in the service")]
-    fn a_service_behind_the_log_is_a_promise_broken() {
+    #[should_panic(expected = "after the service's applied mark")]
+    fn recovery_panics_if_log_starts_after_applied_mark() {
         folded(&[epochs(1, 1), Record::Reset { mark: mark(5, 1), membership: founders() }], mark(4, 1));
     }
 }

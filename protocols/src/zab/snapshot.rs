@@ -10,14 +10,14 @@
 
 use contract::{Effect, Effects, Epoch, Index, Mark, Membership, NodeId, SnapshotChunk, Token};
 
-use super::learner::{Step, Transfer};
+use super::learner::{LearnerState, SnapshotTransfer};
 use super::message::Message;
 use super::record::Record;
-use super::{Law, Phase, Standing, Then, Zab};
+use super::{Law, LearnerPhase, NextRole, RoleState, Zab};
 
 /// A snapshot that is being received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Incoming {
+pub(super) struct IncomingSnapshot {
     /// The epoch of its sender.
     epoch: Epoch,
     snapshot: Mark,
@@ -25,11 +25,11 @@ pub(super) struct Incoming {
     membership: Membership,
     /// The first byte that is not staged.
     next: u64,
-    progress: Progress,
+    progress: InstallPhase,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Progress {
+enum InstallPhase {
     Staging,
     /// All parts are staged. The snapshot's membership is written before the state is replaced.
     Recording(Token),
@@ -46,33 +46,38 @@ impl Zab {
     ) {
         let snapshot = staged.map(|(mark, _)| mark);
         let offset = staged.map_or(0, |(_, offset)| offset);
-        self.learner_mut(node).step = Step::Receiving(Transfer { snapshot, offset, complete: false });
+        self.learner_mut(node).state =
+            LearnerState::Receiving(SnapshotTransfer { snapshot, offset, complete: false });
         fx.push(Effect::ReadChunk { to: node, snapshot, offset });
     }
 
     pub(super) fn send_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         let start = self.log.start();
-        // By now it may lead no more, or the learner may have gone or come anew.
-        let Standing::Leading(leading) = &mut self.standing else { return };
+        // While the host read the chunk, this server may have stepped down, or the learner may have disconnected or
+        // reconnected.
+        let RoleState::Leading(leading) = &mut self.role else { return };
         let Some(learner) = leading.learners.get_mut(&to) else { return };
-        let Step::Receiving(transfer) = &mut learner.step else { return };
+        let LearnerState::Receiving(transfer) = &mut learner.state else { return };
         if chunk.snapshot.index < start.index {
-            // An old one that the host still held, for a transfer that was broken off.
-            *transfer = Transfer { snapshot: None, offset: 0, complete: false };
+            // The host returned an old snapshot whose following entries are compacted. Ask for a new one.
+            *transfer = SnapshotTransfer { snapshot: None, offset: 0, complete: false };
             return fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }
-        let goes_on = transfer.snapshot == Some(chunk.snapshot) && transfer.offset == chunk.offset;
-        if !goes_on && chunk.offset > 0 {
+        // Drop a chunk that was read for another transfer. A chunk at offset 0 restarts the transfer instead.
+        let continues = transfer.snapshot == Some(chunk.snapshot) && transfer.offset == chunk.offset;
+        if !continues && chunk.offset > 0 {
             return;
         }
-        assert!(chunk.snapshot.index <= self.commit, "a snapshot holds what is committed");
-        *transfer = Transfer { snapshot: Some(chunk.snapshot), offset: chunk.offset, complete: chunk.last };
+        assert!(chunk.snapshot.index <= self.commit, "a snapshot includes uncommitted entries");
+        *transfer =
+            SnapshotTransfer { snapshot: Some(chunk.snapshot), offset: chunk.offset, complete: chunk.last };
         let membership = self.log.membership_at(chunk.snapshot.index).clone();
         fx.send(to, Message::Snap { chunk, membership }, None);
     }
 
     pub(super) fn on_snap_ack(&mut self, from: NodeId, snapshot: Mark, offset: u64, fx: &mut Effects<Self>) {
-        let Step::Receiving(transfer) = &mut self.learner_mut(from).step else { return };
+        let LearnerState::Receiving(transfer) = &mut self.learner_mut(from).state else { return };
+        // Ignore a repeated ack. After the last chunk, accept only a request to restart from offset 0.
         let moves = transfer.offset != offset && (!transfer.complete || offset == 0);
         if transfer.snapshot == Some(snapshot) && moves {
             (transfer.offset, transfer.complete) = (offset, false);
@@ -82,12 +87,12 @@ impl Zab {
 
     /// The learner's history now starts after the snapshot.
     pub(super) fn on_learner_installed(&mut self, from: NodeId, snapshot: Mark, fx: &mut Effects<Self>) {
-        match self.learner_mut(from).step {
-            Step::Receiving(Transfer { snapshot: Some(sent), .. }) if sent == snapshot => {
-                assert!(self.log.start() <= snapshot, "what stands behind a snapshot under way stays");
+        match self.learner_mut(from).state {
+            LearnerState::Receiving(SnapshotTransfer { snapshot: Some(sent), .. }) if sent == snapshot => {
+                assert!(self.log.start() <= snapshot, "the log was compacted past a snapshot in transit");
                 self.send_history(from, snapshot, fx);
             }
-            _ => self.breaks(Law::Integrity),
+            _ => self.record_violation(Law::Integrity),
         }
     }
 }
@@ -96,6 +101,7 @@ impl Zab {
 impl Zab {
     /// The partly staged snapshot from the leader of `epoch`, and its next offset.
     pub(super) fn resumable(&mut self, epoch: Epoch) -> Option<(Mark, u64)> {
+        // Resume only with the same leader: another one may encode the state differently.
         self.incoming = self.incoming.take().filter(|incoming| incoming.epoch == epoch);
         self.incoming.as_ref().map(|incoming| (incoming.snapshot, incoming.next))
     }
@@ -109,13 +115,15 @@ impl Zab {
     ) {
         let following = self.following_mut();
         let (epoch, snapshot) = (following.epoch, chunk.snapshot);
-        if following.phase != Phase::Synchronisation || self.is_installing() {
-            return self.breaks(Law::PrimaryOrder);
+        if following.phase != LearnerPhase::Synchronisation || self.is_installing() {
+            return self.record_violation(Law::PrimaryOrder);
         }
+        // A snapshot at or below the commit index would roll back committed transactions.
         if snapshot.index <= self.commit {
-            return self.breaks(Law::Agreement);
+            return self.record_violation(Law::Agreement);
         }
-        let fresh = Incoming { epoch, snapshot, membership, next: 0, progress: Progress::Staging };
+        let fresh =
+            IncomingSnapshot { epoch, snapshot, membership, next: 0, progress: InstallPhase::Staging };
         let known = self.incoming.take().filter(|known| known.snapshot == snapshot && chunk.offset > 0);
         let incoming = self.incoming.insert(known.unwrap_or(fresh));
         if chunk.offset == incoming.next {
@@ -123,9 +131,10 @@ impl Zab {
             let last = chunk.last;
             fx.push(Effect::Stage(chunk));
             if last {
+                // Persist the membership first: after a crash, this record may be its only source.
                 let membership = incoming.membership.clone();
                 let token = fx.persist(vec![Record::Installing { mark: snapshot, membership }]);
-                incoming.progress = Progress::Recording(token);
+                incoming.progress = InstallPhase::Recording(token);
                 return;
             }
         }
@@ -133,19 +142,19 @@ impl Zab {
     }
 
     pub(super) fn is_installing(&self) -> bool {
-        self.incoming.as_ref().is_some_and(|incoming| incoming.progress != Progress::Staging)
+        self.incoming.as_ref().is_some_and(|incoming| incoming.progress != InstallPhase::Staging)
     }
 
     /// Advances a snapshot installation that was waiting for `token`.
-    pub(super) fn installation_goes_on(&mut self, token: Token, fx: &mut Effects<Self>) {
+    pub(super) fn continue_installation(&mut self, token: Token, fx: &mut Effects<Self>) {
         let Some(incoming) = &mut self.incoming else { return };
         match incoming.progress {
-            Progress::Recording(recording) if recording == token => {
+            InstallPhase::Recording(recording) if recording == token => {
                 let token = fx.token();
-                incoming.progress = Progress::Installing(token);
+                incoming.progress = InstallPhase::Installing(token);
                 fx.push(Effect::Install { token, snapshot: incoming.snapshot });
             }
-            Progress::Installing(installing) if installing == token => self.on_installed(fx),
+            InstallPhase::Installing(installing) if installing == token => self.on_installed(fx),
             _ => {}
         }
     }
@@ -153,26 +162,27 @@ impl Zab {
     /// The service's state was durably replaced. The old history is dropped whole, because it did not reach the
     /// leader's log.
     fn on_installed(&mut self, fx: &mut Effects<Self>) {
-        let Incoming { snapshot: mark, membership, .. } = self.incoming.take().expect("an installation ends");
-        assert!(mark.index > self.commit, "a snapshot only ever moves the state forward");
-        assert!(mark.epoch <= self.accepted, "a snapshot holds transactions of epochs that were accepted");
+        let IncomingSnapshot { snapshot: mark, membership, .. } =
+            self.incoming.take().expect("on_installed called without an incoming snapshot");
+        assert!(mark.index > self.commit, "an installed snapshot must be past the commit index");
+        assert!(mark.epoch <= self.accepted, "the snapshot's epoch is above acceptedEpoch");
         self.log.reset(mark, membership.clone());
         (self.commit, self.delivered, self.durable) = (mark.index, mark.index, mark);
-        self.begin_log_behind(Record::Reset { mark, membership }, fx);
-        self.regroup();
-        match &self.standing {
-            Standing::Following(following) => {
+        self.persist_log_start(Record::Reset { mark, membership }, fx);
+        self.update_membership();
+        match &self.role {
+            RoleState::Following(following) => {
                 fx.send(following.leader, Message::Installed { snapshot: mark }, None);
             }
-            // It waited with the next election until its history stands.
-            Standing::Looking(_) | Standing::Resting => self.begin(Then::Look, fx),
-            Standing::Leading(_) => unreachable!("a leader's history stands"),
+            // The server stayed out of elections during the installation, and can join them now.
+            RoleState::Looking(_) | RoleState::Resting => self.begin(NextRole::Look, fx),
+            RoleState::Leading(_) => unreachable!("a leader never installs a snapshot"),
         }
     }
 
     /// Writes the log's new start and purges earlier records. The epochs are written first, so a torn write cannot keep
     /// the start and lose the epochs.
-    pub(super) fn begin_log_behind(&mut self, record: Record, fx: &mut Effects<Self>) {
+    pub(super) fn persist_log_start(&mut self, record: Record, fx: &mut Effects<Self>) {
         let (accepted, current) = (self.accepted, self.current);
         fx.persist(vec![Record::Epochs { accepted, current }, record]);
         fx.push(Effect::Purge { below: self.log.start().index.next() });
@@ -182,23 +192,23 @@ impl Zab {
     /// transit.
     pub(super) fn compact(&mut self, keep: u64, fx: &mut Effects<Self>) {
         let kept = Index(self.durable.index.0.saturating_sub(keep));
-        let under_way = match &self.standing {
-            Standing::Leading(leading) => leading
+        let in_transit = match &self.role {
+            RoleState::Leading(leading) => leading
                 .learners
                 .values()
-                .filter_map(|learner| match learner.step {
-                    Step::Receiving(transfer) => transfer.snapshot.map(|mark| mark.index),
+                .filter_map(|learner| match learner.state {
+                    LearnerState::Receiving(transfer) => transfer.snapshot.map(|mark| mark.index),
                     _ => None,
                 })
                 .min(),
             _ => None,
         };
-        let index = under_way.map_or(kept, |mark| mark.min(kept));
+        let index = in_transit.map_or(kept, |mark| mark.min(kept));
         if index > self.log.start().index {
             let mark = self.log.mark_at(index);
             self.log.compact(mark);
             let membership = self.log.membership_at(index).clone();
-            self.begin_log_behind(Record::Compacted { mark, membership }, fx);
+            self.persist_log_start(Record::Compacted { mark, membership }, fx);
         }
     }
 }

@@ -1,30 +1,32 @@
 //! Synchronisation (phase 2): learners adopt the leader's history.
 //!
-//! A learner has reported the end of its history. The leader finds where the histories diverge in one step (see the
+//! A learner has reported the end of its history. The leader finds where the histories diverge without probing (see the
 //! `zab` module). It has the learner truncate there (TRUNC). It sends the missing transactions (DIFF), or a snapshot if
 //! they were compacted (SNAP), and then NEWLEADER. The learner writes the history, *then* `currentEpoch`, and *then*
 //! acknowledges. The journal keeps the order, so the acknowledgement waits only for the last write.
 //!
 //! Once a quorum has acknowledged, the epoch is established and the leader's whole history is committed.
 
-use contract::{Bug, Effect, Effects, Entry, Epoch, Index, Mark, NodeId, Token};
+use contract::{Effect, Effects, Entry, Epoch, Index, Mark, NodeId, Token};
 
-use super::learner::{Learner, Step};
+use super::learner::{Learner, LearnerState};
 use super::message::Message;
 use super::record::Record;
-use super::{Law, Phase, Stage, Standing, Then, Timer, Zab};
+use super::{Law, LeaderStage, LearnerPhase, NextRole, RoleState, Timer, Zab, bugs};
 
 /// The leader's side.
 impl Zab {
     /// Synchronises a learner with the leader's history. It then receives every proposal too.
     pub(super) fn synchronise(&mut self, node: NodeId, fx: &mut Effects<Self>) {
-        let Step::Promised(promise) = self.learner_mut(node).step else {
-            panic!("a learner is synchronised once it accepted the epoch");
+        let LearnerState::Promised(promise) = self.learner_mut(node).state else {
+            panic!("cannot synchronise a learner before its ACKEPOCH");
         };
         let theirs = promise.summary.last;
         let Some(agreed) = self.log.agreement(theirs) else {
+            // The last shared entry is before the start of the log, so a DIFF cannot reach the learner.
             return self.begin_snapshot(node, promise.staged, fx);
         };
+        // The learner's entries after `agreed` are not in the leader's history, so they never committed.
         if agreed != theirs {
             fx.send(node, Message::Trunc { to: agreed }, None);
         }
@@ -50,40 +52,46 @@ impl Zab {
         }
         fx.send(node, Message::NewLeader { epoch: self.accepted, last }, None);
         let learner = self.learner_mut(node);
-        (learner.step, learner.sent) = (Step::Synchronising(last), end);
+        (learner.state, learner.sent) = (LearnerState::Synchronising(last), end);
     }
 
     /// A learner durably holds the history that it was sent.
     pub(super) fn on_ack_leader(&mut self, from: NodeId, epoch: Epoch, last: Mark, fx: &mut Effects<Self>) {
         let (accepted, commit) = (self.accepted, self.commit);
         let leading = self.leading_mut();
-        let learner = leading.learners.get_mut(&from).expect("it was found where the message entered");
-        if epoch != accepted || learner.step != Step::Synchronising(last) {
-            return self.breaks(Law::Integrity);
+        let learner =
+            leading.learners.get_mut(&from).expect("on_message checked that the sender is a learner");
+        if epoch != accepted || learner.state != LearnerState::Synchronising(last) {
+            return self.record_violation(Law::Integrity);
         }
-        learner.step = Step::Synced;
+        learner.state = LearnerState::Synced;
         learner.acked = last.index.max(learner.acked);
-        if leading.stage == Stage::Broadcast {
+        // The epoch is already established, so a late learner need not wait for a quorum.
+        if leading.stage == LeaderStage::Broadcast {
             fx.send(from, Message::UpToDate { commit: commit.min(learner.sent) }, None);
         }
         self.advance(fx);
     }
 
-    /// Once a quorum holds the history: all of it is committed, and the leader serves.
+    /// Commits the whole history and starts to serve, once a quorum holds the history.
     pub(super) fn establish(&mut self, fx: &mut Effects<Self>) {
         if !self.has_quorum(Learner::is_synced) {
             return;
         }
-        assert_eq!(self.log.last().index.next(), self.leading().first, "nothing was proposed yet");
-        self.leading_mut().stage = Stage::Broadcast;
+        assert_eq!(
+            self.log.last().index.next(),
+            self.leading().first,
+            "an entry was proposed before the epoch was established"
+        );
+        self.leading_mut().stage = LeaderStage::Broadcast;
         fx.push(Effect::CancelTimer(Timer::Limit));
-        let regrouped = self.commit_to(self.log.last().index, fx);
+        let membership_committed = self.commit_to(self.log.last().index, fx);
         self.inform_observers(fx);
         let commit = self.commit;
         for (node, learner) in self.leading().learners.iter().filter(|(_, learner)| learner.is_synced()) {
             fx.send(*node, Message::UpToDate { commit: commit.min(learner.sent) }, None);
         }
-        if regrouped {
+        if membership_committed {
             self.activate(fx);
         }
     }
@@ -96,61 +104,61 @@ impl Zab {
     pub(super) fn on_trunc(&mut self, to: Mark, fx: &mut Effects<Self>) {
         tracing::debug!(target: "zab", %to, "is told to truncate its log");
         if to.index < self.commit || !self.log.holds(to) {
-            return self.breaks(Law::Agreement);
+            return self.record_violation(Law::Agreement);
         }
-        if self.following_mut().phase != Phase::Synchronisation || to == self.log.last() {
-            return self.breaks(Law::PrimaryOrder);
+        if self.following_mut().phase != LearnerPhase::Synchronisation || to == self.log.last() {
+            return self.record_violation(Law::PrimaryOrder);
         }
-        self.begin_to_take_over(fx);
-        assert!(to.index >= self.delivered, "what was delivered is never undone");
+        bugs::write_epoch_before_history(self, fx);
+        assert!(to.index >= self.delivered, "cannot truncate a delivered entry");
         self.log.truncate(to.index);
-        self.regroup();
+        self.update_membership();
         fx.persist(vec![Record::Truncated { last: to }]);
     }
 
     pub(super) fn on_diff(&mut self, prev: Mark, entries: Vec<Entry>, fx: &mut Effects<Self>) {
-        if self.following_mut().phase != Phase::Synchronisation || !self.follows_on(prev, &entries) {
-            return self.breaks(Law::PrimaryOrder);
+        if self.following_mut().phase != LearnerPhase::Synchronisation
+            || !self.extends_history(prev, &entries)
+        {
+            return self.record_violation(Law::PrimaryOrder);
         }
-        self.begin_to_take_over(fx);
-        self.take_in(entries, fx);
+        bugs::write_epoch_before_history(self, fx);
+        self.append_from_leader(entries, fx);
     }
 
     /// The leader's whole history has arrived. Writes `currentEpoch` and acknowledges.
     pub(super) fn on_new_leader(&mut self, from: NodeId, epoch: Epoch, last: Mark, fx: &mut Effects<Self>) {
         let following = self.following_mut();
-        if epoch != following.epoch || following.phase != Phase::Synchronisation {
-            return self.breaks(Law::EpochUniqueness);
+        if epoch != following.epoch || following.phase != LearnerPhase::Synchronisation {
+            return self.record_violation(Law::EpochUniqueness);
         }
-        following.phase = Phase::Acknowledged;
+        following.phase = LearnerPhase::Acknowledged;
         if last != self.history_end() {
-            return self.breaks(Law::PrimaryOrder);
+            return self.record_violation(Law::PrimaryOrder);
         }
         self.incoming = None;
+        // Write `currentEpoch` after the history. Elections rank by it, so it must not outlive a lost history.
         self.current = epoch.max(self.current);
         let token = self.save_epochs(fx);
-        let after = (!self.cluster.bugs.has(Bug::NewLeaderAckedEarly)).then_some(token);
+        // The leader commits its history on this ack, so the ack waits until both writes are durable.
+        let after = bugs::ack_leader_after(self, Some(token));
         fx.send(from, Message::AckLeader { epoch, last }, after);
     }
 
     /// A quorum holds the leader's history, so committed transactions may be delivered.
     pub(super) fn on_up_to_date(&mut self, from: NodeId, commit: Index, fx: &mut Effects<Self>) {
         let following = self.following_mut();
-        if following.phase != Phase::Acknowledged {
-            return self.breaks(Law::PrimaryOrder);
+        if following.phase != LearnerPhase::Acknowledged {
+            return self.record_violation(Law::PrimaryOrder);
         }
-        following.phase = Phase::Broadcast;
-        let unlogged = std::mem::take(&mut following.unlogged);
-        if let Some(last) = unlogged.last().map(|entry| entry.mark.index) {
-            let token = self.store(unlogged, fx);
-            fx.send(from, Message::Ack { index: last }, Some(token));
-        }
+        following.phase = LearnerPhase::Broadcast;
+        bugs::log_deferred_diff(self, from, fx);
         self.arm_sync_limit(fx);
         self.on_commit(commit, fx);
     }
 
     /// Whether the entries are consecutive and extend the history received so far.
-    pub(super) fn follows_on(&mut self, prev: Mark, entries: &[Entry]) -> bool {
+    pub(super) fn extends_history(&self, prev: Mark, entries: &[Entry]) -> bool {
         let accepted = self.accepted;
         let mut before = prev;
         prev == self.history_end()
@@ -162,40 +170,30 @@ impl Zab {
     }
 
     /// The last transaction received.
-    pub(super) fn history_end(&mut self) -> Mark {
-        let last = self.log.last();
-        self.following_mut().unlogged.last().map_or(last, |entry| entry.mark)
+    pub(super) fn history_end(&self) -> Mark {
+        bugs::history_end(self, self.log.last())
     }
 
-    /// Writes what the leader sent.
-    pub(super) fn take_in(&mut self, entries: Vec<Entry>, fx: &mut Effects<Self>) -> Option<Token> {
-        let planted = self.cluster.bugs.has(Bug::DiffNotLogged);
-        let following = self.following_mut();
-        if planted && following.phase < Phase::Broadcast {
-            following.unlogged.extend(entries);
-            return None;
-        }
+    /// Writes the leader's entries. Returns the write's token, or `None` if there was nothing to write.
+    pub(super) fn append_from_leader(
+        &mut self,
+        entries: Vec<Entry>,
+        fx: &mut Effects<Self>,
+    ) -> Option<Token> {
+        let entries = bugs::entries_to_log(self, entries);
         (!entries.is_empty()).then(|| self.store(entries, fx))
-    }
-
-    /// Planted: [`Bug::EpochBeforeHistory`].
-    fn begin_to_take_over(&mut self, fx: &mut Effects<Self>) {
-        if self.cluster.bugs.has(Bug::EpochBeforeHistory) && self.current < self.accepted {
-            self.current = self.accepted;
-            self.save_epochs(fx);
-        }
     }
 }
 
 impl Zab {
     /// Writes transactions, and adds them to the history.
     pub(super) fn store(&mut self, entries: Vec<Entry>, fx: &mut Effects<Self>) -> Token {
-        assert!(!entries.is_empty(), "a write writes something");
+        assert!(!entries.is_empty(), "store called without entries");
         let token = fx.persist(entries.iter().cloned().map(Record::Entry).collect());
         for entry in entries {
             self.log.append(entry, token);
         }
-        self.regroup();
+        self.update_membership();
         token
     }
 
@@ -208,20 +206,22 @@ impl Zab {
     /// Resets the timeout after a message from the leader.
     pub(super) fn arm_limit(&mut self, fx: &mut Effects<Self>) {
         match self.following_mut().phase {
-            Phase::Broadcast => self.arm_sync_limit(fx),
-            Phase::Discovery | Phase::Synchronisation | Phase::Acknowledged => self.arm_init_limit(fx),
+            LearnerPhase::Broadcast => self.arm_sync_limit(fx),
+            LearnerPhase::Discovery | LearnerPhase::Synchronisation | LearnerPhase::Acknowledged => {
+                self.arm_init_limit(fx)
+            }
         }
     }
 
     /// A recovery took too long, or the leader is silent.
     pub(super) fn on_limit_timer(&mut self, fx: &mut Effects<Self>) {
-        match &self.standing {
-            Standing::Following(following) if following.phase == Phase::Broadcast => {
-                self.abandon(Then::Look, fx);
+        match &self.role {
+            RoleState::Following(following) if following.phase == LearnerPhase::Broadcast => {
+                self.abandon(NextRole::Look, fx);
             }
-            Standing::Following(_) => self.abandon(Then::Pause, fx),
-            Standing::Leading(leading) if leading.stage < Stage::Broadcast => {
-                self.abandon(Then::Pause, fx);
+            RoleState::Following(_) => self.abandon(NextRole::Pause, fx),
+            RoleState::Leading(leading) if leading.stage < LeaderStage::Broadcast => {
+                self.abandon(NextRole::Pause, fx);
             }
             _ => {}
         }
