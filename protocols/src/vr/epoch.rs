@@ -18,7 +18,7 @@ use super::message::Message;
 use super::{Handover, Record, Status, Vr};
 
 impl Vr {
-    /// Whether it takes part in the present epoch, with its memory intact.
+    /// Whether this replica takes part in the current epoch, with its memory intact.
     pub(super) fn takes_part(&self) -> bool {
         !matches!(self.status, Status::Outside(_) | Status::Recovering(_))
     }
@@ -45,9 +45,9 @@ impl Vr {
 
     /// The last operation of the epoch is committed.
     pub(super) fn end_epoch(&mut self, members: Membership, since: Index, fx: &mut Effects<Self>) {
-        assert_eq!(self.log.last().index, since, "nothing is ordered behind the end of an epoch");
+        assert_eq!(self.log.last().index, since, "the reconfiguration must be the last entry of its epoch");
         if matches!(self.status, Status::Primary(_)) {
-            // Backups that hold it need no checkpoint.
+            // Announce the commit in the old epoch, so that backups with the entry can follow without a checkpoint.
             self.broadcast_commit(fx);
         }
         let group = self.group.followed_by(members, since);
@@ -58,18 +58,24 @@ impl Vr {
     /// Enters a later epoch, which has reached `view`. The replica cannot have taken part in it before, or its journal
     /// would say so.
     pub(super) fn enter_epoch(&mut self, group: Group, view: Epoch, fx: &mut Effects<Self>) {
-        assert!(group.first > self.group.first && group.since <= self.commit, "epochs never fall");
+        assert!(
+            group.first > self.group.first && group.since <= self.commit,
+            "a new epoch must be later than the current one, and start at a committed entry"
+        );
         let was_member = self.group.contains(self.cluster.me);
         let (first, is_member) = (group.first, group.contains(self.cluster.me));
         self.saving = Some(fx.persist(vec![Record::Group(group.clone())]));
         self.group = group;
         (self.view, self.last_normal) = (first, first);
         if is_member && view > first {
+            // The epoch is past its first view, and this replica lacks the later view's log. Join through a view
+            // change.
             self.enter(Status::Backup, fx);
             self.start_view_change(view, fx);
         } else if is_member {
             self.enter_view(first, fx);
         } else {
+            // A replaced replica keeps announcing the epoch until the new group has started (§7.1.2).
             self.view = view;
             let handover = Handover { begun: BTreeSet::new(), forgot: false };
             self.enter(Status::Outside(was_member.then_some(handover)), fx);
@@ -119,6 +125,7 @@ impl Vr {
     pub(super) fn on_epoch_started(&mut self, from: NodeId) {
         let Status::Outside(Some(handover)) = &mut self.status else { return };
         handover.begun.insert(from);
+        // A quorum of the new group has the state, so the replaced replica can stop (§7.1.2).
         if handover.begun.len() >= self.group.quorum() {
             self.status = Status::Outside(None);
         }

@@ -39,7 +39,7 @@ impl Group {
 
     /// The group of the next epoch.
     pub(super) fn followed_by(&self, members: Membership, since: Index) -> Self {
-        assert!(since > self.since, "an epoch has an operation that ends it");
+        assert!(since > self.since, "a new epoch must start at a later op-number");
         Self { first: Epoch(self.first.0 + VIEWS_PER_EPOCH), since, members }
     }
 
@@ -54,14 +54,19 @@ impl Group {
 
     /// The primary of a view. Members take turns.
     pub(super) fn primary(&self, view: Epoch) -> NodeId {
-        assert_eq!(epoch_of(view), epoch_of(self.first), "a group has the views of its epoch");
+        assert_eq!(epoch_of(view), epoch_of(self.first), "the view is outside the group's epoch");
         let turn = (view.0 - self.first.0) % self.members.voters.len() as u64;
-        *self.members.voters.iter().nth(turn as usize).expect("a turn is below the number of members")
+        *self
+            .members
+            .voters
+            .iter()
+            .nth(turn as usize)
+            .expect("the turn is an index modulo the number of voters")
     }
 
     /// The first view after `view` in which `node` is primary.
     pub(super) fn next_view_of(&self, node: NodeId, view: Epoch) -> Epoch {
-        assert!(self.contains(node), "only members are primaries");
+        assert!(self.contains(node), "a non-member is never primary");
         let mut next = view.next();
         while self.primary(next) != node {
             next = next.next();
@@ -95,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recovering_replica_hears_from_every_quorum_that_it_was_in() {
+    fn recovery_answers_intersect_every_quorum() {
         for nodes in 1..=9 {
             let group = group(nodes);
             let (others, quorum) = (usize::from(nodes) - 1, group.quorum());
@@ -105,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn members_take_turns_in_every_epoch() {
+    fn primary_rotates_among_members_in_every_epoch() {
         let first = group(3);
         assert_eq!([0, 1, 2, 3].map(|view| first.primary(Epoch(view)).0), [1, 2, 3, 1]);
         assert_eq!(first.next_view_of(NodeId(1), Epoch(0)), Epoch(3));

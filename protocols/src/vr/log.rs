@@ -40,7 +40,7 @@ impl WireSize for Suffix {
 
 impl Log {
     /// An empty log that starts after a mark.
-    pub(super) fn behind(start: Mark) -> Self {
+    pub(super) fn starting_after(start: Mark) -> Self {
         Self { start, entries: VecDeque::new() }
     }
 
@@ -63,14 +63,14 @@ impl Log {
 
     fn epoch_at(&self, index: Index) -> Option<Epoch> {
         match index.0.checked_sub(self.start.index.0 + 1) {
-            Some(place) => self.entries.get(usize::try_from(place).ok()?).map(|entry| entry.mark.epoch),
+            Some(position) => self.entries.get(usize::try_from(position).ok()?).map(|entry| entry.mark.epoch),
             None => (index == self.start.index).then_some(self.start.epoch),
         }
     }
 
     /// The mark at an index that the log holds.
     pub(super) fn mark_at(&self, index: Index) -> Mark {
-        let epoch = self.epoch_at(index).expect("the log holds the index");
+        let epoch = self.epoch_at(index).expect("the index should be within the log");
         Mark { epoch, index }
     }
 
@@ -88,9 +88,13 @@ impl Log {
 
     /// The entries after `after` up to `to`.
     pub(super) fn between(&self, after: Index, to: Index) -> Vec<Entry> {
-        assert!(after >= self.start.index && after <= to && to <= self.last().index, "the log holds them");
-        let place = |index: Index| usize::try_from(index.0 - self.start.index.0).expect("it is in memory");
-        self.entries.range(place(after)..place(to)).cloned().collect()
+        assert!(
+            after >= self.start.index && after <= to && to <= self.last().index,
+            "the range is reversed or outside the log"
+        );
+        let position =
+            |index: Index| usize::try_from(index.0 - self.start.index.0).expect("a log offset fits in usize");
+        self.entries.range(position(after)..position(to)).cloned().collect()
     }
 
     /// All entries after `after` that the log still holds.
@@ -101,21 +105,23 @@ impl Log {
 
     /// Appends an entry.
     pub(super) fn append(&mut self, entry: Entry) {
-        assert_eq!(entry.mark.index, self.last().index.next(), "a log has no gaps");
-        assert!(entry.mark.epoch >= self.last().epoch, "views never fall along a log");
+        assert_eq!(entry.mark.index, self.last().index.next(), "op-numbers must be consecutive");
+        assert!(entry.mark.epoch >= self.last().epoch, "views must not decrease along the log");
         self.entries.push_back(entry);
     }
 
     /// Removes the entries after `last`.
     pub(super) fn truncate(&mut self, last: Index) {
-        assert!(last >= self.start.index, "what left the log is committed and cannot be cut off");
-        self.entries.truncate(usize::try_from(last.0 - self.start.index.0).expect("it is in memory"));
+        assert!(last >= self.start.index, "cannot truncate before the start of the log");
+        self.entries
+            .truncate(usize::try_from(last.0 - self.start.index.0).expect("a log offset fits in usize"));
     }
 
     /// Drops the entries up to `mark`, which the service's state includes.
     pub(super) fn compact(&mut self, mark: Mark) {
-        assert!(self.holds(mark), "a log is compacted at an entry that it holds");
-        self.entries.drain(..usize::try_from(mark.index.0 - self.start.index.0).expect("it is in memory"));
+        assert!(self.holds(mark), "the compaction mark is not in the log");
+        self.entries
+            .drain(..usize::try_from(mark.index.0 - self.start.index.0).expect("a log offset fits in usize"));
         self.start = mark;
     }
 }

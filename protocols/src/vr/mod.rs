@@ -29,7 +29,7 @@
 //! **Clients** (§4.1's client table) are left to the service. Its sessions are part of the replicated state, and make
 //! each request take effect once.
 //!
-//! **Reads** (`read.rs`) bypass the log.
+//! **Reads** (`read.rs`) bypass the log. Calls to `bugs::` are planted bugs, which a reader can skip.
 //!
 //! # Fixes to the published protocol
 //!
@@ -40,7 +40,7 @@
 //! As published, state transfer loses operations too. A replica that hears of a later view truncates its log to its
 //! commit-number and requests the rest (§5.2). But it has acknowledged the truncated entries. Several such replicas may
 //! form the next view change's quorum before any answer arrives. Here a replica keeps its log, and reports it under the
-//! earlier view, until it has the later view's log. It then adopts the view and the log in one step.
+//! earlier view, until it has the later view's log. It then adopts the view and the log together.
 //!
 //! # Invariants
 //!
@@ -50,8 +50,8 @@
 //! - A recovering replica counts towards no quorum.
 //! - A replica ignores all messages while it installs a checkpoint.
 //!
-//! These are asserted. Laws that depend on *other* replicas following the protocol are not. A message that breaks one
-//! is dropped, and [`Vr::broken_law`] reports it.
+//! These are asserted. Invariants that depend on *other* replicas following the protocol ([`Law`]) are not. A message
+//! that breaks one is dropped, and [`Vr::broken_law`] reports it.
 //!
 //! # Deviations from the paper
 //!
@@ -68,6 +68,7 @@
 //! - View numbers continue across epochs. Each epoch has a range of 65 536.
 //! - There are no witnesses or learners.
 
+mod bugs;
 mod epoch;
 mod group;
 mod log;
@@ -99,10 +100,10 @@ pub use starts::Starts;
 
 use group::epoch_of;
 use log::Log;
-use normal::Leading;
-use recovery::Recovery;
-use transfer::Fetch;
-use view_change::Change;
+use normal::PrimaryState;
+use recovery::RecoveryState;
+use transfer::CheckpointFetch;
+use view_change::ViewChange;
 
 /// A replica's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -113,7 +114,7 @@ pub enum Timer {
     Heartbeat,
 }
 
-/// A law that holds as long as every replica keeps to the protocol, and at most f lose their memory at once.
+/// An invariant that holds while every replica follows the protocol, and at most f lose their memory at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Law {
     /// Only a view's primary assigns op-numbers. Broken if another replica assigns one, or holds an unassigned one.
@@ -123,7 +124,7 @@ pub enum Law {
 }
 
 impl Law {
-    /// The law's name.
+    /// The invariant's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::OnePrimary => "one primary per view",
@@ -153,13 +154,13 @@ pub struct Vr {
     log: Log,
     commit: Index,
     /// A checkpoint that is being received.
-    fetch: Option<Fetch>,
+    fetch: Option<CheckpointFetch>,
     /// The in-flight write of the start count or the group. All messages wait for it.
     saving: Option<Token>,
     /// Committed entries that the service gets once the new group is durable. Otherwise a restart could find a service
     /// that is beyond the end of the saved group's epoch.
     withheld: Vec<contract::Entry>,
-    /// The journal refused a write: nothing can be promised any more.
+    /// A journal write failed, so the replica must make no more promises.
     failed: bool,
     broken: Option<Law>,
 }
@@ -170,9 +171,9 @@ enum Status {
     /// The replica has not yet joined the group, or has left it.
     Outside(Option<Handover>),
     Backup,
-    Primary(Leading),
-    Changing(Change),
-    Recovering(Recovery),
+    Primary(PrimaryState),
+    Changing(ViewChange),
+    Recovering(RecoveryState),
 }
 
 /// The state of a replaced replica, until enough of the new group have started.
@@ -180,7 +181,7 @@ enum Status {
 struct Handover {
     /// The new members that have started.
     begun: BTreeSet<NodeId>,
-    /// It crashed meanwhile, and has nothing to hand over.
+    /// The replica has crashed since it was replaced, and has no state to hand over.
     forgot: bool,
 }
 
@@ -194,7 +195,7 @@ impl Replica for Vr {
     type Record = Record;
 
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, fx: &mut Effects<Self>) -> Self {
-        assert_eq!(cluster.options.check(), Ok(()), "options were checked when they were read");
+        assert_eq!(cluster.options.check(), Ok(()), "invalid VR options");
         let applied = durable.applied;
         let (mut number, mut group) = (0, Group::founding(&cluster.founders));
         for record in durable.records {
@@ -203,12 +204,14 @@ impl Replica for Vr {
                 Record::Group(next) => group = next,
             }
         }
-        // Before its first start was durable it cannot have said anything.
+        // A replica sends nothing until its first start is durable. Without a start record, it has nothing to recover.
         let fresh = number == 0 && applied == Mark::ZERO;
         number += 1;
         let status = if group.contains(cluster.me) {
-            Status::Recovering(Recovery::new(fresh))
+            Status::Recovering(RecoveryState::new(fresh))
         } else if group.since > Index::ZERO {
+            // The replica was replaced before it crashed. It announces the new epoch again, in case the handover is
+            // unfinished.
             Status::Outside(Some(Handover { begun: BTreeSet::new(), forgot: true }))
         } else {
             Status::Outside(None)
@@ -224,7 +227,7 @@ impl Replica for Vr {
             view,
             last_normal: view,
             status,
-            log: Log::behind(applied),
+            log: Log::starting_after(applied),
             commit: applied.index,
             fetch: None,
             saving,
@@ -232,7 +235,7 @@ impl Replica for Vr {
             failed: false,
             broken: None,
         };
-        vr.assert_laws();
+        vr.assert_invariants();
         vr
     }
 
@@ -240,14 +243,14 @@ impl Replica for Vr {
         if self.failed || self.is_installing() {
             return;
         }
-        assert!(from != self.cluster.me, "nobody writes to themselves");
+        assert!(from != self.cluster.me, "received a message from this node itself");
         if let Some(starts) = message.starts() {
             self.starts.merge(starts);
         }
         if self.is_of_this_epoch(from, &message, fx) {
-            self.take(from, message, fx);
+            self.dispatch(from, message, fx);
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_timer(&mut self, timer: Timer, fx: &mut Effects<Self>) {
@@ -256,7 +259,7 @@ impl Replica for Vr {
             Timer::ViewChange => self.on_view_change_timer(fx),
             Timer::Heartbeat => self.on_heartbeat_timer(fx),
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_durable(&mut self, token: Token, fx: &mut Effects<Self>) {
@@ -272,7 +275,7 @@ impl Replica for Vr {
             }
             self.on_saved(fx);
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_failed(&mut self, _: Token, fx: &mut Effects<Self>) {
@@ -285,12 +288,15 @@ impl Replica for Vr {
         if self.failed || self.is_installing() {
             return;
         }
-        assert!(durable.index <= applied && applied <= self.commit, "only what is committed is applied");
+        assert!(
+            durable.index <= applied && applied <= self.commit,
+            "the service must satisfy durable <= applied <= commit"
+        );
         let options = &self.cluster.options;
         if applied.0.saturating_sub(self.log.start().index.0) > options.snapshot_entries {
             self.log.compact(self.log.mark_at(Index(applied.0 - options.keep_entries)));
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
@@ -302,7 +308,7 @@ impl Replica for Vr {
             Some(reason) => fx.push(Effect::Reject { request, reason }),
             None => self.order(request, Payload::Command(command), fx),
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn read(&mut self, request: RequestId, fx: &mut Effects<Self>) {
@@ -322,7 +328,7 @@ impl Replica for Vr {
                 fx.push(Effect::Controlled { request });
             }
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn view(&self) -> View {
@@ -349,7 +355,7 @@ impl Replica for Vr {
 }
 
 impl Vr {
-    /// The first law that another replica's message broke, if any.
+    /// The first invariant that another replica's message broke, if any.
     pub fn broken_law(&self) -> Option<Law> {
         self.broken
     }
@@ -359,7 +365,7 @@ impl Vr {
         (self.log.start(), self.log.entries())
     }
 
-    fn take(&mut self, from: NodeId, message: Message, fx: &mut Effects<Self>) {
+    fn dispatch(&mut self, from: NodeId, message: Message, fx: &mut Effects<Self>) {
         match message {
             Message::Prepare { view, prev, entries, commit, round } => {
                 self.on_prepare(from, view, prev, entries, commit, round, fx);
@@ -384,7 +390,7 @@ impl Vr {
         }
     }
 
-    fn breaks(&mut self, law: Law) {
+    fn record_violation(&mut self, law: Law) {
         self.broken.get_or_insert(law);
     }
 
@@ -402,7 +408,7 @@ impl Vr {
         matches!(self.status, Status::Backup | Status::Primary(_))
     }
 
-    /// Sends a message, once its start and its group are durable.
+    /// Sends a message once this replica's start count and group are durable.
     fn send(&self, to: NodeId, message: Message, fx: &mut Effects<Self>) {
         fx.send(to, message, self.saving);
     }
@@ -426,6 +432,7 @@ impl Vr {
             }
         }
         match self.status {
+            // Only a backup or a replica in a view change waits for a primary.
             Status::Outside(_) | Status::Recovering(_) | Status::Primary(_) => {
                 fx.push(Effect::CancelTimer(Timer::ViewChange));
             }
@@ -435,10 +442,11 @@ impl Vr {
 
     /// Enters normal operation in a view whose log it holds.
     fn enter_view(&mut self, view: Epoch, fx: &mut Effects<Self>) {
-        assert!(view >= self.view && self.group.contains(self.cluster.me));
+        assert!(view >= self.view, "the view must not decrease");
+        assert!(self.group.contains(self.cluster.me), "a non-member cannot enter a view");
         (self.view, self.last_normal) = (view, view);
         if self.primary() == self.cluster.me {
-            self.enter(Status::Primary(Leading::new(self.log.last().index)), fx);
+            self.enter(Status::Primary(PrimaryState::new(self.log.last().index)), fx);
             self.arm_heartbeat_timer(fx);
         } else {
             self.enter(Status::Backup, fx);
@@ -448,14 +456,17 @@ impl Vr {
     /// Replaces the log with another view's, and returns whether it did. Requests a checkpoint instead if earlier
     /// entries are missing.
     fn adopt(&mut self, from: NodeId, log: &Suffix, fx: &mut Effects<Self>) -> bool {
+        // The other log starts after this replica's commit-number, and this log cannot bridge the gap.
         if log.start.index > self.commit && !self.log.holds(log.start) {
             self.fetch_snapshot(from, fx);
             return false;
         }
+        // Every later view's log contains all committed entries (§8.1).
         if log.last().index < self.commit || self.log.contradicts(log, self.commit) {
-            self.breaks(Law::CommittedStays);
+            self.record_violation(Law::CommittedStays);
             return false;
         }
+        // Replace the uncommitted tail: the new view may have assigned those op-numbers to other operations.
         let kept = self.commit.max(log.start.index);
         self.log.truncate(kept);
         for entry in log.entries.iter().filter(|entry| entry.mark.index > kept) {
@@ -494,15 +505,25 @@ impl Vr {
         fx.push(Effect::SetTimer { timer: Timer::Heartbeat, within: interval..=interval });
     }
 
-    fn assert_laws(&self) {
-        assert!(self.commit <= self.log.last().index, "only entries that exist are committed");
-        assert!(self.commit >= self.log.start().index, "only committed entries leave the log");
-        assert!(self.view >= self.log.last().epoch, "no entry is of a view that has not begun");
-        assert!(self.view >= self.last_normal, "views never fall");
-        assert_eq!(epoch_of(self.view), epoch_of(self.group.first), "a view is one of its epoch");
-        assert!(!self.is_normal() || self.last_normal == self.view, "its log is one of the view");
+    fn assert_invariants(&self) {
+        assert!(self.commit <= self.log.last().index, "the commit-number is past the end of the log");
+        assert!(self.commit >= self.log.start().index, "an uncommitted entry was compacted");
+        assert!(self.view >= self.log.last().epoch, "the log holds an entry from a future view");
+        assert!(self.view >= self.last_normal, "the last normal view is above the current view");
+        assert_eq!(
+            epoch_of(self.view),
+            epoch_of(self.group.first),
+            "the current view is outside the group's epoch"
+        );
+        assert!(
+            !self.is_normal() || self.last_normal == self.view,
+            "in normal operation, last_normal must equal the view"
+        );
         let is_primary = matches!(self.status, Status::Primary(_));
-        assert!(!is_primary || self.primary() == self.cluster.me, "a view's number says who leads it");
-        assert!(!is_primary || !self.is_installing(), "a primary has all that is committed");
+        assert!(
+            !is_primary || self.primary() == self.cluster.me,
+            "this replica acts as primary of another replica's view"
+        );
+        assert!(!is_primary || !self.is_installing(), "a primary must not install a checkpoint");
     }
 }

@@ -5,28 +5,28 @@ use std::collections::BTreeMap;
 use contract::{Effect, Effects, Entry, Epoch, Index, Mark, NodeId, Payload, Rejection, RequestId};
 
 use super::message::Message;
-use super::read::Reads;
+use super::read::ReadQueue;
 use super::{Law, Status, Vr};
 
 /// A primary's state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Leading {
+pub(super) struct PrimaryState {
     /// What each backup has acknowledged in this view.
-    pub(super) acks: BTreeMap<NodeId, Ack>,
-    pub(super) reads: Reads,
+    pub(super) acks: BTreeMap<NodeId, BackupAck>,
+    pub(super) reads: ReadQueue,
     /// The last entry inherited from earlier views, which may have committed entries up to it.
     pub(super) inherited: Index,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Ack {
+pub(super) struct BackupAck {
     pub(super) op: Index,
     pub(super) round: u64,
 }
 
-impl Leading {
+impl PrimaryState {
     pub(super) fn new(inherited: Index) -> Self {
-        Self { acks: BTreeMap::new(), reads: Reads::default(), inherited }
+        Self { acks: BTreeMap::new(), reads: ReadQueue::default(), inherited }
     }
 
     /// The highest value that a quorum has reached, the primary's own among them.
@@ -35,7 +35,7 @@ impl Leading {
         own: T,
         quorum: usize,
         members: usize,
-        of: impl Fn(&Ack) -> T,
+        of: impl Fn(&BackupAck) -> T,
     ) -> T {
         let mut values: Vec<T> = self.acks.values().map(of).chain([own]).collect();
         values.resize(members.max(values.len()), T::default());
@@ -51,7 +51,7 @@ impl Vr {
         let uncommitted = self.log.last().index.0 - self.commit.0;
         match self.status {
             _ if self.failed => Some(Rejection::Stopped),
-            // The next epoch's primary is to be asked, which nobody is yet.
+            // A reconfiguration is the last operation of its epoch (§7.1), and the next epoch has no primary yet.
             Status::Primary(_) if self.is_ending_epoch() => Some(Rejection::NotLeader { leader: None }),
             Status::Primary(_) if uncommitted >= self.cluster.options.max_uncommitted => {
                 Some(Rejection::Overloaded)
@@ -74,7 +74,7 @@ impl Vr {
     }
 
     fn prepare(&self, prev: Index, entries: Vec<Entry>) -> Message {
-        let Status::Primary(leading) = &self.status else { panic!("only primaries prepare") };
+        let Status::Primary(leading) = &self.status else { panic!("prepare called on a non-primary") };
         let (view, commit, round) = (self.view, self.commit, leading.reads.round);
         Message::Prepare { view, prev, entries, commit, round }
     }
@@ -91,7 +91,8 @@ impl Vr {
         for backup in self.group.others(self.cluster.me) {
             let acked = leading.acks.get(&backup).map_or(Index::ZERO, |ack| ack.op);
             let limit = self.cluster.options.max_prepare_entries as u64;
-            // One that acknowledged nothing in this view asks for what it lacks when it sees that it does.
+            // Send only a heartbeat to a backup that has not acked in this view, or that needs compacted entries. The
+            // backup then notices its gap and starts a state transfer.
             let message = match leading.acks.contains_key(&backup) && acked >= self.log.start().index {
                 true => self.prepare(acked, self.log.between(acked, last.min(Index(acked.0 + limit)))),
                 false => self.prepare(last, Vec::new()),
@@ -110,14 +111,17 @@ impl Vr {
     ) {
         let last = self.log.last().index;
         let Status::Primary(leading) = &mut self.status else { return };
+        // An ack from another view describes a different log.
         if view != self.view {
             return;
         }
+        // A backup cannot ack an op-number or a read round that this primary has not issued.
         if op > last || round > leading.reads.round {
-            return self.breaks(Law::OnePrimary);
+            return self.record_violation(Law::OnePrimary);
         }
         let ack = leading.acks.entry(from).or_default();
-        *ack = Ack { op: ack.op.max(op), round: ack.round.max(round) };
+        // Acks may be reordered, so keep the highest values.
+        *ack = BackupAck { op: ack.op.max(op), round: ack.round.max(round) };
         self.advance_commit(fx);
         self.finish_reads(fx);
     }
@@ -146,21 +150,25 @@ impl Vr {
         round: u64,
         fx: &mut Effects<Self>,
     ) {
-        let behind = view > self.view || matches!(self.status, Status::Changing(_));
+        let lags = view > self.view || matches!(self.status, Status::Changing(_));
+        // Ignore a deposed primary. A recovering replica must not ack, because it has lost its earlier state (§4.3).
         if view < self.view || !self.takes_part() {
             return;
         }
         if from != self.group.primary(view) {
-            return self.breaks(Law::OnePrimary);
+            return self.record_violation(Law::OnePrimary);
         }
-        if behind {
+        // The view started without this replica, which needs the view's log before it accepts entries (§5.2).
+        if lags {
             return self.catch_up(from, view, fx);
         }
         self.arm_view_change_timer(fx);
+        // Backups accept entries in op-number order, so fetch the missing ones first (§4.1).
         if prev > self.log.last().index {
             return self.catch_up(from, view, fx);
         }
         for entry in entries {
+            // Skip duplicates: within a view, each op-number has only one entry.
             if entry.mark.index > self.log.last().index {
                 self.log.append(entry);
             }
@@ -169,9 +177,9 @@ impl Vr {
         self.commit_to(commit, fx);
     }
 
-    /// Tells the primary that it holds the log of its view.
+    /// Acknowledges this replica's whole log to the primary.
     pub(super) fn acknowledge(&self, round: u64, fx: &mut Effects<Self>) {
-        assert!(self.is_normal(), "only in normal operation a log is one of the present view");
+        assert!(self.is_normal(), "a replica may acknowledge only in normal operation");
         let message = Message::PrepareOk { view: self.view, op: self.log.last().index, round };
         self.send(self.primary(), message, fx);
     }
@@ -184,7 +192,7 @@ impl Vr {
         if index <= self.commit {
             return;
         }
-        assert!(!self.is_installing(), "the service's state is being replaced");
+        assert!(!self.is_installing(), "cannot commit while a checkpoint is being installed");
         let entries = self.log.between(self.commit, index);
         let ends = entries.iter().find_map(|entry| match &entry.payload {
             Payload::Membership(to) if entry.mark.index > self.group.since => {
@@ -192,12 +200,14 @@ impl Vr {
             }
             _ => None,
         });
+        // Withhold a reconfiguration and all later entries from the service until the new group is durable.
         if ends.is_none() && self.withheld.is_empty() {
             fx.push(Effect::Commit(entries));
         } else {
             self.withheld.extend(entries);
         }
         self.commit = index;
+        // Cancel a checkpoint transfer that the log has overtaken.
         self.fetch = self.fetch.take().filter(|fetch| fetch.is_beyond(index));
         if let Some((members, since)) = ends {
             self.end_epoch(members, since, fx);

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_that_cannot_work_are_refused() {
+    fn invalid_options_are_refused() {
         let refused = |json: &str| serde_json::from_str::<Options>(json).unwrap().check().unwrap_err();
         assert!(refused(r#"{"view-change-timeout": ["2s", "1s"]}"#).starts_with("view-change-timeout: "));
         assert!(refused(r#"{"heartbeat-interval": "150ms"}"#).starts_with("heartbeat-interval: "));

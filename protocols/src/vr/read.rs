@@ -15,7 +15,7 @@ use contract::{Effect, Effects, Index, Rejection, RequestId};
 use super::{Status, Vr};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Reads {
+pub(super) struct ReadQueue {
     /// The latest round that began.
     pub(super) round: u64,
     /// Reads of that round, and the commit-number when it began.
@@ -25,7 +25,7 @@ pub(super) struct Reads {
     queued: VecDeque<RequestId>,
 }
 
-impl Reads {
+impl ReadQueue {
     /// All reads that were not served, in order of arrival.
     pub(super) fn into_requests(self) -> impl Iterator<Item = RequestId> {
         self.begun.into_iter().chain(self.queued)

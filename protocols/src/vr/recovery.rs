@@ -2,33 +2,33 @@
 
 use std::collections::BTreeMap;
 
-use contract::{Bug, Effects, Epoch, Index, NodeId};
+use contract::{Effects, Epoch, Index, NodeId};
 
 use super::log::Suffix;
 use super::message::Message;
 use super::starts::Starts;
-use super::{Status, Vr};
+use super::{Status, Vr, bugs};
 
 /// The answers that a recovering replica has received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Recovery {
-    /// It never started before, and has nothing to recover.
+pub(super) struct RecoveryState {
+    /// The replica never started before, and has nothing to recover.
     fresh: bool,
-    /// It has installed a checkpoint since it first asked.
+    /// The replica has installed a checkpoint since it first asked.
     has_checkpoint: bool,
-    answers: BTreeMap<NodeId, Answer>,
+    answers: BTreeMap<NodeId, RecoveryAnswer>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Answer {
+pub(super) struct RecoveryAnswer {
     /// The sender's start count.
     start: u64,
     view: Epoch,
     /// From the primary: the log and the commit-number.
-    log: Option<(Suffix, Index)>,
+    pub(super) log: Option<(Suffix, Index)>,
 }
 
-impl Recovery {
+impl RecoveryState {
     pub(super) fn new(fresh: bool) -> Self {
         Self { fresh, has_checkpoint: false, answers: BTreeMap::new() }
     }
@@ -39,7 +39,7 @@ impl Vr {
     /// Continues once the start count or the group is durable.
     pub(super) fn on_saved(&mut self, fx: &mut Effects<Self>) {
         match &self.status {
-            Status::Recovering(Recovery { fresh: true, .. }) => self.enter_view(self.view, fx),
+            Status::Recovering(RecoveryState { fresh: true, .. }) => self.enter_view(self.view, fx),
             Status::Recovering(_) => {
                 self.ask_for_recovery(fx);
                 self.arm_heartbeat_timer(fx);
@@ -76,16 +76,17 @@ impl Vr {
     ) {
         let asked = self.starts.of(self.cluster.me);
         let Status::Recovering(recovery) = &mut self.status else { return };
+        // Ignore an answer to an earlier start (§4.3), or one older than the sender's previous answer.
         if nonce != asked || recovery.answers.get(&from).is_some_and(|answer| answer.view > view) {
             return;
         }
-        // A late answer may be older than a checkpoint that was installed since.
+        // Ignore a delayed answer whose log is older than the checkpoint installed since the request.
         if recovery.has_checkpoint
             && log.as_ref().is_some_and(|(log, _)| view < self.view || log.last().index < self.commit)
         {
             return;
         }
-        recovery.answers.insert(from, Answer { start: starts.of(from), view, log });
+        recovery.answers.insert(from, RecoveryAnswer { start: starts.of(from), view, log });
         self.try_recover(fx);
     }
 
@@ -93,16 +94,14 @@ impl Vr {
     fn try_recover(&mut self, fx: &mut Effects<Self>) {
         let Status::Recovering(recovery) = &self.status else { return };
         let answers = || recovery.answers.iter().filter(|(node, answer)| self.counts(**node, answer.start));
-        let view = answers().map(|(_, answer)| answer.view).max();
-        let mut latest = answers().filter(|(_, answer)| Some(answer.view) == view);
-        let mut found = latest.find_map(|(node, answer)| Some((*node, answer.view, answer.log.clone()?)));
-        if self.cluster.bugs.has(Bug::RecoveryFromAnyView) {
-            let mut all = answers();
-            found = all.find_map(|(node, answer)| Some((*node, answer.view, answer.log.clone()?)));
-        } else if answers().count() < self.group.answers() {
-            return;
-        }
-        let Some((primary, view, (log, commit))) = found else { return };
+        let latest = answers().map(|(_, answer)| answer.view).max();
+        // Only a primary sends a log. The latest view's primary holds every committed operation (§4.3).
+        let from_primary = answers().find(|(_, answer)| Some(answer.view) == latest && answer.log.is_some());
+        // With fewer answers, the replica could miss a later view that it joined before the crash (§8.2).
+        let source = from_primary.filter(|_| answers().count() >= self.group.answers());
+        let Some((&primary, answer)) = bugs::recovery_source(self, source, answers()) else { return };
+        let view = answer.view;
+        let (log, commit) = answer.log.clone().expect("the chosen recovery answer carries a log");
         if self.adopt(primary, &log, fx) {
             self.enter_view(view, fx);
             self.acknowledge(0, fx);
@@ -114,7 +113,7 @@ impl Vr {
 /// The side of the others.
 impl Vr {
     pub(super) fn on_recovery(&mut self, from: NodeId, nonce: u64, after: Index, fx: &mut Effects<Self>) {
-        // A question of an earlier start may come late.
+        // Answer only in normal operation (§4.3), and ignore a delayed request from before the sender's latest restart.
         if !self.is_normal() || self.starts.of(from) != nonce {
             return;
         }

@@ -5,33 +5,33 @@
 //! send or install it, in any view. It comes with its group and the sender's view. It may hold operations committed in
 //! that view, so the receiver must not continue in an earlier one.
 
-use contract::{Bug, Effect, Effects, Epoch, Index, Mark, NodeId, SnapshotChunk, Token};
+use contract::{Effect, Effects, Epoch, Index, Mark, NodeId, SnapshotChunk, Token};
 
 use super::group::Group;
 use super::log::{Log, Suffix};
 use super::message::Message;
-use super::{Law, Record, Status, Vr};
+use super::{Law, Record, Status, Vr, bugs};
 
 /// Heartbeats without progress before a part is requested again, and before the transfer is abandoned.
 const IDLE_HEARTBEATS: (u8, u8) = (2, 7);
 
 /// A checkpoint that is being received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Fetch {
+pub(super) struct CheckpointFetch {
     /// The sender, whose encoding of the state this is.
     from: NodeId,
     /// The checkpoint, or `None` until its first part arrives.
     snapshot: Option<Mark>,
     /// The first byte that is not staged.
     next: u64,
-    /// Heartbeats since a part has come.
+    /// Heartbeats since the last part arrived.
     idle: u8,
-    /// All is staged and the service's state is being replaced.
-    installing: Option<Installing>,
+    /// Set once all parts are staged, while the service's state is being replaced.
+    installing: Option<Installation>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Installing {
+struct Installation {
     token: Token,
     /// Whether `token` is that of the new group's record. The installation follows it.
     saves_group: bool,
@@ -41,7 +41,7 @@ struct Installing {
     group: Group,
 }
 
-impl Fetch {
+impl CheckpointFetch {
     /// Whether the checkpoint may reach past `index`.
     pub(super) fn is_beyond(&self, index: Index) -> bool {
         self.snapshot.is_none_or(|snapshot| snapshot.index > index)
@@ -55,10 +55,9 @@ impl Vr {
         if self.fetch.is_some() {
             return;
         }
-        if view > self.view && self.cluster.bugs.has(Bug::StateTransferTruncates) {
-            self.log.truncate(self.commit);
-        }
-        // Of another view's log it holds for sure what is committed.
+        bugs::truncate_before_transfer(self, view);
+        // Only committed entries are sure to be in another view's log (§5.2). Keep the later ones until the answer
+        // arrives: this replica has acknowledged them, and a view change may need them.
         let after = if self.last_normal == view { self.log.last().index } else { self.commit };
         self.send(from, Message::GetState { view, after }, fx);
     }
@@ -85,18 +84,19 @@ impl Vr {
         }
         if view > self.view || matches!(self.status, Status::Changing(_)) {
             if log.last().index < self.log.start().index {
-                // It was sent before the checkpoint which this log begins behind.
+                // Ignore a delayed message: its log ends before this replica's checkpoint.
                 return;
             }
             if self.group.primary(view) == self.cluster.me {
-                // It would have begun the view itself.
-                return self.breaks(Law::OnePrimary);
+                // Only this replica can start a view in which it is primary, and it has not started this one.
+                return self.record_violation(Law::OnePrimary);
             }
             if !self.adopt(from, log, fx) {
                 return;
             }
             self.enter_view(view, fx);
         } else if matches!(self.status, Status::Backup) {
+            // The sender has compacted the entries that this backup lacks, so only a checkpoint can fill the gap.
             if log.start.index > self.log.last().index {
                 return self.fetch_snapshot(from, fx);
             }
@@ -119,13 +119,13 @@ impl Vr {
         if self.fetch.is_some() {
             return;
         }
-        self.fetch = Some(Fetch { from, snapshot: None, next: 0, idle: 0, installing: None });
+        self.fetch = Some(CheckpointFetch { from, snapshot: None, next: 0, idle: 0, installing: None });
         self.ask_for_part(fx);
         self.arm_heartbeat_timer(fx);
     }
 
     fn ask_for_part(&self, fx: &mut Effects<Self>) {
-        let Some(Fetch { from, snapshot, next, .. }) = &self.fetch else { return };
+        let Some(CheckpointFetch { from, snapshot, next, .. }) = &self.fetch else { return };
         self.send(*from, Message::GetSnapshot { snapshot: *snapshot, offset: *next }, fx);
     }
 
@@ -134,7 +134,7 @@ impl Vr {
         fetch.idle += 1;
         let (again, enough) = IDLE_HEARTBEATS;
         if fetch.idle >= enough {
-            // Whoever is heard of next may be asked.
+            // The sender seems to be down. Give up, so that the next message can start a fetch from another replica.
             self.fetch = None;
         } else if fetch.idle.is_multiple_of(again) {
             self.ask_for_part(fx);
@@ -151,14 +151,16 @@ impl Vr {
     ) {
         let Some(fetch) = self.fetch.as_mut().filter(|fetch| fetch.from == from) else { return };
         if chunk.snapshot.index <= self.commit {
-            // It tells nothing new.
+            // This replica has already committed every operation in the checkpoint.
             self.fetch = None;
             return;
         }
         if !self.withheld.is_empty() {
-            // They must be applied first. The part is requested again.
+            // The withheld entries must reach the service before a checkpoint does. The heartbeat timer requests this
+            // part again.
             return;
         }
+        // The sender may have replaced its checkpoint. Restart with the newer one at its first part.
         let newer = fetch.snapshot.is_none_or(|snapshot| snapshot < chunk.snapshot);
         if newer && chunk.offset == 0 {
             (fetch.snapshot, fetch.next) = (Some(chunk.snapshot), 0);
@@ -173,11 +175,12 @@ impl Vr {
         if !last {
             return self.ask_for_part(fx);
         }
+        // A later epoch's group must be durable before its state is installed.
         let saves_group = group.first > self.group.first;
         let token = if saves_group { fx.persist(vec![Record::Group(group.clone())]) } else { fx.token() };
-        fetch.installing = Some(Installing { token, saves_group, snapshot, view, group });
+        fetch.installing = Some(Installation { token, saves_group, snapshot, view, group });
         if matches!(self.status, Status::Primary(_)) {
-            // There is a later view, or epoch.
+            // Step down: a checkpoint past this primary's commit-number proves that a later view or epoch exists.
             self.start_view_change(self.view.next(), fx);
         }
         if !saves_group {
@@ -195,21 +198,22 @@ impl Vr {
         installing.is_some_and(|installing| installing.token == token)
     }
 
-    /// The new group is durable, or after that the service's new state.
+    /// Continues an installation once the new group's record, or after it the service's new state, is durable.
     pub(super) fn on_installed(&mut self, fx: &mut Effects<Self>) {
         let installing = self.fetch.as_mut().and_then(|fetch| fetch.installing.as_mut());
-        if let Some(Installing { token, saves_group: saves_group @ true, snapshot, .. }) = installing {
+        if let Some(Installation { token, saves_group: saves_group @ true, snapshot, .. }) = installing {
             (*token, *saves_group) = (fx.token(), false);
             return fx.push(Effect::Install { token: *token, snapshot: *snapshot });
         }
         let installing = self.fetch.take().and_then(|fetch| fetch.installing);
-        let Installing { snapshot: mark, view, group, .. } = installing.expect("it is under way");
-        assert!(mark.index > self.commit, "a checkpoint only ever moves the state forward");
-        // What follows the checkpoint's last operation stays. Where the log holds another one in its place,
-        // nothing behind that can have been committed.
+        let Installation { snapshot: mark, view, group, .. } =
+            installing.expect("on_installed called without an installation in progress");
+        assert!(mark.index > self.commit, "an installed checkpoint must be past the commit-number");
+        // Keep the entries after the checkpoint only if the log contains its last operation. Otherwise the log is
+        // shorter or has diverged, and none of its later entries can have committed.
         match self.log.holds(mark) {
             true => self.log.compact(mark),
-            false => self.log = Log::behind(mark),
+            false => self.log = Log::starting_after(mark),
         }
         self.commit = mark.index;
         if group.first > self.group.first {
@@ -217,6 +221,7 @@ impl Vr {
         }
         let ahead = view > self.view;
         match self.status {
+            // The checkpoint may hold commits of the sender's view, so this replica must leave its earlier view.
             Status::Backup | Status::Primary(_) | Status::Changing(_) if ahead => {
                 self.start_view_change(view, fx);
             }
@@ -225,7 +230,7 @@ impl Vr {
                 self.view = self.view.max(mark.epoch);
                 self.restart_recovery(fx);
             }
-            _ => self.retell_log(fx),
+            _ => self.resend_log(fx),
         }
     }
 }
@@ -250,7 +255,7 @@ impl Vr {
     }
 
     pub(super) fn send_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
-        // One of an earlier epoch is of no use: a newer one is soon there.
+        // Do not label an earlier epoch's checkpoint with the current group. The receiver will ask again.
         if chunk.snapshot.index >= self.group.since {
             let (view, group) = (self.view, self.group.clone());
             self.send(to, Message::Snapshot { view, chunk, group }, fx);

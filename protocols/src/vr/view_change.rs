@@ -2,27 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use contract::{Bug, Effect, Effects, Epoch, Index, NodeId, Rejection, RequestId};
+use contract::{Effect, Effects, Epoch, Index, NodeId, Rejection, RequestId};
 
 use super::log::Suffix;
 use super::message::Message;
 use super::starts::Starts;
-use super::{Law, Status, Vr};
+use super::{Law, Status, Vr, bugs};
 
 /// A view change, as one replica knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Change {
+pub(super) struct ViewChange {
     /// The replicas that have joined, with their start counts.
     joined: BTreeMap<NodeId, u64>,
     /// Whether a quorum has joined, so that this replica has sent its log.
     agreed: bool,
     /// On the new primary, the logs received.
-    told: BTreeMap<NodeId, Told>,
+    logs: BTreeMap<NodeId, ReportedLog>,
 }
 
 /// The state that a replica reported.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Told {
+struct ReportedLog {
     /// The sender's start count.
     start: u64,
     last_normal: Epoch,
@@ -31,19 +31,19 @@ struct Told {
 }
 
 impl Vr {
-    /// Whether a node's message with this start count is still valid.
+    /// Whether a node's message with this start count is still valid. A restart voids the node's earlier messages.
     pub(super) fn counts(&self, node: NodeId, start: u64) -> bool {
-        start >= self.starts.of(node) || self.cluster.bugs.has(Bug::DeadVotesCounted)
+        start >= self.starts.of(node) || bugs::counts_dead_votes(self)
     }
 
     pub(super) fn on_view_change_timer(&mut self, fx: &mut Effects<Self>) {
         match &self.status {
-            // In a moment it holds more.
+            // A replica ignores messages during an installation, so the silence does not mean that the primary failed.
             _ if self.is_installing() => self.arm_view_change_timer(fx),
             Status::Backup => self.start_view_change(self.view.next(), fx),
-            // The new primary does not answer: the next one may.
+            // A quorum joined, but the new primary has not started the view. Try the next primary (§4.2).
             Status::Changing(change) if change.agreed => self.start_view_change(self.view.next(), fx),
-            // It is alone with it.
+            // No quorum has joined. Stay in this view, so that an isolated replica does not run ahead.
             Status::Changing(_) => self.arm_view_change_timer(fx),
             Status::Outside(_) | Status::Primary(_) | Status::Recovering(_) => {}
         }
@@ -52,12 +52,12 @@ impl Vr {
     /// Leaves normal operation for another view.
     pub(super) fn start_view_change(&mut self, view: Epoch, fx: &mut Effects<Self>) {
         tracing::info!(target: "vr", %view, "starts a view change");
-        assert!(view > self.view, "views never fall");
-        assert!(self.takes_part(), "who has lost its memory has no say");
+        assert!(view > self.view, "a view change must move to a later view");
+        assert!(self.takes_part(), "a recovering replica or non-member cannot start a view change");
         self.view = view;
         let me = self.cluster.me;
         let joined = BTreeMap::from([(me, self.starts.of(me))]);
-        self.enter(Status::Changing(Change { joined, ..Change::default() }), fx);
+        self.enter(Status::Changing(ViewChange { joined, ..ViewChange::default() }), fx);
         self.arm_heartbeat_timer(fx);
         self.call_for_view(fx);
         self.try_agree(fx);
@@ -69,7 +69,7 @@ impl Vr {
 
     pub(super) fn repeat_view_change(&mut self, fx: &mut Effects<Self>) {
         self.call_for_view(fx);
-        self.retell_log(fx);
+        self.resend_log(fx);
     }
 
     pub(super) fn on_start_view_change(
@@ -91,6 +91,7 @@ impl Vr {
             return false;
         }
         assert!(self.group.contains(from), "{from} is not a member");
+        // A call for a later view makes this replica join, without waiting for its own timer (§4.2).
         if view > self.view {
             self.start_view_change(view, fx);
         }
@@ -100,7 +101,7 @@ impl Vr {
                 true
             }
             Status::Primary(_) => {
-                // It missed the beginning of the view.
+                // The view has already started, so the sender missed StartView. Send it again.
                 let log = self.log.suffix(self.log.start().index);
                 self.send(from, Message::StartView { view, log, commit: self.commit }, fx);
                 false
@@ -118,10 +119,10 @@ impl Vr {
         }
         let Status::Changing(change) = &mut self.status else { return };
         change.agreed = true;
-        self.tell_log(fx);
+        self.send_log(fx);
     }
 
-    fn tell_log(&mut self, fx: &mut Effects<Self>) {
+    fn send_log(&mut self, fx: &mut Effects<Self>) {
         let (view, last_normal, commit) = (self.view, self.last_normal, self.commit);
         let log = self.log.suffix(self.log.start().index);
         let (me, primary) = (self.cluster.me, self.primary());
@@ -132,14 +133,14 @@ impl Vr {
         }
         let start = self.starts.of(me);
         let Status::Changing(change) = &mut self.status else { return };
-        change.told.insert(me, Told { start, last_normal, log, commit });
+        change.logs.insert(me, ReportedLog { start, last_normal, log, commit });
         self.try_start_view(fx);
     }
 
-    /// Resends the log after a checkpoint was installed.
-    pub(super) fn retell_log(&mut self, fx: &mut Effects<Self>) {
+    /// Resends the log to the new primary, if a quorum has joined the view change.
+    pub(super) fn resend_log(&mut self, fx: &mut Effects<Self>) {
         if matches!(&self.status, Status::Changing(change) if change.agreed) {
-            self.tell_log(fx);
+            self.send_log(fx);
         }
     }
 
@@ -156,7 +157,7 @@ impl Vr {
         }
         let start = starts.of(from);
         if let Status::Changing(change) = &mut self.status {
-            change.told.insert(from, Told { start, last_normal, log, commit });
+            change.logs.insert(from, ReportedLog { start, last_normal, log, commit });
         }
         self.try_agree(fx);
         self.try_start_view(fx);
@@ -165,16 +166,17 @@ impl Vr {
     /// Starts the view once a quorum that includes this replica has sent its logs.
     pub(super) fn try_start_view(&mut self, fx: &mut Effects<Self>) {
         let Status::Changing(change) = &self.status else { return };
-        let told = || change.told.iter().filter(|(node, told)| self.counts(**node, told.start));
-        if told().count() < self.group.quorum() || !change.told.contains_key(&self.cluster.me) {
+        let logs = || change.logs.iter().filter(|(node, report)| self.counts(**node, report.start));
+        if logs().count() < self.group.quorum() || !change.logs.contains_key(&self.cluster.me) {
             return;
         }
-        let best = told().max_by_key(|(_, told)| (told.last_normal, told.log.last().index));
-        let (node, Told { log, .. }) = best.expect("a quorum is not empty");
-        let commit = told().map(|(_, told)| told.commit).max().expect("a quorum is not empty");
+        // Choose the longest log of the latest normal view: it holds every operation that may have committed (§4.2).
+        let best = logs().max_by_key(|(_, report)| (report.last_normal, report.log.last().index));
+        let (node, ReportedLog { log, .. }) = best.expect("a quorum has at least one log");
+        let commit = logs().map(|(_, report)| report.commit).max().expect("a quorum has at least one log");
         let (node, log) = (*node, log.clone());
         if commit > log.last().index {
-            return self.breaks(Law::CommittedStays);
+            return self.record_violation(Law::CommittedStays);
         }
         if !self.adopt(node, &log, fx) {
             return;
