@@ -1,11 +1,11 @@
 //! The [key-value service](crate::kv), with several operations in one atomic command.
 //!
-//! Redis's commands need this: `MSET` writes many keys at once, and `DEL` tells whether its key was there. Each step
-//! sees the steps before it. Keys and sessions are stored as in [`KvService`].
+//! Redis's commands need this: `MSET` writes many keys at once, and `DEL` reports whether its key existed. Each
+//! operation sees the effects of those before it. Keys and sessions are stored as in [`KvService`].
 //!
-//! Sizes are limited here, and not where a request arrives, because only the state tells how large an append or an
-//! answer becomes. A command that exceeds a limit has no effect. Replicas must agree on the limits, so they are part of
-//! the wire format.
+//! Sizes are limited here, and not where a request arrives, because the size of an append or an answer depends on the
+//! state. A command that exceeds a limit has no effect. Replicas must agree on the limits, so they are part of the wire
+//! format.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,14 +23,14 @@ pub const VALUE_BYTES_MAX: usize = 1 << 20;
 /// The largest sum of a command's answers.
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;
 
-/// One step of a command.
+/// One operation of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Step {
     /// An operation on one key. [`Op::Scan`] has no limit, so use [`Step::Keys`] instead.
     Kv(Op),
     /// The length of a key's value.
     Length(Bytes),
-    /// The first keys from `from` on. This sees no earlier step, so it must not follow a write.
+    /// The first keys from `from` on. This sees no earlier operation, so it must not follow a write.
     Keys {
         /// The inclusive lower bound.
         from: Bytes,
@@ -39,7 +39,7 @@ pub enum Step {
     },
 }
 
-/// The result of one step.
+/// The result of one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Stepped {
     /// The result of [`Step::Kv`].
@@ -50,14 +50,14 @@ pub enum Stepped {
     Keys(Vec<Bytes>),
 }
 
-/// Steps that take effect together.
+/// Operations that take effect together.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Multi(pub Vec<Step>);
 
 /// The answer to a [`Multi`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Outcome {
-    /// One result for each step.
+    /// One result for each operation.
     Done(Vec<Stepped>),
     /// A value would exceed [`VALUE_BYTES_MAX`].
     ValueTooLarge,
@@ -69,14 +69,14 @@ pub enum Outcome {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MultiService;
 
-/// A store as it will be after the steps so far.
-struct Pending<'a, S> {
+/// A store, overlaid with the changes of the command's operations so far.
+struct OverlayStore<'a, S> {
     store: &'a S,
     /// `None` is a deletion.
     changed: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
 }
 
-impl<S: ReadStore> ReadStore for Pending<'_, S> {
+impl<S: ReadStore> ReadStore for OverlayStore<'_, S> {
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         match self.changed.get(key) {
             Some(value) => Ok(value.clone()),
@@ -90,13 +90,13 @@ impl<S: ReadStore> ReadStore for Pending<'_, S> {
         limit: usize,
         pair: &mut dyn FnMut(&[u8], &[u8]),
     ) -> Result<usize, EngineError> {
-        assert!(self.changed.is_empty(), "no scan follows a write");
+        assert!(self.changed.is_empty(), "a scan must not follow a write in the same command");
         self.store.visit(range, limit, pair).await
     }
 }
 
-impl<S: ReadStore> Pending<'_, S> {
-    async fn step(&self, step: &Step, batch: &mut Batch) -> Result<Stepped, EngineError> {
+impl<S: ReadStore> OverlayStore<'_, S> {
+    async fn execute(&self, step: &Step, batch: &mut Batch) -> Result<Stepped, EngineError> {
         Ok(match step {
             Step::Kv(op) => Stepped::Kv(KvService::default().effect(op.clone(), self, batch).await?),
             Step::Length(key) => {
@@ -104,6 +104,7 @@ impl<S: ReadStore> Pending<'_, S> {
             }
             Step::Keys { from, limit } => {
                 let (from, mut keys) = (user_key(from), Vec::new());
+                // The byte after the user keys' prefix bounds the scan, so that sessions stay out of it.
                 let end = [from[0] + 1];
                 let mut key = |key: &[u8], _: &[u8]| keys.push(key[1..].into());
                 self.visit(Range::between(&from, &end), *limit as usize, &mut key).await?;
@@ -113,12 +114,12 @@ impl<S: ReadStore> Pending<'_, S> {
     }
 }
 
-/// Runs the steps. Adds their effects to `batch` only if all stay within the limits.
+/// Runs the operations. Adds their effects to `batch` only if all stay within the limits.
 async fn run(multi: &Multi, store: &impl ReadStore, batch: &mut Batch) -> Result<Outcome, EngineError> {
-    let mut pending = Pending { store, changed: BTreeMap::new() };
+    let mut overlay = OverlayStore { store, changed: BTreeMap::new() };
     let (mut results, mut bytes, mut own) = (Vec::with_capacity(multi.0.len()), 0, Batch::default());
     for step in &multi.0 {
-        let result = pending.step(step, &mut own).await?;
+        let result = overlay.execute(step, &mut own).await?;
         bytes += result.wire_size();
         if bytes > ANSWER_BYTES_MAX {
             return Ok(Outcome::AnswerTooLarge);
@@ -129,13 +130,13 @@ async fn run(multi: &Multi, store: &impl ReadStore, batch: &mut Batch) -> Result
                 Change::Put { value, .. } if value.len() > VALUE_BYTES_MAX => {
                     return Ok(Outcome::ValueTooLarge);
                 }
-                Change::Put { key, value, .. } => pending.changed.insert(key, Some(value)),
-                Change::Delete { key, .. } => pending.changed.insert(key, None),
-                Change::DeleteRange { .. } => unreachable!("no operation deletes a range"),
+                Change::Put { key, value, .. } => overlay.changed.insert(key, Some(value)),
+                Change::Delete { key, .. } => overlay.changed.insert(key, None),
+                Change::DeleteRange { .. } => unreachable!("key-value operations never delete a range"),
             };
         }
     }
-    for (key, value) in pending.changed {
+    for (key, value) in overlay.changed {
         match value {
             Some(value) => batch.put(key, value),
             None => batch.delete(key),
@@ -153,7 +154,7 @@ impl Service for MultiService {
     }
 
     fn encode(request: &Request<Multi>) -> Bytes {
-        assert!(request.seq > 0, "the operations of a session are numbered from 1");
+        assert!(request.seq > 0, "session sequence numbers start at 1");
         encode(request, "a request").into()
     }
 
@@ -184,7 +185,7 @@ impl Service for MultiService {
     }
 
     async fn query(&self, multi: &Multi, store: &impl ReadStore) -> Result<Outcome, EngineError> {
-        assert!(Self::is_read(multi), "a write needs a place in the log");
+        assert!(Self::is_read(multi), "a command with writes must go through the log");
         run(multi, store, &mut Batch::default()).await
     }
 }

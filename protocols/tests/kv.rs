@@ -33,7 +33,7 @@ impl ReadStore for Store {
 }
 
 fn now<T>(future: impl Future<Output = Result<T, EngineError>>) -> T {
-    future.now_or_never().expect("a map never waits").expect("a map never fails")
+    future.now_or_never().expect("the in-memory store never blocks").expect("the in-memory store never fails")
 }
 
 impl Store {
@@ -56,7 +56,7 @@ impl Store {
             match change {
                 Change::Put { key, value, .. } => self.0.insert(key, value),
                 Change::Delete { key, .. } => self.0.remove(&key),
-                Change::DeleteRange { .. } => panic!("the service deletes no ranges"),
+                Change::DeleteRange { .. } => panic!("the key-value service never deletes a range"),
             };
         }
         answer
@@ -117,7 +117,7 @@ impl Model {
     }
 }
 
-/// Few and short, so that they meet; some hold the prefixes that the store uses.
+/// Few, short byte strings, so that keys collide. Some contain the store's own key prefixes.
 fn bytes() -> impl Strategy<Value = Bytes> {
     prop::collection::vec(prop::sample::select(vec![0, b'k', b's', 255]), 0..3).prop_map(Bytes::from)
 }
@@ -146,7 +146,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn equals_a_map_with_sessions(
+    fn kv_service_matches_model_with_sessions(
         requests in prop::collection::vec(request(), 1..60),
         reads in prop::collection::vec(op(), 8),
     ) {
@@ -161,7 +161,7 @@ proptest! {
     }
 
     #[test]
-    fn steps_see_each_other_and_a_retry_changes_nothing(
+    fn multi_matches_model_and_ignores_retries(
         commands in prop::collection::vec(prop::collection::vec(op(), 1..6), 1..20),
     ) {
         let (mut store, mut model) = (Store::default(), Model::default());
@@ -179,7 +179,7 @@ proptest! {
 }
 
 #[test]
-fn a_repeated_command_takes_effect_once_and_a_no_op_never() {
+fn duplicate_commands_and_noops_change_nothing() {
     let mut store = Store::default();
     let append = |seq| {
         let op = Op::Append { key: "x".into(), value: "1".into() };
@@ -201,7 +201,7 @@ fn multi(seq: u64, steps: Vec<Step>) -> Option<Bytes> {
 }
 
 #[test]
-fn steps_before_one_that_is_too_large_have_no_effect() {
+fn oversized_value_cancels_the_whole_command() {
     let mut store = Store::default();
     let append = |bytes| Step::Kv(Op::Append { key: "x".into(), value: vec![0; bytes].into() });
     let too_much = multi(1, vec![append(VALUE_BYTES_MAX), append(1)]);

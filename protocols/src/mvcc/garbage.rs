@@ -1,8 +1,8 @@
 //! Garbage collection of unreadable versions.
 //!
 //! No reader reads below the safepoint. So of a key's versions at or below it, only the newest is needed, and none if
-//! that is a deletion. Marks are never readable. Collection runs in bounded steps. A deletion is removed only after the
-//! versions that it hides, so no deleted value reappears between steps or after a crash.
+//! that is a deletion. Marks are never readable. Collection runs in bounded batches. A deletion is removed only after
+//! the versions that it hides, so no deleted value reappears between batches or after a crash.
 
 use contract::{EngineError, Family, Pair, Range, ReadStore};
 use serde::{Deserialize, Serialize};
@@ -15,8 +15,8 @@ pub struct GarbageCollection {
     safepoint: Timestamp,
     /// Versions before this one are done.
     next: Vec<u8>,
-    /// The key whose newest version at or below the safepoint was met.
-    met: Option<Vec<u8>>,
+    /// The last key whose newest version at or below the safepoint was found.
+    current_key: Option<Vec<u8>>,
     /// That version, if it is a deletion that still hides older versions.
     deletion: Option<Pair>,
 }
@@ -24,7 +24,7 @@ pub struct GarbageCollection {
 impl GarbageCollection {
     /// A pass that keeps all that a reader at or above the safepoint can see.
     pub fn new(safepoint: Timestamp) -> Self {
-        Self { safepoint, next: Vec::new(), met: None, deletion: None }
+        Self { safepoint, next: Vec::new(), current_key: None, deletion: None }
     }
 
     /// Raises the safepoint. Versions that this pass has already visited are left to a later pass.
@@ -47,34 +47,37 @@ impl GarbageCollection {
         let from = self.next.clone();
         let found = store.scan(Range { family, from: &from, ..Range::all() }, CHUNK).await?;
         let more = found.len() == CHUNK;
-        let mut gone = Vec::new();
+        let mut garbage = Vec::new();
         for (encoded, value) in found {
             let (key, written) =
                 split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
             self.next = [&encoded[..], &[0]].concat();
-            if self.met.as_ref() != Some(&key) {
-                // All that the deletion hid is gone, or goes with the same batch.
-                gone.extend(self.deletion.take());
+            if self.current_key.as_ref() != Some(&key) {
+                // The previous key's deletion can go: the versions that it hid are removed in this batch or an earlier
+                // one.
+                garbage.extend(self.deletion.take());
             }
             if written > self.safepoint {
                 continue;
             }
-            if self.met.as_ref() == Some(&key) || is_mark(&value)? {
-                gone.push((encoded, value));
+            // No reader can see a mark, or a version below the key's newest one at the safepoint.
+            if self.current_key.as_ref() == Some(&key) || is_mark(&value)? {
+                garbage.push((encoded, value));
             } else {
-                self.met = Some(key);
+                self.current_key = Some(key);
                 self.deletion = (kind(&value)? == DELETED).then_some((encoded, value));
             }
         }
         if !more {
-            gone.extend(self.deletion.take());
+            garbage.extend(self.deletion.take());
         }
-        assert!(self.next >= from, "a pass goes on in key order");
+        assert!(self.next >= from, "the collection cursor moved backwards");
         assert!(
-            gone.iter()
+            garbage
+                .iter()
                 .all(|(encoded, _)| split_version_key(encoded).is_some_and(|(_, at)| at <= self.safepoint)),
-            "what is removed is old"
+            "collected a version above the safepoint"
         );
-        Ok((gone, more))
+        Ok((garbage, more))
     }
 }

@@ -52,7 +52,7 @@ impl Timestamp {
     /// If this is [`Timestamp::MAX`]: nothing comes after it.
     #[must_use]
     pub fn next(self) -> Self {
-        Self(self.0.checked_add(1).expect("nothing comes after the last timestamp"))
+        Self(self.0.checked_add(1).expect("timestamp overflow"))
     }
 
     /// The timestamp before this one, if there is one.
@@ -84,7 +84,11 @@ fn encode_key(key: &[u8]) -> Vec<u8> {
 pub fn version_key(key: &[u8], at: Timestamp) -> Vec<u8> {
     let mut encoded = encode_key(key);
     encoded.extend_from_slice(&(!at.0).to_be_bytes());
-    assert_eq!(encoded.len() % (GROUP + 1), TIMESTAMP_BYTES, "a version's key is groups and a timestamp");
+    assert_eq!(
+        encoded.len() % (GROUP + 1),
+        TIMESTAMP_BYTES,
+        "a version key must be whole groups followed by a timestamp"
+    );
     encoded
 }
 
@@ -140,8 +144,8 @@ pub async fn newest_pair(
     let Some((encoded, value)) = found.into_iter().next() else { return Ok(None) };
     let (found, written) =
         split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
-    assert_eq!(found, key, "no other key stands between the versions of one");
-    assert!(written <= at, "later versions stand before earlier ones");
+    assert_eq!(found, key, "a scan of one key's versions returned another key");
+    assert!(written <= at, "the scan returned a version newer than the read timestamp");
     Ok(Some((written, value)))
 }
 
@@ -170,7 +174,7 @@ fn is_mark(encoded: &[u8]) -> Result<bool, EngineError> {
 
 fn decode_value(mut encoded: Vec<u8>) -> Result<Option<Vec<u8>>, EngineError> {
     let kind = kind(&encoded)?;
-    assert!(kind <= PUT, "a mark is passed over");
+    assert!(kind <= PUT, "decode_value called on a mark, which has no value");
     if kind == DELETED {
         return Ok(None);
     }
@@ -216,8 +220,8 @@ impl<'a, S: ReadStore> Versions<'a, S> {
         Ok(self.newest(key, at).await?.and_then(|version| version.value))
     }
 
-    /// The first `limit` pairs of a range of user keys as of a timestamp, in the range's order. The
-    /// range's family is not looked at.
+    /// The first `limit` pairs of a range of user keys as of a timestamp, in the range's order. The range's family is
+    /// ignored.
     ///
     /// # Errors
     ///
@@ -236,7 +240,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
         };
         pairs.truncate(limit);
         let in_order = |a: &Pair, b: &Pair| (a.0 < b.0) == (range.order == Order::Ascending) && a.0 != b.0;
-        assert!(pairs.is_sorted_by(in_order), "a scan tells each key once, in its order");
+        assert!(pairs.is_sorted_by(in_order), "scan results must be distinct and in the range's order");
         Ok(pairs)
     }
 
@@ -248,7 +252,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
             let split = split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
             chunk.push((split, value));
         }
-        assert!(chunk.len() <= CHUNK, "a scan stops at its limit");
+        assert!(chunk.len() <= CHUNK, "the store returned more pairs than the scan's limit");
         Ok(chunk)
     }
 
@@ -260,7 +264,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
         limit: usize,
     ) -> Result<Vec<Pair>, EngineError> {
         let mut pairs = Vec::new();
-        // The key whose version was found: its older ones do not count.
+        // The last key whose visible version was found. Its older versions are skipped.
         let mut found: Option<Vec<u8>> = None;
         while pairs.len() < limit {
             let chunk = self.chunk(&from, to.as_deref(), Order::Ascending).await?;
@@ -273,7 +277,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
                 }
             }
             let Some(last) = last.filter(|_| more) else { break };
-            // A long history is passed by a seek, on either side of the version that counts.
+            // Seek past the versions that are too new or already hidden, so that a long history is not scanned.
             from = match last {
                 (key, _) if found.as_ref() == Some(&key) => behind(&key),
                 (key, written) if written > at => version_key(&key, at),
@@ -291,7 +295,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
         limit: usize,
     ) -> Result<Vec<Pair>, EngineError> {
         let mut pairs = Vec::new();
-        // The newest version so far of the key that is being read, the oldest coming first.
+        // A descending scan meets a key's oldest version first, so keep the newest visible one until the key changes.
         let mut candidate: Option<(Vec<u8>, Vec<u8>)> = None;
         let emit = |candidate: Option<(Vec<u8>, Vec<u8>)>| match candidate {
             Some((key, value)) => Ok(decode_value(value)?.map(|value| (key, value))),
@@ -310,6 +314,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
                 }
             }
             let Some((key, written)) = last.filter(|_| more) else { break };
+            // If this version is too new, the key's remaining versions are too, so skip them.
             to = Some(version_key(&key, if written > at { Timestamp::MAX } else { written }));
         }
         pairs.extend(emit(candidate)?);
@@ -324,8 +329,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_encoded_as_published() {
-        // The layout's rows in TinyKV, whose timestamps are inverted too.
+    fn key_encoding_matches_tinykv() {
+        // These are TinyKV's test vectors. TinyKV inverts timestamps too.
         let inverted = |at: u64| (!at).to_be_bytes();
         let zeros = inverted(0);
         let expect = |key: &[u8], group: [u8; 9], at: u64, inverted: [u8; 8]| {
@@ -344,9 +349,9 @@ mod tests {
         assert!(version_key(&[42], Timestamp(238)) < version_key(&[42, 0], Timestamp(0)));
     }
 
-    /// All keys of up to 17 bytes of zeros and 255s at their ends, in the order of keys, newest first.
+    /// Uses keys of up to 17 bytes, so that they cross the group boundaries, with extreme byte values.
     #[test]
-    fn versions_stand_in_the_order_of_keys_and_the_newest_first() {
+    fn versions_sort_by_key_then_newest_first() {
         let mut keys = vec![Vec::new()];
         for len in 1..18 {
             for last in [0, 1, 254, 255] {
@@ -362,10 +367,10 @@ mod tests {
         let times = [u64::MAX, 1 << 56, 255, 1, 0].map(Timestamp);
         let versions: Vec<_> = keys.iter().flat_map(|key| times.map(|at| (key, at))).collect();
         let encoded: Vec<_> = versions.iter().map(|(key, at)| version_key(key, *at)).collect();
-        assert!(encoded.is_sorted_by(|a, b| a < b), "the order of bytes is the order of versions");
+        assert!(encoded.is_sorted_by(|a, b| a < b), "encoded versions must sort by key, then newest first");
         for ((key, at), encoded) in versions.iter().zip(&encoded) {
             assert_eq!(split_version_key(encoded), Some(((*key).clone(), *at)));
-            assert!(*encoded < behind(key), "a key's versions end where they should");
+            assert!(*encoded < behind(key), "every version must sort before its key's upper bound");
             let cut = &encoded[..encoded.len() - 1];
             assert_ne!(split_version_key(cut), Some(((*key).clone(), *at)));
         }

@@ -12,10 +12,11 @@
 //! are written atomically. A duplicate command, from a retry or a second log entry, returns the stored answer and
 //! changes nothing.
 
+mod bugs;
+
 use contract::kv::{Op, Ret};
 use contract::{
-    Batch, Bug, Bugs, Bytes, ClientId, EngineError, Entry, Range, ReadStore, Rejection, Request, Service,
-    Time,
+    Batch, Bugs, Bytes, ClientId, EngineError, Entry, Range, ReadStore, Rejection, Request, Service,
 };
 
 /// The key-value service.
@@ -34,7 +35,7 @@ pub(crate) fn session_key(client: ClientId) -> Vec<u8> {
 }
 
 fn key_of(kind: u8, name: &[u8]) -> Vec<u8> {
-    // A store puts the family before it: with room for that it need not copy the key.
+    // Reserve one extra byte, so that the engine can prepend the family without reallocating.
     let mut key = Vec::with_capacity(name.len() + 2);
     key.push(kind);
     key.extend_from_slice(name);
@@ -44,11 +45,11 @@ fn key_of(kind: u8, name: &[u8]) -> Vec<u8> {
 /// Encodes a value. Most values fit the initial allocation.
 pub(crate) fn encode(value: &impl serde::Serialize, what: &str) -> Vec<u8> {
     postcard::to_extend(value, Vec::with_capacity(48))
-        .unwrap_or_else(|error| panic!("{what} encodes into memory: {error}"))
+        .unwrap_or_else(|error| panic!("failed to encode {what}: {error}"))
 }
 
 pub(crate) fn decode<'a, T: serde::Deserialize<'a>>(bytes: &'a [u8], what: &str) -> T {
-    postcard::from_bytes(bytes).unwrap_or_else(|error| panic!("{what} is what was encoded: {error}"))
+    postcard::from_bytes(bytes).unwrap_or_else(|error| panic!("failed to decode {what}: {error}"))
 }
 
 /// The answer to command `seq`, if its session has seen that command or a later one.
@@ -72,7 +73,7 @@ async fn pairs(store: &impl ReadStore, from: &[u8], to: &[u8]) -> Result<Vec<(By
     let (from, to, mut pairs) = (user_key(from), user_key(to), Vec::new());
     let mut pair = |key: &[u8], value: &[u8]| pairs.push((key[1..].into(), value.into()));
     store.visit(Range::between(&from, &to), usize::MAX, &mut pair).await?;
-    assert!(pairs.is_sorted(), "a store scans in key order");
+    assert!(pairs.is_sorted(), "the store returned scan results out of key order");
     Ok(pairs)
 }
 
@@ -106,9 +107,8 @@ impl KvService {
                 Ret::Done
             }
             Op::Cas { key, expected, value: new } => {
-                let cannot = self.bugs.has(Bug::AbsentNeverExpected) && expected.is_none();
-                let must = self.bugs.has(Bug::ExpectedNotCompared);
-                let swap = must || (value(store, &key).await? == expected && !cannot);
+                let matches = async || Ok(value(store, &key).await? == expected);
+                let swap = bugs::swaps(self.bugs, matches, expected.as_ref()).await?;
                 if swap {
                     batch.put(user_key(&key), &*new);
                 }
@@ -128,21 +128,6 @@ impl KvService {
     }
 }
 
-/// For the planted [`Bug::LastWriteWinsByClock`]: whether a write is older than the last write to its key, by the
-/// leaders' clocks. The last write's time is stored under `t` followed by the user's key.
-async fn is_outdated(
-    op: &Op,
-    proposed_at: Time,
-    store: &impl ReadStore,
-    batch: &mut Batch,
-) -> Result<bool, EngineError> {
-    let Op::Put { key, .. } = op else { return Ok(false) };
-    let stamp = [b"t", &**key].concat();
-    let last = store.get(&stamp).await?.map_or(Time::ZERO, |bytes| decode(&bytes, "a time"));
-    batch.put(stamp, encode(&last.max(proposed_at), "a time"));
-    Ok(proposed_at < last)
-}
-
 impl Service for KvService {
     type Op = Op;
     type Ret = Ret;
@@ -152,7 +137,7 @@ impl Service for KvService {
     }
 
     fn encode(request: &Request<Op>) -> Bytes {
-        assert!(request.seq > 0, "the operations of a session are numbered from 1");
+        assert!(request.seq > 0, "session sequence numbers start at 1");
         encode(request, "a request").into()
     }
 
@@ -172,20 +157,19 @@ impl Service for KvService {
     ) -> Result<Result<Ret, Rejection>, EngineError> {
         let Some(command) = entry.command() else { return Ok(Ok(Ret::Done)) };
         let Request { client, seq, op } = Self::decode(&command.data);
-        assert!(seq > 0, "the operations of a session are numbered from 1");
+        assert!(seq > 0, "session sequence numbers start at 1");
+        // A retry can put a command in the log twice. Answer the duplicate from the session (Raft §8).
         if let Some(session) = store.get(&session_key(client)).await?
-            && !self.bugs.has(Bug::CommandAppliedTwice)
-            && let Some(answer) = repeated(&session, seq)
+            && let Some(answer) = bugs::stored_answer(self.bugs, repeated(&session, seq))
         {
             return Ok(answer);
         }
-        let outdated = self.bugs.has(Bug::LastWriteWinsByClock)
-            && is_outdated(&op, command.proposed_at, store, batch).await?;
-        let answer = if outdated { Ret::Done } else { self.effect(op, store, batch).await? };
+        let answer = match bugs::drops_write(self.bugs, &op, command.proposed_at, store, batch).await? {
+            false => self.effect(op, store, batch).await?,
+            true => Ret::Done,
+        };
         let mut session = encode(&(seq, &answer), "a session");
-        if self.bugs.has(Bug::SessionKeepsCommand) {
-            session.extend_from_slice(&command.data);
-        }
+        bugs::keep_command(self.bugs, &mut session, &command.data);
         batch.put(session_key(client), session);
         Ok(Ok(answer))
     }
@@ -195,7 +179,7 @@ impl Service for KvService {
             Op::Get { key } => Ok(Ret::Value(value(store, key).await?)),
             Op::Scan { from, to } => Ok(Ret::Pairs(pairs(store, from, to).await?)),
             Op::Put { .. } | Op::Append { .. } | Op::Delete { .. } | Op::Cas { .. } | Op::Decide { .. } => {
-                panic!("{} changes the state and needs a place in the log", op.name())
+                panic!("{} is a write and must go through the log", op.name())
             }
         }
     }
