@@ -11,9 +11,9 @@ use super::op::{
     Stale,
 };
 
-struct List<'a, T>(&'a [T]);
+struct CommaList<'a, T>(&'a [T]);
 
-impl<T: Display> Display for List<'_, T> {
+impl<T: Display> Display for CommaList<'_, T> {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         for (i, item) in self.0.iter().enumerate() {
             write!(f, "{}{item}", if i > 0 { ", " } else { "" })?;
@@ -22,9 +22,9 @@ impl<T: Display> Display for List<'_, T> {
     }
 }
 
-struct Maybe<'a>(&'a Option<Bytes>);
+struct OptionalValue<'a>(&'a Option<Bytes>);
 
-impl Display for Maybe<'_> {
+impl Display for OptionalValue<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self.0 {
             Some(value) => write!(f, "\"{value}\""),
@@ -63,13 +63,15 @@ impl Display for SchedulerOp {
             Self::Regions => f.write_str("regions"),
             Self::Split { at, to } => write!(f, "split({at} to {to})"),
             Self::Moved { start, version } => write!(f, "moved({start} v{version})"),
-            Self::Heartbeat { group, regions } => write!(f, "heartbeat({group} holds [{}])", List(regions)),
+            Self::Heartbeat { group, regions } => {
+                write!(f, "heartbeat({group} holds [{}])", CommaList(regions))
+            }
             Self::Balance { tolerance } => write!(f, "balance(tolerance {tolerance})"),
             Self::Largest { above } => write!(f, "largest(above {above})"),
             Self::Alive { server } => write!(f, "alive({server})"),
             Self::Leads { group, epoch, server, candidates } => {
                 let candidates: Vec<_> = candidates.iter().collect();
-                write!(f, "leads({server} {group} since {epoch}, or [{}])", List(&candidates))
+                write!(f, "leads({server} {group} since {epoch}, or [{}])", CommaList(&candidates))
             }
         }
     }
@@ -102,7 +104,7 @@ impl Display for Mutation {
 impl Display for Prewrite {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         let name = if self.one_phase { "write" } else { "prewrite" };
-        write!(f, "{name}({}; primary {} {}", List(&self.mutations), self.primary, self.start)?;
+        write!(f, "{name}({}; primary {} {}", CommaList(&self.mutations), self.primary, self.start)?;
         if let Some(for_update) = self.for_update {
             write!(f, " for update {for_update}")?;
         }
@@ -110,7 +112,7 @@ impl Display for Prewrite {
             f.write_str(" async")?;
         }
         if let Some(secondaries) = &self.secondaries {
-            write!(f, " with [{}]", List(secondaries))?;
+            write!(f, " with [{}]", CommaList(secondaries))?;
         }
         write!(f, " ttl {}us)", self.ttl)
     }
@@ -128,26 +130,28 @@ impl Display for ShardOp {
                 write!(f, "scan({span} {at}, {limit} at most{})", noted(*is_noted))
             }
             Self::Prewrite(prewrite) => prewrite.fmt(f),
-            Self::Commit { keys, start, commit } => write!(f, "commit({} {start} at {commit})", List(keys)),
-            Self::Rollback { keys, start } => write!(f, "rollback({} {start})", List(keys)),
+            Self::Commit { keys, start, commit } => {
+                write!(f, "commit({} {start} at {commit})", CommaList(keys))
+            }
+            Self::Rollback { keys, start } => write!(f, "rollback({} {start})", CommaList(keys)),
             Self::CheckStatus { primary, start } => write!(f, "check-status({primary} {start})"),
             Self::CheckSecondaries { keys, start } => {
-                write!(f, "check-secondaries({} {start})", List(keys))
+                write!(f, "check-secondaries({} {start})", CommaList(keys))
             }
             Self::Resolve { keys, start, commit: Some(commit) } => {
-                write!(f, "resolve({} {start} committed at {commit})", List(keys))
+                write!(f, "resolve({} {start} committed at {commit})", CommaList(keys))
             }
             Self::Resolve { keys, start, commit: None } => {
-                write!(f, "resolve({} {start} rolled back)", List(keys))
+                write!(f, "resolve({} {start} rolled back)", CommaList(keys))
             }
             Self::Heartbeat { primary, start, ttl } => write!(f, "heartbeat({primary} {start} ttl {ttl}us)"),
             Self::Acquire { keys, primary, start, for_update, ttl } => write!(
                 f,
                 "acquire({}; primary {primary} {start} for update {for_update} ttl {ttl}us)",
-                List(keys)
+                CommaList(keys)
             ),
             Self::Abandon { keys, start, for_update } => {
-                write!(f, "abandon({} {start} for update {for_update})", List(keys))
+                write!(f, "abandon({} {start} for update {for_update})", CommaList(keys))
             }
             Self::Collect { safepoint } => write!(f, "collect(below {safepoint})"),
             Self::Freeze { span, version } => write!(f, "freeze({span} as v{version})"),
@@ -172,7 +176,7 @@ impl Display for LockInfo {
         let expired = if self.expired { ", expired" } else { "" };
         write!(f, "{} locked since {} by {}{expired}", self.key, self.start, self.primary)?;
         if let Some(secondaries) = &self.secondaries {
-            write!(f, " with [{}]", List(secondaries))?;
+            write!(f, " with [{}]", CommaList(secondaries))?;
         }
         write!(f, ", commits from {}", self.min_commit)
     }
@@ -182,14 +186,14 @@ impl Display for Ret {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self {
             Self::Done => f.write_str("done"),
-            Self::Value(value) => Maybe(value).fmt(f),
+            Self::Value(value) => OptionalValue(value).fmt(f),
             Self::Values(values) => {
-                let values: Vec<_> = values.iter().map(Maybe).collect();
-                write!(f, "[{}]", List(&values))
+                let values: Vec<_> = values.iter().map(OptionalValue).collect();
+                write!(f, "[{}]", CommaList(&values))
             }
             Self::Pairs(pairs) => {
                 let pairs: Vec<_> = pairs.iter().map(|(key, value)| format!("{key}=\"{value}\"")).collect();
-                write!(f, "[{}]", List(&pairs))
+                write!(f, "[{}]", CommaList(&pairs))
             }
             Self::Locked(lock) => lock.fmt(f),
             Self::Conflict { key, start, commit } => {
@@ -202,14 +206,14 @@ impl Display for Ret {
             Self::NotFound => f.write_str("not found"),
             Self::TooLow { min_commit } => write!(f, "too low: commits from {min_commit}"),
             Self::Timestamp(timestamp) => timestamp.fmt(f),
-            Self::Regions(regions) => write!(f, "[{}]", List(regions)),
+            Self::Regions(regions) => write!(f, "[{}]", CommaList(regions)),
             Self::NotHere => f.write_str("not here"),
             Self::Content(content) => content.fmt(f),
-            Self::Held(held) => write!(f, "[{}]", List(held)),
+            Self::Held(held) => write!(f, "[{}]", CommaList(held)),
             Self::Middle(None) => f.write_str("no middle"),
             Self::Middle(Some(key)) => write!(f, "falls in two at {key}"),
             Self::Stale(stale) if stale.is_empty() => f.write_str("up to date"),
-            Self::Stale(stale) => write!(f, "[{}]", List(stale)),
+            Self::Stale(stale) => write!(f, "[{}]", CommaList(stale)),
             Self::Largest(None) => f.write_str("none is too large"),
             Self::Largest(Some((region, to))) => write!(f, "{region} is too large, {to} holds least"),
             Self::HandOver { group, to } => write!(f, "hand {group} over to {to}"),

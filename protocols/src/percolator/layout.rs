@@ -1,13 +1,13 @@
-//! The layout of a shard's state in the store.
+//! The layout of a data group's state in the store.
 //!
 //! | Family | Key | Value |
 //! |---|---|---|
-//! | 0 | `h` | postcard: [`Holdings`](super::holdings::Holdings) |
-//! | 0 | `m` | postcard: [`Moments`] |
-//! | 0 | `g` | postcard: how far the collection of garbage has come |
+//! | 0 | `h` | postcard: [`SpanTable`](super::span_table::SpanTable) |
+//! | 0 | `m` | postcard: [`GroupClocks`] |
+//! | 0 | `g` | postcard: the progress of garbage collection |
 //! | 1, data | the user's key and when the transaction began, as [`version_key`] | the value |
 //! | 2, locks | the user's key | postcard: [`Lock`] |
-//! | 3, writes | the user's key and when it was committed, or when what was rolled back began | kind, then postcard: [`Write`]'s rest |
+//! | 3, writes | the user's key and the commit timestamp, or a rollback's start timestamp | kind, then postcard: the rest of [`WriteRecord`] |
 //!
 //! Family 0 is shared with the host, whose keys begin with a zero byte. A write record is an [`mvcc`](crate::mvcc)
 //! version whose content points to the value. Kinds above those of values are marks, which readers skip.
@@ -29,23 +29,23 @@ pub(super) const WRITES: Family = Family(3);
 /// How many families there are, the host's among them.
 pub(super) const FAMILIES: u8 = 4;
 
-pub(super) const HOLDINGS_KEY: &[u8] = b"h";
-pub(super) const MOMENTS_KEY: &[u8] = b"m";
+pub(super) const SPAN_TABLE_KEY: &[u8] = b"h";
+pub(super) const CLOCKS_KEY: &[u8] = b"m";
 pub(super) const GARBAGE_KEY: &[u8] = b"g";
 
 pub(super) fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("it encodes into memory")
+    postcard::to_stdvec(value).expect("encoding to a Vec cannot fail")
 }
 
 pub(super) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8], what: &str) -> T {
-    postcard::from_bytes(bytes).unwrap_or_else(|error| panic!("{what} is what was encoded: {error}"))
+    postcard::from_bytes(bytes).unwrap_or_else(|error| panic!("failed to decode {what}: {error}"))
 }
 
-/// A shard's clock and timestamps.
+/// A data group's clock and timestamps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Moments {
-    /// The shard's clock, in microseconds. It advances with proposal times and never goes back, whatever the leaders'
-    /// clocks do.
+pub(super) struct GroupClocks {
+    /// The data group's clock, in microseconds. It advances with proposal times and never goes back, whatever the
+    /// leaders' clocks do.
     pub(super) clock: u64,
     /// When the last command was proposed by its leader's clock, in microseconds.
     pub(super) proposed: u64,
@@ -55,17 +55,17 @@ pub(super) struct Moments {
     pub(super) safepoint: Timestamp,
 }
 
-impl Moments {
+impl GroupClocks {
     /// Advances the clock by the time since the previous proposal. If a leader's clock jumps back or a new leader's
     /// lags, the clock pauses for one command only. Waiting for the leader's clock to catch up would make locks expire
     /// late.
-    pub(super) fn pass_to(self, proposed: Time) -> Self {
+    pub(super) fn advance_to(self, proposed: Time) -> Self {
         let proposed = proposed.0 / 1000;
         let passed = proposed.saturating_sub(self.proposed);
         Self { clock: self.clock.saturating_add(passed), proposed, ..self }
     }
 
-    /// Merges another shard's clock and timestamps.
+    /// Merges another data group's clock and timestamps.
     pub(super) fn join(self, other: Self) -> Self {
         Self {
             clock: self.clock.max(other.clock),
@@ -95,7 +95,7 @@ pub(super) struct Lock {
     pub(super) primary: Bytes,
     /// The transaction's start timestamp.
     pub(super) start: Timestamp,
-    /// When the lock expires, in microseconds by [`Moments::clock`].
+    /// When the lock expires, in microseconds by [`GroupClocks::clock`].
     pub(super) expires: u64,
     /// The timestamp of the pessimistic lock, or zero.
     pub(super) for_update: Timestamp,
@@ -111,8 +111,11 @@ impl Lock {
     }
 
     pub(super) fn encoded(&self) -> Vec<u8> {
-        assert!(self.min_commit > self.start, "a transaction commits after it began");
-        assert!(self.is_prewritten() || self.secondaries.is_none(), "only what is written commits");
+        assert!(self.min_commit > self.start, "a lock's minimum commit timestamp must be after its start");
+        assert!(
+            self.is_prewritten() || self.secondaries.is_none(),
+            "a pessimistic lock cannot list secondaries"
+        );
         encode(self)
     }
 }
@@ -133,7 +136,7 @@ pub(super) enum WriteKind {
 
 /// A write record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Write {
+pub(super) struct WriteRecord {
     pub(super) kind: WriteKind,
     /// The transaction's start timestamp.
     pub(super) start: Timestamp,
@@ -145,13 +148,16 @@ const LOCK: u8 = 2;
 const ROLLBACK: u8 = 3;
 const PROTECTED_ROLLBACK: u8 = 4;
 
-impl Write {
+impl WriteRecord {
     pub(super) fn is_rollback(&self) -> bool {
         matches!(self.kind, WriteKind::Rollback { .. })
     }
 
     pub(super) fn encoded(&self) -> Vec<u8> {
-        assert!(!(self.is_rollback() && self.overlaps_rollback), "a rollback overlaps commits only");
+        assert!(
+            !(self.is_rollback() && self.overlaps_rollback),
+            "only a commit record can carry an overlapped rollback"
+        );
         let kind = match self.kind {
             WriteKind::Delete => mvcc::DELETED,
             WriteKind::Put => mvcc::PUT,
@@ -165,14 +171,14 @@ impl Write {
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Self {
-        let (kind, rest) = bytes.split_first().expect("a write record has a kind");
+        let (kind, rest) = bytes.split_first().expect("a write record starts with a kind byte");
         let kind = match *kind {
             mvcc::DELETED => WriteKind::Delete,
             mvcc::PUT => WriteKind::Put,
             LOCK => WriteKind::Lock,
             ROLLBACK => WriteKind::Rollback { protected: false },
             PROTECTED_ROLLBACK => WriteKind::Rollback { protected: true },
-            other => panic!("a write record is what was encoded: kind {other}"),
+            other => panic!("unknown write record kind {other}"),
         };
         let (start, overlaps_rollback) = decode(rest, "a write record");
         Self { kind, start, overlaps_rollback }
@@ -202,23 +208,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_read_as_they_were_written() {
+    fn write_records_round_trip() {
         let rollback = |protected| WriteKind::Rollback { protected };
         for kind in [WriteKind::Put, WriteKind::Delete, WriteKind::Lock, rollback(false), rollback(true)] {
-            let write = Write { kind, start: Timestamp(300), overlaps_rollback: false };
-            assert_eq!(Write::decode(&write.encoded()), write);
+            let write = WriteRecord { kind, start: Timestamp(300), overlaps_rollback: false };
+            assert_eq!(WriteRecord::decode(&write.encoded()), write);
             assert_eq!(start_of(&write.encoded()[1..]), Timestamp(300));
         }
-        let overlapping = Write { kind: WriteKind::Put, start: Timestamp(1), overlaps_rollback: true };
-        assert_eq!(Write::decode(&overlapping.encoded()), overlapping);
+        let overlapping = WriteRecord { kind: WriteKind::Put, start: Timestamp(1), overlaps_rollback: true };
+        assert_eq!(WriteRecord::decode(&overlapping.encoded()), overlapping);
     }
 
     #[test]
-    fn records_of_a_key_end_where_they_should() {
+    fn record_range_includes_oldest_timestamp_and_no_more() {
         let (from, to) = records_from(b"k", Timestamp(5));
-        let stands = |at| version_key(b"k", Timestamp(at));
-        assert!(from <= stands(u64::MAX) && stands(5) < to && to <= stands(4));
+        let key_at = |at| version_key(b"k", Timestamp(at));
+        assert!(from <= key_at(u64::MAX) && key_at(5) < to && to <= key_at(4));
         let (_, to) = records_from(b"k", Timestamp::ZERO);
-        assert!(stands(0) < to && to < version_key(b"k\0", Timestamp::MAX));
+        assert!(key_at(0) < to && to < version_key(b"k\0", Timestamp::MAX));
     }
 }

@@ -8,19 +8,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use contract::{Bug, Bugs, Epoch, GroupId, NodeId};
+use contract::{Bugs, Epoch, GroupId, NodeId};
 use serde::{Deserialize, Serialize};
+
+use super::bugs;
 
 /// The servers' reported liveness and leaderships.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Leaders {
+pub(super) struct LeaderTable {
     /// How many reports of other servers were heard since a server's last one.
     silent_for: BTreeMap<NodeId, u32>,
     /// Each group's epoch and leader.
     of: BTreeMap<GroupId, (Epoch, NodeId)>,
 }
 
-impl Leaders {
+impl LeaderTable {
     /// Records that a server is alive.
     pub(super) fn lives(&mut self, server: NodeId) {
         self.silent_for.values_mut().for_each(|reports| *reports = reports.saturating_add(1));
@@ -28,38 +30,39 @@ impl Leaders {
     }
 
     fn is_alive(&self, server: NodeId) -> bool {
-        let servers = u32::try_from(self.silent_for.len()).expect("there are few servers");
+        let servers = u32::try_from(self.silent_for.len()).expect("the number of servers fits in u32");
         self.silent_for.get(&server).is_some_and(|reports| *reports <= servers)
     }
 
     /// Records a leader's report. Returns the live candidate that leads the fewest groups, if this leader leads at
     /// least two more. Ties go to the lowest id.
-    pub(super) fn hear(
+    pub(super) fn on_report(
         &mut self,
         group: GroupId,
         (epoch, leader): (Epoch, NodeId),
         candidates: &BTreeSet<NodeId>,
         bugs: Bugs,
     ) -> Option<NodeId> {
-        let known = self.of.get(&group).is_some_and(|(known, _)| *known > epoch);
-        if known && !bugs.has(Bug::OldLeaderBelieved) {
+        // Ignore a deposed leader's report.
+        let is_stale = self.of.get(&group).is_some_and(|(known, _)| *known > epoch);
+        if is_stale && !bugs::believes_old_leader(bugs) {
             return None;
         }
-        // Under the same epoch nobody else has led. Whom it was to hand over to, as was noted, did not take over: it
-        // may be down, and does not count until it is heard of again.
+        // The same leader still reports in the same epoch, so the requested handover did not happen. Treat its target
+        // as down until that server reports again.
         let noted = self.of.insert(group, (epoch, leader));
-        if let Some((_, heir)) = noted.filter(|(noted, heir)| *noted == epoch && *heir != leader) {
-            self.silent_for.remove(&heir);
+        if let Some((_, target)) = noted.filter(|(noted, target)| *noted == epoch && *target != leader) {
+            self.silent_for.remove(&target);
         }
         let led = |server: NodeId| self.of.values().filter(|(_, leader)| *leader == server).count();
-        let lives = |server: &&NodeId| self.is_alive(**server) || bugs.has(Bug::HandoverToDead);
+        let lives = |server: &&NodeId| self.is_alive(**server) || bugs::hands_over_to_dead(bugs);
         let to = candidates.iter().filter(lives).copied().min_by_key(|server| (led(*server), *server))?;
-        if led(leader) < led(to) + 2 || bugs.has(Bug::LeadersNotBalanced) {
+        // With a difference of one, a handover would only reverse the imbalance.
+        if led(leader) < led(to) + 2 || bugs::never_balances_leaders(bugs) {
             return None;
         }
-        // It counts as handed over until somebody reports it: two groups are not to run to the same server at
-        // once.
-        if !bugs.has(Bug::HandoverNotNoted) {
+        // Count the handover before it is reported, so that several groups do not move to the same server at once.
+        if !bugs::forgets_handover(bugs) {
             self.of.insert(group, (epoch, to));
         }
         Some(to)

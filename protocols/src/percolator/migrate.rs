@@ -1,20 +1,21 @@
-//! Moving a region between shards, as in MIT 6.5840's shardkv. The old shard freezes the region and returns its
-//! content, the new shard installs it, and the old shard releases it. Any client may resume an unfinished move. A
-//! duplicate or late step finds its own result or a later version, and changes nothing.
+//! Moving a region between data groups, as in MIT 6.5840's shardkv. The old data group freezes the region and returns
+//! its content, the new data group installs it, and the old data group releases it. Any client may resume an unfinished
+//! move. A duplicate or late request finds its own result or a later version, and changes nothing.
 
 use std::collections::BTreeMap;
 
-use contract::{Batch, Bug, Bytes, EngineError, Family, Range, ReadStore};
+use contract::{Batch, Bytes, EngineError, Family, Range, ReadStore};
 
 use crate::mvcc::split_version_key;
 
-use super::holdings::{Holding, Holdings, State};
-use super::layout::{DATA, HOLDINGS_KEY, LOCKS, WRITES, encode, version_bounds};
+use super::bugs;
+use super::layout::{DATA, LOCKS, SPAN_TABLE_KEY, WRITES, encode, version_bounds};
 use super::op::{Content, Held, Ret, Span};
-use super::view::{Refusal, View};
+use super::span_table::{SpanEntry, SpanState, SpanTable};
+use super::view::{Refusal, StoreView};
 
 /// The start and optional end of a span's pairs in each family.
-fn places(span: &Span) -> [(Family, Vec<u8>, Option<Vec<u8>>); 3] {
+fn family_ranges(span: &Span) -> [(Family, Vec<u8>, Option<Vec<u8>>); 3] {
     let (from, to) = version_bounds(span);
     let locks = (LOCKS, span.start.to_vec(), span.end.as_ref().map(|end| end.to_vec()));
     [(DATA, from.clone(), to.clone()), locks, (WRITES, from, to)]
@@ -22,48 +23,49 @@ fn places(span: &Span) -> [(Family, Vec<u8>, Option<Vec<u8>>); 3] {
 
 /// Removes all that a span holds.
 fn wipe(span: &Span, batch: &mut Batch) {
-    for (family, from, to) in places(span) {
+    for (family, from, to) in family_ranges(span) {
         batch.delete_range(family, from, to);
     }
 }
 
-fn keep(holdings: &Holdings, batch: &mut Batch) {
-    batch.put(HOLDINGS_KEY, encode(holdings));
+fn persist(span_table: &SpanTable, batch: &mut Batch) {
+    batch.put(SPAN_TABLE_KEY, encode(span_table));
 }
 
-impl<S: ReadStore> View<'_, S> {
+impl<S: ReadStore> StoreView<'_, S> {
     async fn content(&self, span: &Span) -> Result<Content, EngineError> {
         let mut families = Vec::new();
-        for (family, from, to) in places(span) {
+        for (family, from, to) in family_ranges(span) {
             let range = Range { from: &from, to: to.as_deref(), ..Range::all() }.of(family);
             let mut pairs: Vec<(Bytes, Bytes)> = Vec::new();
             let mut pair = |key: &[u8], value: &[u8]| pairs.push((key.into(), value.into()));
             self.store.visit(range, usize::MAX, &mut pair).await?;
-            assert!(pairs.is_sorted_by(|a, b| a.0 < b.0), "a store scans in key order");
+            assert!(pairs.is_sorted_by(|a, b| a.0 < b.0), "the store returned scan results out of key order");
             families.push((family.0, pairs));
         }
-        let moments = self.moments;
-        Ok(Content { families, noted: moments.noted, clock: moments.clock, safepoint: moments.safepoint })
+        let clocks = self.clocks;
+        Ok(Content { families, noted: clocks.noted, clock: clocks.clock, safepoint: clocks.safepoint })
     }
 
-    /// How many pairs a span holds, counted no further than to a limit.
+    /// The number of pairs in a span, counting at most `limit` in each family.
     async fn pairs(&self, span: &Span, limit: usize) -> Result<u64, EngineError> {
         let mut pairs = 0;
-        for (family, from, to) in places(span) {
+        for (family, from, to) in family_ranges(span) {
             let range = Range { from: &from, to: to.as_deref(), ..Range::all() }.of(family);
             pairs += self.store.visit(range, limit, &mut |_, _| ()).await? as u64;
         }
         Ok(pairs)
     }
 
-    /// The regions that the shard serves, with their sizes.
-    pub(super) async fn sizes(&self, holdings: &Holdings) -> Result<Vec<Held>, EngineError> {
-        for Holding { span, .. } in holdings.known().filter(|known| known.state == State::Gone) {
-            assert!(self.pairs(span, 1).await? == 0, "a shard keeps nothing of a region that it gave away");
+    /// The regions that the data group serves, with their sizes.
+    pub(super) async fn sizes(&self, span_table: &SpanTable) -> Result<Vec<Held>, EngineError> {
+        for SpanEntry { span, .. } in span_table.known().filter(|known| known.state == SpanState::Gone) {
+            assert!(self.pairs(span, 1).await? == 0, "data of a released region is still in the store");
         }
         let mut held = Vec::new();
-        let is_told = |known: &&Holding| known.state == State::Held || self.bugs.has(Bug::GivenAwayReported);
-        for Holding { span, version, .. } in holdings.known().filter(is_told) {
+        let is_reported =
+            |known: &&SpanEntry| known.state == SpanState::Held || bugs::reports_given_away(self.bugs);
+        for SpanEntry { span, version, .. } in span_table.known().filter(is_reported) {
             let pairs = self.pairs(span, usize::MAX).await?;
             held.push(Held { span: span.clone(), version: *version, pairs });
         }
@@ -73,7 +75,7 @@ impl<S: ReadStore> View<'_, S> {
     /// The key that splits a span in half. A key's versions stay together, so the halves may be unequal.
     pub(super) async fn middle(&self, span: &Span) -> Result<Ret, EngineError> {
         let mut pairs: BTreeMap<Vec<u8>, u64> = BTreeMap::new();
-        for (family, from, to) in places(span) {
+        for (family, from, to) in family_ranges(span) {
             let range = Range { from: &from, to: to.as_deref(), ..Range::all() }.of(family);
             for (key, _) in self.store.scan(range, usize::MAX).await? {
                 let user_key = split_version_key(&key).filter(|_| family != LOCKS).map(|(key, _)| key);
@@ -95,54 +97,56 @@ impl<S: ReadStore> View<'_, S> {
         &self,
         span: Span,
         version: u64,
-        holdings: &mut Holdings,
+        span_table: &mut SpanTable,
         batch: &mut Batch,
     ) -> Result<Ret, Refusal> {
-        match holdings.of_span(&span) {
-            Some(found) if found.state == State::Held && found.version < version => {
+        match span_table.of_span(&span) {
+            Some(found) if found.state == SpanState::Held && found.version < version => {
                 let content = self.content(&span).await?;
-                holdings.set(Holding { span, version, state: State::Frozen }, true);
-                keep(holdings, batch);
+                span_table.set(SpanEntry { span, version, state: SpanState::Frozen }, true);
+                persist(span_table, batch);
                 Ok(Ret::Content(content))
             }
-            Some(found) if found.state == State::Frozen && found.version == version => {
+            // A repeated freeze returns the same content, so that another client can resume the move.
+            Some(found) if found.state == SpanState::Frozen && found.version == version => {
                 Ok(Ret::Content(self.content(&span).await?))
             }
             _ => Err(Refusal::Answer(Ret::NotHere)),
         }
     }
 
-    /// Installs a region with the content from another shard.
+    /// Installs a region with the content from another data group.
     pub(super) fn install(
         &self,
         span: Span,
         version: u64,
         content: Content,
-        holdings: &mut Holdings,
+        span_table: &mut SpanTable,
         batch: &mut Batch,
     ) -> Result<Ret, Refusal> {
-        if holdings.meeting(&span).any(|known| known.version >= version) {
+        // A duplicate or late install must not overwrite newer data.
+        if span_table.overlapping(&span).any(|known| known.version >= version) {
             return Ok(Ret::Done);
         }
-        // Whoever has this content has it from another shard, to which it went from here.
-        if holdings.meeting(&span).any(|known| known.state == State::Held) {
+        // Never overwrite a span that is served here: a valid move would have frozen it first.
+        if span_table.overlapping(&span).any(|known| known.state == SpanState::Held) {
             return Err(Refusal::Answer(Ret::NotHere));
         }
         wipe(&span, batch);
         for (family, pairs) in content.families {
             let family = Family(family);
-            assert!([DATA, LOCKS, WRITES].contains(&family), "a region has three families");
+            assert!([DATA, LOCKS, WRITES].contains(&family), "region content has an unknown family");
             for (key, value) in pairs {
                 let inside = match split_version_key(&key) {
                     Some((user_key, _)) if family != LOCKS => span.contains(&user_key),
                     _ => family == LOCKS && span.contains(&key),
                 };
-                assert!(inside, "a region's pairs lie in its span");
+                assert!(inside, "region content has a key outside its span");
                 batch.put_in(family, &*key, &*value);
             }
         }
-        holdings.set(Holding { span, version, state: State::Held }, false);
-        keep(holdings, batch);
+        span_table.set(SpanEntry { span, version, state: SpanState::Held }, false);
+        persist(span_table, batch);
         Ok(Ret::Done)
     }
 
@@ -151,20 +155,20 @@ impl<S: ReadStore> View<'_, S> {
         &self,
         span: &Span,
         version: u64,
-        holdings: &mut Holdings,
+        span_table: &mut SpanTable,
         batch: &mut Batch,
     ) -> Result<Ret, Refusal> {
-        let frozen = |known: &&Holding| {
-            known.state == State::Frozen && known.version == version && span.covers(&known.span)
+        let frozen = |known: &&SpanEntry| {
+            known.state == SpanState::Frozen && known.version == version && span.covers(&known.span)
         };
         let parts: Vec<Span> =
-            holdings.meeting(span).filter(frozen).map(|known| known.span.clone()).collect();
+            span_table.overlapping(span).filter(frozen).map(|known| known.span.clone()).collect();
         for part in parts {
-            if !self.bugs.has(Bug::GivenAwayKept) {
+            if !bugs::keeps_given_away(self.bugs) {
                 wipe(&part, batch);
             }
-            holdings.set(Holding { span: part, version, state: State::Gone }, false);
-            keep(holdings, batch);
+            span_table.set(SpanEntry { span: part, version, state: SpanState::Gone }, false);
+            persist(span_table, batch);
         }
         Ok(Ret::Done)
     }

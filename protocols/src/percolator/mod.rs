@@ -1,12 +1,13 @@
 //! Percolator (Peng and Dabek, *Large-scale Incremental Processing Using Distributed Transactions and
-//! Notifications*, OSDI 2010): transactions with snapshot isolation over shards, each a replicated state
+//! Notifications*, OSDI 2010): transactions with snapshot isolation over data groups, each a replicated state
 //! machine of its own.
 //!
-//! # Who does what
+//! # Roles
 //!
 //! A *client* coordinates its transactions. The *scheduler* ([`scheduler`], group 0) issues timestamps (§2.3) and maps
-//! regions to groups. A *shard* ([`shard`], every other group) keeps the versions, locks and write records of its
-//! regions. Shards never talk to each other: a client that meets an unfinished transaction resolves it.
+//! regions to groups. A *data group* ([`shard`], every other group) keeps the versions, locks and write records of its
+//! regions. Data groups never talk to each other: a client that meets an unfinished transaction resolves it. Calls to
+//! `bugs::` are planted bugs, which a reader can skip.
 //!
 //! A transaction reads at its start timestamp and buffers its writes. To commit (§2.2, Fig. 6) it first *prewrites*:
 //! each key gets a lock that names one of the keys as the *primary*. A prewrite fails if the key is locked or has a
@@ -19,28 +20,28 @@
 //! commit, even if each read the other's key. Snapshot isolation allows this write skew (Berenson and others, SIGMOD
 //! '95).
 //!
-//! # One command, one moment
+//! # Requests are evaluated in log order
 //!
 //! TiKV evaluates a request on the leader under key latches, and replicates the resulting puts and deletes. Here the
 //! *request* is replicated, and every replica evaluates it when it is applied, in log order. So there are no latches,
 //! and a new leader misses no state. The highest read timestamp and the clock, which TiKV's leader keeps in memory, are
 //! in the store. The cost is a log entry for each refused request, and for each read whose timestamp must be noted.
 //!
-//! Unlike [`kv`](crate::kv), this service keeps no sessions. A client has many requests in flight at a shard, and each
-//! may be duplicated or delayed. That is safe because the store records each outcome.
+//! Unlike [`kv`](crate::kv), this service keeps no sessions. A client has many requests in flight at a data group, and
+//! each may be duplicated or delayed. That is safe because the store records each outcome.
 //!
 //! # Rollbacks
 //!
 //! A prewrite may arrive after its transaction was aborted (TiKV #921). So a rollback leaves a record that refuses the
 //! prewrite. These records pile up on a contended key, so each rollback collapses the previous record unless that is
 //! *protected*. A record is protected if nothing else stops the transaction from coming back: on a primary, and where
-//! no lock was found (TiKV #7364). The record is stored at the transaction's start timestamp. If shards choose commit
-//! timestamps, another transaction may commit at that same timestamp. Its commit record then also marks the rollback
-//! (an *overlapped* rollback).
+//! no lock was found (TiKV #7364). The record is stored at the transaction's start timestamp. If data groups choose
+//! commit timestamps, another transaction may commit at that same timestamp. Its commit record then also marks the
+//! rollback (an *overlapped* rollback).
 //!
 //! # Time
 //!
-//! A lock lives as long as its transaction asked, measured on the shard's *clock*. That clock advances by the time
+//! A lock lives as long as its transaction asked, measured on the data group's *clock*. That clock advances by the time
 //! between proposals, as the leaders' clocks show it. A leader with a fast clock makes locks expire early. This aborts
 //! live transactions but never breaks atomicity, because every abort is recorded.
 //!
@@ -48,11 +49,11 @@
 //!
 //! - *Pessimistic transactions* ([`ShardOp::Acquire`]) lock keys before writing them, and read them at a timestamp
 //!   after their start.
-//! - *Async commit* (TiKV): the transaction is committed once all its locks are written. Each shard returns a minimum
-//!   commit timestamp, and the highest is used. The primary's lock lists the other keys, for recovery.
-//! - *One-phase commit*: a transaction whose keys are all in one shard commits at once.
-//! - When shards choose commit timestamps, a write must not commit below a read that missed it. So *noted* reads raise
-//!   the lowest timestamp that a shard may choose.
+//! - *Async commit* (TiKV): the transaction is committed once all its locks are written. Each data group returns a
+//!   minimum commit timestamp, and the highest is used. The primary's lock lists the other keys, for recovery.
+//! - *One-phase commit*: a transaction whose keys are all in one data group commits at once.
+//! - When data groups choose commit timestamps, a write must not commit below a read that missed it. So *noted* reads
+//!   raise the lowest timestamp that a data group may choose.
 //! - *Regions move* ([`ShardOp::Freeze`], [`ShardOp::Install`], [`ShardOp::Release`]) as in MIT 6.5840's shardkv.
 //!   Requests carry the region version that they expect.
 //! - *Regions are balanced* as by TiKV's PD. Leaders report their groups' regions ([`SchedulerOp::Heartbeat`]), and the
@@ -70,8 +71,8 @@
 //! - A lock carries a minimum commit timestamp. Readers below it ignore the lock.
 //! - The paper's observers and notifications (§2.4) are not implemented.
 
+mod bugs;
 mod display;
-mod holdings;
 mod layout;
 mod leaders;
 mod migrate;
@@ -80,6 +81,7 @@ mod pessimistic;
 mod reports;
 pub mod scheduler;
 pub mod shard;
+mod span_table;
 mod view;
 mod write;
 
@@ -109,8 +111,8 @@ pub enum PercolatorService {
 }
 
 impl PercolatorService {
-    /// The service of a group. The founding regions cover every key, and are held by shards; each group must
-    /// be told the same ones, at each start.
+    /// The service of a group. The founding regions must cover every key. Every group must get the same ones, at each
+    /// start.
     pub fn new(bugs: Bugs, group: GroupId, founding: Vec<Region>) -> Self {
         if group == SCHEDULER {
             Self::Scheduler(Scheduler::new(bugs, founding))
@@ -155,7 +157,7 @@ impl Service for PercolatorService {
         Ok(Ok(match (self, op) {
             (Self::Scheduler(scheduler), Op::Scheduler(op)) => scheduler.apply(op, store, batch).await?,
             (Self::Shard(shard), Op::Shard { version, op }) => {
-                shard.serve_under(entry.mark.epoch);
+                bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
                 shard.apply(version, op, command.proposed_at, store, batch).await?
             }
             _ => Ret::NotHere,
@@ -182,18 +184,18 @@ impl Service for PercolatorService {
             Self::Scheduler(_) => SCHEDULER,
             Self::Shard(shard) => shard.group(),
         };
-        let mut told = Vec::new();
+        let mut reports = Vec::new();
         if group == SCHEDULER {
-            told.push(SchedulerOp::Alive { server: *server });
+            reports.push(SchedulerOp::Alive { server: *server });
         }
         if view.role == Role::Leader {
             let candidates = membership.voters.difference(&membership.witnesses).copied().collect();
-            told.push(SchedulerOp::Leads { group, epoch: view.epoch, server: *server, candidates });
+            reports.push(SchedulerOp::Leads { group, epoch: view.epoch, server: *server, candidates });
             if let Self::Shard(shard) = self {
-                told.push(SchedulerOp::Heartbeat { group, regions: shard.held(store).await? });
+                reports.push(SchedulerOp::Heartbeat { group, regions: shard.held(store).await? });
             }
         }
-        Ok(told.into_iter().map(|op| (SCHEDULER, Op::Scheduler(op))).collect())
+        Ok(reports.into_iter().map(|op| (SCHEDULER, Op::Scheduler(op))).collect())
     }
 
     fn advice(answer: &Ret) -> Option<(GroupId, Control)> {

@@ -1,4 +1,4 @@
-//! Requests to shards and the scheduler, and their answers.
+//! Requests to data groups and the scheduler, and their answers.
 
 use std::collections::BTreeSet;
 
@@ -51,16 +51,16 @@ pub struct Region {
     pub moving_from: Option<GroupId>,
 }
 
-/// A request to the scheduler or to a shard.
+/// A request to the scheduler or to a data group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Op {
     /// A request to the scheduler.
     Scheduler(SchedulerOp),
-    /// A request to a shard that is expected to hold a region of this version.
+    /// A request to a data group that is expected to hold a region of this version.
     Shard {
-        /// The version of the region that holds the operation's keys, as far as the client knows. It is not
-        /// looked at where an operation names a version itself ([`ShardOp::Freeze`], [`ShardOp::Install`],
-        /// [`ShardOp::Release`]) or concerns all that a shard holds ([`ShardOp::Collect`], [`ShardOp::Sizes`]).
+        /// The version of the region that holds the operation's keys, as far as the client knows. It is ignored if an
+        /// operation names a version itself ([`ShardOp::Freeze`], [`ShardOp::Install`], [`ShardOp::Release`]) or
+        /// concerns the whole data group ([`ShardOp::Collect`], [`ShardOp::Sizes`]).
         version: u64,
         /// The operation.
         op: ShardOp,
@@ -178,7 +178,7 @@ pub enum MutationKind {
 /// The arguments of a prewrite.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Prewrite {
-    /// The mutations for this shard.
+    /// The mutations for this data group.
     pub mutations: Vec<Mutation>,
     /// The primary key, whose lock decides the outcome.
     pub primary: Bytes,
@@ -192,14 +192,14 @@ pub struct Prewrite {
     /// For an async commit's primary, the transaction's other keys. The transaction is committed once all of them are
     /// prewritten.
     pub secondaries: Option<Vec<Bytes>>,
-    /// Whether the commit timestamp is chosen by the shards ([`Ret::Prewritten`]): async commit and
+    /// Whether the commit timestamp is chosen by the data groups ([`Ret::Prewritten`]): async commit and
     /// one-phase commit.
     pub shards_choose: bool,
     /// These are all keys of the transaction: it commits at once.
     pub one_phase: bool,
 }
 
-/// A request to a shard.
+/// A request to a data group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ShardOp {
     /// The value of a key as of a timestamp. Answer: [`Ret::Value`] or [`Ret::Locked`].
@@ -208,8 +208,8 @@ pub enum ShardOp {
         key: Bytes,
         /// The read timestamp.
         at: Timestamp,
-        /// Whether the shard notes the timestamp, so that it chooses later commit timestamps. A noted read goes through
-        /// the log.
+        /// Whether the data group notes the timestamp, so that it chooses later commit timestamps. A noted read goes
+        /// through the log.
         noted: bool,
     },
     /// Pairs of a span as of a timestamp, in key order. Answer: [`Ret::Pairs`] or [`Ret::Locked`].
@@ -305,16 +305,16 @@ pub enum ShardOp {
         for_update: Timestamp,
     },
     /// Removes a bounded number of versions that no reader at or above the safepoint can see. The next request
-    /// continues from there, and wraps around at the end. Older locks must first be resolved on every shard. (A scan at
-    /// [`Timestamp::MAX`] finds the locks of writes; other locks do not affect other shards.) Answer: [`Ret::Done`] or
-    /// [`Ret::Locked`].
+    /// continues from there, and wraps around at the end. Older locks must first be resolved on every data group. (A
+    /// scan at [`Timestamp::MAX`] finds the locks of writes; other locks do not affect other data groups.) Answer:
+    /// [`Ret::Done`] or [`Ret::Locked`].
     Collect {
         /// The safepoint. Older transactions no longer read, and their prewrites get [`Ret::RolledBack`].
         safepoint: Timestamp,
     },
-    /// Stops serving a span that moves to another shard. Its data is kept until [`ShardOp::Release`]. The rest of its
-    /// region gets the same new version. Answer: [`Ret::Content`], even if it was already frozen, or [`Ret::NotHere`]
-    /// once it is released.
+    /// Stops serving a span that moves to another data group. Its data is kept until [`ShardOp::Release`]. The rest of
+    /// its region gets the same new version. Answer: [`Ret::Content`], even if it was already frozen, or
+    /// [`Ret::NotHere`] once it is released.
     Freeze {
         /// The keys.
         span: Span,
@@ -331,7 +331,7 @@ pub enum ShardOp {
         /// The content from the previous group.
         content: Content,
     },
-    /// Removes a frozen span that another shard has installed. Answer: [`Ret::Done`].
+    /// Removes a frozen span that another data group has installed. Answer: [`Ret::Done`].
     Release {
         /// The keys.
         span: Span,
@@ -343,18 +343,18 @@ pub enum ShardOp {
         /// The keys.
         span: Span,
     },
-    /// Lists the regions that the shard serves, in key order. It needs no log entry. Answer: [`Ret::Held`].
+    /// Lists the regions that the data group serves, in key order. It needs no log entry. Answer: [`Ret::Held`].
     Sizes,
 }
 
-/// A shard's whole state for a span.
+/// A data group's whole state for a span.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Content {
     /// The raw pairs of each family.
     pub families: Vec<(u8, Vec<(Bytes, Bytes)>)>,
     /// The highest timestamp of a noted read.
     pub noted: Timestamp,
-    /// The shard's clock, in microseconds.
+    /// The data group's clock, in microseconds.
     pub clock: u64,
     /// Transactions that began before it are over.
     pub safepoint: Timestamp,
@@ -399,10 +399,10 @@ pub enum Ret {
         /// When it committed.
         commit: Timestamp,
     },
-    /// This shard has completed the first phase.
+    /// This data group has completed the first phase.
     Prewritten {
-        /// The commit timestamp of a one-phase commit. Otherwise the minimum commit timestamp if the shards choose it,
-        /// or zero.
+        /// The commit timestamp of a one-phase commit. Otherwise the minimum commit timestamp if the data groups choose
+        /// it, or zero.
         min_commit: Timestamp,
     },
     /// The transaction has committed.
@@ -423,11 +423,11 @@ pub enum Ret {
     Timestamp(Timestamp),
     /// The region map.
     Regions(Vec<Region>),
-    /// This shard does not hold all that the request named, or not as a region of that version.
+    /// This data group does not hold all that the request named, or not as a region of that version.
     NotHere,
     /// A frozen span's content.
     Content(Content),
-    /// A shard's regions.
+    /// A data group's regions.
     Held(Vec<Held>),
     /// The first key of a span's second half, or `None` if the span holds at most one key.
     Middle(Option<Bytes>),
@@ -445,7 +445,7 @@ pub enum Ret {
 }
 
 impl Op {
-    /// Whether it changes nothing, so that it needs no place in the log.
+    /// Whether the request changes nothing, and so needs no log entry.
     pub fn is_read(&self) -> bool {
         matches!(
             self,
@@ -475,5 +475,5 @@ impl WireSize for Ret {
 
 /// The size in the compact encoding, which the log uses too.
 fn encoded_size(of: &impl Serialize) -> usize {
-    postcard::experimental::serialized_size(of).expect("it encodes into memory")
+    postcard::experimental::serialized_size(of).expect("computing an encoded size cannot fail")
 }

@@ -7,34 +7,35 @@ use crate::mvcc::Timestamp;
 
 use super::layout::{LOCKS, Lock, LockKind};
 use super::op::Ret;
-use super::view::{Refusal, View};
+use super::view::{Refusal, StoreView};
 
 /// The transaction that locks, and its timestamps.
-pub(super) struct Acquire<'a> {
+pub(super) struct AcquireRequest<'a> {
     pub(super) primary: &'a Bytes,
     pub(super) start: Timestamp,
     pub(super) for_update: Timestamp,
     pub(super) ttl: u64,
 }
 
-impl<S: ReadStore> View<'_, S> {
-    /// Locks keys, and reads them as of `for_update`: nobody commits to them from then on.
+impl<S: ReadStore> StoreView<'_, S> {
+    /// Locks keys and reads them as of `for_update`. No other transaction can commit to them while they are locked.
     pub(super) async fn acquire(
         &self,
         keys: &[Bytes],
-        by: Acquire<'_>,
+        by: AcquireRequest<'_>,
         batch: &mut Batch,
     ) -> Result<Ret, Refusal> {
         let mut values = Vec::with_capacity(keys.len());
-        let expires = self.moments.clock.saturating_add(by.ttl);
+        let expires = self.clocks.clock.saturating_add(by.ttl);
         for key in keys {
             let lock = match self.lock(key).await? {
                 Some(lock) if lock.start != by.start => {
-                    return Err(Refusal::Answer(Ret::Locked(self.told(key, &lock))));
+                    return Err(Refusal::Answer(Ret::Locked(self.lock_info(key, &lock))));
                 }
+                // A retry finds this transaction's own lock, and may only extend its life.
                 Some(lock) => Lock { expires: lock.expires.max(expires), ..lock },
                 None => {
-                    self.check_absent(key, by.start, by.for_update).await?;
+                    self.check_lockable(key, by.start, by.for_update).await?;
                     Lock {
                         kind: LockKind::Pessimistic,
                         primary: by.primary.clone(),
@@ -50,7 +51,7 @@ impl<S: ReadStore> View<'_, S> {
             batch.put_in(LOCKS, &**key, Lock { for_update, ..lock }.encoded());
             values.push(self.committed(key, by.for_update).await?);
         }
-        assert_eq!(values.len(), keys.len(), "each key has its answer");
+        assert_eq!(values.len(), keys.len(), "acquire must return one value for each key");
         Ok(Ret::Values(values))
     }
 
@@ -64,6 +65,7 @@ impl<S: ReadStore> View<'_, S> {
     ) -> Result<Ret, Refusal> {
         for key in keys {
             let lock = self.lock(key).await?.filter(|lock| lock.start == start && !lock.is_prewritten());
+            // A delayed request must not release a lock that the transaction took again at a later timestamp.
             if lock.is_some_and(|lock| lock.for_update <= for_update) {
                 batch.delete_in(LOCKS, &**key);
             }

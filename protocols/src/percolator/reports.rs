@@ -17,15 +17,15 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use contract::{Bug, Bugs, GroupId};
+use contract::{Bugs, GroupId};
 use serde::{Deserialize, Serialize};
 
-use super::SCHEDULER;
 use super::op::{Held, Region, Span, Stale};
+use super::{SCHEDULER, bugs};
 
 /// The latest reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Reports {
+pub(super) struct RegionReports {
     /// The groups that have reported. An empty group is known only from this set.
     groups: BTreeSet<GroupId>,
     /// How many pairs a region had.
@@ -33,14 +33,14 @@ pub(super) struct Reports {
 }
 
 /// How regions are weighed.
-enum Measure<'a> {
+enum LoadMeasure<'a> {
     /// By pair count, when every region has been reported.
     Pairs(&'a BTreeMap<Span, u64>),
     /// Equally, when no region has been reported.
     Regions,
 }
 
-impl Measure<'_> {
+impl LoadMeasure<'_> {
     fn of(&self, region: &Region) -> u64 {
         match self {
             Self::Pairs(sizes) => sizes[&region.span],
@@ -54,9 +54,9 @@ fn is_moving(group: GroupId, regions: &[Region]) -> bool {
     regions.iter().any(|region| region.moving_from.is_some_and(|from| from == group || region.group == group))
 }
 
-impl Reports {
+impl RegionReports {
     /// Records the reported regions that match the map, and returns the others.
-    pub(super) fn hear(
+    pub(super) fn on_report(
         &mut self,
         group: GroupId,
         held: Vec<Held>,
@@ -70,13 +70,12 @@ impl Reports {
         let mut stale = Vec::new();
         for reported in held {
             let known = regions.iter().find(|region| region.span.contains(&reported.span.start));
-            let known = known.expect("the map covers every key");
-            let mut fits =
+            let known = known.expect("the region map covers every key");
+            // A report from before a split or a move describes data that has changed since.
+            let fits =
                 known.span == reported.span && known.version == reported.version && known.group == group;
-            if bugs.has(Bug::HeartbeatMustBeNewer) {
-                fits &= !self.sizes.contains_key(&reported.span);
-            }
-            if fits || bugs.has(Bug::StaleHeartbeatBelieved) {
+            let fits = bugs::report_fits(bugs, fits, &self.sizes, &reported.span);
+            if fits || bugs::believes_stale_report(bugs) {
                 self.sizes.insert(known.span.clone(), reported.pairs);
             } else {
                 stale.push(Stale { reported, known: known.clone() });
@@ -86,11 +85,11 @@ impl Reports {
     }
 
     /// Returns `None` while only some regions are reported, because pair counts and region counts cannot be added.
-    fn measure(&self, regions: &[Region]) -> Option<Measure<'_>> {
+    fn measure(&self, regions: &[Region]) -> Option<LoadMeasure<'_>> {
         let reported = regions.iter().filter(|region| self.sizes.contains_key(&region.span)).count();
         match reported {
-            0 => Some(Measure::Regions),
-            all if all == regions.len() => Some(Measure::Pairs(&self.sizes)),
+            0 => Some(LoadMeasure::Regions),
+            all if all == regions.len() => Some(LoadMeasure::Pairs(&self.sizes)),
             _ => None,
         }
     }
@@ -106,7 +105,7 @@ impl Reports {
         for region in regions {
             let load = loads.entry(region.group).or_default();
             let weight = weight(region);
-            *load = if bugs.has(Bug::BalanceByLargest) { weight.max(*load) } else { weight + *load };
+            *load = bugs::group_load(bugs, *load + weight, *load, weight);
         }
         loads
     }
@@ -131,16 +130,17 @@ impl Reports {
         let (most, from) = loads.iter().map(|(group, load)| (*load, Reverse(*group))).max()?;
         let (least, to) = loads.iter().map(|(group, load)| (*load, *group)).min()?;
         let from = from.0;
-        let apart = most - least;
+        let gap = most - least;
         let is_busy = is_moving(from, regions) || is_moving(to, regions);
-        if apart <= tolerance || (is_busy && !bugs.has(Bug::BalanceIgnoresMoves)) {
+        if gap <= tolerance || (is_busy && !bugs::ignores_moves(bugs)) {
             return None;
         }
-        let moves = regions.iter().enumerate().filter_map(|(place, region)| {
-            let left_apart = apart.abs_diff(2 * measure.of(region));
-            let helps = left_apart < apart || bugs.has(Bug::BalanceOvershoots);
-            (region.group == from && helps).then_some((left_apart, place))
+        let moves = regions.iter().enumerate().filter_map(|(index, region)| {
+            let new_gap = gap.abs_diff(2 * measure.of(region));
+            // A move that does not narrow the gap would be undone by the next one.
+            let helps = new_gap < gap || bugs::overshoots(bugs);
+            (region.group == from && helps).then_some((new_gap, index))
         });
-        moves.min().map(|(_, place)| (place, to))
+        moves.min().map(|(_, index)| (index, to))
     }
 }

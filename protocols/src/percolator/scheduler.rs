@@ -11,22 +11,20 @@
 //! request is a command in the log, which is batched anyway. The counter is replicated with each request, so it cannot
 //! go back.
 
-use contract::{Batch, Bug, Bugs, Bytes, EngineError, GroupId, ReadStore};
+use contract::{Batch, Bugs, Bytes, EngineError, GroupId, ReadStore};
 
 use crate::mvcc::Timestamp;
 
-use super::SCHEDULER;
 use super::layout::{decode, encode};
-use super::leaders::Leaders;
+use super::leaders::LeaderTable;
 use super::op::{Held, Region, Ret, SchedulerOp, Span};
-use super::reports::Reports;
+use super::reports::RegionReports;
+use super::{SCHEDULER, bugs};
 
 const TIMESTAMP_KEY: &[u8] = b"t";
 const REGIONS_KEY: &[u8] = b"r";
 const REPORTS_KEY: &[u8] = b"s";
 const LEADERS_KEY: &[u8] = b"l";
-/// Planted: [`Bug::TimestampFallsBack`]. Timestamps between two that are written down.
-const WINDOW: u64 = 1000;
 
 /// The scheduler.
 #[derive(Clone, Debug)]
@@ -34,39 +32,41 @@ pub struct Scheduler {
     /// Bugs planted in it.
     pub bugs: Bugs,
     founding: Vec<Region>,
-    /// Planted: [`Bug::TimestampFallsBack`]. The last timestamp that this process gave.
-    remembered: Timestamp,
+    /// Unused unless a bug is planted.
+    pub(super) volatile: bugs::VolatileCounter,
 }
 
-/// The map covers each key once.
-fn check(regions: &[Region]) {
-    let first = regions.first().expect("there are regions");
-    let last = regions.last().expect("there are regions");
-    assert!(first.span.start.is_empty() && last.span.end.is_none(), "the map covers every key");
+/// Asserts that the map covers each key exactly once.
+fn assert_valid_map(regions: &[Region]) {
+    let first = regions.first().expect("the region map is not empty");
+    let last = regions.last().expect("the region map is not empty");
+    assert!(first.span.start.is_empty() && last.span.end.is_none(), "the region map must cover every key");
     let adjoins = |pair: &[Region]| pair[0].span.end.as_ref() == Some(&pair[1].span.start);
-    assert!(regions.windows(2).all(adjoins), "regions adjoin each other");
+    assert!(regions.windows(2).all(adjoins), "each region must start where the previous one ends");
     assert!(
         regions.iter().all(|region| region.span.end.as_ref().is_none_or(|end| region.span.start < *end)),
-        "no region is empty"
+        "a region's span must not be empty"
     );
 }
 
 /// Splits a region at a key and gives the upper part to a group. Returns whether anything changed.
 fn split(regions: &mut Vec<Region>, at: &Bytes, to: GroupId, bugs: Bugs) -> bool {
-    let place = regions.iter().position(|region| region.span.contains(at)).expect("the map covers every key");
-    let region = &regions[place];
-    // What stays behind while a part is on its way still is a region of the old version at its shard.
+    let index =
+        regions.iter().position(|region| region.span.contains(at)).expect("the region map covers every key");
+    let region = &regions[index];
+    // Allow one move out of a group at a time: the rest of a split region gets its new version only at the freeze.
     let is_busy = regions.iter().any(|other| other.moving_from == Some(region.group));
     if region.moving_from.is_some() || is_busy || region.group == to || to == SCHEDULER {
         return false;
     }
-    give(regions, place, at, to, bugs);
+    give(regions, index, at, to, bugs);
     true
 }
 
 /// Gives the part of a region from `at` on to a group, even if other moves are in progress.
-fn give(regions: &mut Vec<Region>, place: usize, at: &Bytes, to: GroupId, bugs: Bugs) {
-    let region = regions[place].clone();
+pub(super) fn give(regions: &mut Vec<Region>, index: usize, at: &Bytes, to: GroupId, bugs: Bugs) {
+    let region = regions[index].clone();
+    // Both parts get a new version, so that requests routed by the old map are refused.
     let version = region.version + 1;
     let part = |start: &Bytes, end: &Option<Bytes>, group, moving_from| Region {
         span: Span { start: start.clone(), end: end.clone() },
@@ -77,18 +77,16 @@ fn give(regions: &mut Vec<Region>, place: usize, at: &Bytes, to: GroupId, bugs: 
     let moved = part(at, &region.span.end, to, Some(region.group));
     let mut stays =
         (region.span.start < *at).then(|| part(&region.span.start, &Some(at.clone()), region.group, None));
-    if bugs.has(Bug::SplitKeepsVersion) {
-        stays.iter_mut().for_each(|stays| stays.version = region.version);
-    }
-    regions.splice(place..=place, stays.into_iter().chain([moved]));
-    check(regions);
+    bugs::keep_old_version(bugs, stays.as_mut(), region.version);
+    regions.splice(index..=index, stays.into_iter().chain([moved]));
+    assert_valid_map(regions);
 }
 
 impl Scheduler {
     /// A scheduler whose map begins with these regions, which must cover every key.
     pub fn new(bugs: Bugs, founding: Vec<Region>) -> Self {
-        check(&founding);
-        Self { bugs, founding, remembered: Timestamp::ZERO }
+        assert_valid_map(&founding);
+        Self { bugs, founding, volatile: Default::default() }
     }
 
     async fn regions(&self, store: &impl ReadStore) -> Result<Vec<Region>, EngineError> {
@@ -96,21 +94,22 @@ impl Scheduler {
         Ok(stored.map_or_else(|| self.founding.clone(), |bytes| decode(&bytes, "regions")))
     }
 
-    async fn reports(&self, store: &impl ReadStore) -> Result<Reports, EngineError> {
+    async fn reports(&self, store: &impl ReadStore) -> Result<RegionReports, EngineError> {
         let stored = store.get(REPORTS_KEY).await?;
-        Ok(stored.map_or_else(Reports::default, |bytes| decode(&bytes, "reports")))
+        Ok(stored.map_or_else(RegionReports::default, |bytes| decode(&bytes, "reports")))
     }
 
-    /// Loads the leaders, updates them with `hear` and stores them.
+    /// Loads the leaders, updates them with `update` and stores them.
     async fn leaders<A>(
         &self,
         store: &impl ReadStore,
         batch: &mut Batch,
-        hear: impl FnOnce(&mut Leaders) -> A,
+        update: impl FnOnce(&mut LeaderTable) -> A,
     ) -> Result<A, EngineError> {
         let stored = store.get(LEADERS_KEY).await?;
-        let mut leaders: Leaders = stored.map_or_else(Leaders::default, |bytes| decode(&bytes, "leaders"));
-        let answer = hear(&mut leaders);
+        let mut leaders: LeaderTable =
+            stored.map_or_else(LeaderTable::default, |bytes| decode(&bytes, "leaders"));
+        let answer = update(&mut leaders);
         batch.put(LEADERS_KEY, encode(&leaders));
         Ok(answer)
     }
@@ -125,7 +124,7 @@ impl Scheduler {
     ) -> Result<Ret, EngineError> {
         let (regions, before) = (self.regions(store).await?, self.reports(store).await?);
         let mut reports = before.clone();
-        let stale = reports.hear(group, held, &regions, self.bugs);
+        let stale = reports.on_report(group, held, &regions, self.bugs);
         if reports != before {
             batch.put(REPORTS_KEY, encode(&reports));
         }
@@ -140,14 +139,11 @@ impl Scheduler {
         batch: &mut Batch,
     ) -> Result<Ret, EngineError> {
         let (mut regions, reports) = (self.regions(store).await?, self.reports(store).await?);
-        if let Some((place, to)) = reports.balance(&regions, tolerance, self.bugs) {
-            let start = regions[place].span.start.clone();
-            if self.bugs.has(Bug::BalanceIgnoresMoves) {
-                give(&mut regions, place, &start, to, self.bugs);
-            } else {
-                let begins = split(&mut regions, &start, to, self.bugs);
-                assert!(begins, "a group that takes part in no move can begin one");
-            }
+        if let Some((index, to)) = reports.balance(&regions, tolerance, self.bugs) {
+            let start = regions[index].span.start.clone();
+            let begins = split(&mut regions, &start, to, self.bugs);
+            let begins = bugs::force_move(self.bugs, begins, &mut regions, index, to);
+            assert!(begins, "the balancer chose a region that cannot move");
             batch.put(REGIONS_KEY, encode(&regions));
         }
         Ok(Ret::Regions(regions))
@@ -162,15 +158,12 @@ impl Scheduler {
     ) -> Result<Timestamp, EngineError> {
         let stored = store.get(TIMESTAMP_KEY).await?;
         let stored = stored.map_or(Timestamp::ZERO, |bytes| decode(&bytes, "a timestamp"));
-        let falls_back = self.bugs.has(Bug::TimestampFallsBack);
-        let before = if falls_back { stored.max(self.remembered) } else { stored };
+        let before = bugs::last_timestamp(self, stored);
         let last = Timestamp(before.0 + u64::from(count.max(1)));
-        assert!(last > before, "timestamps grow");
-        if !falls_back || last.0 / WINDOW > before.0 / WINDOW {
+        assert!(last > before, "timestamps must increase");
+        // Store the counter with every request, so that a restart cannot issue a timestamp twice.
+        if !bugs::keeps_counter_in_memory(self, before, last) {
             batch.put(TIMESTAMP_KEY, encode(&last));
-        }
-        if falls_back {
-            self.remembered = last;
         }
         Ok(before.next())
     }
@@ -194,13 +187,14 @@ impl Scheduler {
             SchedulerOp::Regions => Ok(Ret::Regions(self.regions(store).await?)),
             SchedulerOp::Split { at, to } => {
                 let mut regions = self.regions(store).await?;
-                if !self.bugs.has(Bug::MoveNeverBegins) && split(&mut regions, &at, to, self.bugs) {
+                if !bugs::never_moves(self.bugs) && split(&mut regions, &at, to, self.bugs) {
                     batch.put(REGIONS_KEY, encode(&regions));
                 }
                 Ok(Ret::Regions(regions))
             }
             SchedulerOp::Moved { start, version } => {
                 let mut regions = self.regions(store).await?;
+                // Match the version too, so that a late report cannot end a later move of the same region.
                 let moved = regions.iter_mut().find(|region| {
                     region.span.start == start && region.version == version && region.moving_from.is_some()
                 });
@@ -218,9 +212,10 @@ impl Scheduler {
                 Ok(Ret::Done)
             }
             SchedulerOp::Leads { group, epoch, server, candidates } => {
-                let hear =
-                    |leaders: &mut Leaders| leaders.hear(group, (epoch, server), &candidates, self.bugs);
-                let to = self.leaders(store, batch, hear).await?;
+                let update = |leaders: &mut LeaderTable| {
+                    leaders.on_report(group, (epoch, server), &candidates, self.bugs)
+                };
+                let to = self.leaders(store, batch, update).await?;
                 Ok(to.map_or(Ret::Done, |to| Ret::HandOver { group, to }))
             }
         }
@@ -231,7 +226,7 @@ impl Scheduler {
         match read {
             SchedulerOp::Regions => Ok(Ret::Regions(self.regions(store).await?)),
             SchedulerOp::Largest { above } => self.largest(*above, store).await,
-            other => panic!("{other} changes the state and needs a place in the log"),
+            other => panic!("{other} is a write and must go through the log"),
         }
     }
 }

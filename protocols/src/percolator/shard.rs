@@ -1,113 +1,103 @@
-//! One shard: the regions that a replica group holds.
+//! The service of a data group, which is a replica group that holds regions.
 
-use contract::{Batch, Bug, Bugs, Bytes, EngineError, Epoch, GroupId, Range, ReadStore, Time};
+use contract::{Batch, Bugs, Bytes, EngineError, GroupId, Range, ReadStore, Time};
 
 use crate::mvcc::{GarbageCollection, Timestamp, split_version_key, version_key};
 
-use super::holdings::{Holdings, State};
+use super::bugs;
 use super::layout::{
-    DATA, GARBAGE_KEY, HOLDINGS_KEY, LOCKS, Lock, MOMENTS_KEY, Moments, WRITES, Write, WriteKind, decode,
-    encode,
+    CLOCKS_KEY, DATA, GARBAGE_KEY, GroupClocks, LOCKS, Lock, SPAN_TABLE_KEY, WRITES, WriteKind, WriteRecord,
+    decode, encode,
 };
 use super::op::{Held, Region, Ret, ShardOp, Span};
-use super::pessimistic::Acquire;
-use super::view::{Refusal, View};
+use super::pessimistic::AcquireRequest;
+use super::span_table::{SpanState, SpanTable};
+use super::view::{Refusal, StoreView};
 
-/// A shard.
+/// The service of a data group.
 #[derive(Clone, Debug)]
 pub struct Shard {
     /// Bugs planted in it.
     pub bugs: Bugs,
     group: GroupId,
     founding: Vec<Region>,
-    /// Planted: [`Bug::MaxTsNotReplicated`]. The highest timestamp of a noted read, as far as this process
-    /// remembers.
-    remembered: Timestamp,
-    /// For the same planted bug: the epoch in which that read was noted.
-    epoch: Epoch,
+    /// Unused unless a bug is planted.
+    pub(super) volatile: bugs::VolatileReads,
 }
 
 impl Shard {
-    /// The shard of a group. It starts with the founding regions that name this group.
+    /// The service of `group`. It starts with the founding regions that name this group.
     pub fn new(bugs: Bugs, group: GroupId, founding: Vec<Region>) -> Self {
-        Self { bugs, group, founding, remembered: Timestamp::ZERO, epoch: Epoch::ZERO }
+        Self { bugs, group, founding, volatile: Default::default() }
     }
 
-    /// Planted: [`Bug::MaxTsNotReplicated`]. A new leader forgets the reads noted under the previous one.
-    pub(super) fn serve_under(&mut self, epoch: Epoch) {
-        if epoch != self.epoch {
-            self.epoch = epoch;
-            self.remembered = Timestamp::ZERO;
-        }
-    }
-
-    async fn holdings(&self, store: &impl ReadStore) -> Result<Holdings, EngineError> {
-        let stored = store.get(HOLDINGS_KEY).await?;
+    async fn span_table(&self, store: &impl ReadStore) -> Result<SpanTable, EngineError> {
+        let stored = store.get(SPAN_TABLE_KEY).await?;
         Ok(match stored {
-            Some(bytes) => decode(&bytes, "holdings"),
-            None => Holdings::founding(&self.founding, self.group),
+            Some(bytes) => decode(&bytes, "the span table"),
+            None => SpanTable::founding(&self.founding, self.group),
         })
     }
 
-    async fn moments(&self, store: &impl ReadStore) -> Result<Moments, EngineError> {
-        let stored = store.get(MOMENTS_KEY).await?;
-        let mut moments: Moments = stored.map_or_else(Moments::default, |bytes| decode(&bytes, "moments"));
-        if self.bugs.has(Bug::MaxTsNotReplicated) {
-            moments.noted = self.remembered;
-        }
-        Ok(moments)
+    async fn clocks(&self, store: &impl ReadStore) -> Result<GroupClocks, EngineError> {
+        let stored = store.get(CLOCKS_KEY).await?;
+        let mut clocks: GroupClocks =
+            stored.map_or_else(GroupClocks::default, |bytes| decode(&bytes, "the group's clocks"));
+        clocks.noted = bugs::noted_after_load(self, clocks.noted);
+        Ok(clocks)
     }
 
-    /// Whether the shard serves a request's keys at the requested region version.
-    fn serves(&self, holdings: &Holdings, version: u64, op: &ShardOp) -> bool {
+    /// Whether the data group serves a request's keys at the requested region version.
+    fn serves(&self, span_table: &SpanTable, version: u64, op: &ShardOp) -> bool {
         let found = match keys(op) {
-            Keys::These(keys) if keys.is_empty() => return !self.bugs.has(Bug::EmptyRequestRefused),
-            Keys::These(keys) => holdings.of_keys(keys.into_iter()),
-            Keys::Span(span) => holdings.of_span(span),
-            Keys::SeenToLater => return true,
+            RequiredKeys::List(keys) if keys.is_empty() => return !bugs::refuses_empty_request(self.bugs),
+            RequiredKeys::List(keys) => span_table.of_keys(keys.into_iter()),
+            RequiredKeys::Span(span) => span_table.of_span(span),
+            RequiredKeys::CheckedByOperation => return true,
         };
-        if self.bugs.has(Bug::EpochNotChecked) {
-            return true;
-        }
-        found.is_some_and(|found| match found.state {
-            State::Held => found.version == version,
-            State::Frozen => self.bugs.has(Bug::OldOwnerWrites),
-            State::Gone => false,
-        })
+        let serves = found.is_some_and(|found| match found.state {
+            SpanState::Held => found.version == version,
+            // A frozen span's content is already on its way to the next group, which would miss a write here.
+            SpanState::Frozen => bugs::serves_frozen_span(self.bugs),
+            SpanState::Gone => false,
+        });
+        bugs::serves_request(self.bugs, serves)
     }
 }
 
-/// The keys that the shard must hold for an operation.
-enum Keys<'a> {
-    These(Vec<&'a Bytes>),
+/// The keys that the data group must hold for an operation.
+enum RequiredKeys<'a> {
+    List(Vec<&'a Bytes>),
     Span(&'a Span),
-    /// The operation checks the holdings itself.
-    SeenToLater,
+    /// The operation checks the span table itself.
+    CheckedByOperation,
 }
 
-fn keys(op: &ShardOp) -> Keys<'_> {
+fn keys(op: &ShardOp) -> RequiredKeys<'_> {
     match op {
-        ShardOp::Get { key, .. } => Keys::These(vec![key]),
-        ShardOp::Scan { span, .. } | ShardOp::Middle { span } => Keys::Span(span),
-        ShardOp::Prewrite(prewrite) => Keys::These(prewrite.mutations.iter().map(|m| &m.key).collect()),
+        ShardOp::Get { key, .. } => RequiredKeys::List(vec![key]),
+        ShardOp::Scan { span, .. } | ShardOp::Middle { span } => RequiredKeys::Span(span),
+        ShardOp::Prewrite(prewrite) => {
+            RequiredKeys::List(prewrite.mutations.iter().map(|m| &m.key).collect())
+        }
         ShardOp::Commit { keys, .. }
         | ShardOp::Rollback { keys, .. }
         | ShardOp::CheckSecondaries { keys, .. }
         | ShardOp::Resolve { keys, .. }
         | ShardOp::Acquire { keys, .. }
-        | ShardOp::Abandon { keys, .. } => Keys::These(keys.iter().collect()),
+        | ShardOp::Abandon { keys, .. } => RequiredKeys::List(keys.iter().collect()),
         ShardOp::CheckStatus { primary, .. } | ShardOp::Heartbeat { primary, .. } => {
-            Keys::These(vec![primary])
+            RequiredKeys::List(vec![primary])
         }
         ShardOp::Collect { .. }
         | ShardOp::Freeze { .. }
         | ShardOp::Install { .. }
         | ShardOp::Release { .. }
-        | ShardOp::Sizes => Keys::SeenToLater,
+        | ShardOp::Sizes => RequiredKeys::CheckedByOperation,
     }
 }
 
-/// The timestamp of a read that the shard is to note.
+/// The timestamp of a read that the data group is to note.
 fn noted_by(op: &ShardOp) -> Option<Timestamp> {
     match op {
         ShardOp::Get { at, noted: true, .. } | ShardOp::Scan { at, noted: true, .. } => Some(*at),
@@ -115,8 +105,8 @@ fn noted_by(op: &ShardOp) -> Option<Timestamp> {
     }
 }
 
-impl<S: ReadStore> View<'_, S> {
-    /// The effect of an operation on what the shard serves.
+impl<S: ReadStore> StoreView<'_, S> {
+    /// Evaluates an operation on keys that the data group serves.
     async fn effect(&self, op: &ShardOp, batch: &mut Batch) -> Result<Ret, Refusal> {
         match op {
             ShardOp::Get { key, at, .. } => Ok(self.get(key, *at).await?),
@@ -130,7 +120,7 @@ impl<S: ReadStore> View<'_, S> {
             ShardOp::Resolve { keys, start, commit } => self.resolve(keys, *start, *commit, batch).await,
             ShardOp::Heartbeat { primary, start, ttl } => self.heartbeat(primary, *start, *ttl, batch).await,
             ShardOp::Acquire { keys, primary, start, for_update, ttl } => {
-                let by = Acquire { primary, start: *start, for_update: *for_update, ttl: *ttl };
+                let by = AcquireRequest { primary, start: *start, for_update: *for_update, ttl: *ttl };
                 self.acquire(keys, by, batch).await
             }
             ShardOp::Abandon { keys, start, for_update } => {
@@ -140,32 +130,33 @@ impl<S: ReadStore> View<'_, S> {
             | ShardOp::Freeze { .. }
             | ShardOp::Install { .. }
             | ShardOp::Release { .. }
-            | ShardOp::Sizes => panic!("it concerns what the shard holds"),
+            | ShardOp::Sizes => panic!("Shard::apply handles the operations on the whole data group"),
         }
     }
 
-    /// One step of garbage collection. It removes only versions strictly below the safepoint, because a transaction
-    /// that started at the safepoint may still need its rollback record.
+    /// Collects one batch of garbage. It removes only versions strictly below the safepoint, because a transaction that
+    /// started at the safepoint may still need its rollback record.
     async fn collect(&self, safepoint: Timestamp, batch: &mut Batch) -> Result<Ret, Refusal> {
         let Some(below) = safepoint.prev() else { return Ok(Ret::Done) };
         for (key, bytes) in self.store.scan(Range::all().of(LOCKS), usize::MAX).await? {
             let lock: Lock = decode(&bytes, "a lock");
+            // An older lock must be resolved first: that needs the records which this pass would remove.
             if lock.start < safepoint {
-                return Err(Refusal::Answer(Ret::Locked(self.told(&key, &lock))));
+                return Err(Refusal::Answer(Ret::Locked(self.lock_info(&key, &lock))));
             }
         }
         let stored = self.store.get(GARBAGE_KEY).await?;
         let mut pass = match &stored {
-            Some(bytes) => decode(bytes, "a collection of garbage"),
+            Some(bytes) => decode(bytes, "the garbage collection state"),
             None => GarbageCollection::new(below),
         };
         pass.raise(below);
         let (gone, more) = pass.step(self.store, WRITES).await?;
         for (record, bytes) in gone {
-            let write = Write::decode(&bytes);
-            assert!(write.start < safepoint, "only transactions that are over are forgotten");
+            let write = WriteRecord::decode(&bytes);
+            assert!(write.start < safepoint, "collected a record of a transaction at or above the safepoint");
             if write.kind == WriteKind::Put {
-                let (key, _) = split_version_key(&record).expect("records stand under version keys");
+                let (key, _) = split_version_key(&record).expect("a write record has a valid version key");
                 batch.delete_in(DATA, version_key(&key, write.start));
             }
             batch.delete_in(WRITES, record);
@@ -189,41 +180,43 @@ impl Shard {
         store: &impl ReadStore,
         batch: &mut Batch,
     ) -> Result<Ret, EngineError> {
-        let before = self.moments(store).await?;
-        let mut moments = before.pass_to(now);
-        let mut holdings = self.holdings(store).await?;
+        let before = self.clocks(store).await?;
+        let mut clocks = before.advance_to(now);
+        let mut span_table = self.span_table(store).await?;
         let mut changes = Batch::default();
-        let answer = if self.serves(&holdings, version, &op) {
-            moments.noted = moments.noted.max(noted_by(&op).unwrap_or_default());
-            let view = View { store, bugs: self.bugs, moments };
+        let answer = if self.serves(&span_table, version, &op) {
+            // Note the read, so that no commit timestamp chosen later is at or below it.
+            clocks.noted = clocks.noted.max(noted_by(&op).unwrap_or_default());
+            let view = StoreView { store, bugs: self.bugs, clocks };
             match op {
                 ShardOp::Collect { safepoint } => {
                     let collected = view.collect(safepoint, &mut changes).await;
                     if collected.is_ok() {
-                        moments.safepoint = moments.safepoint.max(safepoint);
+                        clocks.safepoint = clocks.safepoint.max(safepoint);
                     }
                     collected
                 }
                 ShardOp::Freeze { span, version } => {
-                    view.freeze(span, version, &mut holdings, &mut changes).await
+                    view.freeze(span, version, &mut span_table, &mut changes).await
                 }
                 ShardOp::Install { span, version, content } => {
-                    let known = Moments {
+                    let known = GroupClocks {
                         clock: content.clock,
                         noted: content.noted,
                         safepoint: content.safepoint,
-                        ..moments
+                        ..clocks
                     };
-                    let installed = view.install(span, version, content, &mut holdings, &mut changes);
+                    let installed = view.install(span, version, content, &mut span_table, &mut changes);
                     if installed.is_ok() {
-                        moments = moments.join(known);
+                        // The region's noted reads, lock expiries and safepoint must still hold in this group.
+                        clocks = clocks.join(known);
                     }
                     installed
                 }
                 ShardOp::Release { span, version } => {
-                    view.release(&span, version, &mut holdings, &mut changes)
+                    view.release(&span, version, &mut span_table, &mut changes)
                 }
-                ShardOp::Sizes => view.sizes(&holdings).await.map(Ret::Held).map_err(Refusal::from),
+                ShardOp::Sizes => view.sizes(&span_table).await.map(Ret::Held).map_err(Refusal::from),
                 op => view.effect(&op, &mut changes).await,
             }
         } else {
@@ -234,10 +227,11 @@ impl Shard {
                 batch.changes.append(&mut changes.changes);
                 answer
             }
+            // A refused operation changes none of its keys, so its partial changes are dropped.
             Err(Refusal::Answer(answer)) => answer,
             Err(Refusal::Failed(error)) => return Err(error),
         };
-        self.keep(before, moments, batch);
+        self.persist(before, clocks, batch);
         Ok(answer)
     }
 
@@ -248,42 +242,39 @@ impl Shard {
         read: &ShardOp,
         store: &impl ReadStore,
     ) -> Result<Ret, EngineError> {
-        let holdings = self.holdings(store).await?;
-        if !self.serves(&holdings, version, read) {
+        let span_table = self.span_table(store).await?;
+        if !self.serves(&span_table, version, read) {
             return Ok(Ret::NotHere);
         }
-        let view = View { store, bugs: self.bugs, moments: self.moments(store).await? };
+        let view = StoreView { store, bugs: self.bugs, clocks: self.clocks(store).await? };
         match read {
             ShardOp::Get { key, at, noted: false } => view.get(key, *at).await,
             ShardOp::Scan { span, at, limit, noted: false } => view.scan(span, *at, *limit).await,
             ShardOp::Middle { span } => view.middle(span).await,
-            ShardOp::Sizes => Ok(Ret::Held(view.sizes(&holdings).await?)),
-            other => panic!("{other} changes the state and needs a place in the log"),
+            ShardOp::Sizes => Ok(Ret::Held(view.sizes(&span_table).await?)),
+            other => panic!("{other} is a write and must go through the log"),
         }
     }
 
-    /// The shard's group.
+    /// The data group's group.
     pub(super) fn group(&self) -> GroupId {
         self.group
     }
 
-    /// The regions that the shard serves, with their sizes.
+    /// The regions that the data group serves, with their sizes.
     pub(super) async fn held(&self, store: &impl ReadStore) -> Result<Vec<Held>, EngineError> {
-        let holdings = self.holdings(store).await?;
-        let view = View { store, bugs: self.bugs, moments: self.moments(store).await? };
-        view.sizes(&holdings).await
+        let span_table = self.span_table(store).await?;
+        let view = StoreView { store, bugs: self.bugs, clocks: self.clocks(store).await? };
+        view.sizes(&span_table).await
     }
 
-    fn keep(&mut self, before: Moments, mut moments: Moments, batch: &mut Batch) {
-        assert!(moments.clock >= before.clock, "the clock does not go back");
-        assert!(moments.noted >= before.noted, "what was read was read");
-        assert!(moments.safepoint >= before.safepoint, "what is over is over");
-        if self.bugs.has(Bug::MaxTsNotReplicated) {
-            self.remembered = moments.noted;
-            moments.noted = Timestamp::ZERO;
-        }
-        if moments != before {
-            batch.put(MOMENTS_KEY, encode(&moments));
+    fn persist(&mut self, before: GroupClocks, mut clocks: GroupClocks, batch: &mut Batch) {
+        assert!(clocks.clock >= before.clock, "the data group's clock moved backwards");
+        assert!(clocks.noted >= before.noted, "the highest noted read timestamp decreased");
+        assert!(clocks.safepoint >= before.safepoint, "the safepoint decreased");
+        clocks.noted = bugs::noted_to_store(self, clocks.noted);
+        if clocks != before {
+            batch.put(CLOCKS_KEY, encode(&clocks));
         }
     }
 }

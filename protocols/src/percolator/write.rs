@@ -1,63 +1,69 @@
-//! How transactions write: the two phases of Percolator (§2.2, Fig. 6), and what others do when a
-//! coordinator is gone. Each operation changes all of its keys or none.
+//! How transactions write: the two phases of Percolator (§2.2, Fig. 6), and how other clients clean up after a failed
+//! coordinator. Each operation changes all of its keys or none.
 
-use contract::{Batch, Bug, Bytes, EngineError, ReadStore};
+use contract::{Batch, Bytes, ReadStore};
 
 use crate::mvcc::{Timestamp, version_key};
 
-use super::layout::{DATA, LOCKS, Lock, LockKind, WRITES, Write, WriteKind};
-use super::op::{Mutation, MutationKind, Prewrite, Ret};
-use super::view::{Fate, Records, Refusal, View};
+use super::bugs;
+use super::layout::{DATA, LOCKS, Lock, LockKind, WRITES, WriteKind, WriteRecord};
+use super::op::{MutationKind, Prewrite, Ret};
+use super::view::{Refusal, StoreView, TransactionStatus};
 
-type Outcome = Result<Ret, Refusal>;
+type OpResult = Result<Ret, Refusal>;
 
-fn refuse(answer: Ret) -> Outcome {
+fn refuse(answer: Ret) -> OpResult {
     Err(Refusal::Answer(answer))
 }
 
-impl<S: ReadStore> View<'_, S> {
+impl<S: ReadStore> StoreView<'_, S> {
     /// The first phase.
-    pub(super) async fn prewrite(&self, prewrite: &Prewrite, batch: &mut Batch) -> Outcome {
+    pub(super) async fn prewrite(&self, prewrite: &Prewrite, batch: &mut Batch) -> OpResult {
         let start = prewrite.start;
         let chooses = prewrite.shards_choose || prewrite.one_phase;
         let mut for_update = prewrite.for_update.unwrap_or_default();
-        // What was promised with locks that stand already: whoever resolves them goes by that, too.
+        // The highest minimum commit timestamp of this transaction's existing locks. A retry must not answer with less,
+        // because other clients resolve the transaction from those locks.
         let mut promised = Timestamp::ZERO;
         let mut written = Vec::new();
         for mutation in &prewrite.mutations {
-            let comes_again = |(earlier, _): &(&Mutation, bool)| earlier.key == mutation.key;
-            if self.bugs.has(Bug::FirstMutationCounts) && written.iter().any(comes_again) {
+            if bugs::skips_repeated_key(self.bugs, &written, mutation) {
                 continue;
             }
-            let overlooked = |lock: &Lock| self.bugs.has(Bug::OlderLockOverwritten) && lock.start < start;
-            let lock = self.lock(&mutation.key).await?.filter(|lock| !overlooked(lock));
+            let lock = self.lock(&mutation.key).await?;
+            let lock = lock.filter(|lock| !bugs::overlooks_lock(self.bugs, lock, start));
             match &lock {
+                // Another transaction's lock blocks the prewrite, whatever its timestamp (Fig. 6).
                 Some(lock) if lock.start != start => {
-                    return refuse(Ret::Locked(self.told(&mutation.key, lock)));
+                    return refuse(Ret::Locked(self.lock_info(&mutation.key, lock)));
                 }
                 Some(lock) if lock.is_prewritten() => {
                     promised = promised.max(lock.min_commit);
-                    // It came before: nothing is to be written anew, unless it commits now.
+                    // A repeated prewrite leaves its lock unchanged. Only a one-phase commit still has to write the
+                    // key.
                     if prewrite.one_phase {
                         written.push((mutation, true));
                     }
                 }
-                // A pessimistic transaction has seen every commit before its lock.
+                // The transaction holds a pessimistic lock, so conflicts were checked when it took that lock.
                 Some(lock) => {
                     for_update = for_update.max(lock.for_update);
                     written.push((mutation, true));
                 }
                 None => {
-                    self.check_absent(&mutation.key, start, start).await?;
+                    self.check_lockable(&mutation.key, start, start).await?;
                     written.push((mutation, false));
                 }
             }
         }
-        // Later than any commit that it has seen; and than any noted read, which did not see this one.
-        let noted = if chooses { self.moments.noted } else { Timestamp::ZERO };
+        // Commit after every version that the transaction saw, and after every noted read that missed this write.
+        let noted = if chooses { self.clocks.noted } else { Timestamp::ZERO };
         let chosen = noted.max(start).max(for_update).next();
         let min_commit = if written.is_empty() { promised } else { promised.max(chosen) };
-        assert!(min_commit > start || prewrite.mutations.is_empty(), "a transaction commits after it began");
+        assert!(
+            min_commit > start || prewrite.mutations.is_empty(),
+            "the minimum commit timestamp must be after the start timestamp"
+        );
         for (mutation, locked) in written {
             let key = &mutation.key;
             let kind = match &mutation.kind {
@@ -73,14 +79,14 @@ impl<S: ReadStore> View<'_, S> {
                     batch.delete_in(LOCKS, &**key);
                 }
                 self.record_commit(key, kind, start, min_commit, batch).await?;
-            } else if *key == prewrite.primary || !self.bugs.has(Bug::SecondaryNotLocked) {
+            } else if !bugs::skips_lock(self.bugs, key, &prewrite.primary) {
                 let secondaries = prewrite.secondaries.clone().filter(|_| *key == prewrite.primary);
-                let ttl = prewrite.ttl / if self.bugs.has(Bug::TtlInWrongUnit) { 1000 } else { 1 };
+                let ttl = bugs::lock_ttl(self.bugs, prewrite.ttl);
                 let lock = Lock {
                     kind,
                     primary: prewrite.primary.clone(),
                     start,
-                    expires: self.moments.clock.saturating_add(ttl),
+                    expires: self.clocks.clock.saturating_add(ttl),
                     for_update,
                     min_commit: chosen,
                     secondaries,
@@ -92,42 +98,27 @@ impl<S: ReadStore> View<'_, S> {
     }
 
     /// Refuses a lock if the transaction has ended, or if another has committed to the key after `seen`.
-    pub(super) async fn check_absent(
+    pub(super) async fn check_lockable(
         &self,
         key: &Bytes,
         start: Timestamp,
         seen: Timestamp,
     ) -> Result<(), Refusal> {
         let records = self.records(key, start).await?;
-        let answer = match records.fate(start) {
-            Fate::Committed(commit) => Ret::Committed { commit },
-            Fate::RolledBack => Ret::RolledBack,
-            // The record that would tell may have been collected.
-            Fate::Unknown if start < self.moments.safepoint => Ret::RolledBack,
-            Fate::Unknown => match self.conflict(key, &records, seen).await? {
-                Some((start, commit)) => Ret::Conflict { key: key.clone(), start, commit },
-                None => return Ok(()),
-            },
+        let answer = match records.status(start) {
+            TransactionStatus::Committed(commit) => Ret::Committed { commit },
+            TransactionStatus::RolledBack => Ret::RolledBack,
+            // The transaction started below the safepoint, so its rollback record may have been collected.
+            TransactionStatus::Unknown if start < self.clocks.safepoint => Ret::RolledBack,
+            // The first committer wins: overwriting a commit that this transaction missed would lose it (Fig. 6).
+            TransactionStatus::Unknown => {
+                match bugs::conflict(self, records.commit_after(seen), key, seen).await? {
+                    Some((start, commit)) => Ret::Conflict { key: key.clone(), start, commit },
+                    None => return Ok(()),
+                }
+            }
         };
         Err(Refusal::Answer(answer))
-    }
-
-    /// The start and commit timestamps of a commit to the key after `seen`.
-    async fn conflict(
-        &self,
-        key: &[u8],
-        records: &Records,
-        seen: Timestamp,
-    ) -> Result<Option<(Timestamp, Timestamp)>, EngineError> {
-        Ok(if self.bugs.has(Bug::ConflictIgnored) {
-            None
-        } else if self.bugs.has(Bug::AnyCommitConflicts) {
-            self.records(key, Timestamp::ZERO).await?.commit_after(Timestamp::ZERO)
-        } else if self.bugs.has(Bug::ConflictsByShard) {
-            self.any_commit_after(seen).await?
-        } else {
-            records.commit_after(seen)
-        })
     }
 
     /// Writes a commit record. It preserves the rollback of any transaction that started at the commit timestamp.
@@ -139,18 +130,17 @@ impl<S: ReadStore> View<'_, S> {
         commit: Timestamp,
         batch: &mut Batch,
     ) -> Result<(), Refusal> {
-        assert!(commit > start, "a transaction commits after it began");
+        assert!(commit > start, "the commit timestamp must be after the start timestamp");
         let kind = match kind {
             LockKind::Put => WriteKind::Put,
-            LockKind::Delete if self.bugs.has(Bug::DeletionPassedOver) => WriteKind::Lock,
-            LockKind::Delete => WriteKind::Delete,
+            LockKind::Delete => bugs::deletion_kind(self.bugs, WriteKind::Delete),
             LockKind::Lock => WriteKind::Lock,
-            LockKind::Pessimistic => panic!("only what is written commits"),
+            LockKind::Pessimistic => panic!("a pessimistic lock cannot commit before its prewrite"),
         };
-        let at = if self.bugs.has(Bug::RecordAtStart) { start } else { commit };
+        let at = bugs::record_timestamp(self.bugs, commit, start);
         let there = self.record_at(key, at).await?;
         let overlaps_rollback = there.is_some_and(|write| write.is_rollback() || write.overlaps_rollback);
-        let record = Write { kind, start, overlaps_rollback };
+        let record = WriteRecord { kind, start, overlaps_rollback };
         batch.put_in(WRITES, version_key(key, at), record.encoded());
         Ok(())
     }
@@ -163,6 +153,7 @@ impl<S: ReadStore> View<'_, S> {
         commit: Timestamp,
         batch: &mut Batch,
     ) -> Result<(), Refusal> {
+        // Readers below `min_commit` have ignored this lock, so an earlier commit would change their snapshots.
         if commit < lock.min_commit {
             return Err(Refusal::Answer(Ret::TooLow { min_commit: lock.min_commit }));
         }
@@ -177,27 +168,22 @@ impl<S: ReadStore> View<'_, S> {
         start: Timestamp,
         commit: Timestamp,
         batch: &mut Batch,
-    ) -> Outcome {
-        let refuses_repeats = self.bugs.has(Bug::RepeatedCommitRefused);
-        for (place, key) in keys.iter().enumerate() {
-            if refuses_repeats && keys[..place].contains(key) {
-                return refuse(Ret::NotFound);
-            }
+    ) -> OpResult {
+        for key in bugs::keys_to_commit(self.bugs, keys) {
+            let key = key?;
             let lock = self.lock(key).await?.filter(|lock| lock.start == start && lock.is_prewritten());
             if let Some(lock) = lock {
                 self.commit_lock(key, &lock, commit, batch).await?;
-                if self.bugs.has(Bug::CommitKeepsLock) {
-                    batch.put_in(LOCKS, &**key, lock.encoded());
-                }
+                bugs::keep_committed_lock(self.bugs, key, &lock, batch);
                 continue;
             }
-            match self.fate(key, start).await? {
-                Fate::Committed(_) if refuses_repeats => return refuse(Ret::NotFound),
-                Fate::Committed(at) if at == commit => {}
-                Fate::Committed(commit) => return refuse(Ret::Committed { commit }),
-                _ if self.bugs.has(Bug::CommitWithoutLock) => {}
-                Fate::RolledBack => return refuse(Ret::RolledBack),
-                Fate::Unknown => return refuse(Ret::NotFound),
+            // Without its lock, the commit succeeds only as a repeat: another client may have aborted it (Fig. 6).
+            let status = self.status(key, start).await?;
+            match bugs::status_at_commit(self.bugs, status, commit) {
+                TransactionStatus::Committed(at) if at == commit => {}
+                TransactionStatus::Committed(commit) => return refuse(Ret::Committed { commit }),
+                TransactionStatus::RolledBack => return refuse(Ret::RolledBack),
+                TransactionStatus::Unknown => return refuse(Ret::NotFound),
             }
         }
         Ok(Ret::Done)
@@ -205,7 +191,7 @@ impl<S: ReadStore> View<'_, S> {
 
     /// Writes a rollback record and removes the transaction's lock and value. It replaces the previous rollback record
     /// unless that is protected.
-    async fn give_up(
+    async fn roll_back_key(
         &self,
         key: &[u8],
         start: Timestamp,
@@ -213,24 +199,26 @@ impl<S: ReadStore> View<'_, S> {
         batch: &mut Batch,
     ) -> Result<(), Refusal> {
         if let Some(lock) = lock {
-            assert_eq!(lock.start, start, "a transaction's own lock is removed");
+            assert_eq!(lock.start, start, "cannot roll back another transaction's lock");
             batch.delete_in(LOCKS, key);
             if lock.kind == LockKind::Put {
                 batch.delete_in(DATA, version_key(key, start));
             }
         }
-        if self.bugs.has(Bug::LatePrewriteAccepted) {
+        if bugs::skips_rollback_record(self.bugs) {
             return Ok(());
         }
-        // Unless it came, the prewrite may still be under way; and what becomes of a primary becomes of all.
+        // Protect the rollback record if the prewrite may still arrive, or if this key is the primary.
         let protected = lock.is_none_or(|lock| !lock.is_prewritten() || *lock.primary == *key);
         let record = match self.record_at(key, start).await? {
-            Some(other) => Write { overlaps_rollback: !other.is_rollback(), ..other },
-            None => Write { kind: WriteKind::Rollback { protected }, start, overlaps_rollback: false },
+            // Another transaction may have committed at this timestamp. Keep its record and mark the rollback on it.
+            Some(other) => WriteRecord { overlaps_rollback: !other.is_rollback(), ..other },
+            None => WriteRecord { kind: WriteKind::Rollback { protected }, start, overlaps_rollback: false },
         };
         batch.put_in(WRITES, version_key(key, start), record.encoded());
+        // Collapse the previous rollback record, so that such records do not pile up on a contended key.
         if let Some((before, protected)) = self.rollback_before(key, start).await?
-            && (!protected || self.bugs.has(Bug::RollbackCollapsed))
+            && (!protected || bugs::collapses_protected_rollback(self.bugs))
         {
             batch.delete_in(WRITES, version_key(key, before));
         }
@@ -238,40 +226,46 @@ impl<S: ReadStore> View<'_, S> {
     }
 
     /// Rolls a transaction back.
-    pub(super) async fn rollback(&self, keys: &[Bytes], start: Timestamp, batch: &mut Batch) -> Outcome {
+    pub(super) async fn rollback(&self, keys: &[Bytes], start: Timestamp, batch: &mut Batch) -> OpResult {
         for key in keys {
             let lock = self.lock(key).await?.filter(|lock| lock.start == start);
             if lock.is_none() {
-                match self.fate(key, start).await? {
-                    Fate::Committed(commit) => return refuse(Ret::Committed { commit }),
-                    Fate::RolledBack => continue,
-                    Fate::Unknown => {}
+                match self.status(key, start).await? {
+                    TransactionStatus::Committed(commit) => return refuse(Ret::Committed { commit }),
+                    TransactionStatus::RolledBack => continue,
+                    TransactionStatus::Unknown => {}
                 }
             }
-            self.give_up(key, start, lock.as_ref(), batch).await?;
+            self.roll_back_key(key, start, lock.as_ref(), batch).await?;
         }
         Ok(Ret::Done)
     }
 
     /// A transaction's status, from its primary key.
-    pub(super) async fn check_status(&self, primary: &Bytes, start: Timestamp, batch: &mut Batch) -> Outcome {
+    pub(super) async fn check_status(
+        &self,
+        primary: &Bytes,
+        start: Timestamp,
+        batch: &mut Batch,
+    ) -> OpResult {
         let lock = self.lock(primary).await?.filter(|lock| lock.start == start);
         match &lock {
             Some(lock) => {
-                let over = self.has_expired(lock) || self.bugs.has(Bug::LockTtlIgnored);
-                // An async commit may be complete: that is for its other keys to say. And a transaction may
-                // have named another primary since whoever asks met its lock: that one decides.
+                let over = self.has_expired(lock) || bugs::ignores_ttl(self.bugs);
+                // Keep even an expired lock in two cases. An async commit may already be complete, which only its
+                // secondaries can show. And if the lock names another primary, that key decides the outcome.
                 if !over || lock.secondaries.is_some() || lock.primary != *primary {
-                    return refuse(Ret::Locked(self.told(primary, lock)));
+                    return refuse(Ret::Locked(self.lock_info(primary, lock)));
                 }
             }
-            None => match self.fate(primary, start).await? {
-                Fate::Committed(commit) => return refuse(Ret::Committed { commit }),
-                Fate::RolledBack => return refuse(Ret::RolledBack),
-                Fate::Unknown => {}
+            None => match self.status(primary, start).await? {
+                TransactionStatus::Committed(commit) => return refuse(Ret::Committed { commit }),
+                TransactionStatus::RolledBack => return refuse(Ret::RolledBack),
+                TransactionStatus::Unknown => {}
             },
         }
-        self.give_up(primary, start, lock.as_ref(), batch).await?;
+        // The lock has expired or never arrived. Record the rollback, so that the transaction cannot commit later.
+        self.roll_back_key(primary, start, lock.as_ref(), batch).await?;
         Ok(Ret::RolledBack)
     }
 
@@ -281,7 +275,7 @@ impl<S: ReadStore> View<'_, S> {
         keys: &[Bytes],
         start: Timestamp,
         batch: &mut Batch,
-    ) -> Outcome {
+    ) -> OpResult {
         let (mut min_commit, mut rolled_back) = (start.next(), false);
         for key in keys {
             let lock = self.lock(key).await?.filter(|lock| lock.start == start);
@@ -291,19 +285,20 @@ impl<S: ReadStore> View<'_, S> {
                     continue;
                 }
                 Some(_) => {}
-                None => match self.fate(key, start).await? {
-                    Fate::Committed(commit) => return refuse(Ret::Committed { commit }),
-                    Fate::RolledBack => {
+                None => match self.status(key, start).await? {
+                    TransactionStatus::Committed(commit) => return refuse(Ret::Committed { commit }),
+                    TransactionStatus::RolledBack => {
                         rolled_back = true;
                         continue;
                     }
-                    Fate::Unknown => {}
+                    TransactionStatus::Unknown => {}
                 },
             }
+            // This key is not prewritten. Roll it back, so that a late prewrite cannot complete the async commit.
             rolled_back = true;
-            self.give_up(key, start, lock.as_ref(), batch).await?;
+            self.roll_back_key(key, start, lock.as_ref(), batch).await?;
         }
-        assert!(min_commit > start, "a transaction commits after it began");
+        assert!(min_commit > start, "the minimum commit timestamp must be after the start timestamp");
         Ok(if rolled_back { Ret::RolledBack } else { Ret::Prewritten { min_commit } })
     }
 
@@ -314,17 +309,17 @@ impl<S: ReadStore> View<'_, S> {
         start: Timestamp,
         commit: Option<Timestamp>,
         batch: &mut Batch,
-    ) -> Outcome {
+    ) -> OpResult {
         for key in keys {
-            let any = self.bugs.has(Bug::ResolveTakesAnyLock);
+            let any = bugs::resolves_any_lock(self.bugs);
             let Some(lock) = self.lock(key).await?.filter(|lock| lock.start == start || any) else {
                 continue;
             };
             match commit {
                 Some(commit) if lock.is_prewritten() => self.commit_lock(key, &lock, commit, batch).await?,
-                // It committed without writing this key.
+                // The transaction committed without prewriting this key, so just release its pessimistic lock.
                 Some(_) => batch.delete_in(LOCKS, &**key),
-                None => self.give_up(key, lock.start, Some(&lock), batch).await?,
+                None => self.roll_back_key(key, lock.start, Some(&lock), batch).await?,
             }
         }
         Ok(Ret::Done)
@@ -337,12 +332,12 @@ impl<S: ReadStore> View<'_, S> {
         start: Timestamp,
         ttl: u64,
         batch: &mut Batch,
-    ) -> Outcome {
+    ) -> OpResult {
         let Some(mut lock) = self.lock(primary).await?.filter(|lock| lock.start == start) else {
             return refuse(Ret::NotFound);
         };
-        assert_eq!(lock.start, start, "a transaction's own lock is kept alive");
-        lock.expires = lock.expires.max(self.moments.clock.saturating_add(ttl));
+        assert_eq!(lock.start, start, "cannot extend another transaction's lock");
+        lock.expires = lock.expires.max(self.clocks.clock.saturating_add(ttl));
         batch.put_in(LOCKS, &**primary, lock.encoded());
         Ok(Ret::Done)
     }

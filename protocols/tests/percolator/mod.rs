@@ -1,32 +1,32 @@
-//! Percolator's shards and scheduler as scripts: each file in a folder of `testscripts/percolator` is a case.
+//! Percolator's data groups and scheduler as scripts: each file in a folder of `testscripts/percolator` is a case.
 //! To write their outputs anew: `UPDATE_GOLDENFILES=1 cargo test`, then read them.
 //!
-//! Groups are services over stores in memory: what is asked of one is applied at once. A request goes to
-//! the group and the version that the map says for its first key, unless it names others.
+//! Groups are services over in-memory stores, and apply each request at once. A request goes to the group and the
+//! version that the map gives for its first key, unless it names others.
 //!
 //! | Command | Does |
 //! |---|---|
-//! | `cluster [groups=N] [cuts=G,P] [bug=NAME]` | starts a scheduler and N shards (1) that hold the regions between the cuts in turn |
+//! | `cluster [groups=N] [cuts=G,P] [bug=NAME]` | starts a scheduler and N data groups (1) that hold the regions between the cuts in turn |
 //! | `clock MICROSECONDS` | when requests are proposed from now on |
 //! | `restart` | every process loses its memory |
-//! | `state [GROUP]` | what stands in the stores |
-//! | `count` | how many pairs of each kind stand there |
+//! | `state [GROUP]` | prints the stores' contents |
+//! | `count` | counts the pairs in each family |
 //! | `get KEY AT [noted]`, `scan AT [FROM [TO]] [limit=N] [noted]` | reads |
 //! | `prewrite START KEY=VALUE… [delete=KEY] [lock=KEY] [primary=KEY] [ttl=N] [for-update=T] [with=B,C] [async] [one-phase]` | the first phase; the primary is the first key by default |
-//! | `commit START COMMIT KEY…`, `rollback START KEY…` | the second, or none |
-//! | `check-status PRIMARY START`, `check-secondaries START KEY…`, `resolve START KEY… [commit=T]` | for who meets a lock |
+//! | `commit START COMMIT KEY…`, `rollback START KEY…` | the second phase, or a rollback |
+//! | `check-status PRIMARY START`, `check-secondaries START KEY…`, `resolve START KEY… [commit=T]` | lock resolution |
 //! | `heartbeat PRIMARY START TTL`, `acquire START FOR-UPDATE KEY… [primary=KEY] [ttl=N]`, `abandon START FOR-UPDATE KEY…` | locks |
-//! | `collect SAFEPOINT [group=N]` | garbage, on every shard or on one |
-//! | … `[group=N] [version=N]` | whom any of these asks, and which version it names |
+//! | `collect SAFEPOINT [group=N]` | garbage, on every data group or on one |
+//! | … `[group=N] [version=N]` | the group and region version for any request above |
 //! | `timestamps COUNT`, `regions`, `split AT TO`, `moved START VERSION` | of the scheduler |
-//! | `sizes GROUP` | what a group holds |
-//! | `report GROUP`, `report GROUP [FROM..TO=PAIRS…] version=N` | tells the scheduler so, or something else |
-//! | `reports` | what the scheduler keeps of that |
+//! | `sizes GROUP` | a group's regions and their sizes |
+//! | `report GROUP`, `report GROUP [FROM..TO=PAIRS…] version=N` | sends a group's real regions, or the given ones, to the scheduler |
+//! | `reports` | the scheduler's stored reports |
 //! | `balance [TOLERANCE]` | begins a move if loads are further apart (0) |
-//! | `largest PAIRS` | the largest region, if it has more, and who holds least |
-//! | `alive SERVER…`, `leads SERVER GROUP EPOCH [or=SERVERS]` | what servers tell of themselves, and of what they lead; servers 1 to 3 could do so, too |
-//! | `freeze GROUP VERSION [FROM [TO]]`, `install …`, `release …` | the steps of a move; `install` brings what the last `freeze` of that version told |
-//! | `move` | all steps of all moves that are due |
+//! | `largest PAIRS` | the largest region, if it has more pairs, and the emptiest group |
+//! | `alive SERVER…`, `leads SERVER GROUP EPOCH [or=SERVERS]` | liveness and leadership reports; the default candidates are servers 1 to 3 |
+//! | `freeze GROUP VERSION [FROM [TO]]`, `install …`, `release …` | the stages of a move; `install` uses the content from the last `freeze` of that version |
+//! | `move` | completes all pending moves |
 //! | `begin T`, `read T KEY`, `select T [FROM [TO]]`, `put T KEY VALUE`, `remove T KEY`, `finish T`, `give-up T` | a client's transaction; `read` and `select` see what others have committed |
 //! | `finish T until=STEP` | stops before `primary` or `secondaries` are committed, or never hears of the former (`unheard`) |
 
@@ -48,13 +48,13 @@ use seedbed_protocols::percolator::{
 };
 use store::Group;
 
-type Outcome<T = ()> = Result<T, Box<dyn Error>>;
+type ScriptResult<T = ()> = Result<T, Box<dyn Error>>;
 
 #[derive(Default)]
 pub(crate) struct Script {
     groups: BTreeMap<GroupId, Group>,
     clock: Time,
-    /// What was frozen, by version.
+    /// The content that each freeze returned, by version.
     frozen: BTreeMap<u64, Content>,
     transactions: BTreeMap<String, Transaction>,
     output: String,
@@ -78,13 +78,13 @@ impl Arguments {
         Self { texts, pairs }
     }
 
-    /// An option, which is used up.
+    /// Removes an option and returns its value.
     fn take(&mut self, name: &str) -> Option<String> {
         let at = self.pairs.iter().position(|(key, _)| key == name)?;
         Some(self.pairs.remove(at).1)
     }
 
-    fn take_number(&mut self, name: &str) -> Outcome<Option<u64>> {
+    fn take_number(&mut self, name: &str) -> ScriptResult<Option<u64>> {
         Ok(self.take(name).map(|text| text.parse()).transpose()?)
     }
 
@@ -94,19 +94,19 @@ impl Arguments {
         self.texts.len() < before
     }
 
-    fn text(&self, at: usize) -> Outcome<&str> {
+    fn text(&self, at: usize) -> ScriptResult<&str> {
         Ok(self.texts.get(at).ok_or_else(|| format!("argument {} is missing", at + 1))?)
     }
 
-    fn number(&self, at: usize) -> Outcome<u64> {
+    fn number(&self, at: usize) -> ScriptResult<u64> {
         Ok(self.text(at)?.parse()?)
     }
 
-    fn timestamp(&self, at: usize) -> Outcome<Timestamp> {
+    fn timestamp(&self, at: usize) -> ScriptResult<Timestamp> {
         Ok(if self.text(at)? == "max" { Timestamp::MAX } else { Timestamp(self.number(at)?) })
     }
 
-    fn key(&self, at: usize) -> Outcome<Bytes> {
+    fn key(&self, at: usize) -> ScriptResult<Bytes> {
         Ok(self.text(at)?.into())
     }
 
@@ -121,7 +121,7 @@ impl Arguments {
 }
 
 impl Script {
-    fn start(&mut self, mut arguments: Arguments) -> Outcome {
+    fn start(&mut self, mut arguments: Arguments) -> ScriptResult {
         let bugs = Bugs(arguments.take("bug").map(|name| name.parse()).transpose()?);
         let groups = u32::try_from(arguments.take_number("groups")?.unwrap_or(1))?;
         let cuts = arguments.take("cuts").unwrap_or_default();
@@ -145,28 +145,29 @@ impl Script {
     /// Asks a group, and shows what it answers.
     pub(crate) fn ask(&mut self, group: GroupId, op: Op) -> Ret {
         let clock = self.clock;
-        let answer = self.groups.get_mut(&group).expect("the cluster has that group").ask(&op, clock);
+        let answer =
+            self.groups.get_mut(&group).expect("the group should exist in the test cluster").ask(&op, clock);
         self.say(format_args!("{group} {op}: {answer}"));
         answer
     }
 
     pub(crate) fn regions(&mut self) -> Vec<Region> {
-        let scheduler = self.groups.get_mut(&SCHEDULER).expect("there is a scheduler");
+        let scheduler = self.groups.get_mut(&SCHEDULER).expect("the test cluster has a scheduler");
         match scheduler.ask(&Op::Scheduler(SchedulerOp::Regions), self.clock) {
             Ret::Regions(regions) => regions,
-            other => panic!("the scheduler does not tell regions but {other}"),
+            other => panic!("expected regions from the scheduler, got {other}"),
         }
     }
 
-    /// Asks whoever holds a key.
-    pub(crate) fn ask_shard(&mut self, key: &[u8], op: ShardOp) -> Ret {
+    /// Sends a request to the group that holds a key.
+    pub(crate) fn ask_data_group(&mut self, key: &[u8], op: ShardOp) -> Ret {
         let regions = self.regions();
         let region =
-            regions.iter().find(|region| region.span.contains(key)).expect("every key is in the map");
+            regions.iter().find(|region| region.span.contains(key)).expect("the region map covers every key");
         self.ask(region.group, Op::Shard { version: region.version, op })
     }
 
-    /// Does with the regions that move what is left to do.
+    /// Completes all pending moves.
     fn finish_moves(&mut self) {
         for region in self.regions() {
             let Some(from) = region.moving_from else { continue };
@@ -182,7 +183,7 @@ impl Script {
         }
     }
 
-    fn shard_op(&mut self, name: &str, arguments: &mut Arguments) -> Outcome<(Bytes, ShardOp)> {
+    fn shard_op(&mut self, name: &str, arguments: &mut Arguments) -> ScriptResult<(Bytes, ShardOp)> {
         let first = |keys: &[Bytes]| keys.first().cloned().unwrap_or_default();
         Ok(match name {
             "get" => {
@@ -242,7 +243,7 @@ impl Script {
         })
     }
 
-    fn move_step(&mut self, name: &str, arguments: &Arguments) -> Outcome {
+    fn move_step(&mut self, name: &str, arguments: &Arguments) -> ScriptResult {
         let (group, version) = (GroupId(u32::try_from(arguments.number(0)?)?), arguments.number(1)?);
         let span = arguments.span(2);
         let op = match name {
@@ -259,11 +260,11 @@ impl Script {
         Ok(())
     }
 
-    /// Tells the scheduler what a group holds; what it really does, unless something is given.
-    fn report(&mut self, arguments: &mut Arguments) -> Outcome {
+    /// Reports a group's regions to the scheduler: the given ones, or else the real ones.
+    fn report(&mut self, arguments: &mut Arguments) -> ScriptResult {
         let group = GroupId(u32::try_from(arguments.number(0)?)?);
         let version = arguments.take_number("version")?;
-        let given = |(span, pairs): (String, String)| -> Outcome<Held> {
+        let given = |(span, pairs): (String, String)| -> ScriptResult<Held> {
             let (start, end) = span.split_once("..").ok_or("a span is FROM..TO")?;
             let end = (!end.is_empty()).then(|| end.into());
             let span = Span { start: start.into(), end };
@@ -271,22 +272,23 @@ impl Script {
         };
         let pairs = std::mem::take(&mut arguments.pairs);
         let regions = match (version, self.ask_quietly(group, ShardOp::Sizes)) {
-            (Some(_), _) => pairs.into_iter().map(given).collect::<Outcome<_>>()?,
+            (Some(_), _) => pairs.into_iter().map(given).collect::<ScriptResult<_>>()?,
             (None, Ret::Held(held)) if pairs.is_empty() => held,
-            (None, _) => return Err("what is made up has a version".into()),
+            (None, _) => return Err("explicit regions need version=N".into()),
         };
         self.ask(SCHEDULER, Op::Scheduler(SchedulerOp::Heartbeat { group, regions }));
         Ok(())
     }
 
-    /// Asks a shard for what concerns all that it holds, if there is one.
+    /// Sends a request about a whole data group without printing it. Returns [`Ret::NotHere`] if the group does not
+    /// exist.
     fn ask_quietly(&mut self, group: GroupId, op: ShardOp) -> Ret {
         let clock = self.clock;
         let shard = self.groups.get_mut(&group);
         shard.map_or(Ret::NotHere, |shard| shard.ask(&Op::Shard { version: 0, op }, clock))
     }
 
-    fn execute(&mut self, name: &str, mut arguments: Arguments) -> Outcome {
+    fn execute(&mut self, name: &str, mut arguments: Arguments) -> ScriptResult {
         match name {
             "cluster" => return self.start(arguments),
             "clock" => self.clock = Time(arguments.number(0)? * 1000),
@@ -339,7 +341,7 @@ impl Script {
             "middle" => {
                 let span = arguments.span(0);
                 let start = span.start.clone();
-                self.ask_shard(&start, ShardOp::Middle { span });
+                self.ask_data_group(&start, ShardOp::Middle { span });
             }
             "report" => self.report(&mut arguments)?,
             "reports" => self.output += &self.groups[&SCHEDULER].reports(),
@@ -360,7 +362,7 @@ impl Script {
                 let (server, group) = (node(&arguments.texts[0])?, u32::try_from(arguments.number(1)?)?);
                 let epoch = Epoch(arguments.number(2)?);
                 let candidates = arguments.take("or").unwrap_or_else(|| "1,2,3".to_owned());
-                let candidates = candidates.split(',').map(node).collect::<Outcome<_>>()?;
+                let candidates = candidates.split(',').map(node).collect::<ScriptResult<_>>()?;
                 let leads = SchedulerOp::Leads { group: GroupId(group), epoch, server, candidates };
                 self.ask(SCHEDULER, Op::Scheduler(leads));
             }
@@ -369,15 +371,17 @@ impl Script {
             "begin" | "read" | "select" | "put" | "remove" | "finish" | "give-up" => {
                 let until = arguments.take("until");
                 let texts: Vec<&str> = arguments.texts.iter().map(String::as_str).collect();
-                self.step(name, &texts, until.as_deref())?;
+                self.advance(name, &texts, until.as_deref())?;
             }
             name => {
                 let group = arguments.take_number("group")?;
                 let version = arguments.take_number("version")?;
                 let (key, op) = self.shard_op(name, &mut arguments)?;
                 let regions = self.regions();
-                let region =
-                    regions.iter().find(|region| region.span.contains(&key)).expect("every key is there");
+                let region = regions
+                    .iter()
+                    .find(|region| region.span.contains(&key))
+                    .expect("the region map covers every key");
                 let group = group.map_or(Ok(region.group), |group| u32::try_from(group).map(GroupId))?;
                 self.ask(group, Op::Shard { version: version.unwrap_or(region.version), op });
             }
@@ -389,11 +393,11 @@ impl Script {
     }
 }
 
-fn node(number: &str) -> Outcome<NodeId> {
+fn node(number: &str) -> ScriptResult<NodeId> {
     Ok(NodeId::new(number.parse()?))
 }
 
-fn prewrite(arguments: &mut Arguments) -> Outcome<Prewrite> {
+fn prewrite(arguments: &mut Arguments) -> ScriptResult<Prewrite> {
     let (shards_choose, one_phase) = (arguments.take_flag("async"), arguments.take_flag("one-phase"));
     let primary = arguments.take("primary").map(|key| Bytes::from(key.as_str()));
     let ttl = arguments.take_number("ttl")?.unwrap_or(1000);
@@ -434,8 +438,8 @@ fn folder() -> PathBuf {
 
 fn scripts() -> Vec<PathBuf> {
     let entries = |folder: &Path| -> Vec<PathBuf> {
-        let entries = std::fs::read_dir(folder).expect("the folder exists");
-        entries.map(|entry| entry.expect("readable").path()).collect()
+        let entries = std::fs::read_dir(folder).expect("the script folder should be readable");
+        entries.map(|entry| entry.expect("the folder entry should be readable").path()).collect()
     };
     let mut paths: Vec<PathBuf> = entries(&folder())
         .iter()
@@ -446,31 +450,32 @@ fn scripts() -> Vec<PathBuf> {
 }
 
 #[test]
-fn percolator() {
+fn percolator_scripts_match_golden_output() {
     let scripts = scripts();
-    assert!(!scripts.is_empty(), "there are scripts");
+    assert!(!scripts.is_empty(), "no Percolator scripts found");
     for path in scripts {
         println!("{}", path.display());
         goldenscript::run(&mut Script::default(), &path).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
-/// What a script shows with a bug planted; an error where it cannot go on.
+/// A script's output with a bug planted, or the error that stopped the script.
 fn planted(text: &str, bug: &str) -> Result<String, String> {
     let with_bug = text.replacen("\ncluster", &format!("\ncluster bug={bug}"), 1);
-    assert_ne!(with_bug, text, "a script begins with its cluster");
+    assert_ne!(with_bug, text, "the script has no `cluster` command");
     let shown = goldenscript::generate(&mut Script::default(), &with_bug);
     let shown = shown.map_err(|error| error.to_string())?;
     Ok(shown.replacen(&format!(" bug={bug}"), "", 1))
 }
 
-/// What `courses.tsv` names of these scripts: against each a bug is planted, with which it comes out otherwise.
+/// Each Percolator script in `courses.tsv` passes as it is, and gives other output with its bug planted.
 #[test]
-fn planted_bugs_turn_courses_red() {
-    let table = std::fs::read_to_string(folder().join("../courses.tsv")).expect("the table can be read");
+fn planted_bugs_change_course_script_output() {
+    let table =
+        std::fs::read_to_string(folder().join("../courses.tsv")).expect("courses.tsv should be readable");
     let mut seen = 0;
     for row in table.lines().skip(1).map(|line| line.split('\t').collect::<Vec<_>>()) {
-        let [_, case, protocol, script, bug] = row[..] else { panic!("{row:?} has five fields") };
+        let [_, case, protocol, script, bug] = row[..] else { panic!("expected five fields in {row:?}") };
         if protocol != "percolator" {
             continue;
         }
@@ -479,8 +484,9 @@ fn planted_bugs_turn_courses_red() {
         seen += 1;
         let bug: Bug = bug.parse().unwrap_or_else(|error| panic!("{case}: {script}: {error}"));
         assert_ne!(planted(&text, bug.name()).as_ref(), Ok(&text), "{case}: {script} does not show {bug}");
-        let plain = goldenscript::generate(&mut Script::default(), &text).expect("the script is sound");
+        let plain = goldenscript::generate(&mut Script::default(), &text)
+            .expect("the script should run without the bug");
         assert_eq!(plain, text, "{case}: {script}");
     }
-    assert!(seen > 0, "percolator has rows");
+    assert!(seen > 0, "courses.tsv lists no Percolator script");
 }

@@ -1,4 +1,4 @@
-//! A group without replication: a service over maps, and what stands in them.
+//! A group without replication: a service over in-memory maps, and printers for their contents.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -27,7 +27,7 @@ impl ReadStore for Store {
         limit: usize,
         pair: &mut dyn FnMut(&[u8], &[u8]),
     ) -> Result<usize, EngineError> {
-        assert_eq!(range.order, Order::Ascending, "a shard scans upwards");
+        assert_eq!(range.order, Order::Ascending, "Percolator only scans in ascending order");
         let Some(pairs) = self.0.get(&range.family) else { return Ok(0) };
         let below = |key: &[u8]| range.to.is_none_or(|to| key < to);
         let found = pairs.range(range.from.to_vec()..).take_while(|(key, _)| below(key)).take(limit);
@@ -40,7 +40,10 @@ impl Store {
         for change in batch.changes {
             match change {
                 Change::Put { family, key, value } => {
-                    assert!(family != Family::DEFAULT || key.first() != Some(&0), "that key is the host's");
+                    assert!(
+                        family != Family::DEFAULT || key.first() != Some(&0),
+                        "the service wrote a key that is reserved for the host"
+                    );
                     self.0.entry(family).or_default().insert(key, value);
                 }
                 Change::Delete { family, key } => {
@@ -66,7 +69,7 @@ pub(crate) struct Group {
 }
 
 fn now<T>(future: impl Future<Output = Result<T, EngineError>>) -> T {
-    future.now_or_never().expect("a map never waits").expect("a map never fails")
+    future.now_or_never().expect("the in-memory store never blocks").expect("the in-memory store never fails")
 }
 
 impl Group {
@@ -75,12 +78,12 @@ impl Group {
         Self { id, bugs, founding: founding.to_vec(), service, store: Store::default(), applied: 0 }
     }
 
-    /// What the process had in memory is lost.
+    /// Restarts the service, which loses its in-memory state.
     pub(crate) fn restart(&mut self) {
         self.service = PercolatorService::new(self.bugs, self.id, self.founding.clone());
     }
 
-    /// Applies an operation, as a host does; a read has no place in the log.
+    /// Applies an operation, as a host does. A read gets no log entry.
     pub(crate) fn ask(&mut self, op: &Op, proposed_at: Time) -> Ret {
         if PercolatorService::is_read(op) {
             return now(self.service.query(op, &self.store));
@@ -91,14 +94,19 @@ impl Group {
         let mark = Mark { epoch: Epoch(1), index: Index(self.applied) };
         let entry = Entry { mark, payload: Payload::Command(command) };
         let mut batch = Batch::default();
-        let answer = now(self.service.apply(&entry, &self.store, &mut batch)).expect("it is never rejected");
+        let answer = now(self.service.apply(&entry, &self.store, &mut batch))
+            .expect("Percolator never rejects a command");
         self.store.write(batch);
         let encoded = PercolatorService::encode_answer(&answer);
-        assert_eq!(PercolatorService::decode_answer(&encoded), answer, "an answer is what was encoded");
+        assert_eq!(
+            PercolatorService::decode_answer(&encoded),
+            answer,
+            "the answer should survive encoding and decoding"
+        );
         answer
     }
 
-    /// How many pairs stand in each family.
+    /// The number of pairs in each family.
     pub(crate) fn counted(&self) -> String {
         let count = |family| self.pairs_of(family).count();
         format!("data {}, locks {}, writes {}", count(1), count(2), count(3))
@@ -108,22 +116,23 @@ impl Group {
         self.store.0.get(&Family(family)).into_iter().flatten()
     }
 
-    /// What the scheduler keeps of reports: this pins the format, too.
+    /// The scheduler's stored reports. Decoding them here also pins their format.
     pub(crate) fn reports(&self) -> String {
         type Reports = (Vec<u32>, Vec<(Span, u64)>);
         let stored = self.store.0.get(&Family::DEFAULT).and_then(|pairs| pairs.get(&b"s"[..]));
         let Some(stored) = stored else { return "nothing\n".to_owned() };
-        let (groups, sizes): Reports = postcard::from_bytes(stored).expect("reports");
+        let (groups, sizes): Reports =
+            postcard::from_bytes(stored).expect("the stored reports should decode");
         let groups: Vec<String> = groups.iter().map(|group| format!("g{group}")).collect();
         let sizes = sizes.iter().map(|(span, pairs)| format!("  {span}: {pairs}\n"));
         format!("by {}\n{}", groups.join(", "), sizes.collect::<String>())
     }
 
-    /// What stands in the store, decoded by what its layout says: this pins the format.
+    /// The store's contents. Decoding them here by the documented layout also pins the format.
     pub(crate) fn shown(&self) -> String {
         let mut text = String::new();
         let at = |encoded: &[u8]| {
-            let (key, at) = split_version_key(encoded).expect("a version's key");
+            let (key, at) = split_version_key(encoded).expect("the version key should decode");
             format!("{}{at}", key.escape_ascii())
         };
         for (key, value) in self.pairs_of(1) {
@@ -132,7 +141,7 @@ impl Group {
         for (key, lock) in self.pairs_of(2) {
             type Lock = (u32, Bytes, u64, u64, u64, u64, Option<Vec<Bytes>>);
             let (kind, primary, start, expires, for_update, min_commit, secondaries): Lock =
-                postcard::from_bytes(lock).expect("a lock");
+                postcard::from_bytes(lock).expect("the stored lock should decode");
             let kind = ["put", "delete", "lock", "pessimistic"][kind as usize];
             let _ = write!(text, "  lock {} {kind} since @{start} by {primary}", key.escape_ascii());
             if for_update > 0 {
@@ -147,7 +156,8 @@ impl Group {
         }
         for (key, record) in self.pairs_of(3) {
             let kind = ["delete", "put", "lock", "rollback", "protected rollback"][usize::from(record[0])];
-            let (start, overlaps): (u64, bool) = postcard::from_bytes(&record[1..]).expect("a record");
+            let (start, overlaps): (u64, bool) =
+                postcard::from_bytes(&record[1..]).expect("the stored write record should decode");
             let overlaps = if overlaps { ", overlaps a rollback" } else { "" };
             let _ = writeln!(text, "  write {} {kind} since @{start}{overlaps}", at(key));
         }

@@ -1,11 +1,11 @@
-//! A client's transaction, a step at a time; every step may be taken again.
+//! A client's transaction, one request at a time. Every request may be retried.
 
 use std::collections::BTreeSet;
 
 use contract::Bytes;
 use seedbed_protocols::percolator::{LockInfo, Mutation, MutationKind, Prewrite, Ret, ShardOp, Timestamp};
 
-use super::{Broken, TTL, World};
+use super::{TTL, Violation, World};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Mode {
@@ -21,7 +21,7 @@ pub(super) enum Phase {
     Prewrite(usize),
     Commit,
     CommitRest(usize),
-    GiveUp(usize),
+    Rollback(usize),
 }
 
 pub(super) struct Transaction {
@@ -30,18 +30,20 @@ pub(super) struct Transaction {
     phase: Phase,
     pub(super) start: Timestamp,
     for_update: Option<Timestamp>,
-    /// The latest that a shard has chosen.
+    /// The highest minimum commit timestamp that a data group has returned.
     min_commit: Timestamp,
-    /// A request to commit in one phase may be under way still.
+    /// A one-phase commit request may still be in flight.
     one_phase_tried: bool,
     commit: Option<Timestamp>,
-    /// The primary first.
+    /// Each key and the list read from it. The first key is the primary.
     lists: Vec<(Bytes, Vec<u64>)>,
 }
 
 pub(super) fn decode(value: Option<&Bytes>) -> Vec<u64> {
     let text = value.map(ToString::to_string).unwrap_or_default();
-    text.split_terminator(',').map(|number| number.parse().expect("a list holds numbers")).collect()
+    text.split_terminator(',')
+        .map(|number| number.parse().expect("a list should hold only numbers"))
+        .collect()
 }
 
 fn encode(list: &[u64]) -> Bytes {
@@ -49,9 +51,9 @@ fn encode(list: &[u64]) -> Bytes {
 }
 
 impl World {
-    /// Finds out what became of the transaction whose lock is in the way, and does that to the lock.
-    pub(super) fn clear(&mut self, lock: &LockInfo) -> Option<()> {
-        if !lock.expired && !self.calm && self.random.percent(80) {
+    /// Looks up the outcome of a blocking lock's transaction, and resolves the lock accordingly.
+    pub(super) fn resolve_lock(&mut self, lock: &LockInfo) -> Option<()> {
+        if !lock.expired && !self.faults_off && self.random.percent(80) {
             return None;
         }
         let (primary, start) = (lock.primary.clone(), lock.start);
@@ -65,7 +67,8 @@ impl World {
                     commit = match self.ask(&key, check)? {
                         Ret::Prewritten { min_commit } => commit.map(|commit| commit.max(min_commit)),
                         Ret::RolledBack => None,
-                        // Somebody else has found out before.
+                        // Another client has already resolved this secondary, so commit the primary at the same
+                        // timestamp.
                         Ret::Committed { commit } => {
                             self.ask(
                                 &primary,
@@ -73,7 +76,7 @@ impl World {
                             )?;
                             return None;
                         }
-                        other => panic!("secondaries were asked for: {other}"),
+                        other => panic!("unexpected answer to CheckSecondaries: {other}"),
                     };
                     if commit.is_none() {
                         break;
@@ -117,9 +120,9 @@ impl World {
         })
     }
 
-    /// The next step of a transaction; `None`: no answer came, and it is taken again. The transaction goes
-    /// back to its client unless it is over.
-    pub(super) fn step(&mut self, t: &mut Transaction) -> Result<Option<bool>, Broken> {
+    /// Advances a transaction by one request. Returns whether the transaction continues, or `None` if no answer came
+    /// and the request must be retried.
+    pub(super) fn advance(&mut self, t: &mut Transaction) -> Result<Option<bool>, Violation> {
         let (number, start) = (t.number, t.start);
         let primary = t.lists[0].0.clone();
         Ok(match t.phase {
@@ -138,7 +141,7 @@ impl World {
                 match self.ask(&key, op) {
                     Some(Ret::Value(value)) => {
                         t.lists[at].1 = decode(value.as_ref());
-                        self.saw(&key, start, t.lists[at].1.clone())?;
+                        self.check_read(&key, start, t.lists[at].1.clone())?;
                         t.phase = Phase::Read(at + 1);
                     }
                     Some(Ret::Values(values)) => {
@@ -146,10 +149,10 @@ impl World {
                         t.phase = Phase::Read(at + 1);
                     }
                     Some(Ret::Locked(lock)) => {
-                        self.clear(&lock);
+                        self.resolve_lock(&lock);
                     }
                     Some(Ret::Conflict { .. }) => t.for_update = self.timestamp().or(t.for_update),
-                    Some(Ret::RolledBack) => t.phase = Phase::GiveUp(0),
+                    Some(Ret::RolledBack) => t.phase = Phase::Rollback(0),
                     Some(other) => return Err(format!("{number} reads {key}: {other}")),
                     None => return Ok(None),
                 }
@@ -162,7 +165,7 @@ impl World {
             Phase::Prewrite(at) => self.prewrite(t, at)?,
             Phase::Commit => {
                 if t.mode == Mode::Async {
-                    // It has happened with the last lock.
+                    // An async commit is decided once its last lock is written.
                     self.committed.insert(number, t.min_commit);
                     t.commit = Some(t.min_commit);
                 }
@@ -173,7 +176,7 @@ impl World {
                         self.committed.insert(number, commit);
                         t.phase = Phase::CommitRest(1);
                     }
-                    Some(Ret::RolledBack) if t.mode != Mode::Async => t.phase = Phase::GiveUp(0),
+                    Some(Ret::RolledBack) if t.mode != Mode::Async => t.phase = Phase::Rollback(0),
                     Some(Ret::Committed { commit }) if t.one_phase_tried => {
                         self.committed.insert(number, commit);
                         return Ok(Some(false));
@@ -185,7 +188,8 @@ impl World {
             }
             Phase::CommitRest(at) if at >= t.lists.len() => Some(false),
             Phase::CommitRest(at) => {
-                let (key, commit) = (t.lists[at].0.clone(), t.commit.expect("its primary is committed"));
+                let (key, commit) =
+                    (t.lists[at].0.clone(), t.commit.expect("the primary commits before the secondaries"));
                 match self.ask(&key, ShardOp::Commit { keys: vec![key.clone()], start, commit }) {
                     Some(Ret::Done) => t.phase = Phase::CommitRest(at + 1),
                     Some(other) => return Err(format!("{number} commits {key} at {commit}: {other}")),
@@ -193,13 +197,13 @@ impl World {
                 }
                 Some(true)
             }
-            Phase::GiveUp(at) if at == t.lists.len() => Some(false),
-            Phase::GiveUp(at) => {
+            Phase::Rollback(at) if at == t.lists.len() => Some(false),
+            Phase::Rollback(at) => {
                 let key = t.lists[at].0.clone();
                 match self.ask(&key, ShardOp::Rollback { keys: vec![key.clone()], start }) {
                     Some(Ret::Done) => {
-                        self.given_up.insert(number);
-                        t.phase = Phase::GiveUp(at + 1);
+                        self.rolled_back.insert(number);
+                        t.phase = Phase::Rollback(at + 1);
                     }
                     Some(other) => return Err(format!("{number} is given up at {key}: {other}")),
                     None => return Ok(None),
@@ -209,12 +213,16 @@ impl World {
         })
     }
 
-    fn prewrite(&mut self, t: &mut Transaction, at: usize) -> Result<Option<bool>, Broken> {
+    fn prewrite(&mut self, t: &mut Transaction, at: usize) -> Result<Option<bool>, Violation> {
         let mutation = |(key, list): &(Bytes, Vec<u64>)| {
             let list = [&list[..], &[t.number]].concat();
             Mutation { key: key.clone(), kind: MutationKind::Put(encode(&list)) }
         };
-        let region = self.map.iter().find(|region| region.span.contains(&t.lists[0].0)).expect("it is there");
+        let region = self
+            .map
+            .iter()
+            .find(|region| region.span.contains(&t.lists[0].0))
+            .expect("the region map covers every key");
         if t.mode == Mode::OnePhase && !t.lists.iter().all(|(key, _)| region.span.contains(key)) {
             t.mode = Mode::Plain;
         }
@@ -245,15 +253,15 @@ impl World {
                 t.min_commit = t.min_commit.max(min_commit);
                 t.phase = Phase::Prewrite(at + 1);
             }
-            // Its first answer was lost, or somebody else has found out that it was complete.
+            // An earlier attempt committed but its answer was lost, or another client completed the async commit.
             Some(Ret::Committed { commit }) if t.one_phase_tried || t.mode == Mode::Async => {
                 self.committed.insert(t.number, commit);
                 return Ok(Some(false));
             }
             Some(Ret::Locked(lock)) => {
-                self.clear(&lock);
+                self.resolve_lock(&lock);
             }
-            Some(Ret::Conflict { .. } | Ret::RolledBack) => t.phase = Phase::GiveUp(0),
+            Some(Ret::Conflict { .. } | Ret::RolledBack) => t.phase = Phase::Rollback(0),
             Some(other) => return Err(format!("{} prewrites {key}: {other}", t.number)),
             None => return Ok(None),
         }

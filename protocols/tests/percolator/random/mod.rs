@@ -1,14 +1,14 @@
-//! Transactions under random schedules. Clients append their number to lists, each list a key, and read them;
-//! every request may be lost, before or after it takes effect, and may come again at any later time; clients
-//! crash between any two steps; leaders' clocks jump; processes lose their memory; regions move, for balance or
-//! for nothing, each step of a move taken by anybody, twice or late; garbage is collected.
+//! Transactions under random schedules. Each key holds a list. Clients read lists and append their transaction's
+//! number. A request may be lost before or after it takes effect, and may be duplicated at any later time. Clients
+//! crash between any two requests, leaders' clocks jump and processes restart. Regions move, and any request of a move
+//! may be repeated or late. Garbage is collected.
 //!
-//! What must hold (snapshot isolation, and that what is committed stays so):
-//! - A transaction's number stands in all of the lists that it wrote or in none, once, whoever looks.
-//! - It does where its client was told that it committed, and does not where it was told that it did not.
-//! - No list ever loses a number: an update that is lost would take one away.
-//! - A read at a timestamp says the same for ever.
-//! - Once nothing moves any more, groups hold what the scheduler's map says.
+//! Invariants (snapshot isolation and durability):
+//! - A transaction's number appears once in every list that it wrote, or in none.
+//! - The number appears if its client saw a commit, and does not if its client saw a rollback.
+//! - No list ever loses a number, as it would by a lost update.
+//! - A read at a timestamp always returns the same list.
+//! - Once all moves have ended, the groups' regions match the scheduler's map.
 
 mod client;
 
@@ -26,12 +26,12 @@ use client::{Transaction, decode};
 const GROUPS: u32 = 3;
 const KEYS: [&str; 6] = ["a", "c", "h", "n", "s", "x"];
 const CLIENTS: usize = 4;
-const STEPS: usize = 3000;
+const TURNS: usize = 3000;
 /// How long locks are respected, in microseconds.
 const TTL: u64 = 300;
 
-/// A broken law.
-type Broken = String;
+/// The description of a broken invariant.
+type Violation = String;
 type Lists = BTreeMap<Bytes, Vec<u64>>;
 
 struct World {
@@ -43,17 +43,17 @@ struct World {
     clients: Vec<Option<Transaction>>,
     begun: u64,
     /// Requests that may come again.
-    under_way: Vec<(GroupId, Op)>,
+    in_flight: Vec<(GroupId, Op)>,
     /// Faults are off.
-    calm: bool,
+    faults_off: bool,
     frozen: Vec<(Region, Content)>,
     installed: BTreeSet<(Bytes, u64)>,
     wrote: BTreeMap<u64, BTreeSet<Bytes>>,
     committed: BTreeMap<u64, Timestamp>,
-    given_up: BTreeSet<u64>,
+    rolled_back: BTreeSet<u64>,
     seen: BTreeMap<(Bytes, Timestamp), Vec<u64>>,
     audited: Lists,
-    // How much happened: a run in which nothing does proves nothing.
+    // Activity counters, which show that the run exercised moves, balancing and garbage collection.
     moves: u64,
     balances: u64,
     collections: u64,
@@ -72,13 +72,13 @@ impl World {
             clock: 0,
             clients: (0..CLIENTS).map(|_| None).collect(),
             begun: 0,
-            under_way: Vec::new(),
-            calm: false,
+            in_flight: Vec::new(),
+            faults_off: false,
             frozen: Vec::new(),
             installed: BTreeSet::new(),
             wrote: BTreeMap::new(),
             committed: BTreeMap::new(),
-            given_up: BTreeSet::new(),
+            rolled_back: BTreeSet::new(),
             seen: BTreeMap::new(),
             audited: KEYS.iter().map(|key| ((*key).into(), Vec::new())).collect(),
             moves: 0,
@@ -95,32 +95,36 @@ impl World {
     fn arrive(&mut self, group: GroupId, op: &Op) -> Ret {
         let behind = if self.random.percent(10) { self.random.below(400) as u64 } else { 0 };
         let now = Time(self.clock.saturating_sub(behind) * 1000);
-        self.groups.get_mut(&group).expect("the cluster has that group").ask(op, now)
+        self.groups.get_mut(&group).expect("the group should exist in the test cluster").ask(op, now)
     }
 
     /// Sends a request; `None`: no answer comes.
     fn send(&mut self, group: GroupId, op: Op) -> Option<Ret> {
         let (lost, unheard) = (self.random.percent(5), self.random.percent(5));
-        if !self.calm && (lost || unheard || self.random.percent(20)) {
-            self.under_way.push((group, op.clone()));
+        if !self.faults_off && (lost || unheard || self.random.percent(20)) {
+            self.in_flight.push((group, op.clone()));
         }
-        if !self.calm && lost {
+        if !self.faults_off && lost {
             return None;
         }
         let answer = self.arrive(group, &op);
-        (self.calm || !unheard).then_some(answer)
+        (self.faults_off || !unheard).then_some(answer)
     }
 
     fn timestamp(&mut self) -> Option<Timestamp> {
         match self.send(SCHEDULER, Op::Scheduler(SchedulerOp::Timestamps { count: 1 }))? {
             Ret::Timestamp(timestamp) => Some(timestamp),
-            other => panic!("a timestamp was asked for: {other}"),
+            other => panic!("expected a timestamp, got {other}"),
         }
     }
 
-    /// Sends a request to whom the client believes to hold the key; `None` also if that is somebody else.
+    /// Sends a request to the key's group in the cached map. Returns `None` if no answer comes or the map is stale.
     fn ask(&mut self, key: &[u8], op: ShardOp) -> Option<Ret> {
-        let region = self.map.iter().find(|region| region.span.contains(key)).expect("the map covers all");
+        let region = self
+            .map
+            .iter()
+            .find(|region| region.span.contains(key))
+            .expect("the region map covers every key");
         let (group, version) = (region.group, region.version);
         let answer = self.send(group, Op::Shard { version, op })?;
         if answer != Ret::NotHere {
@@ -132,43 +136,44 @@ impl World {
         None
     }
 
-    /// A read at a timestamp says the same for ever.
-    fn saw(&mut self, key: &Bytes, at: Timestamp, list: Vec<u64>) -> Result<(), Broken> {
+    /// Checks that a read at a timestamp always returns the same list.
+    fn check_read(&mut self, key: &Bytes, at: Timestamp, list: Vec<u64>) -> Result<(), Violation> {
         let before = self.seen.entry((key.clone(), at)).or_insert_with(|| list.clone());
         if *before == list { Ok(()) } else { Err(format!("{key} at {at} was {before:?} and is {list:?}")) }
     }
 
-    fn read_again(&mut self) -> Result<(), Broken> {
+    fn read_again(&mut self) -> Result<(), Violation> {
         if self.seen.is_empty() {
             return Ok(());
         }
         let which = self.random.below(self.seen.len());
-        let (key, at) = self.seen.keys().nth(which).cloned().expect("it is one of them");
+        let (key, at) =
+            self.seen.keys().nth(which).cloned().expect("the random index is below the number of reads");
         match self.ask(&key, ShardOp::Get { key: key.clone(), at, noted: false }) {
-            Some(Ret::Value(value)) => self.saw(&key, at, decode(value.as_ref())),
+            Some(Ret::Value(value)) => self.check_read(&key, at, decode(value.as_ref())),
             _ => Ok(()),
         }
     }
 
-    /// One step of a move, or the order to move.
-    fn shift(&mut self) {
+    /// Sends one request that starts or advances a move, or reports a group's sizes.
+    fn advance_moves(&mut self) {
         let due: Vec<Region> =
             self.map_now().into_iter().filter(|region| region.moving_from.is_some()).collect();
         let shard = |version, op| Op::Shard { version, op };
         match (self.random.below(6), due.first().cloned()) {
-            (0, _) if !self.calm => {
+            (0, _) if !self.faults_off => {
                 let (at, to) = (self.key(), GroupId(1 + self.random.below(GROUPS as usize) as u32));
                 self.send(SCHEDULER, Op::Scheduler(SchedulerOp::Split { at, to }));
             }
             (1, Some(region)) => {
                 let op = ShardOp::Freeze { span: region.span.clone(), version: region.version };
-                let from = region.moving_from.expect("it is due");
+                let from = region.moving_from.expect("a moving region has a source group");
                 if let Some(Ret::Content(content)) = self.send(from, shard(region.version, op)) {
                     self.frozen.push((region, content));
                 }
             }
             (2, _) if !self.frozen.is_empty() => {
-                // Any of them: most are late.
+                // Usually install the latest frozen content, and sometimes an older one as a late request.
                 let last = self.random.percent(70);
                 let which = if last { self.frozen.len() - 1 } else { self.random.below(self.frozen.len()) };
                 let (region, content) = self.frozen[which].clone();
@@ -182,7 +187,7 @@ impl World {
             }
             (3, Some(region)) if self.installed.contains(&(region.span.start.clone(), region.version)) => {
                 let (start, version) = (region.span.start.clone(), region.version);
-                let from = region.moving_from.expect("it is due");
+                let from = region.moving_from.expect("a moving region has a source group");
                 if self.send(SCHEDULER, Op::Scheduler(SchedulerOp::Moved { start, version })).is_some() {
                     self.moves += 1;
                     self.send(from, shard(version, ShardOp::Release { span: region.span, version }));
@@ -194,7 +199,7 @@ impl World {
                     self.send(SCHEDULER, Op::Scheduler(SchedulerOp::Heartbeat { group, regions }));
                 }
             }
-            (5, _) if !self.calm => {
+            (5, _) if !self.faults_off => {
                 let tolerance = self.random.below(3) as u64;
                 let before = self.map_now();
                 self.send(SCHEDULER, Op::Scheduler(SchedulerOp::Balance { tolerance }));
@@ -208,38 +213,38 @@ impl World {
     fn map_now(&mut self) -> Vec<Region> {
         match self.arrive(SCHEDULER, &Op::Scheduler(SchedulerOp::Regions)) {
             Ret::Regions(regions) => regions,
-            other => panic!("regions were asked for: {other}"),
+            other => panic!("expected regions, got {other}"),
         }
     }
 
-    /// Where nothing moves, groups hold what the map says, and each region is held.
+    /// Asserts that the groups hold exactly the regions in the map. No move may be in progress.
     fn all_report(&mut self) {
         let mut held = 0;
         for group in (1..=GROUPS).map(GroupId) {
             let sizes = self.arrive(group, &Op::Shard { version: 0, op: ShardOp::Sizes });
-            let Ret::Held(regions) = sizes else { panic!("sizes were asked for: {sizes}") };
+            let Ret::Held(regions) = sizes else { panic!("expected region sizes, got {sizes}") };
             held += regions.len();
             let answer = self.arrive(SCHEDULER, &Op::Scheduler(SchedulerOp::Heartbeat { group, regions }));
-            assert_eq!(answer, Ret::Stale(Vec::new()), "{group} holds what the map does not say");
+            assert_eq!(answer, Ret::Stale(Vec::new()), "{group} holds a region that does not match the map");
         }
-        assert_eq!(held, self.map_now().len(), "each region of the map is held");
+        assert_eq!(held, self.map_now().len(), "each region in the map should be held by one group");
     }
 
-    /// Faults stop; what has begun to move arrives.
+    /// Stops faults and completes all pending moves.
     fn settle(&mut self) {
-        self.calm = true;
+        self.faults_off = true;
         for _ in 0..1000 {
             if self.map_now().iter().all(|region| region.moving_from.is_none()) {
                 self.all_report();
                 return;
             }
-            self.shift();
+            self.advance_moves();
         }
-        panic!("a move never ends");
+        panic!("region moves did not finish within 1000 attempts");
     }
 
-    /// All lists as of a timestamp, whatever is in the way.
-    fn lists(&mut self, at: Timestamp) -> Result<Lists, Broken> {
+    /// Reads all lists as of a timestamp, resolving any locks.
+    fn lists(&mut self, at: Timestamp) -> Result<Lists, Violation> {
         let mut lists = Lists::new();
         for key in KEYS.map(Bytes::from) {
             let list = (0..100).find_map(|_| {
@@ -247,10 +252,10 @@ impl World {
                 match self.ask(&key, ShardOp::Get { key: key.clone(), at, noted: true })? {
                     Ret::Value(value) => Some(decode(value.as_ref())),
                     Ret::Locked(lock) => {
-                        self.clear(&lock);
+                        self.resolve_lock(&lock);
                         None
                     }
-                    other => panic!("a value was asked for: {other}"),
+                    other => panic!("expected a value or a lock, got {other}"),
                 }
             });
             lists.insert(key.clone(), list.ok_or_else(|| format!("{key} cannot be read"))?);
@@ -258,13 +263,13 @@ impl World {
         Ok(lists)
     }
 
-    /// What everybody must agree on.
-    fn audit(&mut self) -> Result<(), Broken> {
+    /// Checks the invariants against a fresh snapshot of all lists.
+    fn audit(&mut self) -> Result<(), Violation> {
         self.settle();
-        let at = self.timestamp().expect("faults are off");
+        let at = self.timestamp().expect("no request is lost while faults are off");
         let lists = self.lists(at)?;
         for (key, list) in &lists {
-            self.saw(key, at, list.clone())?;
+            self.check_read(key, at, list.clone())?;
             if !list.starts_with(&self.audited[key]) {
                 return Err(format!("{key} was {:?} and is {list:?}", self.audited[key]));
             }
@@ -272,37 +277,40 @@ impl World {
                 return Err(format!("{key} holds a number twice: {list:?}"));
             }
         }
-        let mut standing: BTreeMap<u64, BTreeSet<Bytes>> = BTreeMap::new();
+        let mut keys_by_number: BTreeMap<u64, BTreeSet<Bytes>> = BTreeMap::new();
         for (key, list) in &lists {
             for number in list {
-                standing.entry(*number).or_default().insert(key.clone());
+                keys_by_number.entry(*number).or_default().insert(key.clone());
             }
         }
-        for (number, keys) in &standing {
+        for (number, keys) in &keys_by_number {
             if self.wrote[number] != *keys {
-                return Err(format!("of {number} there is {keys:?}, it wrote {:?}", self.wrote[number]));
+                return Err(format!(
+                    "transaction {number} appears in {keys:?}, but wrote {:?}",
+                    self.wrote[number]
+                ));
             }
-            if self.given_up.contains(number) {
-                return Err(format!("{number} was given up, and stands in {keys:?}"));
+            if self.rolled_back.contains(number) {
+                return Err(format!("transaction {number} was rolled back, but appears in {keys:?}"));
             }
         }
         if let Some((number, commit)) =
-            self.committed.iter().find(|(number, _)| !standing.contains_key(number))
+            self.committed.iter().find(|(number, _)| !keys_by_number.contains_key(number))
         {
-            return Err(format!("{number} has committed at {commit}, and stands nowhere"));
+            return Err(format!("transaction {number} committed at {commit}, but appears in no list"));
         }
         self.audited = lists;
-        self.calm = false;
+        self.faults_off = false;
         Ok(())
     }
 
-    /// Resolves all locks of transactions that are over, and forgets what nobody reads.
-    fn collect(&mut self) -> Result<(), Broken> {
+    /// Resolves all locks below the safepoint, then collects garbage.
+    fn collect(&mut self) -> Result<(), Violation> {
         self.settle();
         let begun = self.clients.iter().flatten().map(|transaction| transaction.start).min();
         let safepoint = match begun {
             Some(start) => start,
-            None => self.timestamp().expect("faults are off"),
+            None => self.timestamp().expect("no request is lost while faults are off"),
         };
         for key in KEYS.map(Bytes::from) {
             for _ in 0..100 {
@@ -310,7 +318,7 @@ impl World {
                 let get = ShardOp::Get { key: key.clone(), at: Timestamp::MAX, noted: false };
                 match self.ask(&key, get) {
                     Some(Ret::Locked(lock)) if lock.start < safepoint => {
-                        self.clear(&lock);
+                        self.resolve_lock(&lock);
                     }
                     Some(_) => break,
                     None => {}
@@ -322,7 +330,7 @@ impl World {
                 let collect = Op::Shard { version: 0, op: ShardOp::Collect { safepoint } };
                 match self.arrive(GroupId(group), &collect) {
                     Ret::Locked(lock) => {
-                        self.clear(&lock);
+                        self.resolve_lock(&lock);
                     }
                     _ => {
                         self.collections += 1;
@@ -332,35 +340,35 @@ impl World {
             }
         }
         self.seen.retain(|(_, at), _| *at >= safepoint);
-        self.calm = false;
+        self.faults_off = false;
         Ok(())
     }
 
-    fn turn(&mut self) -> Result<(), Broken> {
+    fn turn(&mut self) -> Result<(), Violation> {
         self.clock += self.random.below(20) as u64;
         match self.random.below(100) {
             0 => return self.audit(),
             1 if self.random.percent(20) => return self.collect(),
             2 => {
                 let group = GroupId(self.random.below(GROUPS as usize + 1) as u32);
-                self.groups.get_mut(&group).expect("the cluster has that group").restart();
+                self.groups.get_mut(&group).expect("the group should exist in the test cluster").restart();
             }
-            3..13 if !self.under_way.is_empty() => {
-                let which = self.random.below(self.under_way.len());
+            3..13 if !self.in_flight.is_empty() => {
+                let which = self.random.below(self.in_flight.len());
                 let again = self.random.percent(30);
                 let (group, op) =
-                    if again { self.under_way[which].clone() } else { self.under_way.swap_remove(which) };
+                    if again { self.in_flight[which].clone() } else { self.in_flight.swap_remove(which) };
                 self.arrive(group, &op);
             }
-            13..20 => self.shift(),
+            13..20 => self.advance_moves(),
             20..30 => return self.read_again(),
             _ => {
                 let client = self.random.below(CLIENTS);
                 let Some(mut transaction) = self.clients[client].take().or_else(|| self.begin()) else {
                     return Ok(());
                 };
-                let over = self.step(&mut transaction)? == Some(false);
-                // A client that crashes is replaced by another one.
+                let over = self.advance(&mut transaction)? == Some(false);
+                // Crash the client 1 % of the time, which leaves its transaction unfinished.
                 if !over && !self.random.percent(1) {
                     self.clients[client] = Some(transaction);
                 }
@@ -370,9 +378,9 @@ impl World {
     }
 }
 
-fn run(seed: u64, bug: Option<Bug>) -> Result<World, Broken> {
+fn run(seed: u64, bug: Option<Bug>) -> Result<World, Violation> {
     let mut world = World::new(seed, bug);
-    for _ in 0..STEPS {
+    for _ in 0..TURNS {
         world.turn()?;
     }
     world.audit()?;
@@ -380,31 +388,31 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<World, Broken> {
 }
 
 #[test]
-fn transactions_are_isolated_whatever_comes_late() {
-    let (mut committed, mut given_up, mut moves, mut balances, mut collections) = (0, 0, 0, 0, 0);
+fn snapshot_isolation_holds_under_random_schedules() {
+    let (mut committed, mut rolled_back, mut moves, mut balances, mut collections) = (0, 0, 0, 0, 0);
     for seed in 0..100 {
-        let world = run(seed, None).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
+        let world = run(seed, None).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
         committed += world.committed.len();
-        given_up += world.given_up.len();
+        rolled_back += world.rolled_back.len();
         moves += world.moves;
         balances += world.balances;
         collections += world.collections;
     }
-    let told = format!(
-        "{committed} committed, {given_up} given up, {moves} moves, {balances} balances, {collections} collections"
+    let summary = format!(
+        "{committed} committed, {rolled_back} rolled back, {moves} moves, {balances} balances, {collections} collections"
     );
-    println!("{told}");
+    println!("{summary}");
     assert!(
-        committed > 5000 && given_up > 1000 && moves > 1000 && balances > 100 && collections > 500,
-        "{told}"
+        committed > 5000 && rolled_back > 1000 && moves > 1000 && balances > 100 && collections > 500,
+        "too little activity: {summary}"
     );
 }
 
-/// The first schedule in which a planted bug breaks a law, and which.
-fn found(bug: Bug) -> Option<(u64, Broken)> {
+/// The first seed with which a planted bug breaks an invariant, and the violation.
+fn first_violation(bug: Bug) -> Option<(u64, Violation)> {
     (0..100).find_map(|seed| match std::panic::catch_unwind(|| run(seed, Some(bug))) {
         Ok(Ok(_)) => None,
-        Ok(Err(broken)) => Some((seed, broken)),
+        Ok(Err(violation)) => Some((seed, violation)),
         Err(_) => Some((seed, "a panic".to_owned())),
     })
 }
@@ -435,7 +443,8 @@ fn planted_bugs_are_found_by_random_schedules() {
         Bug::CommitNotLookedFor,
         Bug::ResolveTakesAnyLock,
     ] {
-        let (seed, broken) = found(bug).unwrap_or_else(|| panic!("{bug} breaks no law"));
-        println!("{bug}, seed {seed}: {broken}");
+        let (seed, violation) =
+            first_violation(bug).unwrap_or_else(|| panic!("no seed exposed the planted bug {bug}"));
+        println!("{bug}, seed {seed}: {violation}");
     }
 }
