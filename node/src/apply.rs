@@ -9,7 +9,7 @@ use contract::{
 };
 use host::{Outgoing, Work};
 
-use crate::group::{Asked, Core, Group, PacketOf};
+use crate::group::{Caller, Group, PacketOf, RunningState};
 use crate::server::Leaders;
 use crate::setup::HostError;
 use crate::snapshot;
@@ -55,7 +55,7 @@ where
     async fn apply(&self, service: &mut S, entries: Vec<Entry>) -> Result<(), HostError> {
         let Some((store, _)) = self.store() else { return Ok(()) };
         for entry in &entries {
-            self.tell(|host, _| host.check_turn(entry));
+            self.with_host(|host, _| host.check_turn(entry));
             let mut batch = Batch::default();
             let answer = service.apply(entry, &store, &mut batch).await?;
             self.inner.setup.observer.writes(self.inner.setup.cluster.me, entry.mark.index, &batch);
@@ -73,16 +73,16 @@ where
     /// Reports the service's progress to the replica, and wakes the chore task if it has work.
     pub(crate) fn after_applying(&self) {
         let chores = match self.inner.core.borrow().as_ref() {
-            Some(core) => self.is_to_flush(core) || core.store.needs_maintenance(),
+            Some(core) => self.is_flush_due(core) || core.store.needs_maintenance(),
             None => return,
         };
-        self.tell(|host, hands| host.tell_applied(hands));
+        self.with_host(|host, driver| host.tell_applied(driver));
         if chores {
             self.inner.chores.push(());
         }
     }
 
-    fn is_to_flush(&self, core: &Core<R, S, E>) -> bool {
+    fn is_flush_due(&self, core: &RunningState<R, S, E>) -> bool {
         let (applied, durable) = core.host.marks();
         applied.index.0 - durable.index.0 >= self.inner.setup.options.flush_every
     }
@@ -93,8 +93,8 @@ where
             let Some(core) = core.as_mut() else { return Ok(()) };
             (core.store.clone(), core.host.marks().0.index, core.host.answered(request))
         };
-        let Asked::Client { from, seq, read: Some(op) } = asked else {
-            panic!("only reads are released by index");
+        let Caller::Client { from, seq, read: Some(op) } = asked else {
+            panic!("a query was released for a request that is not a client's read");
         };
         self.inner.setup.observer.queried(self.inner.setup.cluster.me, from, seq, applied);
         let answer = service.query(&op, &store).await?;
@@ -141,7 +141,7 @@ where
         let (store, generation, to_flush) = match self.inner.core.borrow().as_ref() {
             Some(core) => {
                 let (applied, _) = core.host.marks();
-                let is_due = self.inner.flush_wanted.take() || self.is_to_flush(core);
+                let is_due = self.inner.flush_wanted.take() || self.is_flush_due(core);
                 (core.store.clone(), core.generation, is_due.then_some(applied))
             }
             None => return Ok(()),
@@ -149,13 +149,13 @@ where
         let work = async {
             if let Some(applied) = to_flush {
                 store.sync().await?;
-                self.tell(|host, hands| host.flushed(applied, hands));
+                self.with_host(|host, driver| host.flushed(applied, driver));
             }
             while store.maintain().await? {}
             Ok(())
         };
         match work.await {
-            // An installed snapshot has replaced this store, and its files went with it.
+            // Ignore the error: a snapshot installation replaced this store and deleted its files.
             Err(_) if self.generation() != Some(generation) => Ok(()),
             done => done,
         }

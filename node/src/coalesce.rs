@@ -16,7 +16,7 @@ use contract::{Env, GroupId, NodeId, TimerId};
 type Outbox<M> = BTreeMap<NodeId, Vec<(GroupId, M)>>;
 
 /// A handle shared by a server and its groups. Clones share the same state.
-pub(crate) struct Coalescer<M>(Rc<Inner<M>>);
+pub(crate) struct Coalescer<M>(Rc<CoalescerState<M>>);
 
 impl<M> Clone for Coalescer<M> {
     fn clone(&self) -> Self {
@@ -24,7 +24,7 @@ impl<M> Clone for Coalescer<M> {
     }
 }
 
-struct Inner<M> {
+struct CoalescerState<M> {
     groups: u32,
     /// The server's own timers, in order of first use.
     timers: RefCell<Vec<Timer>>,
@@ -47,7 +47,7 @@ struct Heartbeat {
 }
 
 /// The owner of a timer.
-pub(crate) enum TimerOf {
+pub(crate) enum TimerOwner {
     /// A group's timer, with its index among that group's timers.
     Group(GroupId, u32),
     /// The server's heartbeat timer, with the groups that waited for it.
@@ -59,8 +59,8 @@ pub(crate) enum TimerOf {
 impl<M> Coalescer<M> {
     /// A coalescer for a server with `groups` groups.
     pub(crate) fn new(groups: u32) -> Self {
-        assert!(groups > 0, "a server serves at least one group");
-        Self(Rc::new(Inner { groups, timers: RefCell::default(), outbox: RefCell::default() }))
+        assert!(groups > 0, "a server needs at least one group");
+        Self(Rc::new(CoalescerState { groups, timers: RefCell::default(), outbox: RefCell::default() }))
     }
 
     /// Whether the server has several groups. A single group has nothing to coalesce.
@@ -70,31 +70,31 @@ impl<M> Coalescer<M> {
 
     /// The stride of timer ids. Ids are dense and interleaved: one for each group, then one for the server if it has
     /// timers of its own.
-    fn turns(&self) -> u32 {
+    fn stride(&self) -> u32 {
         self.0.groups + u32::from(self.is_shared())
     }
 
-    fn timer_id(&self, turn: u32, place: usize) -> TimerId {
-        let place = u32::try_from(place).expect("a protocol has few timers");
-        TimerId(place * self.turns() + turn)
+    fn timer_id(&self, owner: u32, index: usize) -> TimerId {
+        let index = u32::try_from(index).expect("a timer index fits in u32");
+        TimerId(index * self.stride() + owner)
     }
 
-    pub(crate) fn timer_of_group(&self, group: GroupId, place: usize) -> TimerId {
-        self.timer_id(group.0, place)
+    pub(crate) fn timer_of_group(&self, group: GroupId, index: usize) -> TimerId {
+        self.timer_id(group.0, index)
     }
 
     /// Returns the owner of a timer that has fired.
-    pub(crate) fn whose(&self, timer: TimerId) -> TimerOf {
-        let (turn, place) = (timer.0 % self.turns(), timer.0 / self.turns());
-        if turn < self.0.groups {
-            return TimerOf::Group(GroupId(turn), place);
+    pub(crate) fn owner_of(&self, timer: TimerId) -> TimerOwner {
+        let (owner, index) = (timer.0 % self.stride(), timer.0 / self.stride());
+        if owner < self.0.groups {
+            return TimerOwner::Group(GroupId(owner), index);
         }
-        match &mut self.0.timers.borrow_mut()[place as usize] {
-            Timer::Report => TimerOf::Report,
+        match &mut self.0.timers.borrow_mut()[index as usize] {
+            Timer::Report => TimerOwner::Report,
             Timer::Heartbeat(heartbeat) => {
-                assert!(heartbeat.armed, "only a timer that was armed fires");
+                assert!(heartbeat.armed, "a heartbeat timer fired without being armed");
                 heartbeat.armed = false;
-                TimerOf::Heartbeat(std::mem::take(&mut heartbeat.waiting))
+                TimerOwner::Heartbeat(std::mem::take(&mut heartbeat.waiting))
             }
         }
     }
@@ -102,11 +102,11 @@ impl<M> Coalescer<M> {
     /// Arms the report timer.
     pub(crate) fn await_report<P>(&self, after: Duration, env: &impl Env<P>) {
         let timers = &mut *self.0.timers.borrow_mut();
-        let place = timers.iter().position(|timer| matches!(timer, Timer::Report)).unwrap_or_else(|| {
+        let index = timers.iter().position(|timer| matches!(timer, Timer::Report)).unwrap_or_else(|| {
             timers.push(Timer::Report);
             timers.len() - 1
         });
-        env.set_timer(self.timer_id(self.0.groups, place), after..=after);
+        env.set_timer(self.timer_id(self.0.groups, index), after..=after);
     }
 
     /// Registers a group for the next heartbeat of this interval. If the timer is already armed, it fires early for
@@ -120,18 +120,18 @@ impl<M> Coalescer<M> {
         let timers = &mut *self.0.timers.borrow_mut();
         let is_heartbeat =
             |timer: &Timer| matches!(timer, Timer::Heartbeat(heartbeat) if heartbeat.within == within);
-        let place = timers.iter().position(is_heartbeat).unwrap_or_else(|| {
+        let index = timers.iter().position(is_heartbeat).unwrap_or_else(|| {
             let (waiting, armed) = (BTreeSet::new(), false);
             timers.push(Timer::Heartbeat(Heartbeat { within: within.clone(), waiting, armed }));
             timers.len() - 1
         });
-        let Timer::Heartbeat(heartbeat) = &mut timers[place] else {
-            unreachable!("it was found, or put there")
+        let Timer::Heartbeat(heartbeat) = &mut timers[index] else {
+            unreachable!("this index holds a heartbeat timer")
         };
         heartbeat.waiting.insert(group);
         if !heartbeat.armed {
             heartbeat.armed = true;
-            env.set_timer(self.timer_id(self.0.groups, place), within);
+            env.set_timer(self.timer_id(self.0.groups, index), within);
         }
     }
 
@@ -147,9 +147,9 @@ impl<M> Coalescer<M> {
     /// Runs `act` and returns the messages that the groups sent during it, by peer.
     pub(crate) fn gather(&self, act: impl FnOnce()) -> impl Iterator<Item = (NodeId, Vec<(GroupId, M)>)> {
         let before = self.0.outbox.borrow_mut().replace(Outbox::new());
-        assert!(before.is_none(), "groups act together one time after the other");
+        assert!(before.is_none(), "gather must not be nested");
         act();
-        self.0.outbox.borrow_mut().take().expect("it was put there just now").into_iter()
+        self.0.outbox.borrow_mut().take().expect("the outbox was set at the start of gather").into_iter()
     }
 
     /// Adds a message to the packet being collected. Returns the message if there is no such packet.

@@ -11,7 +11,7 @@ use host::{Action, Answer, Driver, Host, Write};
 
 use crate::apply::Task;
 use crate::coalesce::Coalescer;
-use crate::persist::Segments;
+use crate::persist::SegmentIndex;
 use crate::queue::Queue;
 use crate::setup::{HostError, HostStats, Setup};
 use crate::shared::SharedJournal;
@@ -22,7 +22,7 @@ pub type PacketOf<R, S> = Packet<<R as Replica>::Message, <S as Service>::Op, <S
 
 /// A handle on a running group. Clones share the group.
 pub(crate) struct Group<R: Replica, S: Service, E: Engine, V> {
-    pub(crate) inner: Rc<Inner<R, S, E, V>>,
+    pub(crate) inner: Rc<GroupState<R, S, E, V>>,
 }
 
 impl<R: Replica, S: Service, E: Engine, V> Clone for Group<R, S, E, V> {
@@ -31,18 +31,18 @@ impl<R: Replica, S: Service, E: Engine, V> Clone for Group<R, S, E, V> {
     }
 }
 
-type Early<M> = Vec<(NodeId, News<M>)>;
+type BufferedEvents<M> = Vec<(NodeId, PeerEvent<M>)>;
 
-pub(crate) struct Inner<R: Replica, S: Service, E: Engine, V> {
+pub(crate) struct GroupState<R: Replica, S: Service, E: Engine, V> {
     pub(crate) setup: Setup<R, E, V>,
     /// The protocol's profile.
     profile: Profile<R::Timer>,
     pub(crate) journal: SharedJournal<E::Fs>,
     coalescer: Coalescer<R::Message>,
     /// Empty while the group recovers, and again once it has failed.
-    pub(crate) core: RefCell<Option<Core<R, S, E>>>,
+    pub(crate) core: RefCell<Option<RunningState<R, S, E>>>,
     /// Stream events that arrived during recovery, buffered as a listening socket would buffer them.
-    early: RefCell<Option<Early<R::Message>>>,
+    early: RefCell<Option<BufferedEvents<R::Message>>>,
     failure: RefCell<Option<HostError>>,
     pub(crate) writes: Queue<Write<R>>,
     pub(crate) tasks: Queue<Task>,
@@ -53,8 +53,8 @@ pub(crate) struct Inner<R: Replica, S: Service, E: Engine, V> {
 }
 
 /// The state that exists between recovery and failure.
-pub(crate) struct Core<R: Replica, S: Service, E> {
-    pub(crate) host: Host<R, Asked<S::Op>>,
+pub(crate) struct RunningState<R: Replica, S: Service, E> {
+    pub(crate) host: Host<R, Caller<S::Op>>,
     pub(crate) store: E,
     /// Which directory holds `store`.
     pub(crate) generation: u64,
@@ -63,13 +63,13 @@ pub(crate) struct Core<R: Replica, S: Service, E> {
 }
 
 /// An event from a peer.
-enum News<M> {
+enum PeerEvent<M> {
     Message(M),
     Disconnect,
 }
 
 /// A caller that waits for an answer.
-pub(crate) enum Asked<Q> {
+pub(crate) enum Caller<Q> {
     Client {
         from: Address,
         seq: u64,
@@ -80,13 +80,13 @@ pub(crate) enum Asked<Q> {
 }
 
 /// The driver that performs a host's actions.
-pub(crate) struct Hands<'a, R: Replica, S: Service, E: Engine, V> {
-    inner: &'a Inner<R, S, E, V>,
+pub(crate) struct GroupDriver<'a, R: Replica, S: Service, E: Engine, V> {
+    inner: &'a GroupState<R, S, E, V>,
     /// The group's timers, in order of first use.
     timers: &'a mut Vec<R::Timer>,
 }
 
-impl<R, S, E, V> Driver<R, Asked<S::Op>> for Hands<'_, R, S, E, V>
+impl<R, S, E, V> Driver<R, Caller<S::Op>> for GroupDriver<'_, R, S, E, V>
 where
     R: Replica,
     S: Service,
@@ -94,8 +94,8 @@ where
     V: Env<PacketOf<R, S>>,
 {
     #[inline]
-    fn act(&mut self, action: Action<R, Asked<S::Op>>) {
-        let Inner { setup, profile, coalescer, .. } = self.inner;
+    fn act(&mut self, action: Action<R, Caller<S::Op>>) {
+        let GroupState { setup, profile, coalescer, .. } = self.inner;
         let (env, group) = (&setup.env, setup.cluster.group);
         let is_coalesced = |timer| profile.beat == Some(timer) && coalescer.is_shared();
         match action {
@@ -119,18 +119,18 @@ where
     }
 }
 
-impl<R: Replica, S: Service, E: Engine, V> Hands<'_, R, S, E, V> {
+impl<R: Replica, S: Service, E: Engine, V> GroupDriver<'_, R, S, E, V> {
     fn timer_id(&mut self, timer: R::Timer) -> TimerId {
         let known = self.timers.iter().position(|known| *known == timer);
-        let place = known.unwrap_or_else(|| {
+        let index = known.unwrap_or_else(|| {
             self.timers.push(timer);
             self.timers.len() - 1
         });
-        self.inner.coalescer.timer_of_group(self.inner.setup.cluster.group, place)
+        self.inner.coalescer.timer_of_group(self.inner.setup.cluster.group, index)
     }
 }
 
-impl<R, S, E, V> Inner<R, S, E, V>
+impl<R, S, E, V> GroupState<R, S, E, V>
 where
     R: Replica,
     S: Service,
@@ -149,17 +149,17 @@ where
         }
     }
 
-    fn answer(&self, asked: Asked<S::Op>, answer: Answer) {
+    fn answer(&self, asked: Caller<S::Op>, answer: Answer) {
         match asked {
-            Asked::Client { from, seq, .. } => {
+            Caller::Client { from, seq, .. } => {
                 let result = match answer {
                     Answer::Reply(answer) => Ok(S::decode_answer(&answer)),
                     Answer::Refused(reason) => Err(reason),
-                    Answer::Done => panic!("request {seq} of {from} is no operator's"),
+                    Answer::Done => panic!("request {seq} of client {from} got an operator's answer"),
                 };
                 self.respond(from, seq, result);
             }
-            Asked::Operator(control) => {
+            Caller::Operator(control) => {
                 let result = if let Answer::Refused(reason) = answer { Err(reason) } else { Ok(()) };
                 self.controlled(&control, result);
             }
@@ -193,7 +193,7 @@ where
     ) -> Self {
         let env = setup.env.clone();
         let profile = R::profile(&setup.cluster.options);
-        let inner = Inner {
+        let inner = GroupState {
             setup,
             profile,
             journal,
@@ -222,7 +222,7 @@ where
         self.inner.journal.enter(fs).await?;
         let generation = snapshot::current_generation(fs, cluster.group).await?;
         let (journal, found) = self.inner.journal.open(fs, options.journal, cluster.group).await?;
-        let mut segments = Segments::default();
+        let mut segments = SegmentIndex::default();
         let mut records = Vec::with_capacity(found.len());
         for record in &found {
             let mut bytes = postcard::Deserializer::from_bytes(&record.payload);
@@ -238,57 +238,58 @@ where
         let host = Host::recover(cluster, Recovered { records, applied });
         observer.started(cluster.me, &host.view(), &seen, applied);
         let (timers, last_request) = (Vec::new(), RequestId(0));
-        *self.inner.core.borrow_mut() = Some(Core { host, store, generation, timers, last_request });
+        *self.inner.core.borrow_mut() = Some(RunningState { host, store, generation, timers, last_request });
         let (persisting, applying, tidying) = (self.clone(), self.clone(), self.clone());
         env.spawn(async move { persisting.persist_loop(journal, segments).await });
         env.spawn(async move { applying.apply_loop(service).await });
         env.spawn(async move { tidying.chore_loop().await });
-        self.tell(|host, hands| host.start(hands));
+        self.with_host(|host, driver| host.start(driver));
         let early = self.inner.early.borrow_mut().take();
-        for (peer, news) in early.into_iter().flatten() {
-            match news {
-                News::Message(message) => self.on_message(peer, message),
-                News::Disconnect => self.on_disconnect(peer),
+        for (peer, event) in early.into_iter().flatten() {
+            match event {
+                PeerEvent::Message(message) => self.on_message(peer, message),
+                PeerEvent::Disconnect => self.on_disconnect(peer),
             }
         }
         Ok(())
     }
 
     /// Passes an event to the host. Returns `None` during recovery and after a failure.
-    pub(crate) fn tell<T>(
+    pub(crate) fn with_host<T>(
         &self,
-        news: impl FnOnce(&mut Host<R, Asked<S::Op>>, &mut Hands<'_, R, S, E, V>) -> T,
+        event: impl FnOnce(&mut Host<R, Caller<S::Op>>, &mut GroupDriver<'_, R, S, E, V>) -> T,
     ) -> Option<T> {
         let mut core = self.inner.core.borrow_mut();
-        let Core { host, timers, .. } = core.as_mut()?;
-        Some(news(host, &mut Hands { inner: &self.inner, timers }))
+        let RunningState { host, timers, .. } = core.as_mut()?;
+        Some(event(host, &mut GroupDriver { inner: &self.inner, timers }))
     }
 
     /// Delivers a peer's message to the replica. Messages on a stream are buffered until it has recovered.
     pub(crate) fn on_message(&self, peer: NodeId, message: R::Message) {
         if let Some(early) = &mut *self.inner.early.borrow_mut() {
-            return early.push((peer, News::Message(message)));
+            return early.push((peer, PeerEvent::Message(message)));
         }
-        self.tell(|host, hands| host.message(peer, message, hands));
+        self.with_host(|host, driver| host.message(peer, message, driver));
     }
 
     /// The stream to a peer broke.
     pub(crate) fn on_disconnect(&self, peer: NodeId) {
         if let Some(early) = &mut *self.inner.early.borrow_mut() {
-            return early.push((peer, News::Disconnect));
+            return early.push((peer, PeerEvent::Disconnect));
         }
-        self.tell(|host, hands| host.disconnected(peer, hands));
+        self.with_host(|host, driver| host.disconnected(peer, driver));
     }
 
-    /// A timer fired. `place` is its index among the group's timers.
-    pub(crate) fn on_timer(&self, place: u32) {
-        self.tell(|host, hands| host.timer(hands.timers[place as usize], hands));
+    /// A timer fired. `index` is its index among the group's timers.
+    pub(crate) fn on_timer(&self, index: u32) {
+        self.with_host(|host, driver| host.timer(driver.timers[index as usize], driver));
     }
 
     /// The shared heartbeat timer fired for this group.
     pub(crate) fn on_heartbeat(&self) {
-        let heartbeat = self.inner.profile.beat.expect("who has none waits for none");
-        self.tell(|host, hands| host.timer(heartbeat, hands));
+        let heartbeat =
+            self.inner.profile.beat.expect("heartbeat fired, but the protocol has no heartbeat timer");
+        self.with_host(|host, driver| host.timer(heartbeat, driver));
     }
 
     /// Handles a client's request.
@@ -302,12 +303,12 @@ where
             (core.next_request(), S::is_read(&request.op) && core.host.serves_reads())
         };
         let (seq, read) = (request.seq, is_read.then(|| request.op.clone()));
-        let asked = Asked::Client { from, seq, read };
+        let asked = Caller::Client { from, seq, read };
         if is_read {
-            self.tell(|host, hands| host.read(id, asked, hands));
+            self.with_host(|host, driver| host.read(id, asked, driver));
         } else {
             let command = Command { proposed_at: self.inner.setup.env.now(), data: S::encode(&request) };
-            self.tell(|host, hands| host.propose(id, asked, command, hands));
+            self.with_host(|host, driver| host.propose(id, asked, command, driver));
         }
     }
 
@@ -317,8 +318,8 @@ where
             Some(core) => core.next_request(),
             None => return,
         };
-        let asked = Asked::Operator(control.clone());
-        self.tell(|host, hands| host.control(id, asked, control, hands));
+        let asked = Caller::Operator(control.clone());
+        self.with_host(|host, driver| host.control(id, asked, control, driver));
     }
 
     /// Sends a packet of coalesced messages.
@@ -329,26 +330,26 @@ where
     /// A write or an installation is durable.
     pub(crate) fn durable(&self, token: Token) {
         self.inner.setup.observer.durable(self.inner.setup.cluster.me, token);
-        self.tell(|host, hands| host.durable(token, hands));
+        self.with_host(|host, driver| host.durable(token, driver));
     }
 
     /// The service has applied an entry, with the result `answer`.
     pub(crate) fn applied(&self, mark: Mark, answer: Result<S::Ret, Rejection>) {
-        match self.tell(|host, hands| host.applied(mark, answer, hands)).flatten() {
-            Some((_, Asked::Client { from, seq, .. }, answer)) => self.inner.respond(from, seq, answer),
-            Some((_, Asked::Operator(control), answer)) => {
+        match self.with_host(|host, driver| host.applied(mark, answer, driver)).flatten() {
+            Some((_, Caller::Client { from, seq, .. }, answer)) => self.inner.respond(from, seq, answer),
+            Some((_, Caller::Operator(control), answer)) => {
                 self.inner.controlled(&control, answer.map(|_| ()))
             }
             None => {}
         }
     }
 
-    /// Stops for good: nothing more is acknowledged. The disk may hold more than was promised, never
-    /// less.
+    /// Stops the group until the next restart. Nothing more is acknowledged, so the disk holds at least every
+    /// acknowledged write.
     pub(crate) fn fail(&self, error: HostError) {
         if let Some(core) = self.inner.core.borrow_mut().take() {
             for asked in core.host.waiting().values() {
-                if let Asked::Client { from, seq, .. } = asked {
+                if let Caller::Client { from, seq, .. } = asked {
                     self.inner.respond(*from, *seq, Err(Rejection::Stopped));
                 }
             }
@@ -382,7 +383,7 @@ where
     }
 }
 
-impl<R: Replica, S: Service, E> Core<R, S, E> {
+impl<R: Replica, S: Service, E> RunningState<R, S, E> {
     fn next_request(&mut self) -> RequestId {
         self.last_request.0 += 1;
         self.last_request

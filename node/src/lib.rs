@@ -15,13 +15,14 @@
 //!
 //! **Invariant:** the journal drops an entry only when the engine holds its effects durably.
 //!
-//! Reading order: [`server`], `group`, `coalesce`, `addressees`, then `persist`, `apply` and `snapshot`, one task or
+//! Reading order: [`server`], `group`, `coalesce`, `leader_hints`, then `persist`, `apply` and `snapshot`, one task or
 //! concern each.
 
-mod addressees;
 mod apply;
+mod bugs;
 mod coalesce;
 mod group;
+mod leader_hints;
 mod persist;
 mod queue;
 pub mod server;

@@ -10,11 +10,11 @@ use crate::group::{Group, PacketOf};
 
 /// Which of a group's log indices each segment of the journal holds, oldest first.
 #[derive(Default)]
-pub(crate) struct Segments {
+pub(crate) struct SegmentIndex {
     highest: VecDeque<(SegmentId, Index)>,
 }
 
-impl Segments {
+impl SegmentIndex {
     pub(crate) fn note(&mut self, segment: SegmentId, record: &impl JournalRecord) {
         let index = record.entry().map_or(Index::ZERO, |entry| entry.mark.index);
         match self.highest.back_mut() {
@@ -33,8 +33,8 @@ impl Segments {
 }
 
 fn encode<R: Replica>(record: &R::Record) -> Vec<u8> {
-    // Most records fit into the first piece of memory that is asked for.
-    postcard::to_extend(record, Vec::with_capacity(96)).expect("records encode into memory")
+    // Most records fit in 96 bytes, so one allocation is usually enough.
+    postcard::to_extend(record, Vec::with_capacity(96)).expect("encoding to a Vec cannot fail")
 }
 
 impl<R, S, E, V> Group<R, S, E, V>
@@ -44,7 +44,7 @@ where
     E: Engine,
     V: Env<PacketOf<R, S>>,
 {
-    pub(crate) async fn persist_loop(&self, journal: Journal<E::Fs>, mut segments: Segments) {
+    pub(crate) async fn persist_loop(&self, journal: Journal<E::Fs>, mut segments: SegmentIndex) {
         let group = self.inner.setup.cluster.group;
         let mut tokens = Vec::new();
         loop {
@@ -52,7 +52,7 @@ where
             let mut written = Vec::new();
             let mut purge = None;
             let mut next = Some(self.inner.writes.pop().await);
-            // Whatever piled up during the last flush shares the next one.
+            // Group commit: all writes queued during the previous flush share the next one.
             while let Some(write) = next {
                 match write {
                     Write::Records { token, records } => {
@@ -70,7 +70,7 @@ where
                     Ok(segment) => segment,
                     Err(error) => {
                         for token in tokens {
-                            self.tell(|host, hands| host.failed(token, hands));
+                            self.with_host(|host, driver| host.failed(token, driver));
                         }
                         return self.fail(error.into());
                     }
@@ -82,6 +82,7 @@ where
             for token in tokens.drain(..) {
                 self.durable(token);
             }
+            // Purge only after the flush: this batch holds the records that replace the purged ones.
             if let Some(keep) = purge.and_then(|below| segments.purge(below)) {
                 let keep = self.inner.journal.needs_from(group, keep);
                 if let Err(error) = journal.purge(keep).await {

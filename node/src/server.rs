@@ -12,10 +12,10 @@ use contract::{
     StreamId, TimerId, View,
 };
 
-use crate::addressees::Addressees;
 use crate::apply::Task;
-use crate::coalesce::{Coalescer, TimerOf};
+use crate::coalesce::{Coalescer, TimerOwner};
 use crate::group::{Group, PacketOf};
+use crate::leader_hints::LeaderHints;
 use crate::setup::{HostError, HostStats, Setup};
 use crate::shared::SharedJournal;
 
@@ -25,7 +25,7 @@ pub struct Server<R: Replica, S: Service, E: Engine, V> {
     journal: SharedJournal<E::Fs>,
     coalescer: Coalescer<R::Message>,
     report_every: Option<Duration>,
-    addressees: Addressees,
+    leader_hints: LeaderHints,
 }
 
 /// The presumed leader of each group, to which reports are sent.
@@ -48,16 +48,16 @@ where
         report_every: Option<Duration>,
     ) -> Self {
         let journal = SharedJournal::new();
-        let count = u32::try_from(groups.len()).expect("a server has few groups");
+        let count = u32::try_from(groups.len()).expect("the number of groups fits in u32");
         let coalescer = Coalescer::new(count);
         let groups = (0..).map(GroupId).zip(groups).map(|(group, (setup, service))| {
-            assert_eq!(setup.cluster.group, group, "groups are numbered from 0");
+            assert_eq!(setup.cluster.group, group, "groups must be numbered consecutively from 0");
             Group::start(setup, service, journal.clone(), coalescer.clone())
         });
         let groups: Vec<_> = groups.collect();
         let report_every = report_every.filter(|_| coalescer.is_shared());
-        let addressees = Addressees::default();
-        let server = Self { groups, journal, coalescer, report_every, addressees };
+        let leader_hints = LeaderHints::default();
+        let server = Self { groups, journal, coalescer, report_every, leader_hints };
         server.await_report();
         server
     }
@@ -74,7 +74,7 @@ where
             let (cluster, view) = (&group.inner.setup.cluster, group.view());
             let leads = view.is_some_and(|view| view.role == Role::Leader);
             let followed = if leads { Some(cluster.me) } else { view.and_then(|view| view.leader) };
-            self.addressees.of(cluster.me, cluster.group, followed, &cluster.founders)
+            self.leader_hints.of(cluster.me, cluster.group, followed, &cluster.founders)
         };
         let leaders: Rc<Leaders> = Rc::new(self.groups.iter().map(leader).collect());
         self.groups.iter().for_each(|group| group.inner.tasks.push(Task::Report(Rc::clone(&leaders))));
@@ -84,7 +84,7 @@ where
     pub fn on_packet(&self, from: Address, packet: PacketOf<R, S>) {
         let server = || match from {
             Address::Node(server) => server,
-            Address::Client(_) => unreachable!("{from} sent a server what only a server sends"),
+            Address::Client(_) => unreachable!("client {from} sent a packet that only servers send"),
         };
         match packet {
             Packet::Peer { group, message } => self.on_message(group, server(), message),
@@ -108,7 +108,7 @@ where
 
     /// Handles the answer to a report. The next report makes up for a refused one.
     fn on_answer(&self, group: GroupId, from: NodeId, answer: Result<S::Ret, Rejection>) {
-        self.addressees.answered(group, from, answer.as_ref().err().copied());
+        self.leader_hints.answered(group, from, answer.as_ref().err().copied());
         if let Ok(answer) = answer
             && let Some((group, control)) = S::advice(&answer)
             && let Some(group) = self.group(group)
@@ -143,12 +143,12 @@ where
 
     /// A timer fired.
     pub fn on_timer(&self, timer: TimerId) {
-        match self.coalescer.whose(timer) {
-            TimerOf::Group(group, place) => self.groups[group.0 as usize].on_timer(place),
-            TimerOf::Heartbeat(due) => self.coalesce(|| {
+        match self.coalescer.owner_of(timer) {
+            TimerOwner::Group(group, index) => self.groups[group.0 as usize].on_timer(index),
+            TimerOwner::Heartbeat(due) => self.coalesce(|| {
                 due.into_iter().for_each(|group| self.groups[group.0 as usize].on_heartbeat());
             }),
-            TimerOf::Report => {
+            TimerOwner::Report => {
                 self.report();
                 self.await_report();
             }

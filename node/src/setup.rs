@@ -22,7 +22,7 @@ pub struct HostOptions {
 
 /// The components of a host.
 pub struct Setup<R: Replica, E: Engine, V> {
-    /// The group, this node's place in it, and the protocol's options.
+    /// The group, this node's id, and the protocol's options.
     pub cluster: Cluster<R::Options>,
     /// Clock, network, timers and tasks.
     pub env: V,

@@ -14,8 +14,8 @@ use storage::journal::{Journal, JournalEntry, JournalError, JournalOptions, Jour
 /// The folder of a server's journal. Its other files belong to engines and snapshots.
 pub const JOURNAL_DIR: &str = "journal";
 
-/// A handle; a clone is another one on the same journal.
-pub(crate) struct SharedJournal<F: Fs>(Rc<Inner<F>>);
+/// A handle on the journal. Clones share the same journal.
+pub(crate) struct SharedJournal<F: Fs>(Rc<JournalState<F>>);
 
 impl<F: Fs> Clone for SharedJournal<F> {
     fn clone(&self) -> Self {
@@ -23,34 +23,37 @@ impl<F: Fs> Clone for SharedJournal<F> {
     }
 }
 
-struct Inner<F: Fs> {
+struct JournalState<F: Fs> {
     /// The lock on the server's folder, held since the first group started.
     folder: Mutex<Option<DirLock>>,
-    opened: Mutex<Option<Result<Opened<F>, JournalError>>>,
-    needed: RefCell<Needed>,
+    opened: Mutex<Option<Result<OpenJournal<F>, JournalError>>>,
+    needed: RefCell<RetainedSegments>,
     /// Kept for statistics.
     journal: RefCell<Option<Journal<F>>>,
 }
 
 /// Per group: the first segment that it needs.
 #[derive(Debug, Default)]
-struct Needed(BTreeMap<GroupId, SegmentId>);
+struct RetainedSegments(BTreeMap<GroupId, SegmentId>);
 
-impl Needed {
+impl RetainedSegments {
     /// A group is about to write, so it may need the active segment and all later ones.
     fn writes(&mut self, group: GroupId, active: SegmentId) {
         self.0.entry(group).or_insert(active);
     }
 
     /// Records that a group needs nothing before `segment`. Returns the first segment that any group needs.
-    fn from(&mut self, group: GroupId, segment: SegmentId) -> SegmentId {
+    fn release_before(&mut self, group: GroupId, segment: SegmentId) -> SegmentId {
         let before = self.0.insert(group, segment);
-        assert!(before.is_some_and(|before| before <= segment), "a group that purges has written");
-        *self.0.values().min().expect("it was inserted just now")
+        assert!(
+            before.is_some_and(|before| before <= segment),
+            "a group must write before it purges, and its first needed segment must not decrease"
+        );
+        *self.0.values().min().expect("the map holds at least this group")
     }
 }
 
-struct Opened<F: Fs> {
+struct OpenJournal<F: Fs> {
     journal: Journal<F>,
     /// The recovered entries that their groups have not yet fetched.
     found: BTreeMap<GroupId, Vec<JournalEntry>>,
@@ -58,7 +61,7 @@ struct Opened<F: Fs> {
 
 impl<F: Fs> SharedJournal<F> {
     pub(crate) fn new() -> Self {
-        Self(Rc::new(Inner {
+        Self(Rc::new(JournalState {
             folder: Mutex::new(None),
             opened: Mutex::new(None),
             needed: RefCell::default(),
@@ -86,26 +89,28 @@ impl<F: Fs> SharedJournal<F> {
         let mut opened = self.0.opened.lock().await;
         if opened.is_none() {
             *opened = Some(Self::read(fs, options).await);
-            if let Some(Ok(Opened { journal, found })) = &*opened {
+            if let Some(Ok(OpenJournal { journal, found })) = &*opened {
                 let first = |entries: &Vec<JournalEntry>| entries[0].segment;
                 let needed = found.iter().map(|(group, entries)| (*group, first(entries)));
-                *self.0.needed.borrow_mut() = Needed(needed.collect());
+                *self.0.needed.borrow_mut() = RetainedSegments(needed.collect());
                 *self.0.journal.borrow_mut() = Some(journal.clone());
             }
         }
-        match opened.as_mut().expect("it was opened just now") {
-            Ok(Opened { journal, found }) => Ok((journal.clone(), found.remove(&group).unwrap_or_default())),
+        match opened.as_mut().expect("the journal was opened above") {
+            Ok(OpenJournal { journal, found }) => {
+                Ok((journal.clone(), found.remove(&group).unwrap_or_default()))
+            }
             Err(error) => Err(error.clone()),
         }
     }
 
-    async fn read(fs: &F, options: JournalOptions) -> Result<Opened<F>, JournalError> {
+    async fn read(fs: &F, options: JournalOptions) -> Result<OpenJournal<F>, JournalError> {
         let (journal, recovery) = Journal::open(fs.clone(), JOURNAL_DIR, options).await?;
         let mut found = BTreeMap::<_, Vec<_>>::new();
         for entry in recovery.entries {
             found.entry(GroupId(entry.stream)).or_default().push(entry);
         }
-        Ok(Opened { journal, found })
+        Ok(OpenJournal { journal, found })
     }
 
     /// A group is about to write, so it may need the active segment and all later ones.
@@ -115,7 +120,7 @@ impl<F: Fs> SharedJournal<F> {
 
     /// Records that a group needs nothing before `segment`. Returns the first segment that any group needs.
     pub(crate) fn needs_from(&self, group: GroupId, segment: SegmentId) -> SegmentId {
-        self.0.needed.borrow_mut().from(group, segment)
+        self.0.needed.borrow_mut().release_before(group, segment)
     }
 
     pub(crate) fn stats(&self) -> JournalStats {
@@ -128,22 +133,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_segment_goes_once_no_group_needs_it() {
-        let mut needed = Needed::default();
+    fn segment_is_kept_while_any_group_needs_it() {
+        let mut needed = RetainedSegments::default();
         let (one, two) = (GroupId(0), GroupId(1));
         needed.writes(one, SegmentId(1));
         needed.writes(two, SegmentId(2));
         needed.writes(one, SegmentId(3));
-        assert_eq!(needed.from(one, SegmentId(5)), SegmentId(2), "the other group wrote into it");
-        assert_eq!(needed.from(two, SegmentId(7)), SegmentId(5));
-        assert_eq!(needed.from(two, SegmentId(7)), SegmentId(5));
+        assert_eq!(
+            needed.release_before(one, SegmentId(5)),
+            SegmentId(2),
+            "the second group still needs segment 2"
+        );
+        assert_eq!(needed.release_before(two, SegmentId(7)), SegmentId(5));
+        assert_eq!(needed.release_before(two, SegmentId(7)), SegmentId(5));
     }
 
     #[test]
-    #[should_panic(expected = "a group that purges has written")]
-    fn what_a_group_needs_does_not_come_back() {
-        let mut needed = Needed::default();
+    #[should_panic(expected = "its first needed segment must not decrease")]
+    fn lowering_first_needed_segment_panics() {
+        let mut needed = RetainedSegments::default();
         needed.writes(GroupId(0), SegmentId(5));
-        needed.from(GroupId(0), SegmentId(4));
+        needed.release_before(GroupId(0), SegmentId(4));
     }
 }

@@ -6,20 +6,21 @@
 //! these names with its id: `g2-state-G`.
 
 use contract::{
-    Batch, Bug, Durability, Engine, EngineError, Env, Family, File, Fs, FsError, GroupId, Mark, NodeId,
-    OpenMode, Range, ReadStore, Replica, Service, Token,
+    Batch, Durability, Engine, EngineError, Env, Family, File, Fs, FsError, GroupId, Mark, NodeId, OpenMode,
+    Range, ReadStore, Replica, Service, Token,
 };
 use host::{Outgoing, Work};
 
 use crate::apply::Task;
+use crate::bugs;
 use crate::group::{Group, PacketOf};
 use crate::setup::HostError;
 
 /// The host's keys begin with a zero byte; this one holds how far the log has been applied.
-const APPLIED: &[u8] = b"\0applied";
+pub(crate) const APPLIED: &[u8] = b"\0applied";
 /// How many pairs an installation writes in one batch.
 const PAIRS_PER_BATCH: usize = 512;
-/// A smaller snapshot is cheap to take again. Saved replays rely on that happening.
+/// Queued requests share a snapshot of at least this size. A smaller one is taken again, which saved replays rely on.
 const LARGE_BYTES: usize = 1 << 20;
 
 /// The prefix of a group's file names.
@@ -87,12 +88,12 @@ pub(crate) async fn applied_mark(store: &impl ReadStore) -> Result<Mark, HostErr
 }
 
 pub(crate) fn put_applied_mark(batch: &mut Batch, mark: Mark) {
-    // Both of its numbers fit into it: nothing is copied while it is written.
-    let bytes = postcard::to_extend(&mark, Vec::with_capacity(20)).expect("a mark encodes into memory");
+    // A mark is two varints of at most 10 bytes each, so the buffer never grows.
+    let bytes = postcard::to_extend(&mark, Vec::with_capacity(20)).expect("encoding to a Vec cannot fail");
     batch.put(APPLIED, bytes);
 }
 
-type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
+pub(crate) type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
 impl<R, S, E, V> Group<R, S, E, V>
 where
@@ -117,9 +118,7 @@ where
             for family in (0..families).map(Family) {
                 state.push(snapshot.scan(Range::all().of(family), usize::MAX).await?);
             }
-            if setup.cluster.bugs.has(Bug::SnapshotIncomplete) {
-                state[0].pop_if(|(key, _)| key != APPLIED);
-            }
+            bugs::drop_last_pair(setup.cluster.bugs, &mut state);
             setup.observer.holds(setup.cluster.me, applied.index, &state);
             let bytes = encode_families(state, &setup.env).await;
             if bytes.len() >= LARGE_BYTES {
@@ -128,7 +127,7 @@ where
             outgoing.keep(applied, bytes);
         }
         let chunk = outgoing.part(offset, self.inner.setup.options.chunk_bytes);
-        self.tell(|host, hands| host.chunk_read(to, chunk, hands));
+        self.with_host(|host, driver| host.chunk_read(to, chunk, driver));
         Ok(())
     }
 
@@ -151,16 +150,21 @@ where
         let (group, generation) = (setup.cluster.group, old + 1);
         let families =
             decode_families(state).ok_or(HostError::Undecodable { what: "a received snapshot" })?;
-        fs_fresh(&setup.fs, &directory(group, generation)).await?;
+        recreate_dir(&setup.fs, &directory(group, generation)).await?;
         let store = E::open(&setup.fs, &directory(group, generation), &setup.engine).await?;
         fill(&store, families).await?;
-        assert_eq!(applied_mark(&store).await?, snapshot, "a snapshot carries the mark it was taken at");
+        assert_eq!(
+            applied_mark(&store).await?,
+            snapshot,
+            "the snapshot's stored applied mark differs from its announced mark"
+        );
+        // The new store is complete and durable, so a crash after the switch recovers all of it.
         switch_generation(&setup.fs, group, generation).await?;
         match self.inner.core.borrow_mut().as_mut() {
             Some(core) => (core.store, core.generation) = (store, generation),
             None => return Ok(()),
         }
-        self.tell(|host, hands| host.replaced(snapshot, hands));
+        self.with_host(|host, driver| host.replaced(snapshot, driver));
         self.inner.snapshots_installed.set(self.inner.snapshots_installed.get() + 1);
         setup.observer.installed(setup.cluster.me, snapshot);
         setup.fs.remove_dir(&directory(group, old)).await?;
@@ -170,7 +174,7 @@ where
     }
 }
 
-async fn fs_fresh<F: Fs>(fs: &F, dir: &str) -> Result<(), FsError> {
+async fn recreate_dir<F: Fs>(fs: &F, dir: &str) -> Result<(), FsError> {
     fs.remove_dir(dir).await?;
     fs.create_dir(dir).await
 }
@@ -180,7 +184,8 @@ async fn encode_families<P>(families: Vec<Pairs>, env: &impl Env<P>) -> Vec<u8> 
     /// The longest varint of a length below 4 GiB.
     const LENGTH_BYTES: usize = 5;
     let size = |(key, value): &(Vec<u8>, Vec<u8>)| key.len() + value.len() + 2 * LENGTH_BYTES;
-    let length = |length: usize, bytes| postcard::to_extend(&length, bytes).expect("it encodes into memory");
+    let length =
+        |length: usize, bytes| postcard::to_extend(&length, bytes).expect("encoding to a Vec cannot fail");
     let mut bytes =
         Vec::with_capacity(families.iter().flatten().map(size).sum::<usize>() + 256 * LENGTH_BYTES);
     for pairs in families {

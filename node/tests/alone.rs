@@ -30,11 +30,11 @@ fn start(world: &World<Packet>) -> Server {
     Server::start([(setup, KvService { bugs: Bugs::NONE })].into_iter(), None)
 }
 
-/// A server removes states that were not completed. Of one that is at work it must not.
+/// A starting server removes unfinished state folders. It must not remove those of a server that is still running.
 #[test]
-fn a_second_server_touches_nothing() {
+fn second_server_fails_without_touching_the_folder() {
     let world = World::new(&WorldConfig { seed: Seed(1), nodes: 1, ..WorldConfig::default() });
-    // Nobody needs to be elected: timers go unheard.
+    // The test needs no election, so timer events are discarded.
     let run = || {
         let until = world.now() + Duration::from_millis(100);
         while world.next(until).is_some() {}
@@ -43,11 +43,13 @@ fn a_second_server_touches_nothing() {
     run();
     let fs = world.fs(ME);
     let installing = fs.clone();
-    world.env(ME).spawn(async move { installing.create_dir("state-1").await.expect("nothing fails") });
+    world.env(ME).spawn(async move {
+        installing.create_dir("state-1").await.expect("creating the folder should succeed")
+    });
     run();
     let second = start(&world);
     run();
-    let refused = second.failure().expect("it stopped").to_string();
+    let refused = second.failure().expect("the second server should fail to start").to_string();
     assert!(refused.contains("is open in this process"), "{refused}");
     assert!(first.failure().is_none());
     world.env(ME).spawn(async move { assert_eq!(fs.exists("state-1").await, Ok(true)) });

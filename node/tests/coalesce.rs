@@ -1,5 +1,5 @@
-//! What a server with many groups does for all of them. The heartbeats of the groups that it leads, and the answers
-//! to them, take one packet for each peer; and it reports how they stand, and does what it is told.
+//! Servers with many groups. Heartbeats and their answers take one packet per peer. Each server reports to the
+//! scheduler, and carries out the handovers that it requests.
 
 use crate::common;
 
@@ -22,15 +22,15 @@ const SECOND: Duration = Duration::from_secs(1);
 type Packet = PacketOf<Raft, PercolatorService>;
 type Server = node::Server<Raft, PercolatorService, Lsm<SimFs>, SimEnv<Packet>>;
 
-/// How a cluster is made.
+/// The settings of a test cluster.
 #[derive(Clone, Copy)]
-struct Plan {
+struct ClusterConfig {
     groups: u32,
     report_every: Option<Duration>,
     bugs: Bugs,
 }
 
-fn start(world: &World<Packet>, me: NodeId, plan: Plan) -> Server {
+fn start(world: &World<Packet>, me: NodeId, settings: ClusterConfig) -> Server {
     let setup = |group| Setup {
         cluster: Cluster { group: GroupId(group), ..Cluster::new(me, NODES, Options::default()) },
         env: world.env(me),
@@ -40,26 +40,26 @@ fn start(world: &World<Packet>, me: NodeId, plan: Plan) -> Server {
         observer: Rc::new(NoObserver),
     };
     let region = Region { span: Span::all(), version: 1, group: GroupId(1), moving_from: None };
-    let service = |group| PercolatorService::new(plan.bugs, GroupId(group), vec![region.clone()]);
-    let groups: Vec<_> = (0..plan.groups).map(|group| (setup(group), service(group))).collect();
-    Server::start(groups.into_iter(), plan.report_every)
+    let service = |group| PercolatorService::new(settings.bugs, GroupId(group), vec![region.clone()]);
+    let groups: Vec<_> = (0..settings.groups).map(|group| (setup(group), service(group))).collect();
+    Server::start(groups.into_iter(), settings.report_every)
 }
 
 /// Three servers with idle groups.
-struct Running {
+struct TestCluster {
     world: World<Packet>,
     servers: Vec<Server>,
     groups: usize,
 }
 
-impl Running {
-    fn start(plan: Plan) -> Self {
+impl TestCluster {
+    fn start(settings: ClusterConfig) -> Self {
         let net = NetConfig::with_latency(Latency::Constant(Duration::from_millis(1)));
-        let disk = disk_profile("nvme").expect("a known profile");
+        let disk = disk_profile("nvme").expect("nvme is a built-in disk profile");
         let config = WorldConfig { seed: Seed(1), nodes: NODES, net, disk, ..WorldConfig::default() };
         let world = World::new(&config);
-        let servers = (1..=NODES).map(|node| start(&world, NodeId(node), plan)).collect();
-        Self { world, servers, groups: plan.groups as usize }
+        let servers = (1..=NODES).map(|node| start(&world, NodeId(node), settings)).collect();
+        Self { world, servers, groups: settings.groups as usize }
     }
 
     fn run(&self, lasts: Duration) {
@@ -70,7 +70,7 @@ impl Running {
                     self.servers[node.slot()].on_packet(from, message);
                 }
                 Event::Timer { at: Address::Node(node), timer } => self.servers[node.slot()].on_timer(timer),
-                other => unreachable!("{}", std::any::type_name_of_val(&other)),
+                other => unreachable!("unexpected event: {}", std::any::type_name_of_val(&other)),
             }
         }
     }
@@ -79,12 +79,12 @@ impl Running {
     fn led(&self) -> Vec<usize> {
         let led = |server: &Server| server.views().filter(|(_, view)| view.role == Role::Leader).count();
         let led: Vec<_> = self.servers.iter().map(led).collect();
-        assert_eq!(led.iter().sum::<usize>(), self.groups, "each group has a leader");
+        assert_eq!(led.iter().sum::<usize>(), self.groups, "each group should have exactly one leader");
         led
     }
 
-    /// Has everything handed over to one leader. Returns how many groups each server led before it, and leads
-    /// some time later.
+    /// Transfers every group to one leader. Returns how many groups each server led before, and how many two seconds
+    /// later.
     fn hand_over(&self) -> (Vec<usize>, Vec<usize>) {
         self.run(2 * SECOND);
         let before = self.led();
@@ -101,31 +101,35 @@ impl Running {
 }
 
 #[test]
-fn heartbeats_of_all_groups_that_a_server_leads_take_one_packet() {
+fn heartbeats_of_all_groups_share_one_packet() {
     let idle = |groups: u32| {
-        let cluster = Running::start(Plan { groups, report_every: None, bugs: Bugs::NONE });
+        let cluster = TestCluster::start(ClusterConfig { groups, report_every: None, bugs: Bugs::NONE });
         let (led, after) = cluster.hand_over();
-        assert_eq!(after, [groups as usize, 0, 0], "they were handed over");
+        assert_eq!(after, [groups as usize, 0, 0], "all groups should have moved to node 1");
         (led, cluster.messages_in(2 * SECOND))
     };
     let (_, of_one) = idle(1);
     let (led, of_many) = idle(8);
     assert!(
         led.iter().filter(|led| **led > 0).count() > 1,
-        "their heartbeats began at different moments: {led:?}"
+        "the groups should start with leaders on several servers: {led:?}"
     );
     assert!(of_one > 0);
-    assert_eq!(of_many, of_one, "eight groups take as many packets as one");
+    assert_eq!(of_many, of_one, "eight groups should send as many packets as one");
 }
 
 #[test]
 fn leaders_are_spread_over_the_servers() {
     let spread = |bugs| {
-        let cluster = Running::start(Plan { groups: 8, report_every: Some(SECOND / 5), bugs });
+        let cluster = TestCluster::start(ClusterConfig { groups: 8, report_every: Some(SECOND / 5), bugs });
         cluster.hand_over().1
     };
     let mut led = spread(Bugs::NONE);
     led.sort_unstable();
-    assert_eq!(led, [2, 3, 3], "nobody leads two groups more than another one");
-    assert_eq!(spread(Bugs(Some(Bug::LeadersNotBalanced))), [8, 0, 0], "one server leads everything");
+    assert_eq!(led, [2, 3, 3], "the servers' leader counts should differ by at most one");
+    assert_eq!(
+        spread(Bugs(Some(Bug::LeadersNotBalanced))),
+        [8, 0, 0],
+        "without balancing, one server should lead every group"
+    );
 }

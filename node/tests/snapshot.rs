@@ -35,7 +35,7 @@ fn start(world: &World<Message>, me: NodeId) -> Server {
     Server::start([(setup, KvService { bugs: Bugs::NONE })].into_iter(), None)
 }
 
-/// A client writes to the leader every 10 ms, so many times.
+/// Sends `count` writes to the leader, one every 10 ms.
 fn write(world: &World<Message>, servers: &[Server], count: u64, op: fn(u64) -> kv::Op) {
     for _ in 0..count {
         let (seq, group) = (1 + world.now().0 / 10_000_000, GroupId(0));
@@ -60,7 +60,7 @@ fn write(world: &World<Message>, servers: &[Server], count: u64, op: fn(u64) -> 
 /// The leader repeats its request for the first chunk while it reads the snapshot, and entries are applied between the
 /// repeats. If each took a new snapshot, the transfer would never get further.
 #[test]
-fn a_slow_snapshot_arrives_while_a_client_writes() {
+fn slow_snapshot_completes_under_write_load() {
     let usual = WorldConfig::default();
     let (net, disk) = (
         NetConfig::with_latency(Latency::Constant(MS)),
@@ -76,8 +76,15 @@ fn a_slow_snapshot_arrives_while_a_client_writes() {
     [1, 2].into_iter().for_each(|node| world.read_directly(NodeId(node)));
     servers.push(start(&world, NodeId(3)));
     write(&world, &servers, 2000, |_| kv::Op::Put { key: "meanwhile".into(), value: "1".into() });
-    let commits =
-        Vec::from_iter(servers.iter().map(|server| server.view(GroupId(0)).expect("it runs").commit.0));
-    assert!(servers[2].stats().snapshots_installed > 0, "{commits:?}");
-    assert!(commits[0] > 2000 && commits[0].abs_diff(commits[2]) < 20, "{commits:?}");
+    let commits = Vec::from_iter(
+        servers.iter().map(|server| server.view(GroupId(0)).expect("the server should be running").commit.0),
+    );
+    assert!(
+        servers[2].stats().snapshots_installed > 0,
+        "node 3 installed no snapshot; commit indices: {commits:?}"
+    );
+    assert!(
+        commits[0] > 2000 && commits[0].abs_diff(commits[2]) < 20,
+        "node 3 did not catch up; commit indices: {commits:?}"
+    );
 }

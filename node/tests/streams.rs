@@ -1,5 +1,5 @@
-//! What a host owes a protocol that talks over streams: a message belongs to the connection of the moment
-//! at which the replica asked for it, and what comes while the host recovers is heard afterwards.
+//! A host's guarantees for protocols on streams. A message belongs to the connection that existed when the replica sent
+//! it. Messages that arrive during recovery are delivered afterwards.
 
 use crate::common;
 
@@ -23,29 +23,29 @@ use storage::{Lsm, LsmOptions};
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
 
-/// What a replica was told; its bits stand in the view as the commit index.
+/// A test message. A replica shows the bits of the messages that it received as its commit index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Said {
+enum TestMessage {
     Held = 1,
     Plain = 2,
 }
 
-impl fmt::Display for Said {
+impl fmt::Display for TestMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{self:?}")
     }
 }
 
-impl WireSize for Said {
+impl WireSize for TestMessage {
     fn wire_size(&self) -> usize {
         1
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Note;
+struct TestRecord;
 
-impl JournalRecord for Note {
+impl JournalRecord for TestRecord {
     fn entry(&self) -> Option<&Entry> {
         None
     }
@@ -59,47 +59,46 @@ impl JournalRecord for Note {
     }
 }
 
-/// Whether node 1 breaks its stream before what it holds back may leave.
+/// Whether node 1 closes its stream before its held message is released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Breaks(bool);
+struct CloseOption(bool);
 
-impl ProtocolOptions for Breaks {
+impl ProtocolOptions for CloseOption {
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
 }
 
-/// Node 1 says at its start that it held something back for a write, and then something else. The others
-/// listen.
+/// At its start, node 1 sends one message that waits for a write, and one that does not. Node 2 only receives.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Talker {
+struct TestReplica {
     group: Membership,
     heard: u64,
 }
 
-impl Replica for Talker {
+impl Replica for TestReplica {
     const NAME: &'static str = "talker";
     const CHANNEL: Channel = Channel::Stream;
     const FAILURES: FailureModel = FailureModel { stable_storage: true, tolerated_percent: 50 };
-    type Options = Breaks;
-    type Message = Said;
+    type Options = CloseOption;
+    type Message = TestMessage;
     type Timer = ();
-    type Record = Note;
+    type Record = TestRecord;
 
-    fn start(cluster: &Cluster<Breaks>, _: Recovered<Note>, fx: &mut Effects<Self>) -> Self {
+    fn start(cluster: &Cluster<CloseOption>, _: Recovered<TestRecord>, fx: &mut Effects<Self>) -> Self {
         if cluster.me == ONE {
-            let token = fx.persist(vec![Note]);
-            fx.send(TWO, Said::Held, Some(token));
+            let token = fx.persist(vec![TestRecord]);
+            fx.send(TWO, TestMessage::Held, Some(token));
             if cluster.options.0 {
                 fx.disconnect(TWO);
             }
-            fx.send(TWO, Said::Plain, None);
+            fx.send(TWO, TestMessage::Plain, None);
         }
         Self { group: cluster.founders.clone(), heard: 0 }
     }
 
-    fn on_message(&mut self, _: NodeId, said: Said, _: &mut Effects<Self>) {
-        self.heard |= said as u64;
+    fn on_message(&mut self, _: NodeId, message: TestMessage, _: &mut Effects<Self>) {
+        self.heard |= message as u64;
     }
 
     fn on_timer(&mut self, (): (), _: &mut Effects<Self>) {}
@@ -127,18 +126,18 @@ impl Replica for Talker {
     }
 }
 
-type Packet = PacketOf<Talker, KvService>;
-type Server = node::Server<Talker, KvService, Lsm<SimFs>, SimEnv<Packet>>;
+type Packet = PacketOf<TestReplica, KvService>;
+type Server = node::Server<TestReplica, KvService, Lsm<SimFs>, SimEnv<Packet>>;
 
 fn world(latency: Duration) -> World<Packet> {
     let net = NetConfig::with_latency(Latency::Constant(latency));
-    let disk = disk_profile("nvme").expect("a known profile");
+    let disk = disk_profile("nvme").expect("nvme is a built-in disk profile");
     World::new(&WorldConfig { seed: Seed(1), nodes: 2, net, disk, ..WorldConfig::default() })
 }
 
 fn start(world: &World<Packet>, me: NodeId, breaks: bool) -> Server {
     let setup = Setup {
-        cluster: Cluster::new(me, 2, Breaks(breaks)),
+        cluster: Cluster::new(me, 2, CloseOption(breaks)),
         env: world.env(me),
         fs: world.fs(me),
         engine: LsmOptions::default(),
@@ -148,7 +147,7 @@ fn start(world: &World<Packet>, me: NodeId, breaks: bool) -> Server {
     Server::start([(setup, KvService { bugs: contract::Bugs::NONE })].into_iter(), None)
 }
 
-/// Lets the world go on, and returns whether a message reached node 2 while that still recovered.
+/// Runs the world, and returns whether a message reached node 2 during its recovery.
 fn run(world: &World<Packet>, servers: &[&Server; 2], until: Time) -> bool {
     let mut early = false;
     while let Some(event) = world.next(until) {
@@ -162,38 +161,45 @@ fn run(world: &World<Packet>, servers: &[&Server; 2], until: Time) -> bool {
             Event::Disconnect { at: Address::Node(node), peer: Address::Node(peer), stream } => {
                 servers[node.slot()].on_disconnect(peer, stream);
             }
-            other => unreachable!("{}", std::any::type_name_of_val(&other)),
+            other => unreachable!("unexpected event: {}", std::any::type_name_of_val(&other)),
         }
     }
     early
 }
 
 fn heard(server: &Server) -> u64 {
-    server.view(GroupId(0)).expect("it has recovered").commit.0
+    server.view(GroupId(0)).expect("the server should have recovered").commit.0
 }
 
 #[test]
-fn what_is_held_back_is_lost_with_its_stream() {
+fn held_message_is_dropped_when_its_stream_closes() {
     for breaks in [false, true] {
         let world = world(Duration::from_millis(1));
         let (one, two) = (start(&world, ONE, breaks), start(&world, TWO, breaks));
         run(&world, &[&one, &two], Time(5_000_000_000));
-        let expected = if breaks { Said::Plain as u64 } else { Said::Held as u64 | Said::Plain as u64 };
+        let expected = if breaks {
+            TestMessage::Plain as u64
+        } else {
+            TestMessage::Held as u64 | TestMessage::Plain as u64
+        };
         assert_eq!(heard(&two), expected, "breaks: {breaks}");
     }
 }
 
 #[test]
-fn what_comes_while_a_host_recovers_is_heard_afterwards() {
+fn message_during_recovery_is_delivered_afterwards() {
     let world = world(Duration::from_micros(100));
     let one = start(&world, ONE, true);
     let mut until = Time::ZERO;
     while one.view(GroupId(0)).is_none() {
         until = until + Duration::from_micros(10);
-        assert!(world.next(until).is_none(), "nothing is under way yet");
+        assert!(world.next(until).is_none(), "no event should occur while node 1 recovers");
     }
-    // Its message takes 0.3 ms; a recovery waits for flushes of 1 ms.
+    // Node 1's message arrives after 0.3 ms, while node 2's recovery still waits for flushes of 1 ms.
     let two = start(&world, TWO, true);
-    assert!(run(&world, &[&one, &two], Time(5_000_000_000)), "it came before node 2 had recovered");
-    assert_eq!(heard(&two), Said::Plain as u64);
+    assert!(
+        run(&world, &[&one, &two], Time(5_000_000_000)),
+        "the message should arrive while node 2 recovers"
+    );
+    assert_eq!(heard(&two), TestMessage::Plain as u64);
 }

@@ -1,6 +1,6 @@
-//! A complete server on one page: a replica of Raft, a journal and a service in memory, a clock that is a number.
+//! A complete server on one page: a Raft replica, with its journal and service in memory and its timers in a list.
 //!
-//! One server is a majority of itself, so it elects itself and commits what it is asked for as soon as that is written.
+//! A single server is its own majority. It elects itself, and commits each command as soon as that is written.
 
 use contract::{Cluster, Command, NodeId, Recovered, RequestId, Time};
 use protocols::raft::{Options, Raft, Record, Timer};
@@ -14,13 +14,15 @@ struct Server {
 }
 
 impl Server {
-    /// Does what the host wants done, until it wants nothing more.
+    /// Performs the host's actions, and those that follow from them, until none is left.
     fn act(&mut self, host: &mut Host<Raft, &'static str>, mut actions: Vec<Action<Raft, &'static str>>) {
         while !actions.is_empty() {
             let mut next = Vec::new();
             for action in actions {
                 match action {
-                    Action::Send { .. } | Action::Disconnect { .. } => unreachable!("it is alone"),
+                    Action::Send { .. } | Action::Disconnect { .. } => {
+                        unreachable!("a single server has no peers")
+                    }
                     Action::SetTimer { timer, .. } => self.timers.push(timer),
                     Action::CancelTimer(timer) => self.timers.retain(|other| *other != timer),
                     Action::Write(Write::Records { token, records }) => {
@@ -42,7 +44,7 @@ impl Server {
                     }
                     Action::Answer { asked, answer, .. } => println!("{asked}: {answer:?}"),
                     Action::Write(Write::Purge { .. }) | Action::Work(_) => {
-                        unreachable!("nobody asked for that")
+                        unreachable!("this example never purges, reads or transfers snapshots")
                     }
                 }
             }

@@ -107,7 +107,7 @@ pub enum Answer {
 pub trait Driver<R: Replica, W> {
     /// Performs one action.
     fn act(&mut self, action: Action<R, W>);
-    /// Called after each step of the replica, before its effects are carried out.
+    /// Called after the replica has handled an event, before its effects are carried out.
     fn stepped(&mut self, _before: &View, _after: &View, _effects: &[Effect<R>]) {}
 }
 

@@ -11,6 +11,7 @@
 //! `cargo run -p seedbed-host --example small` runs a complete driver.
 
 mod action;
+mod bugs;
 pub mod small;
 mod snapshot;
 
@@ -18,12 +19,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hash;
 
 use contract::{
-    Answers, Bug, Bugs, Bytes, Cluster, Command, Control, Effect, Effects, Entry, Index, LogShape, Mark,
-    NodeId, Profile, Recovered, Rejection, Replica, RequestId, SnapshotChunk, Token, View,
+    Answers, Bugs, Bytes, Cluster, Command, Control, Effect, Effects, Entry, Index, LogShape, Mark, NodeId,
+    Profile, Recovered, Rejection, Replica, RequestId, SnapshotChunk, Token, View,
 };
 
 pub use crate::action::{Action, Answer, Driver, Work, Write};
-use crate::snapshot::Staged;
+use crate::snapshot::StagedSnapshot;
 pub use crate::snapshot::{Outgoing, part};
 
 /// A replica and its bookkeeping. `W` is the driver's data about a caller that waits for an answer.
@@ -33,13 +34,13 @@ pub struct Host<R: Replica, W> {
     log: LogShape,
     answers: Answers,
     bugs: Bugs,
-    /// The replica's view after its last step.
+    /// The replica's view after its last event.
     view: View,
     fx: Effects<R>,
     /// Writes and installations in flight.
     pending: BTreeSet<Token>,
     /// Messages and answers that wait for a write to be durable.
-    held: BTreeMap<Token, Vec<Held<R::Message>>>,
+    held: BTreeMap<Token, Vec<HeldOutput<R::Message>>>,
     waiting: BTreeMap<RequestId, W>,
     proposals: BTreeMap<Index, (Mark, RequestId)>,
     /// Reads that wait for an index to be applied.
@@ -48,11 +49,11 @@ pub struct Host<R: Replica, W> {
     applied: Mark,
     /// The last entry that the service has applied durably.
     durable: Mark,
-    staged: Staged,
+    staged: StagedSnapshot,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Held<M> {
+enum HeldOutput<M> {
     Message(NodeId, M),
     Answer(RequestId, Bytes),
 }
@@ -77,29 +78,29 @@ impl<R: Replica, W> Host<R, W> {
             reads: BTreeSet::new(),
             applied,
             durable: applied,
-            staged: Staged::default(),
+            staged: StagedSnapshot::default(),
         }
     }
 
     /// Carries out the effects that the replica issued when it started.
     pub fn start(&mut self, driver: &mut impl Driver<R, W>) {
-        self.step(driver, |_, _| ());
+        self.handle_event(driver, |_, _| ());
     }
 
     /// Delivers a message from a peer.
     pub fn message(&mut self, from: NodeId, message: R::Message, driver: &mut impl Driver<R, W>) {
-        self.step(driver, |replica, fx| replica.on_message(from, message, fx));
+        self.handle_event(driver, |replica, fx| replica.on_message(from, message, fx));
     }
 
     /// The stream to a peer broke.
     pub fn disconnected(&mut self, peer: NodeId, driver: &mut impl Driver<R, W>) {
         self.forget_held(peer);
-        self.step(driver, |replica, fx| replica.on_disconnect(peer, fx));
+        self.handle_event(driver, |replica, fx| replica.on_disconnect(peer, fx));
     }
 
     /// A timer fired.
     pub fn timer(&mut self, timer: R::Timer, driver: &mut impl Driver<R, W>) {
-        self.step(driver, |replica, fx| replica.on_timer(timer, fx));
+        self.handle_event(driver, |replica, fx| replica.on_timer(timer, fx));
     }
 
     /// Whether the service answers reads. Otherwise a read is proposed like any other operation.
@@ -116,13 +117,13 @@ impl<R: Replica, W> Host<R, W> {
         driver: &mut impl Driver<R, W>,
     ) {
         self.await_answer(request, asked);
-        self.step(driver, |replica, fx| replica.propose(request, command, fx));
+        self.handle_event(driver, |replica, fx| replica.propose(request, command, fx));
     }
 
     /// Submits a client's read, which the service will answer.
     pub fn read(&mut self, request: RequestId, asked: W, driver: &mut impl Driver<R, W>) {
         self.await_answer(request, asked);
-        self.step(driver, |replica, fx| replica.read(request, fx));
+        self.handle_event(driver, |replica, fx| replica.read(request, fx));
     }
 
     /// Submits an operator's request.
@@ -134,12 +135,12 @@ impl<R: Replica, W> Host<R, W> {
         driver: &mut impl Driver<R, W>,
     ) {
         self.await_answer(request, asked);
-        self.step(driver, |replica, fx| replica.control(request, control, fx));
+        self.handle_event(driver, |replica, fx| replica.control(request, control, fx));
     }
 
     fn await_answer(&mut self, request: RequestId, asked: W) {
         let before = self.waiting.insert(request, asked);
-        assert!(before.is_none(), "{request} is of one who waits already");
+        assert!(before.is_none(), "duplicate request id {request}");
     }
 
     /// A write or an installation is durable. Releases the messages and answers that waited for it, and notifies the
@@ -148,16 +149,16 @@ impl<R: Replica, W> Host<R, W> {
         assert!(self.pending.remove(&token), "{token} became durable twice, or was never written");
         for held in self.held.remove(&token).unwrap_or_default() {
             match held {
-                Held::Message(to, message) => driver.act(Action::Send { to, message }),
-                Held::Answer(request, answer) => self.answer(request, Answer::Reply(answer), driver),
+                HeldOutput::Message(to, message) => driver.act(Action::Send { to, message }),
+                HeldOutput::Answer(request, answer) => self.answer(request, Answer::Reply(answer), driver),
             }
         }
-        self.step(driver, |replica, fx| replica.on_durable(token, fx));
+        self.handle_event(driver, |replica, fx| replica.on_durable(token, fx));
     }
 
     /// A journal write failed. The journal accepts no more writes until the next start.
     pub fn failed(&mut self, token: Token, driver: &mut impl Driver<R, W>) {
-        self.step(driver, |replica, fx| replica.on_failed(token, fx));
+        self.handle_event(driver, |replica, fx| replica.on_failed(token, fx));
     }
 
     /// The service is about to apply an entry.
@@ -165,9 +166,13 @@ impl<R: Replica, W> Host<R, W> {
     /// # Panics
     /// If the entry is out of order.
     pub fn check_turn(&self, entry: &Entry) {
-        assert_eq!(entry.mark.index, self.applied.index.next(), "entries are applied in order, each once");
+        assert_eq!(
+            entry.mark.index,
+            self.applied.index.next(),
+            "entries must be applied in order, each once"
+        );
         let falls = self.log == LogShape::Chain && entry.mark.epoch < self.applied.epoch;
-        assert!(!falls, "epochs never fall along a chain");
+        assert!(!falls, "epochs must not decrease along the log");
     }
 
     /// The service has applied the entry at `mark`, with the result `answer`. Returns the waiting caller, if any, and
@@ -180,7 +185,7 @@ impl<R: Replica, W> Host<R, W> {
     ) -> Option<(RequestId, W, Result<A, Rejection>)> {
         self.applied = mark;
         let asked = self.proposals.remove(&mark.index).map(|(proposed, request)| {
-            // Another leader's entry took the place: this request's fate is open until it is retried.
+            // If another leader's entry took this index, the request's outcome is unknown until the client retries.
             let answer = if proposed == mark { answer } else { Err(Rejection::Lost) };
             (request, self.answered(request), answer)
         });
@@ -190,11 +195,10 @@ impl<R: Replica, W> Host<R, W> {
 
     /// Reports the service's applied and durable positions to the replica.
     pub fn tell_applied(&mut self, driver: &mut impl Driver<R, W>) {
-        // Planted: [`Bug::AppliedTakenForDurable`].
-        let taken_for_durable = self.bugs.has(Bug::AppliedTakenForDurable);
-        let (applied, durable) =
-            (self.applied.index, if taken_for_durable { self.applied } else { self.durable });
-        self.step(driver, |replica, fx| replica.on_applied(applied, durable, fx));
+        // The replica trims its log up to the durable mark, so that mark must survive a power loss.
+        let durable = bugs::durable_mark(self.bugs, self.durable, self.applied);
+        let applied = self.applied.index;
+        self.handle_event(driver, |replica, fx| replica.on_applied(applied, durable, fx));
     }
 
     /// The service's state is durable up to a mark.
@@ -205,19 +209,19 @@ impl<R: Replica, W> Host<R, W> {
 
     /// Completes a read and returns its waiting caller.
     pub fn answered(&mut self, request: RequestId) -> W {
-        self.waiting.remove(&request).expect("a request is answered once")
+        self.waiting.remove(&request).expect("the request is unknown or was already answered")
     }
 
     /// A chunk of a snapshot was read for a peer.
     pub fn chunk_read(&mut self, to: NodeId, chunk: SnapshotChunk, driver: &mut impl Driver<R, W>) {
-        self.step(driver, |replica, fx| replica.on_chunk(to, chunk, fx));
+        self.handle_event(driver, |replica, fx| replica.on_chunk(to, chunk, fx));
     }
 
     /// A snapshot replaced the service's state.
     pub fn replaced(&mut self, snapshot: Mark, driver: &mut impl Driver<R, W>) {
-        assert!(snapshot.index > self.applied.index, "a snapshot only ever moves the state forward");
+        assert!(snapshot.index > self.applied.index, "an installed snapshot must be past the applied index");
         (self.applied, self.durable) = (snapshot, snapshot);
-        // The entries that these requests became were applied elsewhere: their answers are not here.
+        // The snapshot covers these proposals' indices but holds no answers, so their outcomes are unknown.
         let later = self.proposals.split_off(&snapshot.index.next());
         for (_, request) in std::mem::replace(&mut self.proposals, later).into_values() {
             self.answer(request, Answer::Refused(Rejection::Lost), driver);
@@ -234,8 +238,8 @@ impl<R: Replica, W> Host<R, W> {
         }
     }
 
-    /// Runs one step of the replica and carries out its effects.
-    fn step(&mut self, driver: &mut impl Driver<R, W>, event: impl FnOnce(&mut R, &mut Effects<R>)) {
+    /// Passes one event to the replica and carries out its effects.
+    fn handle_event(&mut self, driver: &mut impl Driver<R, W>, event: impl FnOnce(&mut R, &mut Effects<R>)) {
         event(&mut self.replica, &mut self.fx);
         let after = self.replica.view();
         let before = std::mem::replace(&mut self.view, after);
@@ -244,17 +248,18 @@ impl<R: Replica, W> Host<R, W> {
         for effect in fx.drain() {
             self.carry_out(effect, driver);
         }
-        // What was left in its place is empty, and has nothing to drop.
+        // Put the buffer back for reuse. The placeholder is empty and owns no memory, so skip its destructor.
         std::mem::forget(std::mem::replace(&mut self.fx, fx));
     }
 
     fn carry_out(&mut self, effect: Effect<R>, driver: &mut impl Driver<R, W>) {
         match effect {
-            Effect::Send { to, message, after } => match self.under_way(after) {
-                // Planted: [`Bug::MessageBeforeWrite`].
-                Some(_) if self.bugs.has(Bug::MessageBeforeWrite) => driver.act(Action::Send { to, message }),
-                Some(token) => self.held.entry(token).or_default().push(Held::Message(to, message)),
-                None => driver.act(Action::Send { to, message }),
+            Effect::Send { to, message, after } => match self.pending_write(after) {
+                // Hold the message until the write that it depends on is durable.
+                Some(token) if !bugs::sends_before_write(self.bugs) => {
+                    self.held.entry(token).or_default().push(HeldOutput::Message(to, message));
+                }
+                _ => driver.act(Action::Send { to, message }),
             },
             Effect::Disconnect { peer } => {
                 self.forget_held(peer);
@@ -269,12 +274,13 @@ impl<R: Replica, W> Host<R, W> {
             Effect::CancelTimer(timer) => driver.act(Action::CancelTimer(timer)),
             Effect::Commit(entries) => driver.act(Action::Work(Work::Apply(entries))),
             Effect::Proposed { request, mark } => {
+                // A new proposal at the same index means that the earlier entry was truncated from this log.
                 if let Some((_, displaced)) = self.proposals.insert(mark.index, (mark, request)) {
                     self.answer(displaced, Answer::Refused(Rejection::Lost), driver);
                 }
             }
-            Effect::Reply { request, answer, after } => match self.under_way(after) {
-                Some(token) => self.held.entry(token).or_default().push(Held::Answer(request, answer)),
+            Effect::Reply { request, answer, after } => match self.pending_write(after) {
+                Some(token) => self.held.entry(token).or_default().push(HeldOutput::Answer(request, answer)),
                 None => self.answer(request, Answer::Reply(answer), driver),
             },
             Effect::Controlled { request } => self.answer(request, Answer::Done, driver),
@@ -297,14 +303,14 @@ impl<R: Replica, W> Host<R, W> {
         }
     }
 
-    fn under_way(&self, after: Option<Token>) -> Option<Token> {
+    fn pending_write(&self, after: Option<Token>) -> Option<Token> {
         after.filter(|token| self.pending.contains(token))
     }
 
     /// Drops the messages held for a peer, because their stream is gone.
     fn forget_held(&mut self, peer: NodeId) {
         for held in self.held.values_mut() {
-            held.retain(|held| !matches!(held, Held::Message(to, _) if *to == peer));
+            held.retain(|held| !matches!(held, HeldOutput::Message(to, _) if *to == peer));
         }
     }
 
@@ -319,7 +325,7 @@ impl<R: Replica, W> Host<R, W> {
         self.fx = Effects::after(self.pending.last().copied().unwrap_or_default());
     }
 
-    /// The replica's view after its last step.
+    /// The replica's view after its last event.
     pub fn view(&self) -> View {
         self.view
     }

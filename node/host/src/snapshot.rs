@@ -4,31 +4,31 @@ use contract::{Bytes, Mark, SnapshotChunk};
 
 /// The snapshot that is being received.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Staged {
+pub(crate) struct StagedSnapshot {
     snapshot: Mark,
     bytes: Vec<u8>,
 }
 
-impl Staged {
+impl StagedSnapshot {
     pub(crate) fn add(&mut self, chunk: &SnapshotChunk) {
         if chunk.offset == 0 {
             self.snapshot = chunk.snapshot;
             self.bytes.clear();
         }
-        assert_eq!(chunk.snapshot, self.snapshot, "parts of two snapshots were mixed");
-        assert_eq!(chunk.offset, self.bytes.len() as u64, "a part of a snapshot is missing");
+        assert_eq!(chunk.snapshot, self.snapshot, "chunks of two snapshots were mixed");
+        assert_eq!(chunk.offset, self.bytes.len() as u64, "a snapshot chunk is missing");
         self.bytes.extend_from_slice(&chunk.data);
     }
 
     pub(crate) fn take(&mut self, snapshot: Mark) -> Bytes {
-        assert_eq!(snapshot, self.snapshot, "the staged snapshot is another one");
+        assert_eq!(snapshot, self.snapshot, "the snapshot to install is not the staged one");
         std::mem::take(&mut self.bytes).into()
     }
 }
 
 /// The chunk of a snapshot's `state` that starts at `offset` and has at most `bytes` bytes.
 pub fn part(snapshot: Mark, state: &[u8], offset: u64, bytes: usize) -> SnapshotChunk {
-    let start = usize::try_from(offset).expect("a snapshot fits into memory").min(state.len());
+    let start = usize::try_from(offset).expect("a snapshot offset fits in usize").min(state.len());
     let end = state.len().min(start + bytes);
     SnapshotChunk { snapshot, offset: start as u64, data: state[start..end].into(), last: end == state.len() }
 }
@@ -65,7 +65,8 @@ impl Outgoing {
     /// # Panics
     /// If no snapshot was taken.
     pub fn part(&self, offset: u64, bytes: usize) -> SnapshotChunk {
-        let (snapshot, state) = self.taken.as_ref().expect("one was taken");
+        let (snapshot, state) =
+            self.taken.as_ref().expect("a chunk was requested before any snapshot was taken");
         part(*snapshot, state, offset, bytes)
     }
 }

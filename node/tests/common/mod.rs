@@ -1,4 +1,4 @@
-//! What the tests of servers share.
+//! Options that the server tests share.
 
 use seedbed_node::HostOptions;
 use storage::journal::JournalOptions;

@@ -7,7 +7,7 @@ use contract::{
     Payload, Recovered, Rejection, Replica, RequestId, Role, SnapshotChunk, Token, View,
 };
 
-use super::kept::Kept;
+use super::adapter_state::AdapterState;
 use super::{Message, Out, Protocol, Record, Text, Timer};
 
 /// Adapts a [`Protocol`] to the [`Replica`] trait.
@@ -19,7 +19,7 @@ pub struct Adapted<P: Protocol> {
 
 impl<P: Protocol> PartialEq for Adapted<P> {
     fn eq(&self, other: &Self) -> bool {
-        self.out.kept == other.out.kept && self.protocol == other.protocol
+        self.out.adapter == other.out.adapter && self.protocol == other.protocol
     }
 }
 
@@ -27,7 +27,7 @@ impl<P: Protocol> Eq for Adapted<P> {}
 
 impl<P: Protocol> Hash for Adapted<P> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.protocol, &self.out.kept).hash(state);
+        (&self.protocol, &self.out.adapter).hash(state);
     }
 }
 
@@ -37,13 +37,14 @@ impl<P: Protocol> Adapted<P> {
         &self.protocol.0
     }
 
-    /// Runs one step of the protocol, unless the journal has failed.
-    fn step(&mut self, fx: &mut Effects<Self>, event: impl FnOnce(&mut P, &mut Out<P>)) {
-        if self.out.kept.failed {
+    /// Passes one event to the protocol, unless the journal has failed.
+    fn handle_event(&mut self, fx: &mut Effects<Self>, event: impl FnOnce(&mut P, &mut Out<P>)) {
+        if self.out.adapter.failed {
             return;
         }
         std::mem::swap(&mut self.out.fx, fx);
         event(&mut self.protocol.0, &mut self.out);
+        // Only a leader sends snapshots and serves reads, so cancel both after a step-down.
         if !self.leads() {
             self.out.forget_transfers();
             let reason = Rejection::NotLeader { leader: self.protocol.0.leader() };
@@ -61,15 +62,15 @@ impl<P: Protocol> Adapted<P> {
 
     /// Why a request is not served here.
     fn refusal(&self) -> Option<Rejection> {
-        if self.out.kept.failed {
+        if self.out.adapter.failed {
             return Some(Rejection::Stopped);
         }
         (!self.leads()).then(|| Rejection::NotLeader { leader: self.protocol.0.leader() })
     }
 
     fn compact(&mut self, keep: u64, fx: &mut Effects<Self>) {
-        self.step(fx, |protocol, out| {
-            if let Some(start) = out.compact(out.kept.durable, keep) {
+        self.handle_event(fx, |protocol, out| {
+            if let Some(start) = out.compact(out.adapter.durable, keep) {
                 protocol.on_log_start(start, out);
             }
         });
@@ -95,7 +96,7 @@ impl<P: Protocol> Replica for Adapted<P> {
             Record::State(state) => Some(state),
             Record::Entry(_) | Record::Start { .. } => None,
         });
-        let kept = Kept {
+        let adapter = AdapterState {
             me: cluster.me,
             founders: cluster.founders.clone(),
             keeps: P::keeps(&cluster.options),
@@ -103,20 +104,20 @@ impl<P: Protocol> Replica for Adapted<P> {
             state,
             writing: None,
             committed: Default::default(),
-            told: Index::ZERO,
-            handed: durable.applied.index,
+            reported_commit: Index::ZERO,
+            delivered: durable.applied.index,
             durable: durable.applied,
             readers: Default::default(),
-            confirming: Default::default(),
+            confirmations: Default::default(),
             incoming: None,
             outgoing: Default::default(),
             failed: false,
         };
-        let mut out = Out { kept, fx: std::mem::take(fx) };
+        let mut out = Out { adapter, fx: std::mem::take(fx) };
         if found.was_reset {
-            out.begin_log_behind(durable.applied, true);
+            out.persist_log_start(durable.applied, true);
         }
-        let state = out.kept.state.clone().map_or_else(Default::default, |Text(state)| state);
+        let state = out.adapter.state.clone().map_or_else(Default::default, |Text(state)| state);
         let protocol = Text(P::start(cluster, state, &mut out));
         *fx = std::mem::take(&mut out.fx);
         Self { protocol, out }
@@ -124,16 +125,17 @@ impl<P: Protocol> Replica for Adapted<P> {
 
     fn on_message(&mut self, from: NodeId, message: Self::Message, fx: &mut Effects<Self>) {
         let (epoch, leads) = (self.protocol.0.epoch(), self.leads());
-        self.step(fx, |protocol, out| match message {
+        self.handle_event(fx, |protocol, out| match message {
             Message::Said { message: Text(message), .. } => protocol.on_message(from, message, out),
             Message::Part { epoch: sent, chunk } if sent == epoch && !leads => {
                 out.on_part(from, epoch, chunk)
             }
-            // Of a leader that fell, or of one that this node has not heard of: it will be sent again.
+            // Drop a chunk from another epoch, or one sent to a leader. A current leader will send it again.
             Message::Part { .. } => {}
             Message::Confirm { epoch: asked, round } if asked == epoch => {
                 out.fx.send(from, Message::Confirmed { epoch, round }, None);
             }
+            // Do not confirm another epoch: the sender may have been deposed.
             Message::Confirm { .. } => {}
             Message::Confirmed { epoch, round } => out.on_confirmed(from, (epoch, round)),
             Message::Lacks { snapshot, offset } => out.on_lacks(from, snapshot, offset),
@@ -145,36 +147,36 @@ impl<P: Protocol> Replica for Adapted<P> {
     }
 
     fn on_disconnect(&mut self, peer: NodeId, fx: &mut Effects<Self>) {
-        self.step(fx, |protocol, out| protocol.on_disconnect(peer, out));
+        self.handle_event(fx, |protocol, out| protocol.on_disconnect(peer, out));
     }
 
     fn on_timer(&mut self, timer: Self::Timer, fx: &mut Effects<Self>) {
-        self.step(fx, |protocol, out| match timer {
+        self.handle_event(fx, |protocol, out| match timer {
             Timer::Own(timer) => protocol.on_timer(timer, out),
             Timer::Snapshots => out.repeat_parts(),
         });
     }
 
     fn on_durable(&mut self, token: Token, fx: &mut Effects<Self>) {
-        self.step(fx, |protocol, out| {
+        self.handle_event(fx, |protocol, out| {
             if let Some(start) = out.installed(token) {
                 return protocol.on_log_start(start, out);
             }
-            out.kept.writing.take_if(|writing| *writing <= token);
-            while let Some((_, upto)) = out.kept.committed.pop_front_if(|(write, _)| *write <= token) {
-                out.hand_out(upto);
+            out.adapter.writing.take_if(|writing| *writing <= token);
+            while let Some((_, upto)) = out.adapter.committed.pop_front_if(|(write, _)| *write <= token) {
+                out.deliver(upto);
             }
             out.install_after(token);
         });
     }
 
     fn on_failed(&mut self, _: Token, _: &mut Effects<Self>) {
-        self.out.kept.failed = true;
+        self.out.adapter.failed = true;
     }
 
     fn on_applied(&mut self, _: Index, durable: Mark, fx: &mut Effects<Self>) {
-        self.out.kept.durable = durable;
-        let Kept { log, keeps, .. } = &self.out.kept;
+        self.out.adapter.durable = durable;
+        let AdapterState { log, keeps, .. } = &self.out.adapter;
         if durable.index.0.saturating_sub(log.start().index.0) > *keeps.end() {
             self.compact(*keeps.start(), fx);
         }
@@ -182,14 +184,14 @@ impl<P: Protocol> Replica for Adapted<P> {
 
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         let epoch = self.protocol.0.epoch();
-        self.step(fx, |_, out| out.send_part(to, epoch, chunk));
+        self.handle_event(fx, |_, out| out.send_part(to, epoch, chunk));
     }
 
     fn propose(&mut self, request: RequestId, command: Command, fx: &mut Effects<Self>) {
         if let Some(reason) = self.refusal() {
             return fx.push(Effect::Reject { request, reason });
         }
-        self.step(fx, |protocol, out| {
+        self.handle_event(fx, |protocol, out| {
             let proposed = protocol.propose(Payload::Command(command), out);
             out.fx.push(match proposed {
                 Ok(mark) => Effect::Proposed { request, mark },
@@ -201,19 +203,19 @@ impl<P: Protocol> Replica for Adapted<P> {
     fn read(&mut self, request: RequestId, fx: &mut Effects<Self>) {
         match self.refusal() {
             Some(reason) => fx.push(Effect::Reject { request, reason }),
-            None => self.step(fx, |protocol, out| protocol.read(request, out)),
+            None => self.handle_event(fx, |protocol, out| protocol.read(request, out)),
         }
     }
 
     fn control(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {
-        if self.out.kept.failed {
+        if self.out.adapter.failed {
             return fx.push(Effect::Reject { request, reason: Rejection::Stopped });
         }
         if control == Control::Compact {
             self.compact(0, fx);
             return fx.push(Effect::Controlled { request });
         }
-        self.step(fx, |protocol, out| {
+        self.handle_event(fx, |protocol, out| {
             let done = protocol.control(control, out);
             out.fx.push(match done {
                 Ok(()) => Effect::Controlled { request },
@@ -223,18 +225,18 @@ impl<P: Protocol> Replica for Adapted<P> {
     }
 
     fn view(&self) -> View {
-        let (protocol, Kept { log, handed, .. }) = (&self.protocol.0, &self.out.kept);
+        let (protocol, AdapterState { log, delivered, .. }) = (&self.protocol.0, &self.out.adapter);
         View {
             role: protocol.role(),
             epoch: protocol.epoch(),
             leader: protocol.leader(),
             last: log.last(),
-            commit: *handed,
+            commit: *delivered,
             broken: protocol.broken(),
         }
     }
 
     fn membership(&self) -> &Membership {
-        &self.out.kept.founders
+        &self.out.adapter.founders
     }
 }

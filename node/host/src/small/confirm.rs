@@ -1,7 +1,7 @@
 //! Reads without a write (Raft, dissertation §6.4): a quorum confirms that it is still in the leader's epoch.
 //!
-//! No later leader can have been elected before such a read arrived, since one of that quorum would have voted for it. An answer
-//! counts for all earlier reads too, so the next read makes up for a lost message.
+//! No later leader can have been elected before such a read arrived, since one of that quorum would have voted for it.
+//! An answer counts for all earlier reads too, so the next read makes up for a lost message.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,7 +13,7 @@ use super::{Message, Out, Protocol};
 type Round = (Epoch, u64);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Confirming {
+pub(super) struct ReadConfirmations {
     reads: u64,
     /// In order of arrival, with the index at which each may be served.
     waiting: VecDeque<(Round, RequestId, Index)>,
@@ -24,34 +24,35 @@ pub(super) struct Confirming {
 impl<P: Protocol> Out<P> {
     /// The index at which the leader of `epoch` may serve a read that arrives now.
     pub fn read_index(&self, epoch: Epoch) -> Index {
-        // A new leader does not know how far its predecessor came: no further than its own log is now.
-        let committed = self.log().mark_at(self.kept.told).filter(|mark| mark.epoch == epoch);
+        // Until a new leader commits in its own epoch, its commit index may be stale. Its last index is a safe bound.
+        let committed = self.log().mark_at(self.adapter.reported_commit).filter(|mark| mark.epoch == epoch);
         committed.unwrap_or(self.log().last()).index
     }
 
-    /// Serves a read once a quorum has confirmed that it is still in `epoch`, or refuses it if this node stops leading first.
+    /// Serves a read once a quorum has confirmed that it is still in `epoch`, or refuses it if this node stops leading
+    /// first.
     ///
     /// This is correct if a quorum enters an epoch before any node leads it, and a restart ends a leader's epoch.
     pub fn confirm_read(&mut self, request: RequestId, epoch: Epoch) {
-        let (me, index) = (self.kept.me, self.read_index(epoch));
-        self.kept.confirming.reads += 1;
-        let round = self.kept.confirming.reads;
-        self.kept.confirming.waiting.push_back(((epoch, round), request, index));
-        for peer in self.kept.founders.voters.iter().filter(|voter| **voter != me) {
+        let (me, index) = (self.adapter.me, self.read_index(epoch));
+        self.adapter.confirmations.reads += 1;
+        let round = self.adapter.confirmations.reads;
+        self.adapter.confirmations.waiting.push_back(((epoch, round), request, index));
+        for peer in self.adapter.founders.voters.iter().filter(|voter| **voter != me) {
             self.fx.send(*peer, Message::Confirm { epoch, round }, None);
         }
         self.on_confirmed(me, (epoch, round));
     }
 
     pub(super) fn on_confirmed(&mut self, from: NodeId, round: Round) {
-        let latest = self.kept.confirming.confirmed.entry(from).or_default();
+        let latest = self.adapter.confirmations.confirmed.entry(from).or_default();
         *latest = round.max(*latest);
         loop {
-            let Confirming { waiting, confirmed, .. } = &mut self.kept.confirming;
+            let ReadConfirmations { waiting, confirmed, .. } = &mut self.adapter.confirmations;
             let has_quorum = |(epoch, read): Round| {
                 let follows =
-                    |node| confirmed.get(&node).is_some_and(|told| told.0 == epoch && told.1 >= read);
-                self.kept.founders.is_quorum(follows)
+                    |node| confirmed.get(&node).is_some_and(|latest| latest.0 == epoch && latest.1 >= read);
+                self.adapter.founders.is_quorum(follows)
             };
             let Some((_, request, index)) = waiting.pop_front_if(|(round, ..)| has_quorum(*round)) else {
                 return;
@@ -62,7 +63,7 @@ impl<P: Protocol> Out<P> {
 
     /// Refuses all unconfirmed reads, because this node no longer leads.
     pub(super) fn refuse_unconfirmed(&mut self, reason: Rejection) {
-        while let Some((_, request, _)) = self.kept.confirming.waiting.pop_front() {
+        while let Some((_, request, _)) = self.adapter.confirmations.waiting.pop_front() {
             self.refuse(request, reason);
         }
     }

@@ -19,8 +19,8 @@
 //! or requests that must wait before they enter the log.
 
 mod adapted;
+mod adapter_state;
 mod confirm;
-mod kept;
 mod message;
 mod out;
 mod record;
@@ -85,7 +85,7 @@ pub trait Protocol: Clone + Debug + Send + Sync + Sized + 'static {
     fn leader(&self) -> Option<NodeId> {
         None
     }
-    /// A law of the protocol that another member's message was seen to break.
+    /// An invariant of the protocol that another member's message broke.
     fn broken(&self) -> Option<&'static str> {
         None
     }
@@ -93,7 +93,7 @@ pub trait Protocol: Clone + Debug + Send + Sync + Sized + 'static {
     /// through the log, which is correct for any protocol but costs a write. [`Out::confirm_read`] needs no write.
     fn read(&mut self, request: RequestId, out: &mut Out<Self>) {
         match self.propose(Payload::Noop, out) {
-            Ok(place) => out.serve_read_behind(request, place),
+            Ok(mark) => out.serve_read_behind(request, mark),
             Err(reason) => out.refuse(request, reason),
         }
     }

@@ -8,40 +8,40 @@ use contract::{
     Effect, Effects, Entry, Epoch, Index, Log, Mark, NodeId, Payload, Rejection, RequestId, Token,
 };
 
-use super::kept::Kept;
+use super::adapter_state::AdapterState;
 use super::{Adapted, Message, Protocol, Record, Text, Timer};
 
 /// A protocol's handle for issuing actions and reading its log.
 #[derive(Clone)]
 pub struct Out<P: Protocol> {
-    pub(super) kept: Kept<Text<P::State>>,
+    pub(super) adapter: AdapterState<Text<P::State>>,
     /// Empty between two events.
     pub(super) fx: Effects<Adapted<P>>,
 }
 
 impl<P: Protocol> Debug for Out<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.kept.fmt(f)
+        self.adapter.fmt(f)
     }
 }
 
 impl<P: Protocol> Out<P> {
     /// The log, including every entry appended so far.
     pub fn log(&self) -> &Log {
-        &self.kept.log
+        &self.adapter.log
     }
 
     /// The highest index that the service has received or is about to receive.
     pub fn committed(&self) -> Index {
-        self.kept.handed
+        self.adapter.delivered
     }
 
     /// Saves the persistent state, replacing the previous one. An unchanged state is not written again.
     pub fn save(&mut self, state: P::State) {
         let state = Some(Text(state));
-        if self.kept.state != state {
-            self.kept.state = state;
-            self.write(self.kept.state.clone().map(Record::State).into_iter().collect());
+        if self.adapter.state != state {
+            self.adapter.state = state;
+            self.write(self.adapter.state.clone().map(Record::State).into_iter().collect());
         }
     }
 
@@ -51,13 +51,17 @@ impl<P: Protocol> Out<P> {
     /// # Panics
     /// If an entry would replace a committed one or leave a gap.
     pub fn append(&mut self, entries: impl IntoIterator<Item = Entry>) {
-        let (mut records, log) = (Vec::new(), &mut self.kept.log);
+        let (mut records, log) = (Vec::new(), &mut self.adapter.log);
         for entry in entries {
-            // Written again, an entry would take those behind it from the journal until they are written again too.
+            // Skip an entry that the log holds: on recovery, a second record of it would truncate all later entries.
             if entry.mark.index <= log.start().index || log.holds(entry.mark) {
                 continue;
             }
-            assert!(entry.mark.index > self.kept.told, "{} replaces what is committed", entry.mark);
+            assert!(
+                entry.mark.index > self.adapter.reported_commit,
+                "entry {} would replace a committed entry",
+                entry.mark
+            );
             log.put(entry.clone());
             records.push(Record::Entry(entry));
         }
@@ -78,20 +82,21 @@ impl<P: Protocol> Out<P> {
     /// # Panics
     /// If the log does not reach that far.
     pub fn commit(&mut self, upto: Index) {
-        assert!(upto <= self.log().last().index, "what is committed stands in the log: {upto} does not");
-        if upto <= self.kept.told {
+        assert!(upto <= self.log().last().index, "cannot commit {upto}: it is past the end of the log");
+        if upto <= self.adapter.reported_commit {
             return;
         }
-        self.kept.told = upto;
-        match self.kept.writing {
-            Some(token) => self.kept.committed.push_back((token, upto)),
-            None => self.hand_out(upto),
+        self.adapter.reported_commit = upto;
+        match self.adapter.writing {
+            // The leader may have counted its own copy, so the commit waits until that write is durable.
+            Some(token) => self.adapter.committed.push_back((token, upto)),
+            None => self.deliver(upto),
         }
     }
 
     /// Sends a message once all earlier saves and appends are durable.
     pub fn send(&mut self, to: NodeId, message: P::Message) {
-        self.send_after(self.kept.writing, to, message);
+        self.send_after(self.adapter.writing, to, message);
     }
 
     /// Sends a message without waiting for writes. Use it only for messages that promise nothing. For example, a Raft
@@ -126,10 +131,10 @@ impl<P: Protocol> Out<P> {
         self.fx.push(Effect::ReadAt { request, index: at });
     }
 
-    /// Serves a read once the entry at `place` is committed. Refuses it if that entry is replaced or this node stops
+    /// Serves a read once the entry at `mark` is committed. Refuses it if that entry is replaced or this node stops
     /// leading.
-    pub fn serve_read_behind(&mut self, request: RequestId, place: Mark) {
-        if let Some((_, displaced)) = self.kept.readers.insert(place.index, (place, request)) {
+    pub fn serve_read_behind(&mut self, request: RequestId, mark: Mark) {
+        if let Some((_, displaced)) = self.adapter.readers.insert(mark.index, (mark, request)) {
             self.refuse(displaced, Rejection::NotLeader { leader: None });
         }
     }
@@ -141,25 +146,25 @@ impl<P: Protocol> Out<P> {
 
     /// Removes and returns the next read that waits for an entry at or below `upto`.
     pub(super) fn next_reader(&mut self, upto: Index) -> Option<(Mark, RequestId)> {
-        let first = self.kept.readers.first_entry().filter(|reader| *reader.key() <= upto)?;
+        let first = self.adapter.readers.first_entry().filter(|reader| *reader.key() <= upto)?;
         Some(first.remove())
     }
 
     pub(super) fn write(&mut self, records: Vec<Record<Text<P::State>>>) {
-        self.kept.writing = Some(self.fx.persist(records));
+        self.adapter.writing = Some(self.fx.persist(records));
     }
 
     /// Passes committed entries to the service.
-    pub(super) fn hand_out(&mut self, upto: Index) {
-        if upto <= self.kept.handed {
+    pub(super) fn deliver(&mut self, upto: Index) {
+        if upto <= self.adapter.delivered {
             return;
         }
-        let behind = self.kept.log.entries_behind(self.kept.handed);
-        let entries = behind[..(upto.0 - self.kept.handed.0) as usize].to_vec();
-        self.kept.handed = upto;
-        while let Some((place, request)) = self.next_reader(upto) {
-            match self.log().holds(place) {
-                true => self.serve_read(request, place.index),
+        let undelivered = self.adapter.log.entries_behind(self.adapter.delivered);
+        let entries = undelivered[..(upto.0 - self.adapter.delivered.0) as usize].to_vec();
+        self.adapter.delivered = upto;
+        while let Some((mark, request)) = self.next_reader(upto) {
+            match self.log().holds(mark) {
+                true => self.serve_read(request, mark.index),
                 false => self.refuse(request, Rejection::NotLeader { leader: None }),
             }
         }
@@ -168,9 +173,9 @@ impl<P: Protocol> Out<P> {
 
     /// Persists the log's new start and lets the journal purge earlier records. The persistent state is written first,
     /// so that a torn write cannot keep the start without the state.
-    pub(super) fn begin_log_behind(&mut self, mark: Mark, clears: bool) {
-        self.kept.log.begin_behind(mark);
-        let state = self.kept.state.clone().map(Record::State);
+    pub(super) fn persist_log_start(&mut self, mark: Mark, clears: bool) {
+        self.adapter.log.begin_behind(mark);
+        let state = self.adapter.state.clone().map(Record::State);
         self.write(state.into_iter().chain([Record::Start { mark, clears }]).collect());
         self.fx.push(Effect::Purge { below: mark.index.next() });
     }

@@ -13,24 +13,25 @@ use contract::{Effect, Epoch, Index, Mark, NodeId, SnapshotChunk, Token};
 use super::{Message, Out, Protocol, Timer};
 
 /// The interval between checks for chunks to resend.
-const LOOKS: RangeInclusive<Duration> = Duration::from_millis(200)..=Duration::from_millis(300);
+const RESEND_CHECK_INTERVAL: RangeInclusive<Duration> =
+    Duration::from_millis(200)..=Duration::from_millis(300);
 /// A transfer is abandoned after this many checks without progress from the peer.
-const PATIENCE: u8 = 10;
+const MAX_SILENT_CHECKS: u8 = 10;
 
 /// The snapshot that is being received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Incoming {
+pub(super) struct IncomingSnapshot {
     from: NodeId,
     /// The sender's epoch. Another leader may encode the same state differently.
     epoch: Epoch,
     snapshot: Mark,
     /// The first byte that is not staged.
     next: u64,
-    stage: Stage,
+    phase: InstallPhase,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Stage {
+enum InstallPhase {
     Receiving,
     /// All chunks are staged. Earlier writes must be durable first, so that a restarted node knows the epochs in its
     /// log.
@@ -41,7 +42,7 @@ enum Stage {
 
 /// The snapshots that are being sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Outgoing {
+pub(super) struct OutgoingTransfers {
     transfers: BTreeMap<NodeId, Transfer>,
     /// The timer is armed.
     watched: bool,
@@ -67,37 +68,38 @@ impl<P: Protocol> Out<P> {
     /// abandoned if the peer is silent for a few seconds: call this again when the peer responds.
     pub fn send_snapshot(&mut self, to: NodeId) {
         let start = self.log().start().index;
-        let goes_on = |transfer: &Transfer| transfer.snapshot.is_none_or(|snapshot| snapshot.index >= start);
-        if !self.kept.outgoing.transfers.get(&to).is_some_and(goes_on) {
+        let continues =
+            |transfer: &Transfer| transfer.snapshot.is_none_or(|snapshot| snapshot.index >= start);
+        if !self.adapter.outgoing.transfers.get(&to).is_some_and(continues) {
             self.begin_transfer(to);
         }
     }
 
     fn begin_transfer(&mut self, to: NodeId) {
-        self.kept.outgoing.transfers.insert(to, Transfer::default());
+        self.adapter.outgoing.transfers.insert(to, Transfer::default());
         self.fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         self.watch_transfers();
     }
 
     fn watch_transfers(&mut self) {
-        if !self.kept.outgoing.watched && !self.kept.outgoing.transfers.is_empty() {
-            self.kept.outgoing.watched = true;
-            self.fx.push(Effect::SetTimer { timer: Timer::Snapshots, within: LOOKS });
+        if !self.adapter.outgoing.watched && !self.adapter.outgoing.transfers.is_empty() {
+            self.adapter.outgoing.watched = true;
+            self.fx.push(Effect::SetTimer { timer: Timer::Snapshots, within: RESEND_CHECK_INTERVAL });
         }
     }
 
     /// Abandons all transfers, because this node no longer leads.
     pub(super) fn forget_transfers(&mut self) {
-        self.kept.outgoing.transfers.clear();
+        self.adapter.outgoing.transfers.clear();
     }
 
     /// Resends chunks that may have been lost.
     pub(super) fn repeat_parts(&mut self) {
-        self.kept.outgoing.watched = false;
-        self.kept.outgoing.transfers.retain(|_, transfer| transfer.silence < PATIENCE);
-        for (to, transfer) in &mut self.kept.outgoing.transfers {
+        self.adapter.outgoing.watched = false;
+        self.adapter.outgoing.transfers.retain(|_, transfer| transfer.silence < MAX_SILENT_CHECKS);
+        for (to, transfer) in &mut self.adapter.outgoing.transfers {
             transfer.silence += 1;
-            // The first look after news is early.
+            // Skip the first check after progress: the chunk may still be in flight.
             if transfer.silence > 1 {
                 let Transfer { snapshot, offset, .. } = *transfer;
                 self.fx.push(Effect::ReadChunk { to: *to, snapshot, offset });
@@ -108,16 +110,16 @@ impl<P: Protocol> Out<P> {
 
     /// Sends a chunk that the host has read.
     pub(super) fn send_part(&mut self, to: NodeId, epoch: Epoch, chunk: SnapshotChunk) {
-        // By now the snapshot may have arrived, or this node leads no more.
-        let Some(transfer) = self.kept.outgoing.transfers.get_mut(&to) else { return };
-        if chunk.snapshot.index < self.kept.log.start().index {
-            // What should follow it has left the log since it was taken.
+        // While the host read the chunk, the transfer may have finished or this node may have stepped down.
+        let Some(transfer) = self.adapter.outgoing.transfers.get_mut(&to) else { return };
+        if chunk.snapshot.index < self.adapter.log.start().index {
+            // The entries after this snapshot have been compacted, so start again with a newer one.
             return self.begin_transfer(to);
         }
         if chunk.offset == 0 && transfer.snapshot.is_none_or(|held| held < chunk.snapshot) {
             (transfer.snapshot, transfer.offset) = (Some(chunk.snapshot), 0);
         }
-        // Meanwhile the peer may have asked for another part.
+        // Send the chunk only if the peer still needs it: it may have asked for another offset since.
         if (transfer.snapshot, transfer.offset) == (Some(chunk.snapshot), chunk.offset) {
             self.fx.send(to, Message::Part { epoch, chunk }, None);
         }
@@ -125,8 +127,8 @@ impl<P: Protocol> Out<P> {
 
     /// A peer reports the first byte of a snapshot that it lacks.
     pub(super) fn on_lacks(&mut self, from: NodeId, snapshot: Mark, offset: u64) {
-        let Some(transfer) = self.kept.outgoing.transfers.get_mut(&from) else { return };
-        // What is asked for twice was sent; if it was lost, it is sent again after a while.
+        let Some(transfer) = self.adapter.outgoing.transfers.get_mut(&from) else { return };
+        // Ignore a repeated request for the same offset. If that chunk was lost, the timer resends it.
         if transfer.snapshot == Some(snapshot) && transfer.offset != offset {
             (transfer.offset, transfer.silence) = (offset, 0);
             self.fx.push(Effect::ReadChunk { to: from, snapshot: Some(snapshot), offset });
@@ -136,8 +138,8 @@ impl<P: Protocol> Out<P> {
     /// A peer has everything that a snapshot includes.
     pub(super) fn on_has(&mut self, from: NodeId, snapshot: Mark) {
         let has = |transfer: &Transfer| transfer.snapshot.is_some_and(|held| held <= snapshot);
-        if self.kept.outgoing.transfers.get(&from).is_some_and(has) {
-            self.kept.outgoing.transfers.remove(&from);
+        if self.adapter.outgoing.transfers.get(&from).is_some_and(has) {
+            self.adapter.outgoing.transfers.remove(&from);
         }
     }
 }
@@ -146,7 +148,7 @@ impl<P: Protocol> Out<P> {
 impl<P: Protocol> Out<P> {
     /// Whether all chunks have arrived.
     pub(super) fn is_installing(&self) -> bool {
-        self.kept.incoming.as_ref().is_some_and(|incoming| incoming.stage != Stage::Receiving)
+        self.adapter.incoming.as_ref().is_some_and(|incoming| incoming.phase != InstallPhase::Receiving)
     }
 
     /// A chunk arrived from the leader of this epoch.
@@ -155,60 +157,63 @@ impl<P: Protocol> Out<P> {
         if self.is_installing() {
             return;
         }
-        if snapshot.index <= self.kept.handed {
+        if snapshot.index <= self.adapter.delivered {
             return self.fx.send(from, Message::Has { snapshot }, None);
         }
-        if self.kept.incoming.as_ref().is_some_and(|held| held.epoch == epoch && held.snapshot > snapshot) {
-            // A late part of what the leader itself has given up.
+        if self.adapter.incoming.as_ref().is_some_and(|held| held.epoch == epoch && held.snapshot > snapshot)
+        {
+            // Ignore a late chunk of a snapshot that the leader has replaced with a newer one.
             return;
         }
-        let is_this = |held: &Incoming| (held.from, held.epoch, held.snapshot) == (from, epoch, snapshot);
-        let known = self.kept.incoming.take().filter(is_this);
-        let fresh = Incoming { from, epoch, snapshot, next: 0, stage: Stage::Receiving };
-        let incoming = self.kept.incoming.insert(known.unwrap_or(fresh));
+        let is_this =
+            |held: &IncomingSnapshot| (held.from, held.epoch, held.snapshot) == (from, epoch, snapshot);
+        let known = self.adapter.incoming.take().filter(is_this);
+        let fresh = IncomingSnapshot { from, epoch, snapshot, next: 0, phase: InstallPhase::Receiving };
+        let incoming = self.adapter.incoming.insert(known.unwrap_or(fresh));
         let is_next = offset == incoming.next;
         if is_next {
             incoming.next += chunk.data.len() as u64;
             self.fx.push(Effect::Stage(chunk));
         }
-        match self.kept.writing {
+        match self.adapter.writing {
             _ if !(is_next && last) => {
                 self.fx.send(from, Message::Lacks { snapshot, offset: incoming.next }, None);
             }
-            Some(token) => incoming.stage = Stage::Waiting(token),
+            Some(token) => incoming.phase = InstallPhase::Waiting(token),
             None => self.install(),
         }
     }
 
     /// A write is durable: an installation may have waited for it.
     pub(super) fn install_after(&mut self, token: Token) {
-        let waits = |incoming: &Incoming| matches!(incoming.stage, Stage::Waiting(write) if write <= token);
-        if self.kept.incoming.as_ref().is_some_and(waits) {
+        let waits = |phase| matches!(phase, InstallPhase::Waiting(write) if write <= token);
+        if self.adapter.incoming.as_ref().is_some_and(|incoming| waits(incoming.phase)) {
             self.install();
         }
     }
 
     fn install(&mut self) {
-        let incoming = self.kept.incoming.as_mut().expect("all its parts are there");
-        let Incoming { from, snapshot, .. } = *incoming;
-        if snapshot.index <= self.kept.handed {
-            // The log was quicker.
-            self.kept.incoming = None;
+        let incoming = self.adapter.incoming.as_mut().expect("install called without an incoming snapshot");
+        let IncomingSnapshot { from, snapshot, .. } = *incoming;
+        if snapshot.index <= self.adapter.delivered {
+            // Commits from the log have overtaken the snapshot, so it is not needed.
+            self.adapter.incoming = None;
             return self.fx.send(from, Message::Has { snapshot }, None);
         }
         let token = self.fx.token();
-        incoming.stage = Stage::Installing(token);
-        self.kept.handed = snapshot.index;
+        incoming.phase = InstallPhase::Installing(token);
+        self.adapter.delivered = snapshot.index;
         self.fx.push(Effect::Install { token, snapshot });
     }
 
     /// Completes the installation that `token` identifies, if any. The service's state was durably replaced, so the log
     /// now begins after the snapshot.
     pub(super) fn installed(&mut self, token: Token) -> Option<Mark> {
-        let incoming = self.kept.incoming.take_if(|incoming| incoming.stage == Stage::Installing(token))?;
+        let incoming =
+            self.adapter.incoming.take_if(|incoming| incoming.phase == InstallPhase::Installing(token))?;
         let snapshot = incoming.snapshot;
-        self.kept.told = self.kept.told.max(snapshot.index);
-        self.begin_log_behind(snapshot, !self.kept.log.holds(snapshot));
+        self.adapter.reported_commit = self.adapter.reported_commit.max(snapshot.index);
+        self.persist_log_start(snapshot, !self.adapter.log.holds(snapshot));
         self.fx.send(incoming.from, Message::Has { snapshot }, None);
         Some(snapshot)
     }
@@ -217,13 +222,13 @@ impl<P: Protocol> Out<P> {
 impl<P: Protocol> Out<P> {
     /// Drops durably applied entries from the log, except the last `keep`. Returns the new start mark.
     pub(super) fn compact(&mut self, durable: Mark, keep: u64) -> Option<Mark> {
-        let (log, told) = (&self.kept.log, self.kept.told);
+        let (log, reported_commit) = (&self.adapter.log, self.adapter.reported_commit);
         let cut = log.mark_at(Index(durable.index.0.saturating_sub(keep)))?;
-        // A protocol that started again may have to find out how far its log is committed.
-        if cut.index <= log.start().index || cut.index > told || self.is_installing() {
+        // Do not compact past the protocol's own commit index: after a restart, that index can lag behind the service.
+        if cut.index <= log.start().index || cut.index > reported_commit || self.is_installing() {
             return None;
         }
-        self.begin_log_behind(cut, false);
+        self.persist_log_start(cut, false);
         Some(cut)
     }
 }

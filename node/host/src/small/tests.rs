@@ -1,4 +1,4 @@
-//! What surrounds a small protocol: snapshots over a network that loses, repeats and reorders, and what waits for what.
+//! Tests of the adapter: snapshots over an unreliable network, and the order of writes, messages, commits and reads.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
@@ -12,13 +12,14 @@ use contract::{
 use super::{Adapted, Message, Out, Protocol, Record, Text, Timer};
 use crate::{Action, Host, Outgoing, Work, Write};
 
-/// A primary that asks nobody, and sends snapshots to the one backup while that lacks what has left the log.
+/// A fixed primary that commits without a quorum. It sends snapshots to its one backup while that lacks compacted
+/// entries.
 #[derive(Clone, Debug)]
-struct Primary {
+struct FixedPrimary {
     leads: bool,
-    /// Up to where the backup holds the log.
+    /// The last index that the backup is known to hold.
     arrived: Index,
-    /// Where it was told that its log begins.
+    /// The log start that the adapter last reported.
     start: Mark,
 }
 
@@ -26,7 +27,7 @@ const PRIMARY: NodeId = NodeId(1);
 const BACKUP: NodeId = NodeId(2);
 const EPOCH: Epoch = Epoch(1);
 
-impl Protocol for Primary {
+impl Protocol for FixedPrimary {
     const NAME: &'static str = "primary";
     type Options = ();
     type Message = Vec<Entry>;
@@ -79,7 +80,7 @@ impl Protocol for Primary {
     }
 }
 
-type Small = Adapted<Primary>;
+type AdaptedPrimary = Adapted<FixedPrimary>;
 
 fn command(byte: u8) -> Command {
     Command { proposed_at: Time::ZERO, data: Bytes::from(vec![byte]) }
@@ -90,17 +91,18 @@ fn entry(index: u64, epoch: u64) -> Entry {
     Entry { mark, payload: Payload::Command(command(index as u8)) }
 }
 
-fn started(me: NodeId, records: Vec<Record<Text<u8>>>) -> (Small, Effects<Small>) {
+fn started(me: NodeId, records: Vec<Record<Text<u8>>>) -> (AdaptedPrimary, Effects<AdaptedPrimary>) {
     let mut fx = Effects::default();
-    let replica = Small::start(&Cluster::new(me, 2, ()), Recovered { records, applied: Mark::ZERO }, &mut fx);
+    let replica =
+        AdaptedPrimary::start(&Cluster::new(me, 2, ()), Recovered { records, applied: Mark::ZERO }, &mut fx);
     fx.clear();
     (replica, fx)
 }
 
-/// Numbers that look random, the same for the same seed (Vigna's SplitMix64).
-struct Draws(u64);
+/// A seeded random number generator (Vigna's SplitMix64).
+struct SplitMix64(u64);
 
-impl Draws {
+impl SplitMix64 {
     fn below(&mut self, end: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -109,14 +111,14 @@ impl Draws {
     }
 }
 
-/// A server whose service keeps all commands, one behind the other.
+/// A server whose service concatenates all commands.
 struct Server {
     me: NodeId,
-    host: Host<Small, ()>,
+    host: Host<AdaptedPrimary, ()>,
     journal: Vec<Record<Text<u8>>>,
     state: Vec<u8>,
     timers: BTreeSet<Timer<()>>,
-    todo: VecDeque<Action<Small, ()>>,
+    todo: VecDeque<Action<AdaptedPrimary, ()>>,
     outgoing: Outgoing,
     sent: Vec<(NodeId, Message<Text<Vec<Entry>>>)>,
 }
@@ -127,13 +129,16 @@ impl Server {
         let host = Host::recover(&Cluster::new(me, 2, ()), found);
         let (timers, todo, outgoing, sent) = Default::default();
         let mut server = Self { me, host, journal, state, timers, todo, outgoing, sent };
-        server.tell(|host, actions| host.start(actions));
+        server.with_host(|host, actions| host.start(actions));
         server
     }
 
-    fn tell(&mut self, news: impl FnOnce(&mut Host<Small, ()>, &mut Vec<Action<Small, ()>>)) {
+    fn with_host(
+        &mut self,
+        event: impl FnOnce(&mut Host<AdaptedPrimary, ()>, &mut Vec<Action<AdaptedPrimary, ()>>),
+    ) {
         let mut actions = Vec::new();
-        news(&mut self.host, &mut actions);
+        event(&mut self.host, &mut actions);
         for action in actions {
             match action {
                 Action::Send { to, message } => self.sent.push((to, message)),
@@ -144,18 +149,18 @@ impl Server {
         }
     }
 
-    /// The journal or the service does what it was asked for first.
+    /// Runs the oldest queued job of the journal or the service.
     fn work(&mut self) {
         match self.todo.pop_front() {
             Some(Action::Write(Write::Records { token, records })) => {
                 self.journal.extend(records);
-                self.tell(|host, actions| host.durable(token, actions));
+                self.with_host(|host, actions| host.durable(token, actions));
             }
             Some(Action::Work(Work::Apply(entries))) => {
                 for entry in entries {
                     self.host.check_turn(&entry);
                     self.state.extend(entry.command().into_iter().flat_map(|command| command.data.to_vec()));
-                    self.tell(|host, actions| {
+                    self.with_host(|host, actions| {
                         assert!(
                             host.applied(entry.mark, Ok(()), actions)
                                 .is_none_or(|(.., answer)| answer.is_ok())
@@ -163,7 +168,7 @@ impl Server {
                     });
                 }
                 let (applied, _) = self.host.marks();
-                self.tell(|host, actions| host.flushed(applied, actions));
+                self.with_host(|host, actions| host.flushed(applied, actions));
             }
             Some(Action::Work(Work::ReadChunk { to, snapshot, offset })) => {
                 let (applied, _) = self.host.marks();
@@ -172,11 +177,11 @@ impl Server {
                     self.outgoing.take(applied, self.state.as_slice().into());
                 }
                 let chunk = self.outgoing.part(offset, 3);
-                self.tell(|host, actions| host.chunk_read(to, chunk, actions));
+                self.with_host(|host, actions| host.chunk_read(to, chunk, actions));
             }
             Some(Action::Work(Work::Install { token, snapshot, state })) => {
                 self.state = state.to_vec();
-                self.tell(|host, actions| {
+                self.with_host(|host, actions| {
                     host.replaced(snapshot, actions);
                     host.durable(token, actions);
                     host.tell_applied(actions);
@@ -192,7 +197,7 @@ impl Server {
             Self::on(self.me, std::mem::take(&mut self.journal), std::mem::take(&mut self.state), durable);
     }
 
-    fn protocol(&self) -> &Primary {
+    fn protocol(&self) -> &FixedPrimary {
         self.host.replica().protocol()
     }
 
@@ -201,40 +206,41 @@ impl Server {
     }
 }
 
-/// Sends snapshots to a backup that lags, while the log goes on. Returns how many parts were sent.
+/// Sends snapshots to a lagging backup while the log grows. Returns how many chunks were sent.
 fn transfer(seed: u64) -> usize {
-    let mut draws = Draws(seed);
+    let mut random = SplitMix64(seed);
     let mut servers = [PRIMARY, BACKUP].map(|me| Server::on(me, Vec::new(), Vec::new(), Mark::ZERO));
     let mut network: Vec<(NodeId, NodeId, Message<_>)> = Vec::new();
     let (mut proposed, mut parts) = (0, 0);
     for _ in 0..20_000 {
-        let who = draws.below(2);
-        match draws.below(100) {
-            0..40 => servers[who].work(),
+        let slot = random.below(2);
+        match random.below(100) {
+            0..40 => servers[slot].work(),
             // Each message may be lost, may come twice, and may overtake others.
             40..90 if !network.is_empty() => {
-                let place = draws.below(network.len());
-                let (from, to, message) = match draws.below(10) {
+                let place = random.below(network.len());
+                let (from, to, message) = match random.below(10) {
                     0..2 => network[place].clone(),
                     _ => network.swap_remove(place),
                 };
-                if draws.below(10) >= 3 {
-                    servers[to.slot()].tell(|host, actions| host.message(from, message, actions));
+                if random.below(10) >= 3 {
+                    servers[to.slot()].with_host(|host, actions| host.message(from, message, actions));
                 }
             }
             90..98 => {
-                let timers = &mut servers[who].timers;
-                let due = timers.iter().nth(draws.below(timers.len().max(1))).copied();
+                let timers = &mut servers[slot].timers;
+                let due = timers.iter().nth(random.below(timers.len().max(1))).copied();
                 if let Some(timer) = due.and_then(|timer| timers.take(&timer)) {
-                    servers[who].tell(|host, actions| host.timer(timer, actions));
+                    servers[slot].with_host(|host, actions| host.timer(timer, actions));
                 }
             }
             98 if proposed < 60 => {
                 proposed += 1;
                 let request = RequestId(proposed);
-                servers[0].tell(|host, actions| host.propose(request, (), command(proposed as u8), actions));
+                servers[0]
+                    .with_host(|host, actions| host.propose(request, (), command(proposed as u8), actions));
             }
-            99 if draws.below(20) == 0 => servers[1].restart(),
+            99 if random.below(20) == 0 => servers[1].restart(),
             _ => {}
         }
         for server in &mut servers {
@@ -244,10 +250,16 @@ fn transfer(seed: u64) -> usize {
             network.extend(server.sent.drain(..).map(|(to, message)| (from, to, message)));
         }
         let [primary, backup] = &servers;
-        assert!(primary.state.starts_with(&backup.state), "seed {seed}");
+        assert!(
+            primary.state.starts_with(&backup.state),
+            "seed {seed}: the backup's state is not a prefix of the primary's"
+        );
         let start = primary.log().start().index;
         if proposed == 60 && primary.state.len() == 60 && primary.protocol().arrived >= start {
-            assert!(backup.state.len() as u64 >= start.0, "seed {seed}: it has not arrived");
+            assert!(
+                backup.state.len() as u64 >= start.0,
+                "seed {seed}: the snapshot was acknowledged but not installed"
+            );
             assert_eq!(backup.log().start(), backup.protocol().start);
             return parts;
         }
@@ -256,23 +268,23 @@ fn transfer(seed: u64) -> usize {
 }
 
 #[test]
-fn snapshots_arrive_over_a_network_that_loses_repeats_and_reorders() {
+fn snapshots_survive_loss_duplication_and_reordering() {
     for seed in 0..200 {
         let parts = transfer(seed);
-        // Twenty parts are the whole state.
+        // The whole state is 60 bytes in chunks of 3, so at least 20 chunks are sent.
         assert!((20..2000).contains(&parts), "seed {seed}: {parts} parts");
     }
 }
 
-fn sends(fx: &Effects<Small>) -> Vec<Option<Token>> {
-    let after = |effect: &Effect<Small>| match effect {
+fn sends(fx: &Effects<AdaptedPrimary>) -> Vec<Option<Token>> {
+    let after = |effect: &Effect<AdaptedPrimary>| match effect {
         Effect::Send { after, .. } => Some(*after),
         _ => None,
     };
     fx.list().iter().filter_map(after).collect()
 }
 
-fn written(fx: &Effects<Small>) -> Vec<u64> {
+fn written(fx: &Effects<AdaptedPrimary>) -> Vec<u64> {
     let records = fx.list().iter().filter_map(|effect| match effect {
         Effect::Persist { records, .. } => Some(records),
         _ => None,
@@ -285,7 +297,7 @@ fn said(entries: Vec<Entry>) -> Message<Text<Vec<Entry>>> {
 }
 
 #[test]
-fn a_message_waits_for_what_was_written_before() {
+fn message_waits_for_earlier_writes() {
     let (mut backup, mut fx) = started(BACKUP, Vec::new());
     backup.on_message(PRIMARY, said(vec![entry(1, 1)]), &mut fx);
     assert_eq!(sends(&fx), [Some(Token(1))]);
@@ -296,9 +308,9 @@ fn a_message_waits_for_what_was_written_before() {
 }
 
 #[test]
-fn a_commit_waits_for_what_was_written_before() {
+fn commit_waits_for_earlier_writes() {
     let (mut primary, mut fx) = started(PRIMARY, Vec::new());
-    let is_commit = |effect: &Effect<Small>| matches!(effect, Effect::Commit(_));
+    let is_commit = |effect: &Effect<AdaptedPrimary>| matches!(effect, Effect::Commit(_));
     primary.propose(RequestId(1), command(1), &mut fx);
     assert!(!fx.list().iter().any(is_commit));
     assert_eq!(primary.view().commit, Index::ZERO);
@@ -308,7 +320,7 @@ fn a_commit_waits_for_what_was_written_before() {
 }
 
 #[test]
-fn what_the_log_holds_is_not_written_again() {
+fn existing_entries_are_not_written_again() {
     let (mut backup, mut fx) = started(BACKUP, vec![Record::Entry(entry(1, 1)), Record::Entry(entry(2, 1))]);
     backup.on_message(PRIMARY, said(vec![entry(1, 1)]), &mut fx);
     assert_eq!((written(&fx), backup.view().last), (vec![], entry(2, 1).mark));
@@ -317,10 +329,10 @@ fn what_the_log_holds_is_not_written_again() {
 }
 
 #[test]
-fn a_read_waits_for_its_place_in_the_log() {
+fn read_waits_for_its_log_entry_to_commit() {
     let (mut primary, mut fx) = started(PRIMARY, Vec::new());
-    let served = |fx: &Effects<Small>| {
-        let at = |effect: &Effect<Small>| match effect {
+    let served = |fx: &Effects<AdaptedPrimary>| {
+        let at = |effect: &Effect<AdaptedPrimary>| match effect {
             Effect::ReadAt { index, .. } => Some(index.0),
             _ => None,
         };
@@ -333,7 +345,7 @@ fn a_read_waits_for_its_place_in_the_log() {
 }
 
 #[test]
-fn after_a_failure_nothing_is_promised() {
+fn proposals_are_rejected_after_journal_failure() {
     let (mut primary, mut fx) = started(PRIMARY, Vec::new());
     primary.on_failed(Token(1), &mut fx);
     primary.propose(RequestId(1), command(1), &mut fx);
@@ -341,7 +353,7 @@ fn after_a_failure_nothing_is_promised() {
 }
 
 #[test]
-fn values_are_equal_that_look_alike() {
+fn replicas_are_equal_until_their_logs_differ() {
     let ((one, _), (mut other, mut fx)) = (started(BACKUP, Vec::new()), started(BACKUP, Vec::new()));
     assert_eq!(one, other);
     other.on_message(PRIMARY, said(vec![entry(1, 1)]), &mut fx);
@@ -349,18 +361,18 @@ fn values_are_equal_that_look_alike() {
 }
 
 #[test]
-fn a_read_waits_for_a_quorum_that_was_asked_after_it_arrived() {
+fn read_waits_for_quorum_confirmation_of_its_round() {
     let (mut primary, mut fx) = started(PRIMARY, Vec::new());
     (1..=2).for_each(|request| primary.out.confirm_read(RequestId(request), EPOCH));
     assert!(primary.out.fx.drain().all(|effect| matches!(effect, Effect::Send { to: BACKUP, .. })));
     primary.on_message(BACKUP, Message::Confirmed { epoch: Epoch::ZERO, round: 9 }, &mut fx);
-    assert_eq!(fx.list(), [], "that answer is of another epoch");
+    assert_eq!(fx.list(), [], "a confirmation of another epoch must not release a read");
     primary.on_message(BACKUP, Message::Confirmed { epoch: EPOCH, round: 1 }, &mut fx);
     assert_eq!(fx.list(), [Effect::ReadAt { request: RequestId(1), index: Index::ZERO }]);
 
     let (mut backup, mut fx) = started(BACKUP, Vec::new());
     backup.on_message(PRIMARY, Message::Confirm { epoch: Epoch::ZERO, round: 1 }, &mut fx);
-    assert_eq!(fx.list(), [], "a deposed leader is not confirmed");
+    assert_eq!(fx.list(), [], "a deposed leader must not be confirmed");
     backup.on_message(PRIMARY, Message::Confirm { epoch: EPOCH, round: 1 }, &mut fx);
     assert!(matches!(fx.list(), [Effect::Send { message: Message::Confirmed { round: 1, .. }, .. }]));
 }

@@ -8,14 +8,14 @@ use contract::{GroupId, Membership, NodeId, Rejection};
 
 /// The presumed leader of each group.
 #[derive(Debug, Default)]
-pub(crate) struct Addressees {
+pub(crate) struct LeaderHints {
     /// The node that last answered for each group, or the leader that it named.
     heard: RefCell<BTreeMap<GroupId, NodeId>>,
     /// Each group counts its own guesses. With one count, several groups could each get the same voter for ever.
     guesses: RefCell<BTreeMap<GroupId, usize>>,
 }
 
-impl Addressees {
+impl LeaderHints {
     /// The receiver of a report to a group: the leader from the last answer, else the local replica's leader, else each
     /// voter but `me` in turn. An answer is used only once, because its sender may since have gone down.
     pub(crate) fn of(
@@ -29,9 +29,9 @@ impl Addressees {
             let mut guesses = self.guesses.borrow_mut();
             let guesses = guesses.entry(group).or_default();
             let mut others = members.voters.iter().copied().filter(|voter| *voter != me);
-            let place = guesses.checked_rem(others.clone().count())?;
-            *guesses = place + 1;
-            others.nth(place)
+            let index = guesses.checked_rem(others.clone().count())?;
+            *guesses = index + 1;
+            others.nth(index)
         };
         self.heard.borrow_mut().remove(&group).or(followed).or_else(guess)
     }
@@ -53,29 +53,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_is_asked_for_among_the_members_until_one_answers() {
+    fn reports_rotate_among_voters_until_one_answers() {
         let (group, [one, two, three]) = (GroupId(0), [1, 2, 3].map(NodeId::new));
         let members = Membership::of([one, two, three]);
-        let addressees = Addressees::default();
-        let next = |followed| addressees.of(NodeId::new(4), group, followed, &members);
+        let leader_hints = LeaderHints::default();
+        let next = |followed| leader_hints.of(NodeId::new(4), group, followed, &members);
         assert_eq!([next(None), next(None), next(None), next(None)], [one, two, three, one].map(Some));
-        addressees.answered(group, two, Some(Rejection::NotLeader { leader: Some(three) }));
-        assert_eq!(next(Some(one)), Some(three), "the last answer tells more than what is followed");
-        assert_eq!(next(Some(one)), Some(one), "it gave no answer: it may be down");
-        addressees.answered(group, three, None);
-        addressees.answered(group, one, Some(Rejection::NotLeader { leader: None }));
+        leader_hints.answered(group, two, Some(Rejection::NotLeader { leader: Some(three) }));
+        assert_eq!(
+            next(Some(one)),
+            Some(three),
+            "the last answer should override the local replica's leader"
+        );
+        assert_eq!(next(Some(one)), Some(one), "a leader hint should be used only once");
+        leader_hints.answered(group, three, None);
+        leader_hints.answered(group, one, Some(Rejection::NotLeader { leader: None }));
         assert_eq!(next(None), Some(three));
         assert_eq!(next(None), Some(two));
     }
 
     #[test]
-    fn each_group_asks_every_other_voter() {
+    fn each_group_rotates_through_all_other_voters() {
         let [one, two, three] = [1, 2, 3].map(NodeId::new);
-        let (members, addressees) = (Membership::of([one, two, three]), Addressees::default());
+        let (members, leader_hints) = (Membership::of([one, two, three]), LeaderHints::default());
         for voter in [two, three, two] {
-            let asked = [0, 1, 2, 3].map(|group| addressees.of(one, GroupId(group), None, &members));
+            let asked = [0, 1, 2, 3].map(|group| leader_hints.of(one, GroupId(group), None, &members));
             assert_eq!(asked, [Some(voter); 4]);
         }
-        assert_eq!(addressees.of(one, GroupId(0), None, &Membership::of([one])), None);
+        assert_eq!(leader_hints.of(one, GroupId(0), None, &Membership::of([one])), None);
     }
 }
