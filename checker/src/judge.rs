@@ -6,18 +6,18 @@ use std::ops::Range;
 use contract::{History, OpId};
 use serde::{Deserialize, Serialize};
 
-use crate::cell::Cell;
 use crate::division::{Outline, outlines};
 use crate::explain::Violation;
-use crate::just_in_time::JustInTime;
 use crate::linearizability::{Attempt, Search, Status};
 use crate::models::kv::Kv;
 use crate::parts::{Malformed, Part};
-use crate::reads_from::Register;
+use crate::register::interned::Cell;
+use crate::register::reads_from::Register;
+use crate::register::zones::{Decision, Refuted, Zones};
+use crate::search::just_in_time::JustInTime;
+use crate::search::windows;
 use crate::spec::{Decided, Reason, Spec};
-use crate::windows;
 use crate::witness::witness;
-use crate::zones::{Decision, Refuted, Zones};
 
 /// How much work a verdict may cost. It counts steps, never time, so that a verdict is a function of
 /// the history and the budget alone.

@@ -26,57 +26,44 @@
 //! # Ok::<(), seedbed_checker::Malformed>(())
 //! ```
 //!
-//! Reading order:
+//! Reading order, by the folders of the source:
 //!
 //! 1. [`spec`] and [`models`]: the sequential specifications;
-//! 2. [`parts`]: the operations that are judged together. An operation's *place* in a part is its index;
-//! 3. [`linearizability`]: the search;
-//! 4. [`judge`](mod@judge): the entry point, and the budget that all parts share;
-//! 5. [`explain`]: the evidence for a violation;
-//! 6. [`stream`]: checking during a run, in bounded memory;
-//! 7. [`weak`]: weaker consistency models.
+//! 2. `history`: validates a history ([`parts`]) and divides it into parts that are judged independently ([`division`]);
+//! 3. [`judge`](mod@judge): the entry point. It picks an algorithm for each part, and shares the budget among the parts;
+//! 4. `search`: the general search ([`linearizability`]), and the check of a known order ([`witness`](mod@witness));
+//! 5. `register` and `polynomial`: the fast paths for registers, queues, sets and logs;
+//! 6. [`explain`]: the evidence for a violation;
+//! 7. [`stream`]: checking during a run, in bounded memory;
+//! 8. [`weak`]: weaker consistency models;
+//! 9. [`isolation`]: isolation levels of transactions.
 //!
-//! [`isolation`] judges transactions, [`witness`](mod@witness) checks a known order, [`formats`] reads history files,
-//! and [`generate`] makes histories for testing checkers.
+//! [`formats`] reads history files, [`generate`] makes histories for testing checkers, and `collections` holds the shared
+//! data structures.
 //!
 //! A verdict is a function of the history and the budget alone, and it is never [`Verdict::Ok`] when the
 //! checker gave up.
 
-mod cache;
-mod carry;
-mod cell;
-pub mod division;
+mod collections;
 pub mod explain;
-mod few;
-mod fifo;
 pub mod formats;
-mod found;
-pub mod generate;
-mod growth;
+mod history;
 pub mod isolation;
 pub mod judge;
-mod just_in_time;
-pub mod linearizability;
-mod minimise;
 pub mod models;
-mod nearly;
-pub mod parts;
-mod reads_from;
-mod scene;
-mod sequence;
+mod polynomial;
+mod register;
+mod search;
 pub mod spec;
 pub mod stream;
-mod twins;
-mod values;
 pub mod weak;
-mod windows;
-pub mod witness;
-mod zones;
 
 pub use explain::Violation;
+pub use history::{division, generate, parts};
 pub use judge::{Budget, Exhausted, Options, Resource, Verdict, judge, judge_kv, judge_while, judge_with};
 pub use parts::Malformed;
+pub use search::linearizability;
+pub use search::witness::{self, witness};
 pub use spec::{Content, Decided, FromSequential, Keys, Reason, RegisterOp, Spec};
 pub use stream::Stream;
 pub use weak::{Consistency, WeakError, judge_weak};
-pub use witness::witness;

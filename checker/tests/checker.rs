@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! CARGO_PROFILE_DEV_DEBUG=0 VIOLATIONS=60 STREAM_HISTORIES=1500 cargo mutants -p seedbed-checker \
-//!     -f checker/src/zones.rs --baseline=skip --timeout 120 -o "$(mktemp -d)" -- --lib --tests
+//!     -f checker/src/register/zones.rs --baseline=skip --timeout 120 -o "$(mktemp -d)" -- --lib --tests
 //! ```
 //!
 //! Surviving mutants show these gaps. They ran against a reduced suite, so the full one may close some:

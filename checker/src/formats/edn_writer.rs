@@ -16,7 +16,7 @@ use serde_json::{Map, Value};
 use super::edn::CLIENT;
 use super::transactions::TXN;
 use super::{Kind, Recording};
-use crate::few::Few;
+use crate::collections::sorted_map::Few;
 
 /// The writer's state for one client.
 #[derive(Default)]

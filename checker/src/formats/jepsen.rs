@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::recording::time_of_line;
 use super::transactions::TXN;
 use super::{FormatError, Kind, Record, Recorder, Recording, repeated, wrong};
-use crate::few::Few;
+use crate::collections::sorted_map::Few;
 
 /// An event as parsed from the text.
 #[derive(Debug, Default)]

@@ -24,8 +24,8 @@ use super::documents::Documents;
 use super::jepsen::{Event, Events, Process, kind, process};
 use super::recording::time_of_line;
 use super::{FormatError, Kind, Record, Recorder, Recording, read_something, wrong};
+use crate::collections::sorted_map::Few;
 use crate::explain::short;
-use crate::few::Few;
 
 /// The version of the format.
 const VERSION: u32 = 1;

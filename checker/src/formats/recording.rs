@@ -7,7 +7,7 @@ use contract::{ClientId, EventKind, History, OpId, Outcome, Time};
 use serde_json::Value;
 
 use super::{FormatError, wrong};
-use crate::few::Few;
+use crate::collections::sorted_map::Few;
 use crate::judge::{Budget, Verdict};
 use crate::models::reader::Reader;
 use crate::models::{AnyModel, Model, Recorded, kv_recorded};

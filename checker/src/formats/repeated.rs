@@ -7,7 +7,7 @@
 use serde_json::Value;
 
 use super::Kind;
-use crate::few::Few;
+use crate::collections::sorted_map::Few;
 
 /// Sets echoed answers to appends to null. Each event is a process, a kind, an operation name and a value.
 pub(super) fn forget<'e>(events: impl Iterator<Item = (u64, Kind, &'e str, &'e mut Value)>) {

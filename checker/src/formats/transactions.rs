@@ -25,8 +25,8 @@ use serde_json::{Value, json};
 
 use super::names::Names;
 use super::{FormatError, Kind, Record, Recorder, Recording, wrong};
+use crate::collections::sorted_map::Few;
 use crate::explain::short;
-use crate::few::Few;
 use crate::isolation::{Decision, Level, Malformed, Outcome, Report, Transaction};
 use crate::judge::{Budget, Exhausted};
 use crate::models::transactions::{READ, RecordedAction, number};

@@ -16,7 +16,7 @@
 
 use super::anomaly::Order;
 use super::history::Span;
-use crate::cache::Table;
+use crate::search::visited::Table;
 
 /// The transactions to order: those that took effect, with their external reads and final writes.
 #[derive(Clone, Default)]

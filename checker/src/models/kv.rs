@@ -8,8 +8,8 @@ use contract::kv::{Op, Ret};
 use stateright::semantics::SequentialSpec;
 
 use super::{kv_helpers, kv_reason};
-use crate::cache::Words;
 use crate::parts::Part;
+use crate::search::visited::Words;
 use crate::spec::{self, Content, Goals, Helpers, Keys, Reason, RegisterOp, Spec};
 
 /// The keys that are present and their values. A copy shares them until one of the two changes.

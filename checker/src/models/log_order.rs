@@ -1,13 +1,13 @@
-//! Judges a log without a search ([`sequence`](crate::sequence)).
+//! Judges a log without a search ([`append_only_log`](crate::polynomial::append_only_log)).
 
 use super::answer::{Answer, Datum};
 use super::log::{Log, Op};
 use super::log_reason::{self, Logged};
-use crate::found::Found;
+use crate::collections::interner::Values;
 use crate::parts::{Operation, Part};
-use crate::sequence::{Appended, Sequence};
+use crate::polynomial::append_only_log::{Appended, Sequence};
+use crate::polynomial::bisection::Found;
 use crate::spec::{Decided, Reason, Spec};
-use crate::values::Values;
 
 /// [`Spec::decided`] for a log. `seen` converts operations and answers to the log's types.
 pub(super) fn decided<S: Spec>(

@@ -1,15 +1,15 @@
-//! Judges a queue without a search ([`fifo`](crate::fifo)), and says in a sentence why there is no order.
+//! Judges a queue without a search ([`fifo_queue`](crate::polynomial::fifo_queue)), and says in a sentence why there is no order.
 
 use contract::OpId;
 
 use super::answer::Answer;
 use super::queue::{Op, Queue};
+use crate::collections::interner::Values;
 use crate::explain::{clock, failure, short, told};
-use crate::fifo::{Fifo, Queued, Why};
-use crate::found::Found;
 use crate::parts::{Operation, Part, Shown};
+use crate::polynomial::bisection::Found;
+use crate::polynomial::fifo_queue::{Fifo, Queued, Why};
 use crate::spec::{Decided, Reason, Spec};
-use crate::values::Values;
 
 /// [`Spec::decided`] for a queue. `seen` converts operations and answers to the queue's types.
 pub(super) fn decided<S: Spec>(

@@ -1,4 +1,4 @@
-//! Judges a grow-only set without a search ([`growth`](crate::growth)), and explains a violation in one sentence.
+//! Judges a grow-only set without a search ([`grow_only_set`](crate::polynomial::grow_only_set)), and explains a violation in one sentence.
 //!
 //! A missing element is `stale` if a later read shows it, and `lost` otherwise.
 
@@ -6,12 +6,12 @@ use contract::OpId;
 
 use super::answer::{Answer, Datum};
 use super::set::{Op, Set};
+use crate::collections::interner::Values;
 use crate::explain::{clock, failure, short, told};
-use crate::found::Found;
-use crate::growth::{Grown, Growth, Why};
 use crate::parts::{Operation, Part, Shown};
+use crate::polynomial::bisection::Found;
+use crate::polynomial::grow_only_set::{Grown, Growth, Why};
 use crate::spec::{Decided, Reason, Spec};
-use crate::values::Values;
 
 /// [`Spec::decided`] for a set. `seen` converts operations and answers to the set's types.
 pub(super) fn decided<S: Spec>(

@@ -9,7 +9,7 @@
 //! answered operations form one line. Each operation of unknown outcome is a line of its own.
 
 use super::versions::{Accesses, Order, START};
-use crate::nearly;
+use crate::collections::sorting;
 use crate::parts::Shown;
 
 /// How many numbers the clocks may take together.
@@ -35,7 +35,7 @@ pub(super) struct Lines {
 
 impl Lines {
     pub(super) fn new(operations: &[Shown<'_>]) -> Self {
-        let by_call = nearly::sorted(&operations.iter().map(|o| o.call).collect::<Vec<u32>>());
+        let by_call = sorting::sorted(&operations.iter().map(|o| o.call).collect::<Vec<u32>>());
         let mut line_of = vec![None; 1 + operations.iter().map(|o| o.client.0 as usize).max().unwrap_or(0)];
         let mut this = Self {
             places: vec![Place { line: 0, nth: 0 }; operations.len()],

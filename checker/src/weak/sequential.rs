@@ -18,10 +18,10 @@ use contract::{History, OpId};
 use super::Consistency;
 use super::precedence::{self, Clocks, Found, Lines, Why};
 use super::versions::{Accesses, by_key};
-use crate::cache::{Configurations, ELEMENTS_PER_STEP, States};
 use crate::explain::{Violation, short, told};
 use crate::judge::{self, Budget, Exhausted, Resource, STATE_BYTES_MAX, Verdict};
 use crate::parts::{Malformed, Operation, Part, Shown, operations, single_keys};
+use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, States};
 use crate::spec::{Helpers, Reason, Spec};
 
 pub(super) fn judge<S: Spec>(

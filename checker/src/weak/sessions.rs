@@ -8,8 +8,8 @@ use contract::{ClientId, History};
 
 use super::versions::{Access, Accesses, Order, START, Version, by_key};
 use super::{Consistency, WeakError};
+use crate::collections::sorted_map::Few;
 use crate::explain::{Violation, clock, short, told};
-use crate::few::Few;
 use crate::judge::{Exhausted, Resource, Verdict};
 use crate::parts::{NEVER, Operation, Part, Shown, operations};
 use crate::spec::{Reason, Spec};

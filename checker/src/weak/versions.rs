@@ -5,9 +5,9 @@
 
 use std::collections::VecDeque;
 
-use crate::nearly;
+use crate::collections::sorting;
 use crate::parts::Operation;
-use crate::reads_from::{Numbered, Register, Source, sources};
+use crate::register::reads_from::{Numbered, Register, Source, sources};
 use crate::spec::{Content, Keys, RegisterOp, Spec};
 
 /// A version: 0 is the initial one, and `n + 1` is the result of the key's operation at index `n`.
@@ -86,7 +86,7 @@ pub(super) fn by_key<'h, S: Spec>(
 }
 
 fn in_order(touches: &mut Vec<Touch<'_>>) {
-    nearly::sort_by(touches, |touch| touch.call);
+    sorting::sort_by(touches, |touch| touch.call);
 }
 
 impl Accesses {

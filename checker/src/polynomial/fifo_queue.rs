@@ -21,9 +21,9 @@
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 
-use crate::found::{Found, first_without_place};
-use crate::nearly;
+use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
+use crate::polynomial::bisection::{Found, first_without_place};
 
 /// A queue operation with interned elements. Equal elements have the same number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -208,7 +208,7 @@ impl<'r> Fifo<'r> {
         let open = (certain as u32..).zip(&self.operations[certain..]);
         let takers = open.filter(|(_, operation)| !matches!(operation, Queued::Enqueue(_)));
         let mut takers: Vec<u32> = takers.map(|(place, _)| place).collect();
-        nearly::sort_by(&mut takers, |place| self.intervals[*place as usize].call);
+        sorting::sort_by(&mut takers, |place| self.intervals[*place as usize].call);
         takers
     }
 

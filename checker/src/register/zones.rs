@@ -15,12 +15,12 @@
 //! replay.
 //!
 //! Equal contents from several writers are distinguished first, as far as the intervals allow
-//! ([`twins`](crate::twins)). A refutation ignores the reads that remain ambiguous, and so holds for the whole too.
+//! ([`version_numbering`](crate::register::version_numbering)). A refutation ignores the reads that remain ambiguous, and so holds for the whole too.
 
-use crate::nearly;
+use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
-use crate::reads_from::{Claims, INITIAL, Numbered, Writer, reads_from};
-use crate::twins::Twins;
+use crate::register::reads_from::{Claims, INITIAL, Numbered, Writer, reads_from};
+use crate::register::version_numbering::Twins;
 
 /// A logical time. Events are counted from 1, and the initial content is written at 0.
 type Moment = u32;
@@ -416,7 +416,7 @@ impl<'r, 'a> Zones<'r, 'a> {
         for (at, operation) in known.iter().enumerate() {
             let mut place = behind[at];
             if let Numbered::Refused(old) = self.claims.operations[at] {
-                let returned = nearly::low(known, at, |o| o.end < operation.call);
+                let returned = sorting::low(known, at, |o| o.end < operation.call);
                 let mut own = behind[returned];
                 while contents.get(own as usize).is_some_and(|content| self.twins.is_one(*content, old)) {
                     own += 1;
@@ -465,7 +465,7 @@ fn alone(at: usize, call: Moment, end: Moment) -> Block {
 /// Orders the blocks, unless two must precede each other.
 fn in_order(blocks: &[Block], next: Vec<u32>) -> Finding {
     let moments: Vec<Moment> = blocks.iter().map(|block| block.first_return.min(block.last_call)).collect();
-    let places = nearly::sorted(&moments);
+    let places = sorting::sorted(&moments);
     let (mut last_call, mut until) = (0, 0);
     let mut order = Vec::with_capacity(blocks.len());
     for place in places {

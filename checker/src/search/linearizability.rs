@@ -26,10 +26,10 @@
 //! The front that the search never passes does not depend on the path taken. It is the first return that no order
 //! explains, given the later answers of the operations open at that time.
 
-use crate::cache::{Configurations, ELEMENTS_PER_STEP, States};
 use crate::parts::{Operation, Part};
+use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, States};
+use crate::search::windows::Windows;
 use crate::spec::{Helpers, RegisterOp, Spec};
-use crate::windows::Windows;
 
 /// How far a search has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,8 +11,8 @@
 //!
 //! A gap before an observed element may hold any unobserved one, so it needs a search.
 
-use crate::found::{Found, first_without_place};
 use crate::parts::Interval;
+use crate::polynomial::bisection::{Found, first_without_place};
 
 /// A sequence operation with interned elements.
 #[derive(Debug, PartialEq, Eq)]

@@ -6,11 +6,11 @@
 //! simultaneous configurations, not on the length of the history. The set at a front summarises the whole history
 //! before it.
 
-use crate::cache::{Configurations, ELEMENTS_PER_STEP, States};
 use crate::linearizability::{Attempt, Status};
 use crate::parts::Part;
+use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, States};
+use crate::search::windows::Windows;
 use crate::spec::{Helpers, Spec};
-use crate::windows::Windows;
 
 /// This few states are not worth discarding.
 const STATES_MIN: usize = 256;

@@ -2,9 +2,9 @@
 
 use std::hash::{Hash, Hasher};
 
-use crate::cache::{Table, Words};
-use crate::nearly;
+use crate::collections::sorting;
 use crate::parts::{Interval, NEVER, Operation, Part};
+use crate::search::visited::{Table, Words};
 use crate::spec::Spec;
 
 /// Per front, the operations around it.
@@ -61,7 +61,7 @@ impl Windows {
         twin: Vec<Option<u32>>,
     ) -> Self {
         let (known, unknown) = intervals.split_at(answered);
-        let by_call = nearly::sorted(&known.iter().map(|o| o.call).collect::<Vec<u32>>());
+        let by_call = sorting::sorted(&known.iter().map(|o| o.call).collect::<Vec<u32>>());
         let mut calls = by_call.into_iter().peekable();
         let mut windows = Self {
             open: Lists::new(),

@@ -5,8 +5,8 @@
 //! each element it shows have been invoked. No order exists if the read has returned by then, or if the add of an
 //! element it lacks has. Otherwise the result is a valid order.
 
-use crate::found::{Found, first_without_place};
 use crate::parts::Interval;
+use crate::polynomial::bisection::{Found, first_without_place};
 
 /// A set operation with interned elements.
 #[derive(Debug, PartialEq, Eq)]

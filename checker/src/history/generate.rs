@@ -7,7 +7,7 @@ use contract::kv::{Op, Ret};
 use contract::{Bytes, ClientId, History, OpId, Outcome, Time};
 use stateright::semantics::SequentialSpec;
 
-use crate::few::Few;
+use crate::collections::sorted_map::Few;
 use crate::models::kv::Kv;
 
 /// What the clients do.

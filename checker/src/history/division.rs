@@ -12,10 +12,10 @@ use std::hash::{Hash, Hasher};
 
 use contract::{Event, History, OpId};
 
-use crate::cache::{Table, Words};
-use crate::nearly;
+use crate::collections::sorting;
 use crate::parts::{Interval, Malformed, NEVER, Operation, Part, walk};
-use crate::reads_from::Register;
+use crate::register::reads_from::Register;
+use crate::search::visited::{Table, Words};
 use crate::spec::{Keys, Spec};
 
 /// A compact summary of a part.
@@ -111,7 +111,7 @@ pub(crate) fn outlines<'h, S: Spec>(
     })?;
     let outlines = joined(columns.all, &columns.several, history.events());
     let lengths: Vec<u32> = outlines.iter().map(|outline| outline.intervals.len() as u32).collect();
-    Ok(nearly::permuted(outlines, &nearly::sorted(&lengths)))
+    Ok(sorting::permuted(outlines, &sorting::sorted(&lengths)))
 }
 
 /// The operations that touch only one given key.
@@ -182,7 +182,7 @@ fn joined<'h, S: Spec>(
     for (at, column) in (0..).zip(&columns) {
         order[keys.binary_search(&column.key).expect("it is one of them")] = at;
     }
-    let columns = nearly::permuted(columns, &order);
+    let columns = sorting::permuted(columns, &order);
     let mut groups = Groups::new(columns.len());
     let mut touched = Vec::with_capacity(several.len());
     // Per column, the furthest end of a range that starts there. Overlapping ranges are thus joined only once.

@@ -4,9 +4,9 @@
 //! writers, those contents would seem never written. Among many equal writers the earliest invoked suffice, because
 //! minimisation lets optional writers take effect at any time after their invocation.
 
-use crate::nearly;
+use crate::collections::sorting;
 use crate::parts::Interval;
-use crate::reads_from::{Numbered, Register};
+use crate::register::reads_from::{Numbered, Register};
 
 /// How many operations are near: those concurrent with the failing one, and the last before it.
 pub(crate) const NEAR_MAX: usize = 128;
@@ -63,9 +63,9 @@ impl Scene {
 fn nearest(intervals: &[Interval], center: usize) -> Vec<u32> {
     let all = (0..).zip(intervals).filter(|(_, other)| other.call < intervals[center].end);
     let distance = |(place, other): (u32, &Interval)| {
-        (nearly::distance(intervals[center], *other, place as usize != center), place)
+        (sorting::distance(intervals[center], *other, place as usize != center), place)
     };
-    nearly::nearest(all.map(distance).collect(), NEAR_MAX)
+    sorting::nearest(all.map(distance).collect(), NEAR_MAX)
 }
 
 /// The earliest invoked writes and swaps. There are enough that, for any content, `count` of them write a different
@@ -74,7 +74,7 @@ fn changes(intervals: &[Interval], operations: &[Numbered], count: usize) -> Vec
     let mut changes = Vec::new();
     let mut first = None;
     let (mut same, mut others) = (0, 0);
-    for place in nearly::sorted(&intervals.iter().map(|interval| interval.call).collect::<Vec<u32>>()) {
+    for place in sorting::sorted(&intervals.iter().map(|interval| interval.call).collect::<Vec<u32>>()) {
         match operations[place as usize] {
             Numbered::Write(made) => {
                 let counted = if *first.get_or_insert(made) == made { &mut same } else { &mut others };
@@ -96,7 +96,7 @@ fn changes(intervals: &[Interval], operations: &[Numbered], count: usize) -> Vec
 mod tests {
     use super::{ALL_MAX, NEAR_MAX, SAME_MAX, Scene};
     use crate::parts::Interval;
-    use crate::reads_from::Register;
+    use crate::register::reads_from::Register;
     use crate::spec::{Content, RegisterOp};
 
     fn write(value: usize) -> RegisterOp<'static> {

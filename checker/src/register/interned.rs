@@ -6,7 +6,7 @@ use contract::{ClientId, OpId, Time};
 
 use crate::division::Outline;
 use crate::parts::{Interval, NEVER, Operation, Part};
-use crate::reads_from::{INITIAL, Numbered};
+use crate::register::reads_from::{INITIAL, Numbered};
 use crate::spec::{Content, Helpers, Keys, RegisterOp, Spec, Whole};
 
 /// The number of the content.
@@ -167,7 +167,7 @@ mod tests {
     use super::Cell;
     use crate::division::outlines;
     use crate::models::kv::Kv;
-    use crate::reads_from::Numbered;
+    use crate::register::reads_from::Numbered;
     use crate::spec::{Content, Spec, Whole};
 
     fn history(is_appended: bool) -> History<Op, Ret> {

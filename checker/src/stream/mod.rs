@@ -49,19 +49,21 @@
 //!
 //! Any such write may explain a refused compare-and-set, so the number of configurations can grow. By default, a cut
 //! carries at most 16 exact configurations per state of a key. The rest are merged into one that can do whatever any of
-//! them can (`carry`). If only merged ones remain, the stream can still find a violation, but otherwise its verdict is
+//! them can (`merge`). If only merged ones remain, the stream can still find a violation, but otherwise its verdict is
 //! unknown. The same verdict results if a stretch runs out of steps, after which its key is no longer judged.
+
+mod merge;
 
 use std::collections::BTreeMap;
 
 use contract::{ClientId, Event, EventKind, OpId, Outcome, Time};
 
-use crate::carry::carried;
+use self::merge::carried;
 use crate::explain::Violation;
 use crate::judge::{Budget, Exhausted, Resource, Verdict};
-use crate::just_in_time::{JustInTime, Reached};
 use crate::linearizability::{Attempt, Status};
 use crate::parts::{Future, Malformed, NEVER, Operation, Part, single_keys};
+use crate::search::just_in_time::{JustInTime, Reached};
 use crate::spec::{Keys, RegisterOp, Spec};
 
 /// How many answered operations on a key are gathered before they are judged.

@@ -1,16 +1,19 @@
 //! Explains in words, at a bounded cost, why a history is not linearizable.
 
+mod minimise;
+mod neighbourhood;
+
 use std::fmt;
 
 use contract::{OpId, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::cell::Cell;
+use self::minimise::Core;
+use self::neighbourhood::{NEAR_MAX, Scene};
+use crate::collections::sorting;
 use crate::division::Outline;
-use crate::minimise::{self, Core};
-use crate::nearly;
 use crate::parts::{Interval, Operation, Part, Shown};
-use crate::scene::{NEAR_MAX, Scene};
+use crate::register::interned::Cell;
 use crate::spec::{Reason, Spec};
 
 /// How many operations an explanation shows.
@@ -205,10 +208,10 @@ fn by_distance<S: Spec>(part: &Part<'_, S>, failing: usize, named: &[OpId]) -> V
     let distance = |(place, operation): (u32, &Operation<'_, S::Op, S::Ret>)| {
         let is_told = place as usize == failing || named.contains(&operation.id);
         let is_near = operation.call < center.end || is_told;
-        is_near.then(|| (nearly::distance(center, operation.interval(), !is_told), place))
+        is_near.then(|| (sorting::distance(center, operation.interval(), !is_told), place))
     };
     let near = (0..).zip(&part.operations).filter_map(distance).collect();
-    nearly::nearest(near, NEAR_MAX).into_iter().map(|place| place as usize).collect()
+    sorting::nearest(near, NEAR_MAX).into_iter().map(|place| place as usize).collect()
 }
 
 /// The lines of a window.

@@ -8,7 +8,7 @@
 //! An order exists while an unmerged configuration remains. No order exists once no configuration remains. If only
 //! merged ones remain, the verdict is unknown.
 
-use crate::just_in_time::Reached;
+use crate::search::just_in_time::Reached;
 use crate::spec::Spec;
 
 /// Merges `reached` so that at most `most` unmerged configurations share a state and placed operations.
@@ -46,8 +46,8 @@ mod tests {
     use contract::kv::Op;
 
     use super::carried;
-    use crate::just_in_time::Reached;
     use crate::models::kv::Kv;
+    use crate::search::just_in_time::Reached;
     use crate::spec::Spec;
 
     fn store(value: &str) -> Kv {

@@ -19,13 +19,13 @@
 //! explanations`). The other 12 run out of steps. They have few distinct values, mixed by appends, compare-and-sets or
 //! scans.
 
+use crate::collections::sorting;
 use crate::linearizability::{Search, Status};
-use crate::nearly;
 use crate::parts::{NEVER, Operation, Part};
-use crate::reads_from::Register;
+use crate::register::reads_from::Register;
+use crate::register::zones::{Decision, Zones};
+use crate::search::windows;
 use crate::spec::{Content, Decided, Helpers, Keys, RegisterOp, Spec};
-use crate::windows;
-use crate::zones::{Decision, Zones};
 
 /// How many nearby operations are candidates in each round.
 const NEAR: [usize; 4] = [0, 8, 32, 128];
@@ -158,7 +158,7 @@ fn writers<S: Spec>(part: &Part<'_, S>, failing: usize) -> Vec<usize> {
         operation.call < end && !S::is_read(operation.op, operation.ret)
     };
     let calls: Vec<u32> = part.intervals().into_iter().map(|interval| interval.call).collect();
-    nearly::sorted(&calls).into_iter().map(|at| at as usize).filter(is_writer).collect()
+    sorting::sorted(&calls).into_iter().map(|at| at as usize).filter(is_writer).collect()
 }
 
 /// The part in which only the operations in `kept` were answered, and those in `optional` may have taken
@@ -189,7 +189,7 @@ fn unknown<S: Spec>(part: &Part<'_, S>, kept: &[usize], optional: &[usize]) -> V
     let kept = in_order(kept);
     let mut unknown: Vec<usize> =
         optional.iter().copied().filter(|at| kept.binary_search(at).is_err()).collect();
-    nearly::sort_by(&mut unknown, |at| part.operations[*at].call);
+    sorting::sort_by(&mut unknown, |at| part.operations[*at].call);
     unknown
 }
 

@@ -6,10 +6,10 @@
 use std::borrow::Cow;
 use std::cell::{RefCell, RefMut};
 
-use crate::nearly;
+use crate::collections::interner::Values;
+use crate::collections::sorting;
 use crate::parts::Part;
 use crate::spec::{Content, RegisterOp, Spec};
-use crate::values::Values;
 
 /// The number of the content at the start.
 pub(crate) const INITIAL: u32 = 0;
@@ -106,7 +106,7 @@ impl<'a> Register<'a> {
         let is_one = |place: &u32| self.operations[*place as usize].made() == Some(content);
         let mut all: Vec<u32> = (0..self.operations.len() as u32).filter(is_one).collect();
         if all.len() > count {
-            nearly::sort_by(&mut all, |place| key(*place as usize));
+            sorting::sort_by(&mut all, |place| key(*place as usize));
             all.truncate(count);
         }
         all

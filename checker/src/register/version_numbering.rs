@@ -11,9 +11,9 @@
 
 use std::cell::Cell;
 
-use crate::nearly;
+use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
-use crate::reads_from::{Claims, INITIAL, Numbered};
+use crate::register::reads_from::{Claims, INITIAL, Numbered};
 
 /// The numbering of the versions of equal contents.
 #[derive(Debug, Default)]
@@ -85,7 +85,7 @@ impl Twins {
             if has_twins(old) {
                 asked += 1;
                 let (call, end) = (intervals[at].call, moment(intervals[at].end));
-                let returned = nearly::low(intervals, at.min(answered), |o| o.end < call);
+                let returned = sorting::low(intervals, at.min(answered), |o| o.end < call);
                 let since = evidence.against(returned, old);
                 let versions = &versions[old as usize];
                 let from = versions.partition_point(|maker| maker.end < since);

@@ -2,7 +2,7 @@
 
 use std::hash::Hasher;
 
-use crate::cache::{Table, Words};
+use crate::search::visited::{Table, Words};
 use crate::spec::Content;
 
 /// Contents that are known by their numbers.

@@ -1,0 +1,5 @@
+//! Small data structures and sorting routines that all checkers share.
+
+pub(crate) mod interner;
+pub(crate) mod sorted_map;
+pub(crate) mod sorting;
