@@ -1,8 +1,7 @@
-//! How fast histories are judged and how much memory that takes: a line per case, with the mean
-//! processor time of enough runs.
+//! Measures the time and memory of judging histories. Prints one line per case, with the mean processor time.
 //!
-//! `cargo bench -p seedbed-checker --bench checker_speed -- [CASE]`. Each case runs in a process of its
-//! own, so that the peak is its own too.
+//! `cargo bench -p seedbed-checker --bench checker_speed -- [CASE]`. Each case runs in its own process, so that its
+//! peak memory is measured alone.
 
 use std::fs;
 use std::hash::Hash;
@@ -119,7 +118,7 @@ fn cases() -> Vec<Case> {
     cases
 }
 
-/// The store as one object: no keys, and no hints but which operations read.
+/// The key-value store as a single object. Its only hint is which operations are reads.
 #[derive(Clone, PartialEq, Hash)]
 struct Undivided(Kv);
 
@@ -141,7 +140,7 @@ impl Spec for Undivided {
     }
 }
 
-/// A million operations, told one event after the other.
+/// Streams a million operations, event by event.
 fn stream(name: &str) {
     let workload = match name {
         "stream-1m-10-keys" => Workload { keys: 10, operations: 1_000_000, unknown_per_mille: 0, ..REGISTER },
@@ -171,7 +170,7 @@ fn stream(name: &str) {
 
 const STREAMS: [&str; 2] = ["stream-1m-10-keys", "stream-1m-25-clients-unknown"];
 
-/// Thirty writes at once, and a read of what none of them wrote, for a search without hints.
+/// Thirty concurrent writes and a read of a value that none of them wrote, judged with and without hints.
 fn explode() {
     let mut history = History::default();
     let (key, mut time) = (Bytes::from("k"), Time::ZERO);
@@ -198,7 +197,7 @@ fn explode() {
     }
 }
 
-/// What a thousand violations cost, against the same histories without their flaw.
+/// Measures the cost of a thousand violations, against the same histories without their flaw.
 fn explain() {
     let (mut good, mut bad, mut lines, mut cores) = (0.0, 0.0, Vec::new(), Vec::new());
     for seed in 0.. {
@@ -216,7 +215,8 @@ fn explain() {
         };
         let history = generate::kv(&workload, seed);
         let start = processor_ns();
-        let verdict = judge(&history, &Kv::default(), Budget::default()).expect("well formed");
+        let verdict =
+            judge(&history, &Kv::default(), Budget::default()).expect("the history should be well formed");
         let took = processor_ns() - start;
         let Verdict::Violation(violation) = verdict else { continue };
         bad += took;
@@ -224,7 +224,8 @@ fn explain() {
         cores.push(violation.core.len());
         let history = generate::kv(&Workload { flaw: Flaw::None, ..workload }, seed);
         let start = processor_ns();
-        let verdict = judge(&history, &Kv::default(), Budget::default()).expect("well formed");
+        let verdict =
+            judge(&history, &Kv::default(), Budget::default()).expect("the history should be well formed");
         good += processor_ns() - start;
         assert_eq!(verdict, Verdict::Ok);
     }
@@ -254,11 +255,11 @@ fn main() {
     match cases.iter().find(|case| Some(&case.name) == chosen.as_ref()) {
         Some(case) => run(case),
         None => {
-            let this = std::env::current_exe().expect("a program knows where it is");
+            let this = std::env::current_exe().expect("the path of the running program should be known");
             let names = cases.iter().map(|case| case.name.as_str());
             let all = names.chain(STREAMS).chain([EXPLODE, EXPLAIN]);
             for name in all.filter(|name| name.contains(chosen.as_deref().unwrap_or(""))) {
-                Command::new(&this).arg(name).status().expect("it can run itself");
+                Command::new(&this).arg(name).status().expect("the benchmark should be able to run itself");
             }
         }
     }
@@ -268,7 +269,7 @@ fn run(case: &Case) {
     for seed in 1..=3 {
         let history = generate::kv(&case.workload, seed);
         let before = memory("VmRSS:");
-        // Resets the peak.
+        // Writing 5 resets the kernel's record of peak memory (VmHWM).
         let _ = fs::write("/proc/self/clear_refs", "5");
         let (ms, verdict) = if case.is_whole {
             measure(&history, &Undivided(Kv::default()))
@@ -282,7 +283,7 @@ fn run(case: &Case) {
     }
 }
 
-/// A figure from the kernel in KiB; zero where there is none.
+/// A field of `/proc/self/status` in KiB, or zero if it is missing.
 fn memory(name: &str) -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix(name)).unwrap_or("0");
@@ -300,7 +301,7 @@ fn processor_ns() -> f64 {
 }
 
 fn measure<S: Spec<Op = Op, Ret = Ret>>(history: &History<Op, Ret>, initial: &S) -> (f64, Verdict) {
-    // The kernel may count in ticks of milliseconds, so that only the mean of many runs says something.
+    // The kernel may count processor time in whole milliseconds, so take the mean of many runs.
     let (start, mut runs) = (processor_ms(), 0.0);
     loop {
         let verdict =
@@ -313,7 +314,7 @@ fn measure<S: Spec<Op = Op, Ret = Ret>>(history: &History<Op, Ret>, initial: &S)
     }
 }
 
-/// What was asked for: cargo adds a word of its own.
+/// The command-line arguments, without the `--bench` that cargo adds.
 fn arguments() -> impl Iterator<Item = String> {
     std::env::args().skip(1).filter(|argument| argument != "--bench")
 }

@@ -1,7 +1,7 @@
-//! What judging the isolation of long histories costs: `isolation_speed [OPERATIONS]`, a million by default.
+//! Measures the cost of checking isolation on long histories: `isolation_speed [OPERATIONS]`, a million by default.
 //!
-//! Ten processes run transactions of one to four actions, half of them reads, one transaction after the other
-//! in the order of their moments between invocation and return. A key is given up after 32 appends.
+//! Ten processes run transactions of one to four actions, half of them reads. The history is strictly serializable. A
+//! key is retired after 32 appends.
 
 use std::fs;
 
@@ -35,7 +35,7 @@ fn history(operations: u64, draw: &mut Draw) -> Vec<Transaction<Action>> {
             }
         }
         done += actions.len() as u64;
-        // Each is under way for as long as the others take one turn each.
+        // Each transaction overlaps about one transaction of every other process.
         let moment = number * 10;
         transactions.push(Transaction {
             process: (number % PROCESSES) as u32,
@@ -48,7 +48,7 @@ fn history(operations: u64, draw: &mut Draw) -> Vec<Transaction<Action>> {
     transactions
 }
 
-/// A figure from the kernel; zero where there is none.
+/// A number from a file in `/proc`, or zero if it is missing.
 fn figure(file: &str, name: &str) -> u64 {
     let text = fs::read_to_string(file).unwrap_or_default();
     let rest = text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or("0");
@@ -56,10 +56,11 @@ fn figure(file: &str, name: &str) -> u64 {
 }
 
 fn main() {
-    let operations = arguments().next().map_or(1_000_000, |text| text.parse().expect("a number"));
+    let operations =
+        arguments().next().map_or(1_000_000, |text| text.parse().expect("OPERATIONS should be a number"));
     let history = history(operations, &mut Draw(1));
     let (memory, start) = (figure("/proc/self/status", "VmRSS:"), figure("/proc/self/schedstat", ""));
-    let report = lists::judge(&history).expect("well formed");
+    let report = lists::judge(&history).expect("the history should be well formed");
     let milliseconds = (figure("/proc/self/schedstat", "") - start) / 1_000_000;
     let peak = figure("/proc/self/status", "VmHWM:").saturating_sub(memory) / 1024;
     println!(
@@ -69,7 +70,7 @@ fn main() {
     );
 }
 
-/// What was asked for: cargo adds a word of its own.
+/// The command-line arguments, without the `--bench` that cargo adds.
 fn arguments() -> impl Iterator<Item = String> {
     std::env::args().skip(1).filter(|argument| argument != "--bench")
 }

@@ -157,7 +157,8 @@ pub fn judge_with<S: Spec>(
     initial: &S,
     options: &Options<'_>,
 ) -> Result<Verdict, Malformed> {
-    Ok(judge_while(history, initial, options, &mut || true)?.expect("nobody ends it"))
+    Ok(judge_while(history, initial, options, &mut || true)?
+        .expect("a check that is never cancelled returns a verdict"))
 }
 
 /// Like [`judge_with`], but cancellable. Polls `goes_on` every few hundred thousand steps, and returns `None` if it
@@ -181,7 +182,8 @@ pub fn judge_while<S: Spec>(
 
 /// Judges all parts.
 pub(crate) fn judge_parts<S: Spec>(outlines: Vec<Outline<'_, S>>, initial: &S, budget: Budget) -> Verdict {
-    judge_parts_while(outlines, initial, budget, &mut || true).expect("nobody ends it")
+    judge_parts_while(outlines, initial, budget, &mut || true)
+        .expect("a check that is never cancelled returns a verdict")
 }
 
 /// Judges all parts: first those that need no search, then the others side by side.
@@ -203,6 +205,7 @@ fn judge_parts_while<S: Spec>(
                 return Some(Verdict::Violation(Violation::of(&outline, initial, failing, &placed, None)));
             }
             Decision::Misguessed(_) => Some(true),
+            // Only parts that are not registers have a model-specific algorithm.
             Decision::Unsure if outline.register.is_none() => match S::decided(outline.part(), initial) {
                 Some(Decided::Ordered(_)) => None,
                 Some(Decided::Refuted { failing, placed, reason }) => {

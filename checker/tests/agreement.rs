@@ -1,6 +1,6 @@
-//! The search leaves out much of what is possible. Here it must agree, on tens of thousands of small
-//! histories, with an oracle that tries every order, and with stateright's tester; and on longer ones
-//! with itself when it leaves out nothing. Judges that are broken on purpose must be found out.
+//! Checks that pruning never changes a verdict. On small histories, the judge must agree with a brute-force oracle and
+//! with stateright's tester. On longer ones, it must agree with the unpruned search. Deliberately wrong hints must be
+//! detected.
 
 use std::collections::BTreeMap;
 use std::hash::Hash;
@@ -143,7 +143,7 @@ fn with_answers(
     changed
 }
 
-/// An operation as the oracle sees it: with the places of its two events.
+/// An operation with the indices of its invocation and its return.
 struct Seen<'h, O, R> {
     op: &'h O,
     ret: Option<&'h R>,
@@ -159,7 +159,7 @@ fn seen<O, R>(history: &History<O, R>) -> Vec<Seen<'_, O, R>> {
                 all.insert(event.op, Seen { op, ret: None, call: at, end: usize::MAX });
             }
             EventKind::Return(Outcome::Ok(ret)) => {
-                let seen = all.get_mut(&event.op).expect("what returns was invoked");
+                let seen = all.get_mut(&event.op).expect("a history has no return without an invocation");
                 (seen.ret, seen.end) = (Some(ret), at);
             }
             EventKind::Return(Outcome::Fail) => drop(all.remove(&event.op)),
@@ -191,8 +191,8 @@ fn oracle<S: SequentialSpec + Clone>(history: &History<S::Op, S::Ret>, initial: 
     has_an_order(initial, &all.iter().collect::<Vec<_>>())
 }
 
-/// Stateright's tester. It has no unknown outcomes, but threads that stop: a client goes on as a new
-/// thread after each.
+/// The verdict of stateright's tester. It has no unknown outcomes, so after each one the client continues as a new
+/// thread.
 fn tester<S>(history: &History<S::Op, S::Ret>, initial: &S) -> bool
 where
     S: SequentialSpec + Clone,
@@ -209,7 +209,7 @@ where
                 drop(tester.on_return((event.client.0, *life), ret.clone()));
             }
             EventKind::Return(Outcome::Unknown) => *life += 1,
-            EventKind::Return(Outcome::Fail) => unreachable!("the generator makes none"),
+            EventKind::Return(Outcome::Fail) => unreachable!("generated histories have no failed operations"),
         }
     }
     tester.is_consistent()
@@ -227,12 +227,12 @@ fn holds(verdict: &Verdict) -> bool {
     match verdict {
         Verdict::Ok => true,
         Verdict::Violation(_) => false,
-        Verdict::Unknown(exhausted) => panic!("{exhausted}"),
+        Verdict::Unknown(exhausted) => panic!("the judge gave up: {exhausted}"),
     }
 }
 
 #[test]
-fn small_histories_agree_with_every_order() {
+fn small_kv_histories_agree_with_brute_force() {
     let mut broken = 0;
     for seed in 0..40_000 {
         let history = small(seed);
@@ -240,11 +240,11 @@ fn small_histories_agree_with_every_order() {
         assert_eq!(verdict(&history, &Kv::default()), expected, "seed {seed}: {:#?}", history.events());
         broken += u32::from(!expected);
     }
-    assert!((5_000..30_000).contains(&broken), "{broken} of 40 000 histories are broken");
+    assert!((5_000..30_000).contains(&broken), "unbalanced sample: {broken} of 40 000 histories are invalid");
 }
 
 #[test]
-fn small_registers_agree_with_every_order() {
+fn small_register_histories_agree_with_brute_force() {
     let mut broken = 0;
     for seed in 0..60_000 {
         let history = small_register(seed);
@@ -252,22 +252,27 @@ fn small_registers_agree_with_every_order() {
         assert_eq!(verdict(&history, &Kv::default()), expected, "seed {seed}: {:#?}", history.events());
         broken += u32::from(!expected);
     }
-    assert!((10_000..50_000).contains(&broken), "{broken} of 60 000 histories are broken");
+    assert!(
+        (10_000..50_000).contains(&broken),
+        "unbalanced sample: {broken} of 60 000 histories are invalid"
+    );
 }
 
-/// However a violation was found, what it calls failing is the first return that no order reaches, and the order
-/// that it shows reaches it.
+/// The failing operation must be the first return that no order explains. The reported order must explain all earlier
+/// returns.
 #[test]
-fn the_failing_operation_is_the_first_that_no_order_reaches() {
+fn violation_blames_the_first_unexplainable_return() {
     for seed in 0..20_000 {
         let history = small_register(seed);
         let Ok(Verdict::Violation(violation)) = judge(&history, &Kv::default(), Budget::default()) else {
             continue;
         };
-        // What was refused had no effect, though before its return nobody knew: so another may fail earlier.
+        // Skip histories with refusals. In a prefix, an open cas or decide may still take effect, so the prefix is more
+        // lenient.
         let lost = |id, decided: &Option<Bytes>| {
             let is_it = |event: &&contract::Event<Op, Ret>| event.op == id;
-            let event = history.events().iter().find(is_it).expect("what returned was invoked");
+            let event =
+                history.events().iter().find(is_it).expect("a history has no return without an invocation");
             let EventKind::Invoke(Op::Decide { value, .. }) = &event.kind else { return false };
             decided.as_ref() != Some(value)
         };
@@ -286,8 +291,9 @@ fn the_failing_operation_is_the_first_that_no_order_reaches() {
         for event in history.events() {
             if is_end(&event) {
                 assert!(oracle(&prefix, &Kv::default()), "seed {seed}: {:#?}", history.events());
-                // What it shows as placed is such an order.
-                let is_order = witness(&prefix, &Kv::default(), &violation.placed).expect("well formed");
+                // The violation's `placed` must be a valid order of this prefix.
+                let is_order = witness(&prefix, &Kv::default(), &violation.placed)
+                    .expect("the history should be well formed");
                 assert!(is_order, "seed {seed}: {:?} of {:#?}", violation.placed, history.events());
             }
             match &event.kind {
@@ -347,7 +353,7 @@ fn as_register(history: &History<Op, Ret>) -> History<register::Op, register::Re
 }
 
 #[test]
-fn objects_without_hints_agree_with_every_order() {
+fn model_without_hints_agrees_with_brute_force() {
     for seed in 0..20_000 {
         let history = as_register(&small(seed));
         let expected = oracle(&history, &Register::default());
@@ -356,7 +362,7 @@ fn objects_without_hints_agree_with_every_order() {
     }
 }
 
-/// The key-value store as a [`Spec`], with all, some or wrong hints: its operations know which.
+/// The key-value store as a [`Spec`]. Each operation selects correct, missing or wrong hints.
 #[derive(Clone, PartialEq, Hash)]
 struct Hinted(Kv);
 
@@ -367,7 +373,7 @@ enum Hints {
     PutsAreReads,
     FailedCasFits,
     ScansTouchOneKey,
-    /// All hints of the store but that its keys are registers: what is left is the search.
+    /// All hints except the register view, so that only the search runs.
     NoRegisters,
     UnknownSwapsHappen,
     RefusalsSayNothing,
@@ -459,7 +465,7 @@ impl Spec for Hinted {
 }
 
 #[test]
-fn longer_histories_agree_with_the_search_without_hints() {
+fn longer_histories_agree_with_unpruned_search() {
     let (mut judged, mut broken) = (0, 0);
     for seed in 0..6_000 {
         let mut draw = Draw(seed ^ 0x10_96e5);
@@ -498,8 +504,8 @@ fn longer_histories_agree_with_the_search_without_hints() {
         broken += u32::from(!expected);
         assert_eq!(verdict(&history, &Kv::default()), expected, "seed {seed}: {:#?}", history.events());
     }
-    assert!(judged > 5_000, "{judged} of 6 000 histories are easy enough without hints");
-    assert!((500..5_000).contains(&broken), "{broken} of 6 000 histories are broken");
+    assert!(judged > 5_000, "only {judged} of 6 000 histories were decided without hints");
+    assert!((500..5_000).contains(&broken), "unbalanced sample: {broken} of 6 000 histories are invalid");
 }
 
 fn disagreements(hints: Hints) -> usize {
@@ -512,7 +518,7 @@ fn disagreements(hints: Hints) -> usize {
 }
 
 #[test]
-fn broken_judges_disagree() {
+fn wrong_hints_cause_disagreement_with_brute_force() {
     assert_eq!(disagreements(Hints::None), 0);
     assert!(disagreements(Hints::NoHelpers) > 10);
     assert!(disagreements(Hints::PutsAreReads) > 10);
@@ -524,11 +530,14 @@ fn broken_judges_disagree() {
     assert!(disagreements(Hints::AppendsOverwrite) > 10);
 }
 
-/// What every algorithm says of one history; all must say the same.
+/// The verdict of every algorithm on one history.
 fn all_verdicts(seed: u64) -> Vec<(&'static str, bool)> {
     let history = if seed.is_multiple_of(2) { small(seed / 2) } else { small_register(seed / 2) };
     let mut stream = Stream::whole(Kv::default(), Budget::default()).with_stretch(1 + seed as usize % 3);
-    let is_refuted = history.events().iter().any(|event| stream.event(event).expect("well formed").is_some());
+    let is_refuted = history
+        .events()
+        .iter()
+        .any(|event| stream.event(event).expect("the history should be well formed").is_some());
     vec![
         ("every order", oracle(&history, &Kv::default())),
         ("stateright", tester(&history, &Kv::default())),
@@ -547,7 +556,7 @@ fn assert_agreement(seeds: std::ops::Range<u64>) {
 }
 
 #[test]
-fn all_algorithms_agree() {
+fn all_algorithms_agree_on_small_histories() {
     assert_agreement(0..20_000);
 }
 
@@ -557,6 +566,9 @@ fn all_algorithms_agree() {
 #[ignore = "takes minutes"]
 fn all_algorithms_agree_on_a_million_histories() {
     let range = std::env::var("AGREEMENT_SEEDS").unwrap_or_else(|_| "0..1000000".to_owned());
-    let (from, to) = range.split_once("..").expect("FROM..TO");
-    assert_agreement(from.parse().expect("a number")..to.parse().expect("a number"));
+    let (from, to) = range.split_once("..").expect("AGREEMENT_SEEDS should have the form FROM..TO");
+    assert_agreement(
+        from.parse().expect("AGREEMENT_SEEDS should hold two numbers")
+            ..to.parse().expect("AGREEMENT_SEEDS should hold two numbers"),
+    );
 }

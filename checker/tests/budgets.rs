@@ -1,5 +1,4 @@
-//! What a budget does where a search does not end: it is told what was spent on what, and a reason or another part
-//! ends it earlier.
+//! Tests searches that exhaust their budget: the progress that they report, and what ends them early.
 
 use contract::kv::{Op, Ret};
 use contract::{ClientId, History, Outcome, Time};
@@ -8,7 +7,8 @@ use seedbed_checker::{
     Budget, Consistency, Exhausted, Options, Stream, Verdict, judge_kv, judge_weak, judge_while,
 };
 
-/// What clients do one after the other, all that is in one stage at once. What has no answer is of unknown outcome.
+/// A set of concurrent operations. Stages run one after the other. An operation without an answer has an unknown
+/// outcome.
 type Stage = Vec<(Op, Option<Ret>)>;
 
 fn history(stages: &[Stage]) -> History<Op, Ret> {
@@ -38,9 +38,8 @@ fn get(key: &str, value: &str) -> (Op, Option<Ret>) {
     (Op::Get { key: key.into() }, Some(Ret::Value(Some(value.into()))))
 }
 
-/// So many appends at once, the first two of them of the same, and then an answer in which that is three times and the
-/// last is missing: nearly all their subsets lead to different contents. That the key may have been deleted keeps a
-/// judge from seeing it at once.
+/// Concurrent appends, the first two of equal values, then a read that shows that value three times and lacks the last
+/// one. Nearly every subset of the appends gives a different state. A concurrent delete prevents a quick refutation.
 fn hard(key: &str, appends: usize) -> [Stage; 2] {
     let mut stage: Stage = (0..appends).map(|number| append(key, &format!("{}.", number.max(1)))).collect();
     stage.push((Op::Delete { key: key.into() }, Some(Ret::Done)));
@@ -49,19 +48,19 @@ fn hard(key: &str, appends: usize) -> [Stage; 2] {
 }
 
 fn exhausted(stages: &[Stage], steps: u64) -> Exhausted {
-    match judge_kv(&history(stages), Budget { steps }).expect("well formed") {
+    match judge_kv(&history(stages), Budget { steps }).expect("the history should be well formed") {
         Verdict::Unknown(exhausted) => exhausted,
-        other => panic!("{other}"),
+        other => panic!("expected an exhausted budget, got {other}"),
     }
 }
 
 /// One part needs no search, one a short one, and two searches do not end.
 #[test]
-fn it_is_told_what_was_spent() {
+fn exhausted_budget_reports_steps_and_progress() {
     let mut stages: Vec<Stage> = vec![vec![put("blocks", "a")], vec![get("blocks", "a")]];
     stages.extend(hard("first", 20));
     stages.extend(hard("second", 20));
-    // Without the delete's twin in the other order this is one search of few steps.
+    // Two equal appends make the reads-from relation ambiguous, so this part needs a short search.
     stages.push(vec![append("search", "a"), append("search", "a"), put("search", "")]);
     stages.push(vec![get("search", "aa")]);
     let told = |steps| exhausted(&stages, steps).to_string();
@@ -73,21 +72,21 @@ fn it_is_told_what_was_spent() {
     assert_eq!([0, 10_000, 100_000].map(told), expected);
 }
 
-/// Who ends a judgement is asked between searches, and a judgement that nobody ends is the usual one.
+/// The callback is polled between turns. If it never cancels, the verdict is the usual one.
 #[test]
-fn a_judgement_can_be_ended() {
+fn callback_can_cancel_a_check() {
     let (history, options) =
         (history(&hard("k", 20)), Options { budget: Budget { steps: 100_000 }, witness: None });
     let judged = |goes_on: &mut dyn FnMut() -> bool| {
-        judge_while(&history, &Kv::default(), &options, goes_on).expect("well formed")
+        judge_while(&history, &Kv::default(), &options, goes_on).expect("the history should be well formed")
     };
     let mut asked = 0;
     let whole = judged(&mut || {
         asked += 1;
         true
     });
-    assert_eq!(whole, Some(judge_kv(&history, options.budget).expect("well formed")));
-    assert!(asked > 3, "it is asked once for each turn, not {asked} times");
+    assert_eq!(whole, Some(judge_kv(&history, options.budget).expect("the history should be well formed")));
+    assert!(asked > 3, "the callback should be polled once per turn, but ran only {asked} times");
     let mut left = 3;
     let ended = judged(&mut || {
         left -= 1;
@@ -96,27 +95,29 @@ fn a_judgement_can_be_ended() {
     assert_eq!((ended, left), (None, 0));
 }
 
-/// Two keys that a scan joins are no register, so that there is only the search, and it does not come past the first
-/// stage. What nobody can have read is found among the answers that are still to come.
+/// A scan disables the register path, and the search never passes the first stage. The judge must find the impossible
+/// scan among the later answers.
 #[test]
-fn a_reason_ends_a_search_that_does_not_end() {
+fn impossible_later_answer_ends_a_stuck_search() {
     let mut stages: Vec<Stage> = hard("a", 20).into();
     let pairs = Ret::Pairs(vec![("a".into(), "x".into())]);
     stages.push(vec![(Op::Scan { from: "a".into(), to: "c".into() }, Some(pairs))]);
-    let verdict = judge_kv(&history(&stages), Budget { steps: 20_000 }).expect("well formed");
-    let Verdict::Violation(violation) = verdict else { panic!("nobody wrote it: {verdict}") };
+    let verdict =
+        judge_kv(&history(&stages), Budget { steps: 20_000 }).expect("the history should be well formed");
+    let Verdict::Violation(violation) = verdict else {
+        panic!("expected a violation for the unwritten value, got {verdict}")
+    };
     assert_eq!(violation.signature(), "linearizable/scan/never-written");
 }
 
-/// A quarter goes to the question whether there is even an order in real time; what follows from what was seen costs
-/// too.
+/// A quarter of the budget goes to linearizability. Deriving the ordering constraints costs steps too.
 #[test]
-fn an_order_of_each_clients_own_has_the_same_budget() {
+fn sequential_consistency_check_respects_the_budget() {
     let stages = hard("k", 20);
     let told = |steps| {
         let verdict =
             judge_weak(&history(&stages), &Kv::default(), Consistency::Sequential, Budget { steps });
-        verdict.expect("well formed").to_string()
+        verdict.expect("the history should be well formed").to_string()
     };
     let expected = [
         "unknown: out of steps after 0 steps, with 0 of 22 operations in order",
@@ -125,15 +126,15 @@ fn an_order_of_each_clients_own_has_the_same_budget() {
     assert_eq!([0, 10_000].map(told), expected);
 }
 
-/// What was judged in earlier stretches has a place too.
+/// The reported progress includes the operations of earlier stretches.
 #[test]
-fn a_stream_tells_what_was_spent_on_a_stretch() {
+fn exhausted_stream_reports_steps_and_progress() {
     let mut stages: Vec<Stage> = (0..10).map(|number| vec![put("k", &number.to_string())]).collect();
     stages.extend(hard("k", 20));
     let told = |steps| {
         let mut stream = Stream::by_key(Kv::default(), Budget { steps }).with_stretch(5);
         for event in history(&stages).events() {
-            assert!(stream.event(event).expect("well formed").is_none());
+            assert!(stream.event(event).expect("the history should be well formed").is_none());
         }
         stream.finish().to_string()
     };

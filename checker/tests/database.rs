@@ -1,22 +1,21 @@
-//! A database of lists in memory that really runs at an isolation level: several processes, whose actions a
-//! seeded draw mixes.
+//! An in-memory database of lists that implements several isolation levels. A seeded draw interleaves its processes.
 
 use seedbed_checker::generate::Draw;
 use seedbed_checker::isolation::lists::Action;
 use seedbed_checker::isolation::{Outcome, Transaction, registers};
 
-/// At which level.
+/// The isolation level that the database implements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Isolation {
-    /// Writes are locked up to the end, and seen at once.
+    /// Writes hold their locks until the end, and are visible at once.
     ReadUncommitted,
-    /// Writes are locked up to the end, and seen when committed.
+    /// Writes hold their locks until the end, and are visible once committed.
     ReadCommitted,
-    /// Reads are of the moment of the beginning; of two that change a key the first to commit wins.
+    /// Reads see the state at the transaction's start. Of two writers of a key, the first to commit wins.
     Snapshot,
-    /// The same, and the moment may lie before the beginning.
+    /// Like `Snapshot`, but the snapshot may be older than the transaction.
     StaleSnapshot,
-    /// What is read is locked too.
+    /// Reads take locks too.
     Serializable,
 }
 
@@ -50,7 +49,7 @@ impl Database {
         Self { isolation, draw, states: Vec::new(), running, next_value: 1, now: 0, done: Vec::new() }
     }
 
-    /// Runs so many transactions, and one at the end that reads all keys.
+    /// Runs this many transactions, then one that reads all keys.
     pub(crate) fn run(mut self, transactions: usize, keys: u64) -> Vec<Transaction<Action>> {
         self.states.push(vec![Vec::new(); keys as usize]);
         let mut begun = 0;
@@ -66,7 +65,7 @@ impl Database {
                 Some(running) => self.running[process] = self.step(process, running, keys),
             }
         }
-        let all = self.states.last().expect("there is a first state").iter();
+        let all = self.states.last().expect("run() pushes the initial state first").iter();
         let actions =
             (0..).zip(all).map(|(key, values)| Action::Read { key, values: values.clone() }).collect();
         let (process, invoked) = (PROCESSES as u32, self.now + 1);
@@ -100,7 +99,7 @@ impl Database {
         };
         let is_locked = |other: &Running| other.locks.contains(&key);
         if locks && self.running.iter().flatten().any(is_locked) {
-            // It would wait, perhaps for ever.
+            // Abort instead of waiting for the lock, which could deadlock.
             running.transaction.outcome = Outcome::Aborted;
             self.end(running);
             return None;
@@ -128,7 +127,10 @@ impl Database {
         };
         let mut values = self.states[state][key as usize].clone();
         if self.isolation == Isolation::ReadUncommitted {
-            assert!(self.running[process].is_none(), "who reads is not among the others");
+            assert!(
+                self.running[process].is_none(),
+                "the reading transaction must be taken out of `running`"
+            );
             let others = self.running.iter().flatten();
             others.for_each(|other| values.extend(appended(&other.transaction, key)));
         }
@@ -138,7 +140,7 @@ impl Database {
 
     fn end(&mut self, mut running: Running) {
         running.transaction.returned = Some(self.now);
-        let newest = self.states.last().expect("there is a first state");
+        let newest = self.states.last().expect("run() pushes the initial state first");
         let mut after = newest.clone();
         for (key, list) in (0..).zip(&mut after) {
             let own: Vec<u64> = appended(&running.transaction, key).collect();
@@ -162,7 +164,7 @@ fn appended(transaction: &Transaction<Action>, key: u64) -> impl Iterator<Item =
     })
 }
 
-/// The same with registers, which keep the last element of each list.
+/// Converts a list history to registers, which keep the last element of each list.
 pub(crate) fn as_registers(history: &[Transaction<Action>]) -> Vec<Transaction<registers::Action>> {
     let action = |action: &Action| match action {
         Action::Append { key, value } => registers::Action::Write { key: *key, value: *value },

@@ -1,5 +1,4 @@
-//! What is shown of a violation is what it needs: with any one operation of its core relaxed, there is
-//! an order.
+//! Checks that a violation's core is minimal: relaxing any one of its operations allows an order.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +42,7 @@ fn workload(draw: &mut Draw) -> Workload {
 
 /// How many violations are explained; `VIOLATIONS` sets another number.
 fn count() -> usize {
-    std::env::var("VIOLATIONS").map_or(300, |text| text.parse().expect("a number"))
+    std::env::var("VIOLATIONS").map_or(300, |text| text.parse().expect("VIOLATIONS should be a number"))
 }
 
 /// The history in which everything but the operations in `kept` is relaxed.
@@ -74,9 +73,9 @@ fn relaxed(history: &History<Op, Ret>, kept: &[OpId]) -> History<Op, Ret> {
     relaxed
 }
 
-/// `None` if that is too hard to tell.
+/// Whether the history is linearizable. `None` if the budget runs out.
 fn is_ok(history: &History<Op, Ret>) -> Option<bool> {
-    match judge_kv(history, Budget { steps: 500_000 }).expect("well formed") {
+    match judge_kv(history, Budget { steps: 500_000 }).expect("the history should be well formed") {
         Verdict::Ok => Some(true),
         Verdict::Violation(_) => Some(false),
         Verdict::Unknown(_) => None,
@@ -86,7 +85,7 @@ fn is_ok(history: &History<Op, Ret>) -> Option<bool> {
 fn violations(count: usize) -> impl Iterator<Item = (u64, History<Op, Ret>, Violation)> {
     let one = |seed: u64| {
         let history = generate::kv(&workload(&mut Draw(seed ^ 0x3e1a)), seed);
-        match judge_kv(&history, Budget::default()).expect("well formed") {
+        match judge_kv(&history, Budget::default()).expect("the history should be well formed") {
             Verdict::Violation(violation) => Some((seed, history, violation)),
             _ => None,
         }
@@ -95,7 +94,7 @@ fn violations(count: usize) -> impl Iterator<Item = (u64, History<Op, Ret>, Viol
 }
 
 #[test]
-fn cores_are_minimal() {
+fn violation_cores_are_minimal() {
     let (mut sizes, mut lines) = (Vec::new(), Vec::new());
     let (mut asked, mut too_hard) = (0, 0);
     for (seed, history, violation) in violations(count()) {
@@ -105,17 +104,23 @@ fn cores_are_minimal() {
         }
         sizes.push(violation.core.len());
         let core = &violation.core;
-        assert!(core.contains(&violation.failing), "seed {seed}: {violation:#?}");
+        assert!(
+            core.contains(&violation.failing),
+            "seed {seed}: the core lacks the failing operation: {violation:#?}"
+        );
         let mut expect = |kept: &[OpId], expected: bool| {
             let found = is_ok(&relaxed(&history, kept));
             asked += 1;
             too_hard += usize::from(found.is_none());
             found.is_none_or(|found| found == expected)
         };
-        assert!(expect(core, false), "seed {seed}: the core is no violation: {violation:#?}");
+        assert!(expect(core, false), "seed {seed}: the core alone is linearizable: {violation:#?}");
         for one in core {
             let fewer: Vec<OpId> = core.iter().copied().filter(|op| op != one).collect();
-            assert!(expect(&fewer, true), "seed {seed}: {one} can be relaxed: {violation:#?}");
+            assert!(
+                expect(&fewer, true),
+                "seed {seed}: the core is not minimal, {one} can be relaxed: {violation:#?}"
+            );
         }
     }
     sizes.sort_unstable();
@@ -133,11 +138,14 @@ fn cores_are_minimal() {
         sizes.len(),
         lines.len()
     );
-    assert!(too_hard * 50 <= asked, "{too_hard} of {asked} questions could not be answered");
-    assert!(core <= 8 && window <= 8, "in the median a core has {core} operations, a window {window} lines");
+    assert!(too_hard * 50 <= asked, "{too_hard} of {asked} checks ran out of budget");
+    assert!(
+        core <= 8 && window <= 8,
+        "explanations are too long: the median core has {core} operations, the median window {window} lines"
+    );
 }
 
-/// The core still holds, or shows beside it, who wrote what its reads observed.
+/// The window must show the writer of each value that the core's reads observed.
 #[test]
 fn windows_show_the_observed_writers() {
     let mut shown = 0;
@@ -173,13 +181,13 @@ fn windows_show_the_observed_writers() {
             }
         }
     }
-    assert!(shown > count() / 3, "only {shown} reads");
+    assert!(shown > count() / 3, "only {shown} reads with a unique writer were checked");
 }
 
-/// One client reads `a` and `b` in turns, seven times each, of which `b` was written six times: all reads from the
-/// first `b` to the last are needed, and more than are shown.
+/// One client reads `a` and `b` alternately, seven times each, but `b` was written only six times. The core needs all
+/// reads from the first `b` to the last, which is more than a window shows.
 #[test]
-fn a_violation_that_takes_much_says_how_much() {
+fn oversized_window_counts_its_omitted_operations() {
     let mut history = History::default();
     let put = |value: &str| Op::Put { key: "k".into(), value: value.into() };
     let writes: Vec<OpId> = (2..15)
@@ -193,7 +201,7 @@ fn a_violation_that_takes_much_says_how_much() {
         history.complete(Time(3), ClientId(client), id, Outcome::Ok(Ret::Done));
     }
     let Ok(Verdict::Violation(violation)) = judge_kv(&history, Budget::default()) else {
-        panic!("b is read too often")
+        panic!("expected a violation: b is read seven times, but written six times")
     };
     assert_eq!(violation.core, (14..27).map(OpId).collect::<Vec<OpId>>());
     assert_eq!(violation.window.len(), 13, "{:#?}", violation.window);

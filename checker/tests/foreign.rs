@@ -1,4 +1,4 @@
-//! Histories as others write them: each kind of notation that a user may bring along, with what it must mean.
+//! Reads histories in the notations of other tools, and checks their meaning.
 
 use std::io::{self, Write};
 
@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 /// Whether a recording is linearizable.
 fn holds(recording: &Recording, model: &str) -> bool {
-    let model = Model::named(model).expect("it is listed");
-    let judged = model.judge(recording, Budget::default()).expect("the model's operations");
+    let model = Model::named(model).expect("the model should be built in");
+    let judged = model.judge(recording, Budget::default()).expect("the history should fit its model");
     matches!(judged.verdict, Verdict::Ok)
 }
 
@@ -20,8 +20,10 @@ fn values(recording: &Recording) -> Vec<Value> {
 }
 
 #[test]
-fn a_file_without_operations_is_no_history() {
-    let said = |format: Format, text: &str| format.read(text).expect_err("nothing was recorded").to_string();
+fn file_without_operations_is_rejected() {
+    let said = |format: Format, text: &str| {
+        format.read(text).expect_err("a file without events should be rejected").to_string()
+    };
     for (format, name) in Format::ALL {
         for text in ["", "\n", "\u{feff}\r\n"] {
             let expected = "line 1: expected an operation, found an empty file";
@@ -33,16 +35,22 @@ fn a_file_without_operations_is_no_history() {
         "line 1: expected an operation, found 2 other lines from here on"
     );
     assert_eq!(said(Format::Edn, "; nothing\n[]"), "line 1: expected an operation, found none");
-    // A nemesis alone did no harm, but whoever reads the verdict is told.
-    let idle = edn::read("{:process :nemesis, :type :info, :f :kill}").expect("it is a history");
+    // A history with only nemesis events is accepted, with a note for the user.
+    let idle = edn::read("{:process :nemesis, :type :info, :f :kill}")
+        .expect("a history of nemesis events should parse");
     assert_eq!((idle.records().len(), idle.notes().len()), (0, 1));
-    // Whoever wrote a head line knows the format, and recorded nothing.
-    assert_eq!(jsonl::read("{\"history\":1,\"model\":\"kv\"}").expect("a head").records(), []);
+    // A header line proves that the format is right, so the history may be empty.
+    assert_eq!(
+        jsonl::read("{\"history\":1,\"model\":\"kv\"}")
+            .expect("a header without events should parse")
+            .records(),
+        []
+    );
 }
 
-/// What Jepsen has written since 2016 to the terminal, `jepsen.log` and `history.txt`.
+/// Covers the layouts that Jepsen has used since 2016 for the terminal, `jepsen.log` and `history.txt`.
 #[test]
-fn todays_logs_of_jepsen_are_read() {
+fn current_jepsen_log_layouts_are_parsed() {
     let layouts = [
         (
             "2024-03-05 10:11:12,101{GMT}\tINFO\t[jepsen worker 0] jepsen.util: ",
@@ -68,7 +76,8 @@ fn todays_logs_of_jepsen_are_read() {
     for (before, other) in layouts {
         let mut text = format!("{other}\n");
         events.iter().for_each(|event| text += &format!("{before}{event}\r\n"));
-        let read = |text: &str| Format::guess("", text).expect("it looks like a log").read(text);
+        let read =
+            |text: &str| Format::guess("", text).expect("the log format should be detected").read(text);
         let recording = read(&text).unwrap_or_else(|error| panic!("{before}: {error}"));
         assert_eq!(recording.model.as_deref(), Some("cas-register"));
         assert_eq!(recording.skipped().map(|skipped| (skipped.count, skipped.first)), Some((2, 1)));
@@ -77,37 +86,43 @@ fn todays_logs_of_jepsen_are_read() {
         assert_eq!(kinds, [Invoke, Ok, Invoke, Fail, Invoke, Fail, Invoke, Info]);
         assert!(holds(&recording, "cas-register"));
         let stale = format!("{text}{before}2\t:invoke\t:read\tnil\n{before}2\t:ok\t:read\t7\n");
-        assert!(!holds(&read(&stale).expect("it can be read"), "cas-register"));
-        // Pasted, with spaces for tabs.
+        assert!(!holds(&read(&stale).expect("the test history should parse"), "cas-register"));
+        // Pasting from a terminal turns tabs into spaces.
         let pasted = read(&text.replace('\t', "   ")).unwrap_or_else(|error| panic!("{before}: {error}"));
         assert_eq!(values(&pasted), values(&recording));
-        // Cut in the middle.
+        // A truncated event must be reported with its line.
         for (whole, damaged) in [("0\t:ok\t:write\t1", "0\t:ok\t:write"), ("0\t:ok\t:write\t1", "0\t:ok")] {
             let error = read(&text.replacen(whole, damaged, 1));
-            let error = error.expect_err("a line is damaged");
+            let error = error.expect_err("a truncated event should be rejected");
             assert_eq!(error.line(), Some(4), "{before}{damaged}: {error}");
         }
     }
-    let other = jepsen_log::read("0\t:invoke\t:enqueue\t1\n0\t:ok\t:enqueue\t1").expect("it can be read");
-    assert_eq!(other.model, None, "the log of a queue is none of a register");
+    let other = jepsen_log::read("0\t:invoke\t:enqueue\t1\n0\t:ok\t:enqueue\t1")
+        .expect("the test history should parse");
+    assert_eq!(other.model, None, "a queue's log must not default to the register model");
 }
 
 #[test]
-fn a_pasted_log_of_2014_keeps_its_operations() {
+fn jepsen_2014_log_parses_with_spaces_for_tabs() {
     let text =
         "INFO  jepsen.util - 0   :invoke :cas    [1 2]\nINFO  jepsen.util - 0   :fail   :cas    [1 2]\n";
-    let recording = jepsen_log::read(text).expect("it can be read");
-    assert_eq!(values(&recording), [json!([1, 2]), json!(false)], "there a failed cas is an answer");
-    let error = jepsen_log::read(&text.replace(":fail   :cas    [1 2]", ":fail")).expect_err("it is cut");
+    let recording = jepsen_log::read(text).expect("the test history should parse");
+    assert_eq!(
+        values(&recording),
+        [json!([1, 2]), json!(false)],
+        "in the 2014 format, a failed cas is an answer"
+    );
+    let error = jepsen_log::read(&text.replace(":fail   :cas    [1 2]", ":fail"))
+        .expect_err("a truncated event should be rejected");
     assert_eq!(
         error.to_string(),
         "line 2: expected process, type, operation and value, found a part of them"
     );
 }
 
-/// Jepsen's and Knossos' meaning: it took no effect, and says nothing more.
+/// As in Jepsen and Knossos, a failed cas had no effect and says nothing about the value.
 #[test]
-fn a_failed_cas_is_no_answer() {
+fn failed_cas_does_not_constrain_the_value() {
     let text = "\
 {:process 0, :type :invoke, :f :write, :value 3}
 {:process 0, :type :ok, :f :write, :value 3}
@@ -116,13 +131,16 @@ fn a_failed_cas_is_no_answer() {
 {:process 0, :type :invoke, :f :read, :value nil}
 {:process 0, :type :ok, :f :read, :value 3}
 ";
-    assert!(holds(&edn::read(text).expect("it can be read"), "cas-register"));
+    assert!(holds(&edn::read(text).expect("the test history should parse"), "cas-register"));
     let refused = text.replace(":fail, :f :cas,", ":fail, :swapped false, :f :cas,");
-    assert!(!holds(&edn::read(&refused).expect("it can be read"), "cas-register"), "3 was there");
+    assert!(
+        !holds(&edn::read(&refused).expect("the test history should parse"), "cas-register"),
+        "refusing the cas is a violation, because the register held 3"
+    );
 }
 
 #[test]
-fn edn_is_read_as_clojure_prints_it() {
+fn edn_reader_accepts_clojure_printer_output() {
     let text = r##"
 ; A comment, and what nobody needs.
 #_ {:process 9, :type :ok} #_#_ 1 2
@@ -134,7 +152,7 @@ fn edn_is_read_as_clojure_prints_it() {
 {:process :nemesis, :type :info, :f :kill, :value #<Thread (dead] >, :broken "}
 {:process :nemesis, :type :info, :f :kill, :value {:a [}
 "##;
-    let recording = edn::read(text).expect("Clojure wrote it");
+    let recording = edn::read(text).expect("Clojure's printed forms should parse");
     let expected = [json!(12), json!(12), json!("café 😀 \u{8}\u{c}\t\" A"), json!(null), json!(["a"])];
     assert_eq!(values(&recording), expected);
     assert_eq!(recording.skipped().map(|skipped| (skipped.count, skipped.first)), Some((2, 9)));
@@ -158,81 +176,102 @@ fn edn_is_read_as_clojure_prints_it() {
     ];
     let meant = json!(["1/3", "##-Inf", "123456789012345678901", 1.5, 1, -7, 7, "a", "(", "\n", "a.b/c", []]);
     assert_eq!(
-        read.map(|text| value(text).expect("it is a value")).to_vec(),
-        *meant.as_array().expect("a list")
+        read.map(|text| value(text).expect("each Clojure literal should parse")).to_vec(),
+        *meant.as_array().expect("the expected values form an array")
     );
-    assert_eq!(value(&"[".repeat(1_000_000)).expect_err("it is too deep").matches("128 deep").count(), 1);
+    assert_eq!(
+        value(&"[".repeat(1_000_000))
+            .expect_err("excessive nesting should be rejected")
+            .matches("128 deep")
+            .count(),
+        1
+    );
     for broken in ["[1 2)", "\"\\q\"", "{:a}", "#", "\u{1}"] {
         let error = value(broken).expect_err(broken);
         assert!(error.starts_with("line 1: expected "), "{broken}: {error}");
     }
 }
 
-/// The rest of the file would be taken for its content.
+/// The parser notices the truncation only in a later line, which it must not blame.
 #[test]
-fn a_cut_event_is_named_by_its_own_line() {
+fn truncated_event_is_reported_at_its_own_line() {
     let whole = "{:process 0, :type :invoke, :f :write, :value \"a\"}\n";
     for cut in [&whole[..10], &whole[..30], &whole[..47], &whole[..49]] {
-        let error = edn::read(&format!("{whole}{cut}\n{whole}{whole}")).expect_err("it is cut");
+        let error = edn::read(&format!("{whole}{cut}\n{whole}{whole}"))
+            .expect_err("a truncated event should be rejected");
         assert_eq!(error.line(), Some(2), "{cut}: {error}");
     }
 }
 
-/// Only a line of its own can be skipped.
+/// An unparsable nemesis event is skipped only if it has a line to itself.
 #[test]
-fn an_odd_nemesis_takes_no_operation_along() {
+fn skipping_a_malformed_nemesis_event_loses_no_operation() {
     let odd = "{:process :nemesis, :type :info, :f :kill, :value [}";
     let write = "{:process 0, :type :invoke, :f :write, :value 1}";
-    assert_eq!(values(&edn::read(&format!("[{write}]\n[{odd}\n]")).expect("it can be read")), [json!(1)]);
-    assert_eq!(edn::read(&format!("{odd} {write}")).expect_err("it cannot be told apart").line(), Some(1));
+    assert_eq!(
+        values(&edn::read(&format!("[{write}]\n[{odd}\n]")).expect("the test history should parse")),
+        [json!(1)]
+    );
+    assert_eq!(
+        edn::read(&format!("{odd} {write}"))
+            .expect_err("a malformed event that shares its line should be rejected")
+            .line(),
+        Some(1)
+    );
 }
 
-/// As the example in Elle's paper: no process, no name, and the value is what was done.
+/// The example in Elle's paper has neither `:process` nor `:f`.
 #[test]
-fn transactions_may_leave_out_what_is_plain() {
+fn transactions_may_omit_process_and_name() {
     let text = "{:type :invoke :value [[:append :x 1]]}\n{:type :ok :value [[:append :x 1]]}\n";
-    let recording = edn::read(text).expect("it can be read");
+    let recording = edn::read(text).expect("the test history should parse");
     let records = recording.records();
     assert_eq!((records[0].f.as_str(), records[1].f.as_str(), records[1].process), ("txn", "txn", 0));
     assert_eq!(records[0].value, json!([["append", "x", 1]]));
     let json =
         r#"[{"type":":invoke","value":[[":append","x",1]]},{"type":":ok","value":[[":append","x",1]]}]"#;
-    assert_eq!(values(&jsonl::read(json).expect("it can be read")), values(&recording));
+    assert_eq!(values(&jsonl::read(json).expect("the test history should parse")), values(&recording));
     let mixed = edn::read(&format!("{text}{{:process 1, :type :invoke, :value [[:r :x nil]]}}"));
     assert_eq!(
-        mixed.expect_err("some have a process").to_string(),
+        mixed.expect_err("mixing events with and without a process should fail").to_string(),
         "line 3: expected `process` in every event, or in none"
     );
 }
 
 #[test]
-fn completions_alone_may_have_begun_early() {
+fn completions_without_invocations_get_earliest_start() {
     let text = "\
 {:process 0, :type :ok, :f :write, :value 1}
 {:process 1, :type :ok, :f :write, :value 2}
 {:process 2, :type :ok, :f :read, :value 1}
 {:process 2, :type :ok, :f :read, :value 2}
 ";
-    let recording = edn::read(text).expect("it can be read");
+    let recording = edn::read(text).expect("the test history should parse");
     assert_eq!(recording.records().len(), 8);
-    assert_eq!(recording.notes().len(), 1, "whoever reads the verdict is told");
+    assert_eq!(recording.notes().len(), 1, "the inferred invocations should produce a note");
     assert!(holds(&recording, "register"));
     let back = format!("{text}{{:process 2, :type :ok, :f :read, :value 1}}");
-    assert!(!holds(&edn::read(&back).expect("it can be read"), "register"), "a process keeps its order");
+    assert!(
+        !holds(&edn::read(&back).expect("the test history should parse"), "register"),
+        "each process's own order must still hold"
+    );
     let lost = "line 1: process 0 returns, but has invoked nothing";
     for cut in [format!("{text}{{:process 0, :type :invoke, :f :read}}"), text[..45].to_owned()] {
-        assert_eq!(edn::read(&cut).expect_err("the beginning is lost").to_string(), lost);
+        assert_eq!(
+            edn::read(&cut).expect_err("a return without an invocation should be rejected").to_string(),
+            lost
+        );
     }
 }
 
 #[test]
-fn json_is_read_as_others_write_it() {
+fn json_reader_accepts_arrays_keywords_and_pretty_printing() {
     let lines = r#"{"process": 0, "type": "invoke", "f": "write", "value": 1, "time": 1, "index": 0}
 {"process": "nemesis", "type": "info", "f": "kill", "value": null, "time": 2}
 {"process": 0, "type": "ok", "f": "write", "value": 1, "time": 3}
 {"process": 1, "type": "invoke", "f": "cas", "value": [5, 6], "time": 2}
 {"process": 1, "type": "fail", "f": "cas", "value": [5, 6], "time": 4}"#;
-    let expected = jsonl::read(lines).expect("it can be read");
+    let expected = jsonl::read(lines).expect("the test history should parse");
     assert_eq!(values(&expected), [json!(1), json!(1), json!([5, 6]), Value::Null]);
     assert_eq!(expected.skipped().map(|skipped| skipped.first), Some(2));
     let commas = lines.replace('\n', ",\n");
@@ -243,11 +282,11 @@ fn json_is_read_as_others_write_it() {
         assert_eq!(values(&recording), values(&expected), "{text}");
     }
     let own = r#"{"client":"1","type":"invoke","f":"read","time":"5"}"#;
-    assert_eq!(jsonl::read(own).expect("numbers may be texts").records()[0].process, 1);
+    assert_eq!(jsonl::read(own).expect("numbers written as strings should parse").records()[0].process, 1);
     let keys = lines.replace("\"value\": 1,", "\"value\": [\"x\", 1],").replace("[5, 6]", "[\"x\", [5, 6]]");
-    assert_eq!(jsonl::read(&keys).expect("pairs of key and value").records()[0].key, "x");
+    assert_eq!(jsonl::read(&keys).expect("[key value] pairs should parse").records()[0].key, "x");
 
-    let said = |text: &str| jsonl::read(text).expect_err("it is broken").to_string();
+    let said = |text: &str| jsonl::read(text).expect_err("the malformed JSON should be rejected").to_string();
     assert_eq!(
         said(&format!("[{}", lines.replace('\n', ",\n"))),
         "line 5: expected a ] at the end of the array"
@@ -260,11 +299,14 @@ fn json_is_read_as_others_write_it() {
         said(r#"{"client":"alice","type":"invoke","f":"read"}"#),
         "line 1: expected a whole number as `client`, found \"alice\""
     );
-    assert!(said(&lines.replacen("\"time\": 3}", "", 1)).starts_with("line 3: "), "a line is cut");
+    assert!(
+        said(&lines.replacen("\"time\": 3}", "", 1)).starts_with("line 3: "),
+        "the error should name the truncated line"
+    );
 }
 
 #[test]
-fn files_are_read_however_they_were_saved() {
+fn decoder_handles_gzip_utf16_and_byte_order_marks() {
     let whole = |source: io::Error| FormatError::Io { path: "h".into(), source };
     let decoded = |bytes: Vec<u8>| text::decode(bytes, whole).map_err(|error| error.to_string());
     let text = "{:process 0,\r\n :f \"é\"}\n";
@@ -272,7 +314,7 @@ fn files_are_read_however_they_were_saved() {
     let (little, big) = (utf16(u16::to_le_bytes), utf16(u16::to_be_bytes));
     let zipped = |bytes: &[u8]| {
         let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::fast());
-        encoder.write_all(bytes).and_then(|()| encoder.finish()).expect("memory can be written to")
+        encoder.write_all(bytes).and_then(|()| encoder.finish()).expect("writing to a Vec cannot fail")
     };
     let marked = |mark: &[u8], bytes: &[u8]| [mark, bytes].concat();
     for bytes in [
@@ -288,8 +330,8 @@ fn files_are_read_however_they_were_saved() {
     ] {
         assert_eq!(decoded(bytes).as_deref(), Ok(text));
     }
-    assert_eq!(decoded(b"1\r2\r".into()).as_deref(), Ok("1\n2\n"), "as old Macs ended lines");
-    let said = |bytes: &[u8]| decoded(bytes.to_vec()).expect_err("it is no text");
+    assert_eq!(decoded(b"1\r2\r".into()).as_deref(), Ok("1\n2\n"), "bare carriage returns should end lines");
+    let said = |bytes: &[u8]| decoded(bytes.to_vec()).expect_err("undecodable bytes should be rejected");
     assert_eq!(
         said(b"a\nb\xe9\n"),
         "line 2: expected text in UTF-8, found the byte 0xe9: save the file as UTF-8"
@@ -301,9 +343,9 @@ fn files_are_read_however_they_were_saved() {
     assert!(said(&marked(b"\xff\xfe", &little[..7])).contains("half a character"));
 }
 
-/// Jepsen gives a thread whose operation crashed a new process.
+/// Jepsen continues with a new process after an unknown outcome.
 #[test]
-fn a_crashed_process_never_invokes_again() {
+fn edn_writer_starts_new_process_after_unknown_outcome() {
     let text = "\
 {\"client\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":1}
 {\"client\":2,\"type\":\"invoke\",\"f\":\"read\"}
@@ -313,25 +355,35 @@ fn a_crashed_process_never_invokes_again() {
 {\"client\":0,\"type\":\"invoke\",\"f\":\"read\"}
 {\"client\":0,\"type\":\"ok\",\"value\":2}
 ";
-    let written = edn::write(&jsonl::read(text).expect("it can be read"));
+    let written = edn::write(&jsonl::read(text).expect("the test history should parse"));
     let processes = |text: &str| -> Vec<u64> {
-        edn::read(text).expect("it was written").records().iter().map(|record| record.process).collect()
+        edn::read(text)
+            .expect("the written history should parse")
+            .records()
+            .iter()
+            .map(|record| record.process)
+            .collect()
     };
-    assert_eq!(processes(&written), [0, 2, 0, 0, 0, 0, 0], "we know better whose they are");
+    assert_eq!(
+        processes(&written),
+        [0, 2, 0, 0, 0, 0, 0],
+        ":seedbed/client should restore the original clients"
+    );
     assert_eq!(processes(&written.replace(":seedbed/client", ":ignored")), [0, 2, 0, 3, 3, 6, 6]);
 }
 
 #[test]
-fn porcupines_viewer_gets_numbers_that_it_can_hold() {
+fn porcupine_export_ranks_times_beyond_double_precision() {
     let text = r#"{"history":1,"model":"queue"}
 {"client":7,"type":"invoke","f":"enqueue","value":"<b>","time":9007199254740993}
 {"client":7,"type":"info","time":9007199254740994}
 {"client":7,"type":"invoke","f":"dequeue","time":9007199254740995}
 {"client":7,"type":"ok","value":"<b>","time":9007199254740996}
 "#;
-    let recording = jsonl::read(text).expect("it can be read");
-    let model = recording.model(None).expect("it names its model");
-    let document = model.porcupine(&recording, Budget::default()).expect("a queue's history");
+    let recording = jsonl::read(text).expect("the test history should parse");
+    let model = recording.model(None).expect("the header should name a model");
+    let document =
+        model.porcupine(&recording, Budget::default()).expect("the history should fit the queue model");
     let part = &document["Partitions"][0];
     assert_eq!(
         part["History"][0],
@@ -340,7 +392,7 @@ fn porcupines_viewer_gets_numbers_that_it_can_hold() {
             "Start": 200, "OriginalStart": "9007199254740995", "End": 300, "OriginalEnd": "9007199254740996",
         })
     );
-    assert_eq!(part["History"][1]["ClientId"], 0, "the box of an unknown outcome goes to the end");
+    assert_eq!(part["History"][1]["ClientId"], 0, "an operation of unknown outcome should keep its own lane");
     assert_eq!(part["PartialLinearizations"][0][0]["StateDescription"], "[\"&lt;b&gt;\"]");
     let nothing = document_of(
         r#"{"client":1,"type":"invoke","f":"dequeue"}
@@ -350,14 +402,14 @@ fn porcupines_viewer_gets_numbers_that_it_can_hold() {
 }
 
 fn document_of(text: &str) -> Value {
-    let recording = jsonl::read(text).expect("it can be read");
-    let model = Model::named("queue").expect("it is listed");
-    model.porcupine(&recording, Budget::default()).expect("a queue's history")
+    let recording = jsonl::read(text).expect("the test history should parse");
+    let model = Model::named("queue").expect("the model should be built in");
+    model.porcupine(&recording, Budget::default()).expect("the history should fit the queue model")
 }
 
 #[test]
-fn a_damaged_line_of_a_store_is_named() {
+fn truncated_kv_log_line_is_reported() {
     let text =
         "{:process 0, :type :invoke, :f :get, :key \"0\", :value nil}\n{:process 0, :type :ok, :f :g\n";
-    assert_eq!(kv_log::read(text).expect_err("it is cut").line(), Some(2));
+    assert_eq!(kv_log::read(text).expect_err("a truncated event should be rejected").line(), Some(2));
 }

@@ -1,5 +1,4 @@
-//! Recorded histories: small ones of our own for every format and model, what is said of broken ones,
-//! and that nothing is lost between two formats.
+//! Tests recorded histories: samples of every format and model, the errors for malformed ones, and round trips.
 
 use std::path::{Path, PathBuf};
 
@@ -18,8 +17,8 @@ fn histories() -> PathBuf {
 }
 
 #[test]
-fn a_folder_is_judged_as_expected() {
-    let known = folder::known(&histories()).expect("the table can be read");
+fn sample_histories_get_their_expected_verdicts() {
+    let known = folder::known(&histories()).expect("expected.tsv should parse");
     for history in &known {
         let verdict = history.judge(&histories(), Budget::default());
         let verdict = verdict.unwrap_or_else(|error| panic!("{error}"));
@@ -29,25 +28,26 @@ fn a_folder_is_judged_as_expected() {
         let other = if history.is_ok { unknown } else { Verdict::Ok };
         assert!(!history.agrees(&other), "{}: {other}", history.file);
     }
-    // Every model has histories that it must accept, and such that it must not.
+    // Every model needs at least one valid and one invalid sample.
     for model in MODELS {
         for is_ok in [true, false] {
             let has_one = known.iter().any(|history| {
-                let text = std::fs::read_to_string(histories().join(&history.file)).expect("it was judged");
-                let told = read(&history.file, &text).expect("it was judged").model;
+                let text = std::fs::read_to_string(histories().join(&history.file))
+                    .expect("the sample file should be readable");
+                let told = read(&history.file, &text).expect("the sample file should parse").model;
                 history.is_ok == is_ok && history.model.clone().or(told).as_deref() == Some(model.name)
             });
-            assert!(has_one, "no history of {} that is {is_ok}", model.name);
+            assert!(has_one, "the model {} has no sample with is_ok = {is_ok}", model.name);
         }
     }
 }
 
 #[test]
-fn broken_lines_are_named() {
+fn parse_errors_name_the_line_and_the_cause() {
     let line = "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n";
     let said = |last: &str| {
         let read = jepsen_log::read(&format!("{line}{last}"));
-        let error = read.expect_err("the last line is broken");
+        let error = read.expect_err("the malformed last line should be rejected");
         assert_eq!(error.line(), Some(2));
         error.to_string()
     };
@@ -64,13 +64,14 @@ fn broken_lines_are_named() {
         said("INFO  jepsen.util - 0\t:done\t:read\t1"),
         "line 2: expected :invoke, :ok, :fail or :info of a :read, :write or :cas, found :done of a :read"
     );
-    let said = |text: &str| kv_log::read(text).expect_err("the line is broken").to_string();
+    let said =
+        |text: &str| kv_log::read(text).expect_err("the malformed line should be rejected").to_string();
     assert_eq!(said("hello"), "line 1: expected :process and a number");
     assert_eq!(
         said("{:process 1, :type :invoke, :f :put, :key \"k\", :value nil}"),
         "line 1: expected :value and a string"
     );
-    let said = |text: &str| edn::read(text).expect_err("the text is broken").to_string();
+    let said = |text: &str| edn::read(text).expect_err("the malformed EDN should be rejected").to_string();
     assert_eq!(
         said("\n{:process 1\n :type :ok"),
         "line 2: expected a map for an event, with a } at the end of a map (line 3)"
@@ -88,16 +89,16 @@ fn broken_lines_are_named() {
         "line 3: process 1 returns, but has invoked nothing"
     );
     assert_eq!(
-        read("history.csv", "").expect_err("no format").to_string(),
+        read("history.csv", "").expect_err("an unknown format should be rejected").to_string(),
         "cannot detect the format from the name or content"
     );
 }
 
 #[test]
-fn operations_begin_and_end_in_order() {
+fn events_out_of_order_are_rejected() {
     let said = |events: &[&str]| {
         let text = format!("{{\"history\":1,\"model\":\"register\"}}\n{}", events.join("\n"));
-        jsonl::read(&text).expect_err("the events are out of order").to_string()
+        jsonl::read(&text).expect_err("events out of order should be rejected").to_string()
     };
     let invoke = r#"{"id":7,"client":1,"type":"invoke","f":"read","time":10}"#;
     let ok = r#"{"id":7,"client":1,"type":"ok","value":1,"time":20}"#;
@@ -131,12 +132,15 @@ fn operations_begin_and_end_in_order() {
 }
 
 #[test]
-fn a_model_says_what_it_expected() {
+fn model_errors_state_the_expected_input() {
     let said = |model: &str, event: &str| {
         let text = format!("{{\"client\":1,\"type\":\"invoke\",{event}}}");
-        let recording = jsonl::read(&text).expect("the format is right");
-        let model = Model::named(model).expect("it is listed");
-        model.judge(&recording, Budget::default()).expect_err("the model has no such operation").to_string()
+        let recording = jsonl::read(&text).expect("the test event should parse");
+        let model = Model::named(model).expect("the model should be built in");
+        model
+            .judge(&recording, Budget::default())
+            .expect_err("the model should reject the operation")
+            .to_string()
     };
     assert_eq!(
         said("kv", r#""f":"fetch","key":"k""#),
@@ -153,7 +157,7 @@ fn a_model_says_what_it_expected() {
     );
 }
 
-/// A store's history with all that it can hold: unknown outcomes, scans, bytes that are no text.
+/// A key-value history with unknown outcomes, scans, a failed operation and bytes that are not UTF-8.
 fn store(flaw: Flaw, seed: u64) -> History<Op, Ret> {
     let mix = Mix { get: 40, put: 25, append: 10, delete: 5, cas: 15, scan: 5, decide: 0 };
     let values = Values::Unique { bytes_min: 4 };
@@ -168,42 +172,49 @@ fn store(flaw: Flaw, seed: u64) -> History<Op, Ret> {
 }
 
 #[test]
-fn nothing_is_lost_between_formats() {
+fn jsonl_and_edn_round_trips_are_lossless() {
     for seed in 0..20 {
         let flaw = if seed % 2 == 0 { Flaw::None } else { Flaw::StaleRead { from: 50 } };
         let history = store(flaw, seed);
         let recording = Recording::of_kv(&history);
         let text = jsonl::write(&recording);
-        let again = Format::Jsonl.read(&text).expect("what was written can be read");
+        let again = Format::Jsonl.read(&text).expect("the written history should parse");
         assert_eq!(again, recording);
-        let Located { history: same, lines } = again.history::<Kv>().expect("a store's history");
+        let Located { history: same, lines } =
+            again.history::<Kv>().expect("the history should fit the kv model");
         assert_eq!(same, history);
         assert_eq!(lines.len(), history.operations());
 
         let edn = edn::write(&recording);
-        let again = Format::Edn.read(&edn).expect("what was written can be read");
-        assert_eq!(again.history::<Kv>().expect("a store's history").history, history);
+        let again = Format::Edn.read(&edn).expect("the written history should parse");
+        assert_eq!(again.history::<Kv>().expect("the history should fit the kv model").history, history);
         assert_eq!(edn::write(&again), edn);
     }
 }
 
 #[test]
-fn a_violation_is_found_by_its_line() {
+fn violation_reports_the_failing_operations_line() {
     let history = store(Flaw::StaleRead { from: 50 }, 1);
     let Ok(Verdict::Violation(violation)) = judge_kv(&history, Budget::default()) else {
-        panic!("a read is stale");
+        panic!("the planted stale read should be a violation");
     };
-    let recording = jsonl::read(&jsonl::write(&Recording::of_kv(&history))).expect("it can be read");
-    let judged = recording.model(None).expect("it names its model").judge(&recording, Budget::default());
-    let judged = judged.expect("a store's history");
+    let recording =
+        jsonl::read(&jsonl::write(&Recording::of_kv(&history))).expect("the test history should parse");
+    let judged =
+        recording.model(None).expect("the header should name a model").judge(&recording, Budget::default());
+    let judged = judged.expect("the history should fit the kv model");
     assert_eq!(judged.verdict, Verdict::Violation(violation.clone()));
-    let line = judged.line.expect("a violation has a line");
-    let record = recording.records().iter().find(|record| record.line == line).expect("it is an event's");
+    let line = judged.line.expect("a violation should report its line");
+    let record = recording
+        .records()
+        .iter()
+        .find(|record| record.line == line)
+        .expect("the reported line should hold an event");
     assert_eq!(record.f, violation.operation);
 }
 
 #[test]
-fn formats_are_told_apart() {
+fn format_is_guessed_from_name_and_content() {
     let guess = |name: &str, text: &str| Format::guess(name, text);
     assert_eq!(guess("h.edn", ""), Some(Format::Edn));
     assert_eq!(guess("h.jsonl", ""), Some(Format::Jsonl));
@@ -231,7 +242,7 @@ fn formats_are_told_apart() {
 }
 
 #[test]
-fn porcupine_is_given_each_part_and_an_order_of_it() {
+fn porcupine_export_has_each_part_and_its_order() {
     let text = "\
 {\"history\":1,\"model\":\"queue\"}
 {\"client\":1,\"type\":\"invoke\",\"f\":\"enqueue\",\"key\":\"a\",\"value\":5,\"time\":1}
@@ -242,21 +253,21 @@ fn porcupine_is_given_each_part_and_an_order_of_it() {
 {\"client\":1,\"type\":\"ok\",\"value\":5,\"time\":6}
 {\"client\":1,\"type\":\"invoke\",\"f\":\"enqueue\",\"key\":\"a\",\"value\":6,\"time\":7}
 ";
-    let recording = jsonl::read(text).expect("it can be read");
-    let model = recording.model(None).expect("it names its model");
-    let document = model.porcupine(&recording, Budget::default()).expect("a queue's history");
+    let recording = jsonl::read(text).expect("the test history should parse");
+    let model = recording.model(None).expect("the header should name a model");
+    let document =
+        model.porcupine(&recording, Budget::default()).expect("the history should fit the queue model");
     let part = &document["Partitions"][1];
     assert_eq!(part["History"][0]["Description"], "\"a\": enqueue(5) -> done");
-    assert_eq!(part["History"][2]["OriginalEnd"], "7", "what never returned ends with the history");
+    assert_eq!(part["History"][2]["OriginalEnd"], "7", "an open operation should end with the history");
     assert_eq!(part["PartialLinearizations"][0][0]["StateDescription"], "\"a\": [5]");
     assert_eq!(part["Largest"]["1"], 0);
     assert_eq!(document["Partitions"].as_array().map(Vec::len), Some(2));
 }
 
-/// A cas that failed tells nothing, unless it says that it did not swap. Clients repeat what they asked when they have
-/// nothing to tell.
+/// A failed cas is an answer only with `:swapped false`. An operation without a result echoes its argument.
 #[test]
-fn jepsens_files_are_written_as_they_are_read() {
+fn edn_round_trip_preserves_jepsen_conventions() {
     let text = "\
 {:index 0, :type :invoke, :process 0, :f :cas, :value [1 2], :time 1}
 {:index 1, :type :fail, :process 0, :f :cas, :value [1 2], :time 2, :swapped false}
@@ -269,7 +280,7 @@ fn jepsens_files_are_written_as_they_are_read() {
 {:index 8, :type :invoke, :process 1, :f :read, :value nil, :time 9}
 {:index 9, :type :ok, :process 1, :f :read, :value nil, :time 10}
 ";
-    let recording = edn::read(text).expect("it can be read");
+    let recording = edn::read(text).expect("the test history should parse");
     let kinds: Vec<_> =
         recording.records().iter().map(|record| (record.kind, record.value.clone())).collect();
     assert_eq!(kinds[1], (Kind::Ok, false.into()));
@@ -278,9 +289,9 @@ fn jepsens_files_are_written_as_they_are_read() {
     assert_eq!(edn::write(&recording), text);
 }
 
-/// Where a format has no times, its lines stand for milliseconds. What adds nothing is no operation.
+/// A format without times counts one millisecond per line. An empty append is dropped.
 #[test]
-fn a_log_of_a_store_is_read() {
+fn kv_log_parses_outcomes_and_drops_empty_appends() {
     let text = "\
 {:process 0, :type :invoke, :f :append, :key \"k\", :value \"a\"}
 {:process 0, :type :ok, :f :append, :key \"k\", :value \"a\"}
@@ -293,7 +304,7 @@ fn a_log_of_a_store_is_read() {
 {:process 0, :type :invoke, :f :get, :key \"k\", :value nil}
 {:process 0, :type :ok, :f :get, :key \"k\", :value \"b\"}
 ";
-    let recording = kv_log::read(text).expect("it can be read");
+    let recording = kv_log::read(text).expect("the test history should parse");
     let kinds: Vec<Kind> = recording.records().iter().map(|record| record.kind).collect();
     assert_eq!(
         kinds,
@@ -301,7 +312,10 @@ fn a_log_of_a_store_is_read() {
     );
     let times: Vec<u64> = recording.records().iter().map(|record| record.time.0 / 1_000_000).collect();
     assert_eq!(times, [1, 2, 5, 6, 7, 8, 9, 10]);
-    let judged = recording.model(Some("kv")).expect("it is listed").judge(&recording, Budget::default());
-    let judged = judged.expect("a store's history");
+    let judged = recording
+        .model(Some("kv"))
+        .expect("the model should be built in")
+        .judge(&recording, Budget::default());
+    let judged = judged.expect("the history should fit the kv model");
     assert_eq!((judged.verdict, judged.operations, judged.answered), (Verdict::Ok, 4, 2));
 }

@@ -1,5 +1,4 @@
-//! Isolation levels: the catalogue of anomalies, databases that really run at a level, and all orders of small
-//! histories.
+//! Tests isolation levels on a catalogue of anomalies, on simulated databases, and against brute force.
 
 use crate::database::{Database, Isolation, as_registers};
 use seedbed_checker::Budget;
@@ -8,25 +7,28 @@ use seedbed_checker::isolation::Order::{Data, Process, RealTime};
 use seedbed_checker::isolation::lists::{self, Action};
 use seedbed_checker::isolation::{AnomalyKind, Level, Malformed, Outcome, Report, Transaction, registers};
 
-/// A line for each transaction: its process, when it ran, how it ended, and what it did, as `1 0-9 c: a1=10 r2=[3,4]`.
+/// Parses one transaction per line: process, times, outcome and actions, as in `1 0-9 c: a1=10 r2=[3,4]`.
 fn parse(text: &str) -> Vec<Transaction<Action>> {
-    let number = |text: &str| text.parse::<u64>().unwrap_or_else(|_| panic!("`{text}` is a number"));
+    let number = |text: &str| text.parse::<u64>().unwrap_or_else(|_| panic!("`{text}` is not a number"));
     let action = |text: &str| {
-        let (key, value) = text[1..].split_once('=').expect("a key and a value");
+        let (key, value) =
+            text[1..].split_once('=').expect("an action should have the form aKEY=VALUE or rKEY=LIST");
         match text.as_bytes()[0] {
             b'a' => Action::Append { key: number(key), value: number(value) },
             b'r' => {
                 let values = value.trim_matches(['[', ']']).split(',').filter(|value| !value.is_empty());
                 Action::Read { key: number(key), values: values.map(number).collect() }
             }
-            _ => panic!("`{text}` appends or reads"),
+            _ => panic!("the action `{text}` must start with `a` or `r`"),
         }
     };
     let transaction = |line: &str| {
-        let (head, actions) = line.split_once(':').expect("a head and actions");
+        let (head, actions) = line.split_once(':').expect("a colon should precede the actions");
         let fields: Vec<&str> = head.split_whitespace().collect();
-        let [process, times, outcome] = fields[..] else { panic!("`{head}` has three fields") };
-        let (invoked, returned) = times.split_once('-').expect("two times");
+        let [process, times, outcome] = fields[..] else {
+            panic!("`{head}` should have a process, times and an outcome")
+        };
+        let (invoked, returned) = times.split_once('-').expect("times should have the form FROM-TO");
         let outcome = match outcome {
             "c" => Outcome::Committed,
             "a" => Outcome::Aborted,
@@ -44,22 +46,22 @@ fn parse(text: &str) -> Vec<Transaction<Action>> {
 }
 
 fn judge(transactions: &[Transaction<Action>]) -> Report {
-    lists::judge(transactions).expect("well formed")
+    lists::judge(transactions).expect("the history should be well formed")
 }
 
 fn told(text: &str) -> Vec<String> {
     judge(&parse(text)).anomalies.iter().map(ToString::to_string).collect()
 }
 
-/// The highest levels that hold.
+/// All levels that hold.
 fn holding(text: &str) -> Vec<Level> {
     let report = judge(&parse(text));
     Level::ALL.into_iter().filter(|level| report.holds(*level)).collect()
 }
 
-/// One minimal history of each anomaly, what is said of it, and the levels that it keeps to.
+/// Each case has a minimal history, its expected sentences, and the levels that hold.
 #[test]
-fn the_catalogue() {
+fn each_anomaly_gets_its_sentence_and_levels() {
     use Level::{
         ReadCommitted as RC, ReadUncommitted as RU, RepeatableRead as RR, Serializable as S,
         SnapshotIsolation as SI, StrongSessionSnapshotIsolation as Session,
@@ -201,7 +203,7 @@ fn the_catalogue() {
         assert_eq!(&told(text)[..], *expected, "{name}");
         assert_eq!(&holding(text)[..], *levels, "{name}");
     }
-    // What shows in lists shows in registers that are written in their places, but for what only lists have.
+    // The same histories over registers must give the same levels, except for anomalies that need lists.
     let has_lists_only = |name: &&str| {
         [
             "duplicate elements",
@@ -213,15 +215,16 @@ fn the_catalogue() {
         .contains(name)
     };
     for (name, text, _, levels) in rows.iter().filter(|(name, ..)| !has_lists_only(name)) {
-        let report = registers::judge(&as_registers(&parse(text))).expect("well formed");
+        let report =
+            registers::judge(&as_registers(&parse(text))).expect("the history should be well formed");
         let holding: Vec<Level> = Level::ALL.into_iter().filter(|level| report.holds(*level)).collect();
         assert_eq!(&holding[..], *levels, "{name} in registers: {:#?}", report.anomalies);
     }
 }
 
-/// What orders the versions of registers beside reads: each case, and the levels that it keeps to.
+/// Each case has a history, its first anomaly, and the levels that hold.
 #[test]
-fn versions_of_registers_are_ordered_by_all_that_is_known() {
+fn register_version_order_uses_process_and_real_time() {
     use Level::{
         ReadCommitted as RC, ReadUncommitted as RU, RepeatableRead as RR, Serializable as S,
         SnapshotIsolation as SI, StrongSessionSnapshotIsolation as Session,
@@ -255,8 +258,8 @@ fn versions_of_registers_are_ordered_by_all_that_is_known() {
         ("writes that nobody read", "1 0-9 c: a1=1 a2=1\n2 0-9 c: a1=2 a2=2", "", &Level::ALL),
     ];
     for (name, text, sentence, levels) in rows {
-        let decision =
-            registers::decide(&as_registers(&parse(text)), Budget::default()).expect("well formed");
+        let decision = registers::decide(&as_registers(&parse(text)), Budget::default())
+            .expect("the history should be well formed");
         let holding: Vec<Level> =
             Level::ALL.into_iter().filter(|level| decision.holds(*level) == Some(true)).collect();
         let told = decision.report.anomalies.first().map_or(String::new(), ToString::to_string);
@@ -264,21 +267,22 @@ fn versions_of_registers_are_ordered_by_all_that_is_known() {
     }
 }
 
-/// A search that does not come to an end says so, and of which levels.
+/// An unfinished search must list the levels that it leaves undecided.
 #[test]
-fn what_a_small_budget_leaves_open_is_told() {
+fn small_budget_reports_undecided_levels() {
     let history = as_registers(&run(Isolation::Snapshot, 3, 60, 5));
-    let decision = registers::decide(&history, Budget { steps: 80 }).expect("well formed");
+    let decision =
+        registers::decide(&history, Budget { steps: 80 }).expect("the history should be well formed");
     assert!(!decision.undecided.is_empty() && decision.exhausted.is_some());
     for level in Level::ALL {
         let is_open = decision.undecided.contains(&level);
         assert_eq!(decision.holds(level).is_none(), is_open, "{level}");
-        assert!(!is_open || decision.report.holds(level), "{level} is open, and nothing speaks against it");
+        assert!(!is_open || decision.report.holds(level), "{level} is both undecided and refuted");
     }
 }
 
 #[test]
-fn registers_show_nothing_that_lists_do_not() {
+fn register_anomalies_imply_list_anomalies() {
     let levels = [
         Isolation::ReadUncommitted,
         Isolation::ReadCommitted,
@@ -290,7 +294,7 @@ fn registers_show_nothing_that_lists_do_not() {
     for seed in 0..10_000 {
         let history = run(levels[seed as usize % 5], seed, 12, 3);
         let lists = judge(&history);
-        let registers = registers::judge(&as_registers(&history)).expect("well formed");
+        let registers = registers::judge(&as_registers(&history)).expect("the history should be well formed");
         for level in Level::ALL {
             assert!(
                 registers.holds(level) || !lists.holds(level),
@@ -301,11 +305,14 @@ fn registers_show_nothing_that_lists_do_not() {
         in_lists += u32::from(!lists.holds(Level::StrictSerializable));
         in_registers += u32::from(!registers.holds(Level::StrictSerializable));
     }
-    assert!(in_registers * 2 > in_lists, "{in_registers} of {in_lists} are seen in registers");
+    assert!(
+        in_registers * 2 > in_lists,
+        "registers reveal only {in_registers} of the {in_lists} violations that lists do"
+    );
 }
 
 #[test]
-fn the_strongest_levels_include_all_that_hold() {
+fn strongest_levels_omit_the_levels_they_include() {
     use Level::{ReadCommitted, Serializable, StrictSerializable, StrongSessionSnapshotIsolation};
     let strongest = |text: &str| judge(&parse(text)).strongest();
     assert_eq!(strongest("1 0-9 c: a1=1"), [StrictSerializable]);
@@ -314,16 +321,17 @@ fn the_strongest_levels_include_all_that_hold() {
     assert_eq!(
         strongest("1 0-1 c: a1=1\n2 2-3 c: r1=[]"),
         [StrongSessionSnapshotIsolation, Serializable],
-        "neither includes the other"
+        "neither level includes the other, so both should be listed"
     );
     for (a, b) in Level::ALL.into_iter().flat_map(|a| Level::ALL.map(|b| (a, b))) {
         let kinds = [AnomalyKind::G0, AnomalyKind::G1c, AnomalyKind::GSingle, AnomalyKind::G2Item];
         let all = kinds.into_iter().flat_map(|kind| [Data, Process, RealTime].map(|order| (kind, order)));
         let forbids_all =
             all.into_iter().all(|(kind, order)| a.forbids(kind, order) || !b.forbids(kind, order));
-        // Without predicates a repeatable read is as much as serializability; the later one counts as the stronger.
+        // Without predicate reads, repeatable read equals serializability. `includes` counts serializability as
+        // stronger.
         let is_same = (a, b) == (Level::RepeatableRead, Serializable);
-        assert_eq!(a.includes(b), forbids_all && !is_same, "{a} includes {b}");
+        assert_eq!(a.includes(b), forbids_all && !is_same, "wrong answer to whether {a} includes {b}");
     }
     assert_eq!(Level::named("strong-session-snapshot-isolation"), Some(StrongSessionSnapshotIsolation));
     assert_eq!(StrictSerializable.to_string(), "strict serializable");
@@ -343,18 +351,24 @@ fn ring(count: usize) -> Vec<Transaction<Action>> {
     (0..count).map(transaction).collect()
 }
 
-/// Wherever in a large circle the short one lies, it is what is told.
+/// A chord adds one short cycle to a large ring.
 #[test]
-fn of_many_circles_the_shortest_is_told() {
+fn shortest_cycle_is_reported() {
     for (count, chord) in [(60, 40), (3_000, 1_700), (20_000, 17_777)] {
         let mut history = ring(count);
         let told = |history: &[Transaction<Action>]| {
             let report = judge(history);
-            let [anomaly] = &report.anomalies[..] else { panic!("{:#?}", report.anomalies) };
+            let [anomaly] = &report.anomalies[..] else {
+                panic!("expected exactly one anomaly: {:#?}", report.anomalies)
+            };
             (anomaly.kind, anomaly.transactions.clone())
         };
         let (kind, transactions) = told(&history);
-        assert_eq!((kind, transactions.len()), (AnomalyKind::G1c, count), "there is one circle");
+        assert_eq!(
+            (kind, transactions.len()),
+            (AnomalyKind::G1c, count),
+            "the ring should be the only cycle"
+        );
         let reads = |key: usize, values| Action::Read { key: key as u64, values };
         history[chord].actions.push(reads(chord + 4, vec![1]));
         let (kind, mut transactions) = told(&history);
@@ -364,9 +378,9 @@ fn of_many_circles_the_shortest_is_told() {
     }
 }
 
-/// The same where a circle must not go through more than one read of what was replaced, behind many long ones.
+/// The short cycle with one anti-dependency comes after many long ones.
 #[test]
-fn of_circles_with_one_such_read_the_shortest_is_told() {
+fn shortest_g_single_cycle_is_reported() {
     for (count, long) in [(60, 30), (3_000, 1_500)] {
         let mut history = ring(count);
         history[0].actions.pop();
@@ -386,8 +400,8 @@ fn of_circles_with_one_such_read_the_shortest_is_told() {
 }
 
 #[test]
-fn what_cannot_be_judged() {
-    let told = |text: &str| lists::judge(&parse(text)).expect_err("it is malformed");
+fn malformed_transaction_histories_are_rejected() {
+    let told = |text: &str| lists::judge(&parse(text)).expect_err("the malformed history should be rejected");
     let (key, value, first, second) = (1, 5, 0, 1);
     assert_eq!(told("1 0-9 c: a1=5\n2 0-9 c: a1=5"), Malformed::WrittenTwice { key, value, first, second });
     assert_eq!(told("1 5-3 c: a1=5"), Malformed::EndsBeforeItBegins(0));
@@ -399,7 +413,7 @@ fn run(isolation: Isolation, seed: u64, transactions: usize, keys: u64) -> Vec<T
 }
 
 #[test]
-fn databases_keep_their_level_and_are_seen_to_break_the_next() {
+fn databases_keep_their_level_and_break_the_next() {
     for (isolation, level, next) in [
         (Isolation::ReadUncommitted, Level::ReadUncommitted, Level::ReadCommitted),
         (Isolation::ReadCommitted, Level::ReadCommitted, Level::SnapshotIsolation),
@@ -419,10 +433,9 @@ fn databases_keep_their_level_and_are_seen_to_break_the_next() {
     }
 }
 
-/// Under snapshot isolation two transactions may each read what the other changes, and do; it is called by its
-/// name, and it is all that goes wrong.
+/// Snapshot isolation allows two transactions to each read a key that the other writes.
 #[test]
-fn write_skew_is_what_goes_wrong_under_snapshot_isolation() {
+fn snapshot_isolation_shows_only_write_skew() {
     let mut skews = 0;
     for seed in 0..500 {
         for anomaly in judge(&run(Isolation::Snapshot, seed, 12, 3)).anomalies {
@@ -430,10 +443,10 @@ fn write_skew_is_what_goes_wrong_under_snapshot_isolation() {
             skews += 1;
         }
     }
-    assert!(skews > 50, "{skews} in 500 histories");
+    assert!(skews > 50, "only {skews} write skews in 500 histories");
 }
 
-/// Calls `each` with every order of the numbers below `count` until it says yes.
+/// Whether `each` accepts some permutation of the numbers below `count`.
 fn any_order(count: usize, each: &mut impl FnMut(&[usize]) -> bool) -> bool {
     fn extend(order: &mut Vec<usize>, count: usize, each: &mut impl FnMut(&[usize]) -> bool) -> bool {
         if order.len() == count {
@@ -452,7 +465,7 @@ fn any_order(count: usize, each: &mut impl FnMut(&[usize]) -> bool) -> bool {
     extend(&mut Vec::new(), count, each)
 }
 
-/// Whether a transaction that starts with these lists sees what it saw; it changes them.
+/// Applies a transaction's actions to the lists, and returns whether all its reads match.
 fn fits(actions: &[Action], lists: &mut [Vec<u64>]) -> bool {
     actions.iter().all(|action| match action {
         Action::Append { key, value } => {
@@ -478,8 +491,8 @@ fn is_serializable(history: &[Transaction<Action>], keys: usize, in_real_time: b
     })
 }
 
-/// Starts and commits in all orders: a transaction reads what had been committed when it started, and commits
-/// if none that did so since changed what it changes.
+/// Tries all orders of starts and commits. A transaction reads the state at its start. It commits only if no other has
+/// changed its written keys since then.
 fn is_snapshot_isolated(history: &[Transaction<Action>], keys: usize) -> bool {
     let committed: Vec<_> = history.iter().filter(|t| t.outcome == Outcome::Committed).collect();
     let count = committed.len();
@@ -511,7 +524,7 @@ fn is_snapshot_isolated(history: &[Transaction<Action>], keys: usize) -> bool {
 }
 
 #[test]
-fn small_histories_agree_with_every_order() {
+fn serializability_agrees_with_brute_force() {
     let levels =
         [Isolation::ReadCommitted, Isolation::Snapshot, Isolation::StaleSnapshot, Isolation::Serializable];
     let (mut serializable, mut strict, mut judged) = (0, 0, 0);
@@ -533,11 +546,14 @@ fn small_histories_agree_with_every_order() {
         judged += 1;
     }
     assert!((judged / 4..judged).contains(&serializable), "{serializable} of {judged} are serializable");
-    assert!((judged / 5..serializable).contains(&strict), "{strict} of {judged} are strictly so");
+    assert!(
+        (judged / 5..serializable).contains(&strict),
+        "{strict} of {judged} histories are strictly serializable"
+    );
 }
 
 #[test]
-fn small_histories_agree_with_every_order_of_snapshots() {
+fn snapshot_isolation_agrees_with_brute_force() {
     let levels = [Isolation::ReadCommitted, Isolation::Snapshot, Isolation::StaleSnapshot];
     let (mut isolated, mut judged) = (0, 0);
     for seed in 0..600 {
@@ -549,5 +565,8 @@ fn small_histories_agree_with_every_order_of_snapshots() {
         isolated += u32::from(expected);
         judged += 1;
     }
-    assert!((judged / 4..judged).contains(&isolated), "{isolated} of {judged} are of snapshots");
+    assert!(
+        (judged / 4..judged).contains(&isolated),
+        "{isolated} of {judged} histories are snapshot isolated"
+    );
 }

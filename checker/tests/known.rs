@@ -1,5 +1,4 @@
-//! Cases by hand: what is said about each kind of violation, what is refused, what a budget does, and
-//! which parts a history is divided into.
+//! Fixed cases: the sentence for each kind of violation, malformed histories, budgets, and the division into parts.
 
 use contract::kv::{Op, Ret};
 use contract::{Bytes, ClientId, History, OpId, Outcome, Time};
@@ -35,7 +34,7 @@ const SWAPPED: Option<Ret> = Some(Ret::Swapped(true));
 const REFUSED: Option<Ret> = Some(Ret::Swapped(false));
 const UNKNOWN: Option<Ret> = None;
 
-/// Whose operation, from when to when in milliseconds, what, and the answer.
+/// An operation's client, its invocation and return in milliseconds, its request and its answer.
 type Line = (u16, u64, u64, Op, Option<Ret>);
 
 /// Operations are numbered in the order of their invocations.
@@ -62,7 +61,7 @@ fn history(lines: &[Line]) -> History<Op, Ret> {
 fn violation(lines: &[Line]) -> Violation {
     match judge_kv(&history(lines), Budget::default()) {
         Ok(Verdict::Violation(violation)) => violation,
-        other => panic!("{other:?}"),
+        other => panic!("expected a violation, got {other:?}"),
     }
 }
 
@@ -73,7 +72,7 @@ fn assert_said(lines: &[Line], signature: &str, sentence: &str) {
 }
 
 #[test]
-fn stale_read() {
+fn stale_read_reports_sentence_core_and_window() {
     let lines = [
         (1, 9_000, 9_500, put("k3", "v17"), DONE),
         (1, 10_900, 11_100, put("k3", "v21"), DONE),
@@ -103,9 +102,9 @@ fn stale_read() {
     );
 }
 
-/// With a right order no search is needed; a wrong one changes nothing.
+/// A valid witness makes the search unnecessary. An invalid one falls back to the search.
 #[test]
-fn a_witness_saves_the_search() {
+fn valid_witness_skips_the_search() {
     let mut lines = built_to_explode("k");
     let read: String = (2..32).map(|client| format!("{client}.")).collect();
     lines[30].4 = value(&read);
@@ -115,14 +114,14 @@ fn a_witness_saves_the_search() {
     let wrong: Vec<OpId> = (0..32).map(OpId).collect();
     let judged = |order: &[OpId]| {
         let options = Options { budget: Budget { steps: 100 }, witness: Some(order) };
-        judge_with(&history, &Kv::default(), &options).expect("well formed")
+        judge_with(&history, &Kv::default(), &options).expect("the history should be well formed")
     };
     assert_eq!(judged(&right), Verdict::Ok);
     assert!(matches!(judged(&wrong), Verdict::Unknown(_)), "{}", judged(&wrong));
 }
 
 #[test]
-fn stale_read_shown_by_another_read() {
+fn earlier_read_proves_a_later_read_stale() {
     assert_said(
         &[
             (1, 1, 5, put("k", "old"), DONE),
@@ -137,7 +136,7 @@ fn stale_read_shown_by_another_read() {
 }
 
 #[test]
-fn lost_write() {
+fn lost_write_is_reported_as_missing() {
     assert_said(
         &[(1, 1, 2, put("k", "v"), DONE), (2, 3, 4, get("k"), NOTHING)],
         "linearizable/get/missing",
@@ -147,7 +146,7 @@ fn lost_write() {
 }
 
 #[test]
-fn value_never_written() {
+fn read_of_unwritten_value_is_reported() {
     assert_said(
         &[(1, 1, 2, put("k", "v"), DONE), (2, 3, 4, get("k"), value("w"))],
         "linearizable/get/never-written",
@@ -156,7 +155,7 @@ fn value_never_written() {
 }
 
 #[test]
-fn value_from_the_future() {
+fn read_of_a_future_write_is_reported() {
     assert_said(
         &[(2, 3, 4, get("k"), value("v")), (1, 5, 6, put("k", "v"), DONE)],
         "linearizable/get/from-the-future",
@@ -165,7 +164,7 @@ fn value_from_the_future() {
 }
 
 #[test]
-fn cas_swapped_though_the_value_had_changed() {
+fn cas_that_swapped_a_stale_value_is_reported() {
     assert_said(
         &[
             (1, 1, 2, put("k", "a"), DONE),
@@ -179,7 +178,7 @@ fn cas_swapped_though_the_value_had_changed() {
 }
 
 #[test]
-fn cas_refused_though_the_value_was_there() {
+fn cas_that_refused_the_current_value_is_reported() {
     let mut lines = vec![
         (1, 1, 2, put("k", "a"), DONE),
         (3, 3, 9, put("l", "z"), DONE),
@@ -196,7 +195,7 @@ fn cas_refused_though_the_value_was_there() {
 }
 
 #[test]
-fn append_order() {
+fn reordered_and_lost_appends_are_reported() {
     let lines = |read| {
         [
             (1, 1, 2, append("k", "a"), DONE),
@@ -220,7 +219,7 @@ fn append_order() {
 }
 
 #[test]
-fn scan_misses_a_key() {
+fn scan_that_misses_a_key_is_reported() {
     let pairs = vec![(Bytes::from("k1"), Bytes::from("v"))];
     let lines = [
         (1, 1, 2, put("k1", "v"), DONE),
@@ -238,7 +237,7 @@ fn scan_misses_a_key() {
 }
 
 #[test]
-fn what_no_single_sentence_explains() {
+fn violation_without_specific_reason_gets_generic_sentence() {
     assert_said(
         &[
             (1, 1, 100, put("k", "a"), DONE),
@@ -252,9 +251,9 @@ fn what_no_single_sentence_explains() {
     );
 }
 
-/// A reason proves that a history is not linearizable: so no operation of a linearizable one has any.
+/// A reason proves a violation, so no operation of a linearizable history may have one.
 #[test]
-fn reasons_are_true() {
+fn linearizable_kv_histories_yield_no_reason() {
     let mut judged = 0;
     for seed in 0..3_000 {
         let mut draw = Draw(seed);
@@ -277,7 +276,7 @@ fn reasons_are_true() {
             flaw: Flaw::None,
         };
         let history = generate::kv(&workload, seed);
-        for part in split(&history, &Kv::default()).expect("well formed") {
+        for part in split(&history, &Kv::default()).expect("the history should be well formed") {
             for operation in 0..part.answered {
                 assert_eq!(Kv::reason(&part, &Kv::default(), operation), None, "seed {seed}");
                 judged += 1;
@@ -298,8 +297,8 @@ fn explanations_have_a_bounded_size() {
     assert!(violation.window.iter().chain([&violation.to_string()]).all(|line| line.len() < 400));
 }
 
-/// Thirty concurrent appends have 2^30 subsets; none of their orders has the first one twice. That the
-/// key may have been deleted keeps a judge from seeing that at once.
+/// Thirty concurrent appends have 2^30 subsets, and no order shows the first append twice. A concurrent delete prevents
+/// a quick refutation.
 fn built_to_explode(key: &str) -> Vec<Line> {
     let mut lines: Vec<Line> =
         (2..32).map(|client| (client, 1, 1_000, append(key, &format!("{client}.")), DONE)).collect();
@@ -310,49 +309,56 @@ fn built_to_explode(key: &str) -> Vec<Line> {
 }
 
 #[test]
-fn a_history_built_to_explode_is_never_ok() {
+fn exponential_search_ends_as_unknown_within_budget() {
     for steps in [0, 1, 1_000, 500_000] {
-        match judge_kv(&history(&built_to_explode("k")), Budget { steps }).expect("well formed") {
+        match judge_kv(&history(&built_to_explode("k")), Budget { steps })
+            .expect("the history should be well formed")
+        {
             Verdict::Unknown(exhausted) => {
-                assert!(exhausted.steps < steps + 1_000, "{exhausted}");
-                assert!(exhausted.linearized < exhausted.operations, "{exhausted}");
+                assert!(exhausted.steps < steps + 1_000, "the search overran its budget: {exhausted}");
+                assert!(
+                    exhausted.linearized < exhausted.operations,
+                    "an unfinished search claims a full order: {exhausted}"
+                );
             }
-            other => panic!("{other}"),
+            other => panic!("expected an exhausted budget, got {other}"),
         }
     }
 }
 
 #[test]
-fn an_answer_that_cannot_be_right_ends_a_search_that_would_not() {
+fn impossible_answer_ends_an_exponential_search() {
     let mut lines = built_to_explode("k");
     lines[30].4 = value("31.impossible");
     let Verdict::Violation(violation) =
-        judge_kv(&history(&lines), Budget { steps: 10_000 }).expect("well formed")
+        judge_kv(&history(&lines), Budget { steps: 10_000 }).expect("the history should be well formed")
     else {
-        panic!("nothing wrote what was read")
+        panic!("expected a violation for the unwritten value")
     };
     assert_eq!(violation.reason.kind, "never-written");
 }
 
-/// The broken part is found although one that is larger, but not by much, never ends.
+/// The search of the hard part never ends.
 #[test]
-fn parts_race() {
+fn hard_part_does_not_hide_another_parts_violation() {
     let mut lines = built_to_explode("hard");
     for at in 0..40 {
         lines.push((40, 2 * at, 2 * at + 1, put("simple", &at.to_string()), DONE));
     }
     lines.push((40, 90, 91, get("simple"), value("7")));
     let Verdict::Violation(violation) =
-        judge_kv(&history(&lines), Budget { steps: 10_000 }).expect("well formed")
+        judge_kv(&history(&lines), Budget { steps: 10_000 }).expect("the history should be well formed")
     else {
-        panic!("the simple part is broken")
+        panic!("expected a violation on the key `simple`")
     };
     assert_eq!(violation.keys, ["simple"]);
 }
 
 #[test]
 fn malformed_histories_are_refused() {
-    let parse = |text: &str| serde_json::from_str::<History<Op, Ret>>(text).expect("a history");
+    let parse = |text: &str| {
+        serde_json::from_str::<History<Op, Ret>>(text).expect("the test history should deserialise")
+    };
     let event = |time: u64, client: u16, op: u32, kind: &str| {
         format!("{{\"time\":{time},\"client\":{client},\"op\":{op},\"kind\":{kind}}}")
     };
@@ -389,7 +395,7 @@ fn malformed_histories_are_refused() {
 }
 
 #[test]
-fn failed_operations_took_no_effect() {
+fn failed_operations_have_no_effect() {
     let mut history = history(&[(1, 1, 2, put("k", "a"), DONE)]);
     let failed = history.invoke(Time(3_000_000), ClientId(1), put("k", "b"));
     history.complete(Time(4_000_000), ClientId(1), failed, Outcome::Fail);
@@ -401,9 +407,9 @@ fn failed_operations_took_no_effect() {
     assert!(matches!(judge_kv(&history, Budget::default()), Ok(Verdict::Violation(_))));
 }
 
-/// At equal times the order of the events counts.
+/// The read may miss the write only if it is invoked before the write returns.
 #[test]
-fn equal_times_are_told_apart_by_their_order() {
+fn event_order_breaks_ties_between_equal_times() {
     let judged = |read_first: bool| {
         let (time, mut history) = (Time(7), History::default());
         let write = history.invoke(time, ClientId(1), put("k", "v"));
@@ -418,7 +424,7 @@ fn equal_times_are_told_apart_by_their_order() {
 }
 
 #[test]
-fn scans_join_the_keys_that_occur() {
+fn scans_join_only_the_keys_in_the_history() {
     let empty = || Some(Ret::Pairs(Vec::new()));
     let history = history(&[
         (1, 1, 2, get("a"), NOTHING),
@@ -427,18 +433,18 @@ fn scans_join_the_keys_that_occur() {
         (1, 7, 8, get("d"), NOTHING),
         (1, 9, 10, scan("a", "b1"), empty()),
         (1, 11, 12, scan("x", "z"), empty()),
-        // What nobody knows the outcome of says nothing and joins nothing.
+        // A scan of unknown outcome carries no information, so it joins no keys.
         (2, 1, 12, scan("a", "z"), UNKNOWN),
     ]);
     let start = Kv::default();
-    let parts = split(&history, &start).expect("well formed");
+    let parts = split(&history, &start).expect("the history should be well formed");
     let names: Vec<String> = parts.iter().map(|part| part.name()).collect();
     assert_eq!(names, ["c", "d", "no key", "a and b"]);
     assert_eq!(judge_kv(&history, Budget::default()), Ok(Verdict::Ok));
 }
 
 #[test]
-fn a_known_order_is_checked() {
+fn witness_accepts_only_valid_orders() {
     let history = history(&[
         (1, 1, 10, put("k", "a"), DONE),
         (2, 2, 3, get("k"), NOTHING),
@@ -447,19 +453,23 @@ fn a_known_order_is_checked() {
     ]);
     let judged = |order: &[u32]| {
         let order: Vec<OpId> = order.iter().copied().map(OpId).collect();
-        witness(&history, &Kv::default(), &order).expect("well formed")
+        witness(&history, &Kv::default(), &order).expect("the history should be well formed")
     };
     assert!(judged(&[1, 0, 2, 3]));
     assert!(!judged(&[0, 1, 2, 3]), "op1 would read \"a\"");
     assert!(!judged(&[1, 0, 3]), "op3 would read \"a\"");
-    assert!(!judged(&[1, 0, 2]), "op3 is missing");
-    assert!(!judged(&[1, 0, 2, 2, 3]), "op2 is there twice");
-    assert!(!judged(&[1, 0, 2, 3, 4]), "there is no op4");
+    assert!(!judged(&[1, 0, 2]), "the order lacks the answered op3");
+    assert!(!judged(&[1, 0, 2, 2, 3]), "the order repeats op2");
+    assert!(!judged(&[1, 0, 2, 3, 4]), "the order names op4, which does not exist");
     let mut late = history.clone();
     let read = late.invoke(Time(13_000_000), ClientId(2), get("k"));
     late.complete(Time(14_000_000), ClientId(2), read, Outcome::Ok(Ret::Value(None)));
     let order: Vec<OpId> = [4, 1, 0, 2, 3].map(OpId).to_vec();
-    assert_eq!(witness(&late, &Kv::default(), &order), Ok(false), "op4 stands before what it followed");
+    assert_eq!(
+        witness(&late, &Kv::default(), &order),
+        Ok(false),
+        "the order puts op4 before operations that had returned"
+    );
 }
 
 /// Twelve thousand operations with twenty unknown writes and scans over all keys need few steps.
@@ -479,7 +489,8 @@ fn long_histories_need_few_steps() {
         let ok = generate::kv(&workload, seed);
         assert_eq!(judge_kv(&ok, budget), Ok(Verdict::Ok), "seed {seed}");
         let stale = Workload { flaw: Flaw::StaleRead { from: 11_000 }, ..workload };
-        let verdict = judge_kv(&generate::kv(&stale, seed), budget).expect("well formed");
+        let verdict =
+            judge_kv(&generate::kv(&stale, seed), budget).expect("the history should be well formed");
         assert!(matches!(verdict, Verdict::Violation(_)), "seed {seed}: {verdict}");
     }
 }

@@ -1,5 +1,4 @@
-//! What models make of a record and show of it, which of their operations change nothing, and that different states
-//! are not taken for the same.
+//! Tests the models' parsing, display, read-only operations, equality and memory estimates.
 
 use std::fmt::Display;
 use std::hash::{DefaultHasher, Hasher};
@@ -29,7 +28,7 @@ fn op<S: Recorded>(f: &str, value: Value) -> S::Op {
 }
 
 #[test]
-fn states_are_shown_as_they_are_read() {
+fn parsed_states_display_their_contents() {
     fn shown<S: Recorded>(text: Value) -> String {
         state::<S>(text).to_string()
     }
@@ -46,14 +45,16 @@ fn states_are_shown_as_they_are_read() {
     assert_eq!(shown::<Set>(json!([3, 1])), "[1, 3]");
     assert_eq!(shown::<AnyOf<UnorderedQueue>>(json!([3, 1, 3])), "[1, 3, 3]");
     assert_eq!(shown::<Log>(Value::Null), "[]");
-    assert!(Log::initial(&json!("a")).is_err(), "a text is no list");
+    assert!(Log::initial(&json!("a")).is_err(), "a log's initial state must be a list");
     let queue = state::<AnyOf<UnorderedQueue>>(json!([1, 2]));
-    let queue = queue.step(&op::<Queue>("dequeue", Value::Null), None).expect("one of them came out");
+    let queue = queue
+        .step(&op::<Queue>("dequeue", Value::Null), None)
+        .expect("a dequeue of unknown outcome is always valid");
     assert_eq!(queue.to_string(), "[1] or [2]");
 }
 
 #[test]
-fn operations_are_shown_as_calls() {
+fn operations_display_as_function_calls() {
     fn shown<S: Recorded<Op: Display>>(operations: &[(&str, Value)]) -> Vec<String> {
         operations.iter().map(|(f, value)| op::<S>(f, value.clone()).to_string()).collect()
     }
@@ -75,9 +76,9 @@ fn operations_are_shown_as_calls() {
     assert_eq!(shown::<Kv>(&[("decide", json!("v"))]), ["decide(k, \"v\")"]);
 }
 
-/// A search places such operations at once, wherever they fit.
+/// The search places a read-only operation as soon as it fits.
 #[test]
-fn reads_are_what_never_changes_the_state() {
+fn is_read_holds_only_for_read_only_operations() {
     fn is_read<S: Recorded>(f: &str, value: Value, answer: Option<Value>) -> bool {
         let op = op::<S>(f, value);
         let ret = answer.map(|answer| S::ret(&op, &answer).unwrap_or_else(|error| panic!("{f}: {error}")));
@@ -88,15 +89,18 @@ fn reads_are_what_never_changes_the_state() {
     assert!(is_read::<Counter>("read", nothing(), Some(one())));
     assert!(!is_read::<Counter>("add", one(), Some(nothing())));
     assert!(is_read::<Consensus>("read", nothing(), Some(one())));
-    assert!(is_read::<Consensus>("write", one(), no()), "it was refused");
+    assert!(is_read::<Consensus>("write", one(), no()), "a refused write changes nothing");
     assert!(!is_read::<Consensus>("write", one(), yes()));
-    assert!(is_read::<Consensus>("propose", one(), Some(json!(2))), "another had been decided");
+    assert!(is_read::<Consensus>("propose", one(), Some(json!(2))), "a proposal that lost changes nothing");
     assert!(
         !is_read::<Consensus>("propose", one(), Some(one())) && !is_read::<Consensus>("propose", one(), None)
     );
     assert!(is_read::<Lock>("acquire", nothing(), no()) && !is_read::<Lock>("acquire", nothing(), yes()));
     assert!(is_read::<Log>("read", one(), Some(one())) && !is_read::<Log>("append", one(), Some(nothing())));
-    assert!(is_read::<Queue>("dequeue", nothing(), Some(nothing())), "it was empty");
+    assert!(
+        is_read::<Queue>("dequeue", nothing(), Some(nothing())),
+        "a dequeue from an empty queue changes nothing"
+    );
     assert!(
         !is_read::<Queue>("dequeue", nothing(), Some(one())) && !is_read::<Queue>("dequeue", nothing(), None)
     );
@@ -112,11 +116,11 @@ fn reads_are_what_never_changes_the_state() {
         is_read::<Keyed<Register>>("read", nothing(), None)
             && !is_read::<Keyed<Register>>("write", one(), None)
     );
-    // With a choice, even what finds nothing says which of the states it was.
+    // In a nondeterministic model, even an empty dequeue narrows the set of possible states.
     assert!(!is_read::<AnyOf<UnorderedQueue>>("dequeue", nothing(), Some(nothing())));
 }
 
-/// No two of these are the same, nor have the same hash.
+/// Asserts that all states differ, and that their hashes differ too.
 fn assert_different<S: Spec>(states: &[S]) {
     let hash = |state: &S| {
         let mut hasher = DefaultHasher::new();
@@ -125,13 +129,17 @@ fn assert_different<S: Spec>(states: &[S]) {
     };
     for (at, a) in states.iter().enumerate() {
         for (other, b) in states.iter().enumerate() {
-            assert_eq!((a == b, hash(a) == hash(b)), (at == other, at == other), "{at} and {other}");
+            assert_eq!(
+                (a == b, hash(a) == hash(b)),
+                (at == other, at == other),
+                "states {at} and {other} compare or hash wrongly"
+            );
         }
     }
 }
 
 #[test]
-fn different_states_are_told_apart() {
+fn different_states_differ_in_equality_and_hash() {
     let lists = [json!([]), json!([1]), json!([2]), json!(["1"]), json!([1, 2]), json!([3, 2]), json!([256])];
     assert_different(&lists.clone().map(state::<Log>));
     assert_different(&lists.clone().map(state::<Queue>));
@@ -145,25 +153,26 @@ fn different_states_are_told_apart() {
 }
 
 #[test]
-fn states_take_memory() {
+fn memory_estimates_exclude_shared_data() {
     let datum = size_of::<Datum>();
     let queue = state::<AnyOf<UnorderedQueue>>(json!([1, 2, 3]));
     assert_eq!(queue.bytes_beyond(&queue), 64 + 64 + 3 * datum);
     let start = state::<Keyed<Register>>(Value::Null);
-    let one = start.step(&op::<Keyed<Register>>("write", json!(1)), None).expect("a write fits");
+    let one =
+        start.step(&op::<Keyed<Register>>("write", json!(1)), None).expect("a write is valid in every state");
     assert_eq!((start.bytes_beyond(&start), one.bytes_beyond(&start)), (64, 64 + 32 + 64));
     let before = state::<Kv>(json!({"a": "long", "k": "longer"}));
-    let after = before.step(&op::<Kv>("put", json!("short")), None).expect("a put fits");
-    assert_eq!(after.bytes_beyond(&before), 64 + 2 * 16 + 5, "what is shared is counted once");
+    let after = before.step(&op::<Kv>("put", json!("short")), None).expect("a put is valid in every state");
+    assert_eq!(after.bytes_beyond(&before), 64 + 2 * 16 + 5, "shared values should not be counted again");
 }
 
 #[test]
-fn a_range_ends_before_its_end() {
+fn scan_excludes_its_upper_bound() {
     let store = state::<Kv>(json!({"a": "1", "b": "2", "c": "3"}));
     let scan = op::<Kv>("scan", json!(["a", "c"]));
-    let answer = |text: Value| Kv::ret(&scan, &text).expect("pairs");
+    let answer = |text: Value| Kv::ret(&scan, &text).expect("the scan's pairs should parse");
     assert!(store.step(&scan, Some(&answer(json!([["a", "1"], ["b", "2"]])))).is_some());
     assert!(store.step(&scan, Some(&answer(json!([["a", "1"], ["b", "2"], ["c", "3"]])))).is_none());
     let answered_done = Set::default().step(&set::Op::Read, Some(&Answer::Done));
-    assert_eq!(answered_done, None, "who reads is told something");
+    assert_eq!(answered_done, None, "a set must reject `Done` as the answer to a read");
 }

@@ -29,14 +29,14 @@ impl Keep {
         state[key as usize].push(value);
     }
 
-    /// Whether a transaction that finds this state sees what it saw, alone; it changes the state.
+    /// Applies a transaction to the state, and returns whether all its reads match.
     fn fits(self, transaction: &Transaction<Action>, state: &mut State) -> bool {
         transaction.actions.iter().all(|action| match action {
             Action::Append { key, value } => {
                 self.write(state, *key, *value);
                 true
             }
-            // What others read than those that committed, nobody knows.
+            // Only committed transactions report their reads.
             Action::Read { key, values } => {
                 transaction.outcome != Outcome::Committed || state[*key as usize] == *values
             }
@@ -69,10 +69,10 @@ impl Time {
     }
 }
 
-/// Some order of all beginnings and commits in which each transaction reads the state at its beginning, and no two that
-/// write one key are under way at once. If `at_once` nothing comes between a beginning and its commit.
+/// Whether some order of starts and commits lets each transaction read the state at its start, without two concurrent
+/// writers of a key. With `at_once`, each commit directly follows its start.
 fn has_order(history: &[&Transaction<Action>], keep: Keep, time: Time, at_once: bool) -> bool {
-    // Who has begun, who has committed, and the state.
+    // A search state holds the set of started transactions, the set of committed ones, and the data.
     let mut open: Vec<(u32, u32, State)> = vec![(0, 0, vec![Vec::new(); KEYS as usize])];
     let mut met: BTreeSet<(u32, u32, State)> = open.iter().cloned().collect();
     let all = (1 << history.len()) - 1;
@@ -118,7 +118,7 @@ fn has_order(history: &[&Transaction<Action>], keep: Keep, time: Time, at_once: 
     false
 }
 
-/// Every order of the transactions, until one will do.
+/// Whether `will_do` accepts some permutation of the transactions.
 fn any_order(count: usize, order: &mut Vec<usize>, will_do: &mut impl FnMut(&[usize]) -> bool) -> bool {
     if order.len() == count {
         return will_do(order);
@@ -134,7 +134,7 @@ fn any_order(count: usize, order: &mut Vec<usize>, will_do: &mut impl FnMut(&[us
     })
 }
 
-/// Reads of committed transactions: who, after which of its own writes, the key, and what it saw.
+/// The reads of committed transactions: the reader, its own earlier writes to the key, the key, and the result.
 fn reads(history: &[Transaction<Action>]) -> impl Iterator<Item = (usize, Vec<u64>, u64, &Vec<u64>)> {
     history.iter().enumerate().filter(|(_, t)| t.outcome == Outcome::Committed).flat_map(|(reader, t)| {
         t.actions.iter().enumerate().filter_map(move |(place, action)| match action {
@@ -154,7 +154,7 @@ fn writer(history: &[Transaction<Action>], key: u64, value: u64) -> Option<usize
     history.iter().position(|transaction| writes(transaction).any(|write| write == (key, value)))
 }
 
-/// Whether writes can be in order and reads are of something that was written, where others count as `taken` if they took
+/// Whether the writes have an order and every read shows written values. `taken` marks the transactions that took
 /// effect.
 fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: Keep, committed_only: bool) -> bool {
     let exists = reads(history).all(|(reader, own, key, values)| {
@@ -178,7 +178,7 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: Keep, commi
                 let of_others: Vec<u64> =
                     values.iter().copied().filter(|value| !own.contains(value)).collect();
                 if committed_only {
-                    // Whole transactions that committed before.
+                    // Under read committed, a read shows only the final writes of transactions that committed earlier.
                     let is_whole = of_others.last().is_none_or(|last| {
                         let writer = writer(history, key, *last).expect("it exists");
                         writes(&history[writer]).filter(|(other, _)| *other == key).last()
@@ -195,7 +195,8 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: Keep, commi
                 if keep == Keep::Last {
                     return true;
                 }
-                // What may have aborted may have been anywhere. What did abort is undone, and nothing stands behind it.
+                // Ignore elements whose writer may have aborted. An aborted element is rolled back, so no committed one
+                // may follow it.
                 let may_have_aborted = |value: &u64| {
                     let writer = writer(history, key, *value).expect("it exists");
                     place(writer).is_none() && history[writer].outcome == Outcome::Unknown
@@ -209,7 +210,7 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: Keep, commi
         })
 }
 
-/// Whether a history keeps to a level, by trying everything.
+/// Whether a history satisfies a level, by brute force.
 fn keeps(history: &[Transaction<Action>], keep: Keep, level: Level) -> bool {
     let unknown: Vec<usize> =
         (0..history.len()).filter(|at| history[*at].outcome == Outcome::Unknown).collect();
@@ -265,7 +266,7 @@ fn random(draw: &mut Draw) -> Vec<Transaction<Action>> {
         let returned = (outcome != Outcome::Unknown).then(|| invoked + 1 + u64::from(draw.below(8)));
         history.push(Transaction { process: number as u32, invoked, returned, outcome, actions });
     }
-    // Who began when another had returned may be of the same process.
+    // Sometimes move a transaction to an earlier process, if that process is idle by then.
     for number in 1..count {
         let before = draw.below(number as u32) as usize;
         let process = history[before].process;
@@ -277,7 +278,7 @@ fn random(draw: &mut Draw) -> Vec<Transaction<Action>> {
             history[number].process = process;
         }
     }
-    // One order of all that was written, mostly kept to.
+    // Pick a version order for each key. The reads below show prefixes of it, with occasional swaps.
     for list in &mut lists {
         for place in 1..list.len() {
             if draw.below(3) == 0 {
@@ -314,7 +315,8 @@ fn told(history: &[Transaction<Action>]) -> String {
 }
 
 fn compare(keep: Keep, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
-    let count: u64 = std::env::var("HISTORIES").map_or(3_000, |text| text.parse().expect("a number"));
+    let count: u64 =
+        std::env::var("HISTORIES").map_or(3_000, |text| text.parse().expect("HISTORIES should be a number"));
     let databases = [
         Isolation::ReadUncommitted,
         Isolation::ReadCommitted,
@@ -328,7 +330,7 @@ fn compare(keep: Keep, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
         let mut history = match seed % 8 {
             at @ 0..5 => {
                 let mut history = Database::new(databases[at as usize], draw).run(5, KEYS);
-                // Mostly nobody reads everything at the end.
+                // Usually drop the final read of all keys, so that parts of the version order stay unknown.
                 if seed % 3 > 0 {
                     history.pop();
                 }
@@ -359,19 +361,22 @@ fn compare(keep: Keep, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
         let is_always = keep == Keep::Last && level == Level::ReadUncommitted;
         assert!(
             (count / 20..count).contains(kept) || is_always,
-            "{kept} of {count} histories keep to {level}"
+            "{kept} of {count} histories satisfy {level}, which is too few or all"
         );
     }
 }
 
 #[test]
-fn levels_of_registers_are_decided_as_defined() {
+fn register_levels_match_their_definitions() {
     compare(Keep::Last, |history| {
-        registers::decide(&as_registers(history), Budget::default()).expect("it is well formed")
+        registers::decide(&as_registers(history), Budget::default())
+            .expect("the history should be well formed")
     });
 }
 
 #[test]
-fn levels_of_lists_are_decided_as_defined() {
-    compare(Keep::All, |history| lists::decide(history, Budget::default()).expect("it is well formed"));
+fn list_levels_match_their_definitions() {
+    compare(Keep::All, |history| {
+        lists::decide(history, Budget::default()).expect("the history should be well formed")
+    });
 }

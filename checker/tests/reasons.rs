@@ -1,5 +1,4 @@
-//! What is said about a violation is its cause: `histories/reasons.tsv` has for each kind a history, the kind and the
-//! sentence.
+//! Checks the reason for each kind of violation. `histories/reasons.tsv` lists a history, its kind and its sentence.
 
 use std::path::Path;
 
@@ -8,20 +7,25 @@ use seedbed_checker::{Budget, Verdict};
 
 fn said(folder: &Path, file: &str) -> String {
     let text = std::fs::read_to_string(folder.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"));
-    let recording = read(file, &text).expect("it can be read");
-    let model = recording.model(None).expect("it tells its model");
-    let judged = model.judge(&recording, Budget::default()).expect("these are the model's operations");
+    let recording = read(file, &text).expect("the test history should parse");
+    let model = recording.model(None).expect("the header should name a model");
+    let judged = model.judge(&recording, Budget::default()).expect("the history should fit its model");
     match judged.verdict {
         Verdict::Violation(violation) => format!("{file}\t{}\t{violation}", violation.reason.kind),
-        other => panic!("{file}: {other}"),
+        other => panic!("{file}: expected a violation, got {other}"),
     }
 }
 
 #[test]
-fn causes_are_named() {
+fn violation_reasons_match_the_golden_table() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/histories");
-    let expected = std::fs::read_to_string(folder.join("reasons.tsv")).expect("it is there");
+    let expected =
+        std::fs::read_to_string(folder.join("reasons.tsv")).expect("reasons.tsv should be readable");
     let files = expected.lines().skip(1).filter_map(|line| line.split('\t').next());
     let said: String = files.map(|file| said(&folder, file) + "\n").collect();
-    assert_eq!(format!("file\tkind\tsentence\n{said}"), expected, "what was said is on the left:\n{said}");
+    assert_eq!(
+        format!("file\tkind\tsentence\n{said}"),
+        expected,
+        "reasons.tsv differs from the actual reasons:\n{said}"
+    );
 }

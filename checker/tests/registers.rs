@@ -1,5 +1,4 @@
-//! Registers: what is said about their violations, and what the polynomial path decides where values
-//! are written more than once.
+//! Tests the reasons for register violations, and the polynomial path for values that are written more than once.
 
 use contract::kv;
 use contract::{ClientId, EventKind, History, Outcome, Time};
@@ -22,7 +21,7 @@ fn history(steps: &[(u16, Op, Option<Ret>)]) -> History<Op, Ret> {
 #[track_caller]
 fn assert_said(steps: &[(u16, Op, Option<Ret>)], kind: &str, sentence: &str) {
     let judged = judge(&history(steps), &Register::default(), Budget::default());
-    let Ok(Verdict::Violation(violation)) = judged else { panic!("{judged:?}") };
+    let Ok(Verdict::Violation(violation)) = judged else { panic!("expected a violation, got {judged:?}") };
     assert_eq!(violation.to_string(), sentence);
     assert_eq!(violation.reason.kind, kind);
 }
@@ -34,7 +33,7 @@ fn read(value: i64) -> Option<Ret> {
 }
 
 #[test]
-fn a_sentence_says_why_a_register_is_wrong() {
+fn register_violations_get_specific_reasons() {
     let (one, two) = (Op::Write(1), Op::Write(2));
     assert_said(
         &[(1, one, DONE), (1, two, DONE), (2, Op::Read, read(1))],
@@ -82,11 +81,12 @@ fn as_register(history: &History<kv::Op, kv::Ret>) -> History<Op, Ret> {
                 let op = match op {
                     kv::Op::Get { .. } => Op::Read,
                     kv::Op::Put { value, .. } => Op::Write(number(value)),
-                    // Nobody expects zero: such a cas is always refused, as it was if the key was missing.
+                    // A cas that expects a missing key expects 0 instead. No operation writes 0, so the register always
+                    // refuses it.
                     kv::Op::Cas { expected, value, .. } => {
                         Op::Cas { old: expected.as_ref().map_or(0, number), new: number(value) }
                     }
-                    other => unreachable!("{other}"),
+                    other => unreachable!("the workload should not generate {other}"),
                 };
                 changed.invoke(event.time, event.client, op);
             }
@@ -104,9 +104,9 @@ fn as_register(history: &History<kv::Op, kv::Ret>) -> History<Op, Ret> {
     changed
 }
 
-/// A reason proves that a history is not linearizable: so no operation of a linearizable one has any.
+/// A reason proves a violation, so no operation of a linearizable history may have one.
 #[test]
-fn reasons_are_true() {
+fn linearizable_register_histories_yield_no_reason() {
     let (mut judged, mut swapped) = (0, 0);
     for seed in 0..3_000 {
         let workload = Workload {
@@ -119,11 +119,11 @@ fn reasons_are_true() {
             flaw: Flaw::None,
         };
         let history = as_register(&generate::kv(&workload, seed));
-        // A cas that expected a missing key swapped where the register's cannot.
+        // Skip histories that the conversion broke: a cas on a missing key swaps in the store, but not in the register.
         if judge(&history, &Register::default(), Budget::default()) != Ok(Verdict::Ok) {
             continue;
         }
-        for part in split(&history, &Register::default()).expect("well formed") {
+        for part in split(&history, &Register::default()).expect("the history should be well formed") {
             for operation in 0..part.answered {
                 let reason = Register::reason(&part, &Register::default(), operation);
                 assert_eq!(reason, None, "seed {seed}");
@@ -132,13 +132,13 @@ fn reasons_are_true() {
             }
         }
     }
-    assert!(judged > 15_000 && swapped > 500, "{judged}, {swapped}");
+    assert!(judged > 15_000 && swapped > 500, "too few cases: {judged} operations, {swapped} swaps");
 }
 
-/// Deletes leave the same behind as each other and as the start. Where they are not all at once, no search
-/// is needed: a budget that leaves no step for one is enough.
+/// All deletes leave the same content as the initial state. Unless they overlap, the polynomial path distinguishes
+/// them, so a budget of zero steps suffices.
 #[test]
-fn deletes_are_told_apart() {
+fn repeated_deletes_are_decided_without_search() {
     let (mut decided, mut broken) = (0, 0);
     for seed in 0..200 {
         let workload = Workload {
@@ -151,12 +151,12 @@ fn deletes_are_told_apart() {
             flaw: if seed % 2 == 0 { Flaw::None } else { Flaw::StaleRead { from: 200 } },
         };
         let history = generate::kv(&workload, seed);
-        match judge_kv(&history, Budget { steps: 0 }).expect("well formed") {
+        match judge_kv(&history, Budget { steps: 0 }).expect("the history should be well formed") {
             Verdict::Ok => decided += 1,
             Verdict::Violation(_) => (decided, broken) = (decided + 1, broken + 1),
             Verdict::Unknown(_) => {}
         }
     }
-    assert!(decided > 150, "{decided} of 200 histories are decided without a search");
-    assert!(broken > 80, "{broken} of 100 violations are found without a search");
+    assert!(decided > 150, "only {decided} of 200 histories are decided without a search");
+    assert!(broken > 80, "only {broken} of 100 violations are found without a search");
 }

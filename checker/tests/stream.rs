@@ -1,4 +1,4 @@
-//! A judge that is told one event after the other must say what the judge of the whole history says.
+//! A streaming judge must reach the same verdict as the judge of the whole history.
 
 use contract::kv::{Op, Ret};
 use contract::{ClientId, Event, EventKind, History, OpId, Outcome, Time};
@@ -11,7 +11,7 @@ use seedbed_checker::{Budget, Malformed, Stream, Verdict, judge_kv};
 fn streamed(history: &History<Op, Ret>, mut stream: Stream<Kv>) -> (Option<bool>, usize) {
     let mut most = 0;
     for event in history.events() {
-        if stream.event(event).expect("well formed").is_some() {
+        if stream.event(event).expect("the history should be well formed").is_some() {
             return (Some(false), most);
         }
         most = most.max(stream.remembered());
@@ -53,7 +53,8 @@ fn workload(draw: &mut Draw) -> Workload {
 
 /// How many histories; `STREAM_HISTORIES` sets another number.
 fn histories() -> u64 {
-    std::env::var("STREAM_HISTORIES").map_or(30_000, |text| text.parse().expect("a number"))
+    std::env::var("STREAM_HISTORIES")
+        .map_or(30_000, |text| text.parse().expect("STREAM_HISTORIES should be a number"))
 }
 
 #[test]
@@ -66,12 +67,14 @@ fn streams_agree_with_whole_histories() {
         let is_whole = draw.below(4) == 0;
         workload.mix.scan = u32::from(is_whole);
         let history = generate::kv(&workload, seed);
-        let expected = match judge_kv(&history, Budget::default()).expect("well formed") {
+        let expected = match judge_kv(&history, Budget::default()).expect("the history should be well formed")
+        {
             Verdict::Ok => true,
             Verdict::Violation(_) => false,
-            Verdict::Unknown(exhausted) => panic!("{exhausted}"),
+            Verdict::Unknown(exhausted) => panic!("the judge of the whole history gave up: {exhausted}"),
         };
-        // Without a future every unknown outcome may matter, so that a few are too hard.
+        // A stream cannot see later events, so it must keep every unknown outcome. A few histories will exceed this
+        // budget.
         let budget = Budget { steps: 20_000 };
         let stretch = 1 + draw.below(10) as usize;
         let stream = match is_whole {
@@ -89,11 +92,14 @@ fn streams_agree_with_whole_histories() {
         broken += u64::from(!expected);
     }
     println!("{all} histories, {judged} judged by the stream, {broken} of them broken");
-    assert!(judged > all / 30 * 28, "{judged} of {all} histories are judged");
-    assert!((all / 10..all / 6 * 5).contains(&broken), "{broken} of {all} histories are broken");
+    assert!(judged > all / 30 * 28, "the stream decided only {judged} of {all} histories");
+    assert!(
+        (all / 10..all / 6 * 5).contains(&broken),
+        "unbalanced sample: {broken} of {all} histories are invalid"
+    );
 }
 
-/// As those of a whole history are; but operations may be left out.
+/// The errors are those for a whole history, except that a stream allows gaps in the operation ids.
 #[test]
 fn malformed_events_are_refused() {
     let mut stream = Stream::by_key(Kv::default(), Budget::default());
@@ -105,7 +111,7 @@ fn malformed_events_are_refused() {
     };
     let nothing = || Some(Outcome::Ok(Ret::Value(None)));
     assert_eq!(event(5, 1, 3, None), Ok(()));
-    assert_eq!(event(5, 2, 4, None), Ok(()), "at the same time");
+    assert_eq!(event(5, 2, 4, None), Ok(()), "equal times should be accepted");
     let (op, open) = (OpId(5), OpId(3));
     assert_eq!(event(5, 1, 5, None), Err(Malformed::Busy { event: 2, client: ClientId(1), op, open }));
     assert_eq!(event(4, 3, 6, None), Err(Malformed::Backwards { event: 3 }));
@@ -116,7 +122,7 @@ fn malformed_events_are_refused() {
 }
 
 #[test]
-fn what_is_judged_is_forgotten() {
+fn stream_discards_judged_operations() {
     let workload = Workload {
         clients: 10,
         operations: 20_000,
@@ -132,8 +138,8 @@ fn what_is_judged_is_forgotten() {
     assert!((10..1_000).contains(&most), "{most} operations were remembered at once");
 }
 
-/// Twelve rounds, in each of which two writes get no answer and a refused compare-and-set shows that one of those
-/// so far took effect; then a read.
+/// Twelve rounds, then a read of `last`. Each round has two writes of unknown outcome, and a refused cas that proves
+/// that some such write took effect.
 fn unseen(last: &str) -> History<Op, Ret> {
     let mut history = History::default();
     let mut now = Time::ZERO;
@@ -156,19 +162,19 @@ fn unseen(last: &str) -> History<Op, Ret> {
     history
 }
 
-/// Which of the writes took effect stays open in ever more ways: some of them are enough for an order, and all are
-/// needed for none.
+/// The number of ways to choose the effective writes keeps growing. One exact configuration proves an order, but only
+/// all of them together refute it.
 #[test]
-fn what_took_effect_unseen_does_not_add_up() {
+fn merging_bounds_configurations_of_unobserved_writes() {
     let judged = |last: &str, configurations: usize| {
         let stream = Stream::by_key(Kv::default(), Budget { steps: 100_000 }).with_stretch(4);
         let (verdict, most) = streamed(&unseen(last), stream.with_configurations(configurations));
         assert!((20..40).contains(&most), "{most} operations were remembered at once");
         verdict
     };
-    assert_eq!(judged("v", usize::MAX), None, "all ways are too many");
+    assert_eq!(judged("v", usize::MAX), None, "without merging, the budget should run out");
     assert_eq!(judged("v", 4), Some(true));
-    assert_eq!(judged("b11", 4), Some(true), "what is new was not used up");
-    assert_eq!(judged("a0", 4), None, "what is old was, in all ways that are left as they were");
-    assert_eq!(judged("x", 4), Some(false), "no way leads to what nobody wrote");
+    assert_eq!(judged("b11", 4), Some(true), "a recent write should still be unused");
+    assert_eq!(judged("a0", 4), None, "every exact configuration has used the oldest write");
+    assert_eq!(judged("x", 4), Some(false), "an unwritten value is a violation despite merging");
 }

@@ -1,5 +1,4 @@
-//! Recorded histories of transactions: what is read, what is said of broken ones, and that a history that was
-//! written is judged as before.
+//! Tests recorded transactions: parsing, the errors for malformed histories, and round trips.
 
 use crate::database::{Database, Isolation, as_registers};
 use seedbed_checker::formats::{FormatError, Kind, LocatedTransactions, Recording, edn, jsonl};
@@ -32,7 +31,7 @@ fn transaction<A>(
     Transaction { process, invoked, returned, outcome, actions }
 }
 
-/// What `EDN` says.
+/// The transactions in `EDN`.
 fn expected() -> Vec<Transaction<lists::Action>> {
     vec![
         transaction(
@@ -49,15 +48,15 @@ fn expected() -> Vec<Transaction<lists::Action>> {
 }
 
 #[test]
-fn a_history_of_jepsens_is_read() {
+fn jepsen_list_append_history_is_parsed() {
     let LocatedTransactions { transactions, lines } =
-        edn::read(EDN).and_then(|recording| recording.transactions()).expect("it can be read");
+        edn::read(EDN).and_then(|recording| recording.transactions()).expect("the test history should parse");
     assert_eq!(transactions, expected());
     assert_eq!(lines, [2, 3, 7, 9, 11]);
 }
 
 #[test]
-fn registers_are_read() {
+fn register_transactions_are_parsed_from_jsonl() {
     use registers::Action::{Read, Write};
     let text = r#"{"history":1,"model":"rw-register"}
 {"client":7,"type":"invoke","f":"txn","value":[["w",3,1],["r",4,null]],"time":10}
@@ -65,7 +64,7 @@ fn registers_are_read() {
 {"client":7,"type":"invoke","f":"txn","value":[["r",5,null]],"time":40}
 {"client":7,"type":"ok","value":[["r",5,null]],"time":50}
 "#;
-    let recording = jsonl::read(text).expect("it can be read");
+    let recording = jsonl::read(text).expect("the test history should parse");
     let expected = [
         transaction(
             7,
@@ -75,12 +74,16 @@ fn registers_are_read() {
         ),
         transaction(7, (40, Some(50)), Outcome::Committed, vec![Read { key: 5, value: None }]),
     ];
-    assert_eq!(recording.transactions().expect("they are transactions").transactions, expected);
+    assert_eq!(
+        recording.transactions().expect("the records should parse as transactions").transactions,
+        expected
+    );
 }
 
 #[test]
 fn transactions_are_written_in_both_formats() {
-    let written = Recording::of_transactions(&expected()).expect("processes take turns");
+    let written =
+        Recording::of_transactions(&expected()).expect("a process's transactions should not overlap");
     let text = "\
 {:index 0, :type :invoke, :process 0, :f :txn, :value [[:append 3 1] [:r 4 nil]], :time 10}
 {:index 1, :type :invoke, :process 1, :f :txn, :value [[:r 3 nil]], :time 20}
@@ -100,12 +103,13 @@ fn transactions_are_written_in_both_formats() {
 "#;
     assert!(jsonl::write(&written).starts_with(text), "{}", jsonl::write(&written));
     for again in [edn::read(&edn::write(&written)), jsonl::read(&jsonl::write(&written))] {
-        let again = again.and_then(|recording| recording.transactions()).expect("it was written");
+        let again =
+            again.and_then(|recording| recording.transactions()).expect("the written history should parse");
         assert_eq!(again.transactions, expected());
     }
 }
 
-/// Keys and values as they are, with some outcomes that nobody knows, in the order of their invocations.
+/// A generated history with some unknown outcomes, in invocation order.
 fn generated(isolation: Isolation, seed: u64) -> Vec<Transaction<lists::Action>> {
     let mut history = Database::new(isolation, Draw(seed)).run(12, 3);
     history.sort_by_key(|transaction| transaction.invoked);
@@ -119,18 +123,20 @@ fn generated(isolation: Isolation, seed: u64) -> Vec<Transaction<lists::Action>>
 }
 
 fn judged_alike<A: RecordedAction + std::fmt::Debug>(history: &[Transaction<A>]) -> bool {
-    let report = A::judge(history).expect("well formed");
-    let model = TransactionModel::named(A::MODEL).expect("it is listed");
-    let recording = Recording::of_transactions(history).expect("processes take turns");
+    let report = A::judge(history).expect("the history should be well formed");
+    let model = TransactionModel::named(A::MODEL).expect("the model should be built in");
+    let recording = Recording::of_transactions(history).expect("a process's transactions should not overlap");
     for again in [edn::read(&edn::write(&recording)), jsonl::read(&jsonl::write(&recording))] {
-        let judged = model.judge(&again.expect("it was written")).expect("they are transactions");
+        let judged = model
+            .judge(&again.expect("the written history should parse"))
+            .expect("the records should parse as transactions");
         assert_eq!(judged.report, report, "{history:#?}");
     }
     !report.anomalies.is_empty()
 }
 
 #[test]
-fn what_was_written_is_judged_alike() {
+fn round_trip_preserves_the_anomaly_report() {
     let levels = [
         Isolation::ReadUncommitted,
         Isolation::ReadCommitted,
@@ -145,52 +151,58 @@ fn what_was_written_is_judged_alike() {
         in_registers += u32::from(judged_alike(&as_registers(&history)));
     }
     let expected = 200..1_800;
-    assert!(expected.contains(&in_lists), "{in_lists} of 2 000 show something over lists");
-    assert!(expected.contains(&in_registers), "{in_registers} of 2 000 show something over registers");
+    assert!(expected.contains(&in_lists), "{in_lists} of 2 000 list histories have anomalies");
+    assert!(expected.contains(&in_registers), "{in_registers} of 2 000 register histories have anomalies");
 }
 
 #[test]
-fn what_happens_at_one_moment_stays_concurrent() {
+fn transactions_touching_in_time_stay_concurrent() {
     let read = |process, times, values| {
         transaction(process, times, Outcome::Committed, vec![Read { key: 1, values }])
     };
     let append = |times| transaction(1, times, Outcome::Committed, vec![Append { key: 1, value: 1 }]);
-    // The one that misses the element begins when the one that appends it returns, and then a moment later.
+    // The reader misses the element. That is valid if it begins as the append returns, but not a nanosecond later.
     for (begins, holds) in [(5, true), (6, false)] {
         let history = [append((0, Some(5))), read(2, (begins, Some(9)), vec![])];
-        assert_eq!(lists::judge(&history).expect("well formed").holds(Level::StrictSerializable), holds);
+        assert_eq!(
+            lists::judge(&history)
+                .expect("the history should be well formed")
+                .holds(Level::StrictSerializable),
+            holds
+        );
         judged_alike(&history);
     }
 }
 
 #[test]
-fn the_order_of_events_counts_where_no_times_tell() {
+fn event_order_decides_when_times_are_missing() {
     let text = "[{:type :invoke, :process 0, :f :txn, :value [[:append 1 1]]} \
         {:type :ok, :process 0, :f :txn, :value [[:append 1 1]]} \
         {:type :invoke, :process 1, :f :txn, :value [[:r 1 nil]]} \
         {:type :ok, :process 1, :f :txn, :value [[:r 1 []]]}]";
-    let recording = edn::read(text).expect("it can be read");
-    let judged = TransactionModel::named("list-append").expect("it is listed").judge(&recording);
-    let report = judged.expect("they are transactions").report;
+    let recording = edn::read(text).expect("the test history should parse");
+    let judged =
+        TransactionModel::named("list-append").expect("the model should be built in").judge(&recording);
+    let report = judged.expect("the records should parse as transactions").report;
     assert_eq!(report.strongest(), [Level::StrongSessionSnapshotIsolation, Level::Serializable]);
 }
 
 fn said(model: &str, read: Result<Recording, FormatError>) -> String {
-    let model = TransactionModel::named(model).expect("it is listed");
+    let model = TransactionModel::named(model).expect("the model should be built in");
     let judged = read.and_then(|recording| model.judge(&recording));
-    judged.expect_err("something is wrong").to_string()
+    judged.expect_err("the malformed history should be rejected").to_string()
 }
 
-/// Keys and values that are no whole numbers are told by their names; a read of which nothing is told leaves its value
-/// out.
+/// Sentences use the original names of keys and values. A read without a result may omit its value.
 #[test]
-fn keys_and_values_may_have_names() {
+fn non_integer_keys_and_values_keep_their_names() {
     let text = "{:process 0, :type :invoke, :value [[:append :x \"a\"]]}
         {:process 0, :type :ok, :value [[:append :x \"a\"]]}
         {:process 1, :type :invoke, :value [[:r :x]]}
         {:process 1, :type :ok, :value [[:r :x []]]}";
-    let judged = edn::read(text).expect("it can be read").judge_transactions::<lists::Action>();
-    let report = judged.expect("they are transactions").report;
+    let judged =
+        edn::read(text).expect("the test history should parse").judge_transactions::<lists::Action>();
+    let report = judged.expect("the records should parse as transactions").report;
     assert_eq!(
         report.anomalies[0].to_string(),
         "G-single-realtime: T0 had returned when T1 was invoked; T1 read x before T0 appended a to it"
@@ -203,29 +215,29 @@ fn keys_and_values_may_have_names() {
     );
 }
 
-/// What registers held at the start is what the history says; if it says nothing, the one value that nobody wrote.
+/// The history may state the initial value. Otherwise it is the only value that was read but not written.
 #[test]
-fn registers_may_hold_something_at_the_start() {
+fn initial_register_value_is_given_or_inferred() {
     let event = |kind: &str, value: &str| format!("{{:process 0, :type :{kind}, :f :txn, :value {value}}}\n");
     let history = |first: &str, second: &str| {
         let reads =
             |value: &str| event("invoke", "[[:r 1 nil]]") + &event("ok", &format!("[[:r 1 {value}]]"));
-        edn::read(&(reads(first) + &reads(second))).expect("it can be read")
+        edn::read(&(reads(first) + &reads(second))).expect("the test history should parse")
     };
     let holds = |mut recording: Recording, initial: Option<i32>| {
         recording.initial = initial.into();
         let judged = recording.judge_transactions::<seedbed_checker::isolation::registers::Action>();
-        judged.expect("they are transactions").report.holds(Level::StrictSerializable)
+        judged.expect("the records should parse as transactions").report.holds(Level::StrictSerializable)
     };
-    assert!(holds(history("0", "0"), None), "it was there");
-    assert!(!holds(history("0", "5"), None), "only one can have been");
-    assert!(!holds(history("nil", "5"), None), "there was nothing");
+    assert!(holds(history("0", "0"), None), "one unwritten value should count as the initial value");
+    assert!(!holds(history("0", "5"), None), "a key cannot have two initial values");
+    assert!(!holds(history("nil", "5"), None), "a key that starts empty cannot also start as 5");
     assert!(holds(history("7", "7"), Some(7)));
-    assert!(!holds(history("0", "0"), Some(7)), "there was something else");
+    assert!(!holds(history("0", "0"), Some(7)), "the stated initial value should rule out 0");
 }
 
 #[test]
-fn broken_lines_are_named() {
+fn malformed_transactions_are_reported_with_their_line() {
     let invoke = "{:type :invoke, :process 0, :f :txn, :value [[:append 3 1] [:r 4 nil]]}\n";
     let lists = |events: &str| said("list-append", edn::read(&format!("{invoke}{events}")));
     let asks = |value: &str| lists(&format!("{{:type :invoke, :process 1, :f :txn, :value {value}}}"));
@@ -268,7 +280,7 @@ fn broken_lines_are_named() {
 }
 
 #[test]
-fn transactions_begin_and_end_in_order() {
+fn transaction_events_out_of_order_are_rejected() {
     let said = |events: &[&str]| {
         let line = |event: &&str| format!("{{{event}, :process 0, :f :txn, :value []}}\n");
         said("list-append", edn::read(&events.iter().map(line).collect::<String>()))
@@ -280,21 +292,24 @@ fn transactions_begin_and_end_in_order() {
         said(&[invoke, invoke]),
         "line 2: process 0 invokes an operation, but the one in line 1 is still open"
     );
-    // Who goes on at once has returned; all others of that moment are concurrent.
+    // At equal times invocations come first, except that a process returns before its own next invocation.
     let at_once = [(1, 0, 5), (1, 5, 9), (2, 2, 5)].map(|(process, invoked, returned)| {
         transaction::<lists::Action>(process, (invoked, Some(returned)), Outcome::Committed, vec![])
     });
-    let recording = Recording::of_transactions(&at_once).expect("processes take turns");
+    let recording =
+        Recording::of_transactions(&at_once).expect("a process's transactions should not overlap");
     let order = recording.records().iter().map(|record| (record.process, record.kind));
     let (invoke, ok) = (Kind::Invoke, Kind::Ok);
     assert!(order.eq([(1, invoke), (2, invoke), (1, ok), (1, invoke), (2, ok), (1, ok)]));
-    // What cannot be read is not written either.
+    // The writer rejects the histories that the reader would reject.
     let overlapping = [(0, 5), (3, 9)].map(|(invoked, returned)| {
         transaction::<lists::Action>(1, (invoked, Some(returned)), Outcome::Committed, vec![])
     });
-    let error = Recording::of_transactions(&overlapping).expect_err("they overlap");
+    let error = Recording::of_transactions(&overlapping)
+        .expect_err("overlapping transactions of one process should be rejected");
     assert!(matches!(error, FormatError::StillOpen { line: 3, process: 1, open: 2 }), "{error}");
     let backwards = [transaction::<lists::Action>(1, (5, Some(3)), Outcome::Committed, vec![])];
-    let error = Recording::of_transactions(&backwards).expect_err("it ends before it begins");
+    let error = Recording::of_transactions(&backwards)
+        .expect_err("a return before its invocation should be rejected");
     assert!(matches!(error, FormatError::NotInvoked { line: 2, process: 1 }), "{error}");
 }

@@ -1,5 +1,5 @@
-//! The judges of weaker promises against their definitions, tried out in full on small histories; and
-//! against each other: what keeps a promise keeps all weaker ones.
+//! Tests the weaker consistency models against brute force on small histories, and checks that each model implies the
+//! weaker ones.
 
 use std::time::Duration;
 
@@ -20,13 +20,12 @@ const SESSIONS: [Consistency; 4] = [
     Consistency::WritesFollowReads,
 ];
 
-/// A small history of a store whose reads now and then answer with something old, or with something
-/// from anywhere. Every write has a value of its own.
+/// A small key-value history whose reads sometimes return an old value. Every write has a unique value.
 fn loose(seed: u64, has_scans: bool) -> History<Op, Ret> {
     loose_with(seed, has_scans, false)
 }
 
-/// The same; with `has_few` values are written again and again, and added to.
+/// Like `loose`. With `has_few`, values repeat, and there are appends and deletes.
 fn loose_with(seed: u64, has_scans: bool, has_few: bool) -> History<Op, Ret> {
     let mut draw = Draw(seed ^ 0x3ea7);
     let (clients, keys) = (2 + draw.below(2), 1 + draw.below(4) / 3);
@@ -143,8 +142,7 @@ fn seen(history: &History<Op, Ret>) -> Vec<Seen<'_>> {
     all
 }
 
-/// Whether there is an order of the answered operations, and of others as it likes, in which none stands
-/// before one that `precedes` it.
+/// Whether the answered operations, with any subset of the others, have a valid order that respects `precedes`.
 fn has_an_order(store: &Kv, left: &[&Seen<'_>], precedes: &impl Fn(&Seen<'_>, &Seen<'_>) -> bool) -> bool {
     left.iter().all(|operation| operation.ret.is_none())
         || left.iter().enumerate().any(|(at, next)| {
@@ -176,7 +174,7 @@ fn is_stale_bounded(history: &History<Op, Ret>, bound: Duration) -> bool {
     has_an_order(&Kv::default(), &all.iter().collect::<Vec<_>>(), &precedes)
 }
 
-/// What an operation saw and wrote under a key; a value that is not there is `""`.
+/// The value that an operation saw of a key, and the value that it wrote. A missing key is `""`.
 fn touched<'h>(o: &Seen<'h>, key: &Bytes) -> (Option<Bytes>, Option<&'h Bytes>) {
     match (o.op, o.ret) {
         (Op::Get { key: k }, Some(Ret::Value(value))) if k == key => {
@@ -276,18 +274,20 @@ fn permutations(values: &mut Vec<Bytes>, from: usize, is_right: &impl Fn(&[Bytes
 }
 
 fn verdict(history: &History<Op, Ret>, consistency: Consistency) -> bool {
-    match judge_weak(history, &Kv::default(), consistency, Budget::default()).expect("well formed") {
+    match judge_weak(history, &Kv::default(), consistency, Budget::default())
+        .expect("the history should be well formed")
+    {
         Verdict::Ok => true,
         Verdict::Violation(violation) => {
             assert_eq!(violation.check, consistency.name());
             false
         }
-        Verdict::Unknown(exhausted) => panic!("{consistency}: {exhausted}"),
+        Verdict::Unknown(exhausted) => panic!("the {consistency} check gave up: {exhausted}"),
     }
 }
 
 #[test]
-fn sequential_agrees_with_every_order() {
+fn sequential_consistency_agrees_with_brute_force() {
     let mut found = [0, 0];
     for seed in 0..12_000 {
         let history = loose(seed, true);
@@ -300,12 +300,12 @@ fn sequential_agrees_with_every_order() {
         );
         found[usize::from(expected)] += 1;
     }
-    assert!(found.iter().all(|count| *count > 2_000), "{found:?}");
+    assert!(found.iter().all(|count| *count > 2_000), "too few invalid or valid histories: {found:?}");
 }
 
-/// Where it is not known what was seen, there is only the search.
+/// Repeated values make the reads-from relation ambiguous, so only the search can decide.
 #[test]
-fn sequential_agrees_with_every_order_of_few_values() {
+fn sequential_search_handles_repeated_values() {
     let mut found = [0, 0];
     for seed in 0..12_000 {
         let history = loose_with(seed, true, true);
@@ -318,11 +318,11 @@ fn sequential_agrees_with_every_order_of_few_values() {
         );
         found[usize::from(expected)] += 1;
     }
-    assert!(found.iter().all(|count| *count > 1_000), "{found:?}");
+    assert!(found.iter().all(|count| *count > 1_000), "too few invalid or valid histories: {found:?}");
 }
 
 #[test]
-fn session_guarantees_agree_with_every_order_of_versions() {
+fn session_guarantees_agree_with_brute_force() {
     let mut broken = [0; 4];
     for seed in 0..12_000 {
         let history = loose(seed, true);
@@ -333,11 +333,11 @@ fn session_guarantees_agree_with_every_order_of_versions() {
             *broken += u32::from(!expected);
         }
     }
-    assert!(broken.iter().all(|count| *count > 100), "{broken:?}");
+    assert!(broken.iter().all(|count| *count > 100), "too few violations per guarantee: {broken:?}");
 }
 
 #[test]
-fn bounded_staleness_agrees_with_every_order() {
+fn bounded_staleness_agrees_with_brute_force() {
     let mut found = [0, 0];
     for seed in 0..12_000 {
         let history = loose(seed, false);
@@ -347,11 +347,11 @@ fn bounded_staleness_agrees_with_every_order() {
         assert_eq!(judged, expected, "seed {seed}, {bound:?}: {:#?}", history.events());
         found[usize::from(expected)] += 1;
     }
-    assert!(found.iter().all(|count| *count > 2_000), "{found:?}");
+    assert!(found.iter().all(|count| *count > 2_000), "too few invalid or valid histories: {found:?}");
 }
 
 #[test]
-fn what_keeps_a_promise_keeps_all_weaker_ones() {
+fn stronger_consistency_implies_weaker_consistency() {
     let mut only = [0; 3];
     for seed in 0..20_000 {
         let history = loose(seed ^ 0xabcd, true);
@@ -369,10 +369,10 @@ fn what_keeps_a_promise_keeps_all_weaker_ones() {
         only[1] += u32::from(stale(5) && !is_linearizable);
         only[2] += u32::from(sessions == [true; 4] && !is_sequential);
     }
-    assert!(only.iter().all(|count| *count > 50), "{only:?}");
+    assert!(only.iter().all(|count| *count > 50), "too few histories separate the models: {only:?}");
 }
 
-/// A history in which nothing overlaps: who, what, and the answer to a get.
+/// A history without concurrency. Each operation is a client, a name, and the value written or read.
 fn told(steps: &[(u16, &str, &str)]) -> History<Op, Ret> {
     let mut history = History::default();
     for (at, (client, what, value)) in (1..).zip(steps) {
@@ -383,9 +383,9 @@ fn told(steps: &[(u16, &str, &str)]) -> History<Op, Ret> {
             "put" => (Op::Put { key, value: Bytes::from(*value) }, Ret::Done),
             "get" => (Op::Get { key }, Ret::Value(some)),
             "append" => (Op::Append { key, value: Bytes::from(*value) }, Ret::Done),
-            // Nobody knows whether it took effect.
+            // This cas gets an unknown outcome below, so its answer is unused.
             "cas from" => (Op::Cas { key, expected: some, value: "z".into() }, Ret::Swapped(true)),
-            _ => unreachable!("{what}"),
+            _ => unreachable!("unknown test operation {what}"),
         };
         let id = history.invoke(begin, ClientId(*client), op);
         let outcome = if *what == "cas from" { Outcome::Unknown } else { Outcome::Ok(ret) };
@@ -395,14 +395,16 @@ fn told(steps: &[(u16, &str, &str)]) -> History<Op, Ret> {
 }
 
 fn violation(history: &History<Op, Ret>, consistency: Consistency) -> Violation {
-    match judge_weak(history, &Kv::default(), consistency, Budget::default()).expect("well formed") {
+    match judge_weak(history, &Kv::default(), consistency, Budget::default())
+        .expect("the history should be well formed")
+    {
         Verdict::Violation(violation) => violation,
-        other => panic!("{consistency}: {other}"),
+        other => panic!("expected a violation of {consistency}, got {other}"),
     }
 }
 
 #[test]
-fn a_violation_names_two_operations_and_says_why() {
+fn weak_violation_names_both_operations_and_the_cause() {
     let went_back = told(&[(1, "put", "a"), (1, "put", "b"), (2, "get", "b"), (2, "get", "a")]);
     let found = violation(&went_back, Consistency::MonotonicReads);
     assert_eq!(
@@ -442,11 +444,11 @@ fn a_violation_names_two_operations_and_says_why() {
 }
 
 #[test]
-fn what_cannot_be_told_apart_is_not_called_right() {
+fn ambiguous_reads_give_unknown_instead_of_ok() {
     let twice = told(&[(1, "put", "a"), (2, "put", "a"), (1, "get", "a"), (1, "put", "b"), (1, "get", "b")]);
     let verdict = judge_weak(&twice, &Kv::default(), Consistency::MonotonicReads, Budget::default());
     assert_eq!(
-        verdict.expect("well formed").to_string(),
+        verdict.expect("the history should be well formed").to_string(),
         "unknown: 1 of 2 reads returned what more than one operation may have written"
     );
     let wrong = told(&[(1, "put", "a"), (2, "put", "a"), (1, "get", "a"), (1, "put", "b"), (1, "get", "")]);
@@ -455,7 +457,7 @@ fn what_cannot_be_told_apart_is_not_called_right() {
     assert_eq!(violation(&nowhere, Consistency::WritesFollowReads).reason.kind, "never-written");
 }
 
-/// A recorded history of a queue in which nothing overlaps: who, what is asked, and the answer.
+/// A queue history without concurrency. Each operation is a client, a name, an argument and an answer.
 fn queue(steps: &[(u64, &str, Value, Value)]) -> Recording {
     let mut recorder = Recorder::new(Some("queue".to_owned()), Value::Null);
     for (at, (process, f, asked, told)) in (1..).zip(steps) {
@@ -469,27 +471,27 @@ fn queue(steps: &[(u64, &str, Value, Value)]) -> Recording {
                 key: Value::Null,
                 value: value.clone(),
             };
-            recorder.add(record, None).expect("each client asks once");
+            recorder.add(record, None).expect("the test's events should be in order");
         }
     }
     recorder.finish()
 }
 
 fn judge_queue(history: &Recording, promise: Consistency) -> Result<Verdict, FormatError> {
-    let model = Model::named("queue").expect("there is one");
+    let model = Model::named("queue").expect("queue is a built-in model");
     model.judge_weak(history, promise, Budget::default()).map(|judged| judged.verdict)
 }
 
 #[test]
-fn a_queue_has_no_versions() {
+fn session_guarantees_reject_the_queue_model() {
     let history = queue(&[(1, "dequeue", Value::Null, Value::Null)]);
     let judged = judge_queue(&history, Consistency::MonotonicReads);
     assert!(matches!(judged, Err(FormatError::NoRegister(Consistency::MonotonicReads))), "{judged:?}");
 }
 
-/// What an operation appended is there once, and in one place.
+/// An appended value appears once, and at the same position in every read.
 #[test]
-fn what_is_appended_once_is_there_once() {
+fn duplicated_or_reordered_appends_violate_weak_models() {
     let twice = told(&[(1, "append", "a"), (2, "get", "aa")]);
     let by_turns = told(&[(1, "append", "a"), (2, "append", "b"), (3, "get", "abab")]);
     let both_ways = told(&[(1, "append", "a"), (2, "append", "b"), (3, "get", "ab"), (4, "get", "ba")]);
@@ -500,9 +502,10 @@ fn what_is_appended_once_is_there_once() {
     }
 }
 
-/// What somebody expected to find, and perhaps did not, says nothing about where something was appended.
+/// A cas of unknown outcome may not have found its expected value, so that value says nothing about the order of
+/// appends.
 #[test]
-fn what_was_only_expected_is_read_from_nowhere() {
+fn unanswered_cas_does_not_constrain_append_order() {
     let steps =
         [(2, "append", "a"), (3, "put", "x"), (1, "get", "a"), (1, "get", "x"), (4, "cas from", "xa")];
     for promise in SESSIONS.into_iter().chain([Consistency::Sequential]) {
@@ -510,9 +513,9 @@ fn what_was_only_expected_is_read_from_nowhere() {
     }
 }
 
-/// Whatever its key, the violation that is complete first is told.
+/// The order of the keys must not affect which violation is reported.
 #[test]
-fn of_several_violations_the_first_is_told() {
+fn earliest_violation_is_reported_across_keys() {
     for (early, late) in [("a", "b"), ("b", "a")] {
         let mut history = History::default();
         let mut done = |client: u16, op: Op, ret: Ret| {
@@ -535,15 +538,15 @@ fn of_several_violations_the_first_is_told() {
     }
 }
 
-/// Where nothing but the search shows it, it is told how far the longest order comes.
+/// If only the search refutes a history, the sentence says where the longest order ends.
 #[test]
-fn a_search_tells_where_it_is_stuck() {
+fn failed_sequential_search_reports_where_it_stuck() {
     let told = |steps: &[(u64, &str, Value, Value)]| match judge_queue(&queue(steps), Consistency::Sequential)
     {
         Ok(Verdict::Violation(violation)) => {
             (violation.failing, violation.reason.named, violation.reason.sentence)
         }
-        other => panic!("{other:?}"),
+        other => panic!("expected a violation, got {other:?}"),
     };
     let enqueue = |client: u64, value: i64| (client, "enqueue", json!(value), Value::Null);
     let dequeue = |client: u64, value: i64| (client, "dequeue", Value::Null, json!(value));
@@ -557,14 +560,14 @@ fn a_search_tells_where_it_is_stuck() {
     assert_eq!(told(&twice), (OpId(3), vec![OpId(4)], sentence.to_owned()));
 }
 
-/// Three clients whose reads are all late by a while: nothing is linearizable, everything sequential, and
-/// the order is found without stepping back.
+/// Three clients read from lagging replicas. The history is sequentially consistent but not linearizable, and the
+/// search needs no backtracking.
 #[test]
-fn a_long_late_history_is_ordered_quickly() {
+fn long_lagging_history_is_ordered_in_few_steps() {
     let mut draw = Draw(7);
     let mut history = History::default();
     let mut past: Vec<Option<Bytes>> = vec![None];
-    // How far each client's replica has come.
+    // Per client, the index of the latest write that its replica has applied.
     let mut applied = [0; 4];
     for number in 0..4_000_u64 {
         let slot = draw.below(4) as usize;

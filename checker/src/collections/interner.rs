@@ -36,7 +36,8 @@ impl<'a> Values<'a> {
         if let Some(number) = self.find_hashed(content, hash) {
             return number;
         }
-        let number = u32::try_from(self.contents.len()).expect("values fit into memory");
+        let number =
+            u32::try_from(self.contents.len()).expect("a history has fewer than 2^32 distinct values");
         self.table.add(hash, number, |n| self.contents[n as usize].0);
         self.contents.push((hash, content));
         number

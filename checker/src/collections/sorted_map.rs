@@ -1,4 +1,4 @@
-//! A map for few entries.
+//! A sorted vector as a map, for a small number of entries.
 
 /// A vector of pairs sorted by key. A tree is faster for many entries, but each instantiation takes ten times as long
 /// to compile.
@@ -31,7 +31,7 @@ mod tests {
     use super::Few;
 
     #[test]
-    fn each_key_has_its_value() {
+    fn each_key_keeps_its_own_value() {
         let mut few = Few::<u32, Vec<u32>>::default();
         for number in [7, 3, 9, 3, 7, 7] {
             let own = few.of(number);

@@ -28,7 +28,7 @@ pub(crate) fn sorted(keys: &[u32]) -> Vec<u32> {
         sorted[*next as usize] = place;
         *next += 1;
     }
-    // Each start has become the end of its slot.
+    // The loop above advanced each bucket's start to its end.
     let mut from = 0;
     for end in &starts[..count] {
         let end = *end as usize;
@@ -51,7 +51,7 @@ pub(crate) fn sort_by<T: Copy>(items: &mut Vec<T>, key: impl Fn(&T) -> u32) {
 /// Reorders items by a permutation of their indices.
 pub(crate) fn permuted<T>(items: Vec<T>, order: &[u32]) -> Vec<T> {
     let mut items: Vec<Option<T>> = items.into_iter().map(Some).collect();
-    order.iter().map(|place| items[*place as usize].take().expect("each place comes once")).collect()
+    order.iter().map(|place| items[*place as usize].take().expect("a permutation repeats no index")).collect()
 }
 
 /// An operation's distance from a centre operation: whether it is unrelated, the gap from its return to the centre's
@@ -63,7 +63,7 @@ pub(crate) fn distance(center: Interval, other: Interval, is_apart: bool) -> Dis
     (is_apart, center.call.saturating_sub(other.end), center.end.abs_diff(other.call))
 }
 
-/// The places of at most `most` operations, the nearest first.
+/// The indices of at most `most` operations, the nearest first.
 pub(crate) fn nearest(mut near: Vec<(Distance, u32)>, most: usize) -> Vec<u32> {
     if near.len() > most {
         near.select_nth_unstable(most);
@@ -73,8 +73,8 @@ pub(crate) fn nearest(mut near: Vec<(Distance, u32)>, most: usize) -> Vec<u32> {
     near.into_iter().map(|(_, place)| place).collect()
 }
 
-/// Counts the low items, which must come first and end at or before `near`. Takes time logarithmic in their distance
-/// from `near`.
+/// The partition point of `is_low`, which must be at or before `near`. This is a galloping search: its time is
+/// logarithmic in the distance from `near`.
 pub(crate) fn low<T>(items: &[T], near: usize, is_low: impl Fn(&T) -> bool) -> usize {
     let (mut high, mut step) = (near, 1);
     while high > 0 {
@@ -93,7 +93,7 @@ mod tests {
     use crate::generate::Draw;
 
     #[test]
-    fn it_sorts_and_keeps_the_order_of_equals() {
+    fn bucket_sort_matches_stable_sort() {
         let mut draw = Draw(1);
         for round in 0..300_u32 {
             let spread = [3, 40, u32::MAX][round as usize % 3];
@@ -105,11 +105,15 @@ mod tests {
     }
 
     #[test]
-    fn it_counts_what_is_low() {
+    fn galloping_search_finds_the_partition_point() {
         for count in 0..40 {
             let items: Vec<usize> = (0..40).collect();
             for near in count..=40 {
-                assert_eq!(low(&items, near, |item| *item < count), count, "from {near}");
+                assert_eq!(
+                    low(&items, near, |item| *item < count),
+                    count,
+                    "searching back from index {near}"
+                );
             }
         }
     }

@@ -120,7 +120,8 @@ fn minimised<S: Spec>(
     let mut piece = (kept.len() / 2).max(1);
     let mut is_minimal = true;
     loop {
-        // The last are the least likely to matter. The first is the one that fails.
+        // Relax the last operations first: they are the least likely to matter. Index 0 is the failing operation, and
+        // stays.
         let mut end = kept.len();
         while end > 1 {
             if *steps >= QUESTIONS_STEPS_MAX {
@@ -177,14 +178,14 @@ fn relaxed<'h, S: Spec>(part: &Part<'h, S>, kept: &[usize], optional: &[usize]) 
     Part::new(part.keys.clone(), operations, answered.len())
 }
 
-/// The places of [`relaxed`]'s answered operations: the order of returns is the order of places.
+/// The indices of [`relaxed`]'s answered operations. Sorting by index sorts them by return.
 fn in_order(kept: &[usize]) -> Vec<usize> {
     let mut kept = kept.to_vec();
     kept.sort_unstable();
     kept
 }
 
-/// The places of [`relaxed`]'s other operations.
+/// The indices of [`relaxed`]'s optional operations, in invocation order.
 fn unknown<S: Spec>(part: &Part<'_, S>, kept: &[usize], optional: &[usize]) -> Vec<usize> {
     let kept = in_order(kept);
     let mut unknown: Vec<usize> =
@@ -212,7 +213,7 @@ fn useful<S: Spec>(part: &Part<'_, S>, kept: &[usize], optional: &[usize], steps
     let mut nth = unknown.into_iter().zip(nth).peekable();
     let is_early = |at: &usize| {
         while nth.next_if(|(other, _)| other != at).is_some() {}
-        let (_, nth) = nth.next().expect("what is useful is optional");
+        let (_, nth) = nth.next().expect("every useful writer is among the optional writers");
         nth < kept.len() || !overwrites(*at)
     };
     useful.into_iter().filter(is_early).collect()

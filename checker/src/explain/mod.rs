@@ -71,8 +71,8 @@ impl Violation {
         let cells = scene.places.iter().map(|place| *place as usize);
         let cells = Cell::part(cells.map(|place| (&intervals[place], &register.operations[place])));
         let failing_here = scene.places.partition_point(|place| (*place as usize) < failing);
-        // The scene suffices to rule out other sources of an observed value. Ruling out all other changes needs the
-        // whole part.
+        // The neighbourhood suffices to rule out other sources of an observed value. Ruling out all other changes needs
+        // the whole part.
         let is_enough = scene.has_all_sources && register.operations[failing].observed().is_some();
         let reason = reason.or_else(|| match is_enough {
             true => S::reason(&part, initial, failing_here),
@@ -148,12 +148,12 @@ fn near_core<S: Spec, A: Spec>(
     minimise::core(asked, initial, failing, &named, &near)
 }
 
-/// The ids of the operations at `places`.
+/// The ids of the operations at `indices`.
 fn ids<S: Spec>(outline: &Outline<'_, S>, places: &[u32]) -> Vec<OpId> {
     places.iter().map(|place| outline.id(*place)).collect()
 }
 
-/// How many operations were invoked before one returned.
+/// How many operations were invoked before the failing one returned.
 fn before(intervals: &[Interval], failing: usize) -> usize {
     intervals.iter().filter(|interval| interval.call < intervals[failing].end).count()
 }
@@ -263,37 +263,42 @@ mod tests {
     use crate::division::split;
     use crate::models::kv::Kv;
 
-    /// Near is first what is told, then what is concurrent, then what returned last; what was invoked later is not.
+    /// The order is: named operations, concurrent ones, then the latest returns. Later invocations are excluded.
     #[test]
-    fn what_is_near_comes_in_order() {
+    fn nearby_operations_are_sorted_by_distance() {
         let mut history = History::<Op, Ret>::default();
         let get = || Op::Get { key: "k".into() };
         let done = || Outcome::Ok(Ret::Value(None));
         let mut open = None;
         for number in 0..200 {
             let id = history.invoke(Time(number), ClientId(1), get());
-            // While the operation at place 150 is open another one begins, and is the last to end.
+            // A second client invokes during operation 150, and returns last.
             if number == 150 {
                 open = Some(history.invoke(Time(number), ClientId(2), get()));
             }
             history.complete(Time(number), ClientId(1), id, done());
         }
-        history.complete(Time(200), ClientId(2), open.expect("it began"), done());
+        history.complete(
+            Time(200),
+            ClientId(2),
+            open.expect("the second client invoked its operation in the loop"),
+            done(),
+        );
         let initial = Kv::default();
-        let parts = split(&history, &initial).expect("well formed");
+        let parts = split(&history, &initial).expect("the history should be well formed");
         let near = by_distance(&parts[0], 150, &[OpId(3)]);
         let expected: Vec<usize> = [150, 3, 200].into_iter().chain((0..150).rev()).take(NEAR_MAX).collect();
         assert_eq!(near, expected);
-        // So it is where all are told.
+        // The order is the same when all candidates fit within the limit.
         let few = by_distance(&parts[0], 5, &[OpId(9)]);
         assert_eq!(few, [5, 9, 4, 3, 2, 1, 0]);
     }
 
     #[test]
-    fn long_texts_lose_their_middle() {
+    fn long_text_is_elided_in_the_middle() {
         let digits = "0123456789".repeat(10);
         assert_eq!(short(&digits), digits);
-        // 49 characters of each end, and three between.
+        // The result keeps 49 characters of each end, with an ellipsis between them.
         let (start, end) = (&digits[..49], &digits[53..]);
         assert_eq!(short(&format!("{digits}ab")), format!("{start} … {end}ab"));
     }

@@ -12,12 +12,12 @@ use crate::register::reads_from::{Numbered, Register};
 pub(crate) const NEAR_MAX: usize = 128;
 /// How many equal operations are included: more than the kept operations can use.
 const SAME_MAX: usize = 512;
-/// How many operations are looked at altogether.
+/// The limit on the number of selected operations.
 const ALL_MAX: usize = 4_096;
 
 /// The selected operations.
 pub(crate) struct Scene {
-    /// Places in the part, in order.
+    /// Indices into the part, sorted.
     pub(crate) places: Vec<u32>,
     /// Whether it includes every possible writer of the content that the failing operation observed.
     pub(crate) has_all_sources: bool,
@@ -107,7 +107,7 @@ mod tests {
         RegisterOp::Read(Content::Number(value as i64))
     }
 
-    /// What is around the last of these operations, which were done one after the other.
+    /// The neighbourhood of the last of these operations, which run one after the other.
     fn around(operations: impl IntoIterator<Item = RegisterOp<'static>>) -> Option<(Vec<u32>, bool)> {
         let mut register = Register::new(Content::Nothing);
         operations.into_iter().for_each(|op| register.add(op));
@@ -118,16 +118,16 @@ mod tests {
         Some((scene.places, scene.has_all_sources))
     }
 
-    /// These places, and those near the last of so many.
+    /// The indices in `first`, then the last `NEAR_MAX` of `count` indices.
     fn and_near(first: impl IntoIterator<Item = u32>, count: usize) -> Vec<u32> {
         first.into_iter().chain((count - NEAR_MAX) as u32..count as u32).collect()
     }
 
     #[test]
-    fn what_is_near_is_there_and_what_was_observed() {
+    fn selection_has_nearby_operations_and_their_writers() {
         let history = [write(7)].into_iter().chain((100..398).map(write)).chain([read(7)]);
         assert_eq!(around(history), Some((and_near([0], 300), true)));
-        // With another read near by, of a content that so many left behind that not all are looked at.
+        // Add a nearby read whose content has more writers than the limit. Only the earliest writers are selected.
         let others = std::iter::repeat_n(write(9), 2 * SAME_MAX);
         let history =
             [write(7)].into_iter().chain(others).chain((100..298).map(write)).chain([read(9), read(7)]);
@@ -136,29 +136,36 @@ mod tests {
     }
 
     #[test]
-    fn of_what_does_the_same_the_first_are_enough() {
+    fn only_the_earliest_equal_writers_are_selected() {
         for same in [SAME_MAX, SAME_MAX + 100] {
             let history = std::iter::repeat_n(write(7), same).chain((100..298).map(write)).chain([read(7)]);
             let expected = and_near(0..SAME_MAX as u32, same + 199);
-            assert_eq!(around(history), Some((expected, false)), "what may have left it may be missing");
+            assert_eq!(
+                around(history),
+                Some((expected, false)),
+                "a truncated list of writers must be marked incomplete"
+            );
         }
     }
 
     #[test]
-    fn too_much_is_not_looked_at() {
-        // Each of the reads near by observed what so many left behind.
+    fn oversized_selection_is_abandoned() {
+        // Each nearby read observes its own content, which has `makers` writers.
         let history = |makers: usize| {
             let writes = (0..NEAR_MAX).flat_map(move |value| std::iter::repeat_n(write(value), makers));
             writes.chain((0..NEAR_MAX).map(read))
         };
         let makers = ALL_MAX / NEAR_MAX;
-        assert_eq!(around(history(makers - 1)).expect("it is not too much").0.len(), makers * NEAR_MAX);
+        assert_eq!(
+            around(history(makers - 1)).expect("the selection should fit just below the limit").0.len(),
+            makers * NEAR_MAX
+        );
         assert_eq!(around(history(makers)), None);
     }
 
-    /// Whatever the register must not hold, one of two different writes makes it hold something else.
+    /// Of two different writes, at least one differs from the value that the refused swap expected.
     #[test]
-    fn what_was_refused_needs_what_changes() {
+    fn refused_swap_selects_two_different_writes() {
         let swap = RegisterOp::Swap { old: Content::Number(1), new: Content::Number(4) };
         let first = [write(1), read(1), swap, write(1), write(2), write(3)];
         let refused = RegisterOp::Refused { old: Content::Number(99) };

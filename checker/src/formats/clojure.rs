@@ -153,7 +153,7 @@ impl<'t> Reader<'t> {
             Some(b'\\') => self.character(),
             Some(b':') => Ok(Value::from(self.token().trim_start_matches(':'))),
             Some(b'#') => self.dispatched(),
-            // Quoted, as Clojure's own data is written in a program.
+            // Ignore Clojure's quoting prefixes, and read the value after them.
             Some(b'\'' | b'`' | b'@' | b'~') => {
                 self.at += 1;
                 self.inside(Self::value)
@@ -199,7 +199,7 @@ impl<'t> Reader<'t> {
         self.inside(|reader| {
             let mut items = Vec::new();
             loop {
-                // A discarded form may be the last one.
+                // Skip prefixes before testing for the end, because the last form in the list may be discarded.
                 reader.skip_prefixes()?;
                 if reader.eat(end) {
                     return Ok(Value::Array(items));
@@ -270,7 +270,8 @@ impl<'t> Reader<'t> {
                 b'"' => return Ok(has_escapes),
                 b'\\' => {
                     has_escapes = true;
-                    // Only a quote and another backslash matter here, and both are one byte.
+                    // Skip the escaped byte. Only an escaped quote or backslash matters here, and both are one byte
+                    // long.
                     self.at += 1;
                 }
                 // Clojure escapes newlines, so this string was truncated and another event starts here.
@@ -288,7 +289,7 @@ impl<'t> Reader<'t> {
         let Some(first) = self.rest().chars().next() else { return Err(self.broken("a character")) };
         let start = self.at;
         self.at += first.len_utf8();
-        // A bracket is a character, but ends a longer name.
+        // A letter or digit may start a name such as `\newline`. Any other character, even a bracket, stands alone.
         if first.is_alphanumeric() {
             self.token();
         }
@@ -328,7 +329,7 @@ fn atom(token: &str) -> Value {
 }
 
 fn number(token: &str) -> Option<Number> {
-    // Big numbers end in N, exact fractions in M.
+    // Clojure marks big integers with the suffix N, and big decimals with M.
     let digits = token.strip_suffix(['N', 'M']).unwrap_or(token);
     let whole = digits.parse::<i64>().map(Number::from).or_else(|_| digits.parse::<u64>().map(Number::from));
     let fraction = || {

@@ -38,7 +38,7 @@ impl<'t> Documents<'t> {
             }
             (self.rest, self.line) = (rest, line + 1);
             if !content.trim_ascii().is_empty() {
-                // Lines that were taken out of an array keep their commas.
+                // Lines copied from a JSON array still end in a comma.
                 return Some((line, content.trim_ascii_end().trim_end_matches(',')));
             }
         }

@@ -41,7 +41,7 @@ pub fn write(recording: &Recording) -> String {
             client.crashes += u64::from(std::mem::take(&mut client.is_crashed));
         }
         client.is_crashed = record.kind == Kind::Info;
-        let asked = client.asked.expect("a recording's operations begin before they end");
+        let asked = client.asked.expect("a recording has no return without an invocation");
         let f = match record.f.as_str() {
             "get" => "read",
             "put" => "write",

@@ -106,7 +106,7 @@ impl Events {
         let Event { line, time, process, f, key, mut value, .. } = event;
         let process = match process {
             Some(Process::Client(process)) => Some(process),
-            // Only clients' operations succeed or fail.
+            // Only clients invoke, succeed or fail, so this event is a client's with a malformed process.
             Some(Process::Other) if event.kind.is_some_and(|kind| kind != Kind::Info) => {
                 return Err(wrong(line, "a whole number as the process of a client"));
             }
@@ -125,7 +125,7 @@ impl Events {
         let f = match f {
             Some(f) => f,
             None if is_transaction(&value) => TXN.to_owned(),
-            // A return's name is its invocation's.
+            // The recorder copies a return's missing name from its invocation.
             None if kind != Kind::Invoke && !is_complete => String::new(),
             None => return Err(wrong(line, "`f`, the operation's name")),
         };
@@ -158,7 +158,7 @@ impl Events {
         self.invoke_completed()?;
         let mut recording = self.recorder.finish();
         let is_independent = is_independent(recording.records());
-        // Per process the key of its operation.
+        // Per process, the key of its open operation.
         let mut keys: Few<u64, Value> = Few::default();
         for record in recording.records_mut() {
             if is_independent && let Some((key, value)) = take_pair(&mut record.value) {
@@ -169,11 +169,11 @@ impl Events {
                 }
                 (record.key, record.value) = (key, value);
             } else if is_independent {
-                // A return with an unknown value.
+                // This return carries no `[key value]` pair, so take the key from its invocation.
                 record.key.clone_from(keys.of(record.process));
             }
             match record.kind {
-                // `false` means that it did not swap. Any other value repeats the argument.
+                // A value of `false` means that the cas did not swap. Any other value echoes the argument.
                 Kind::Ok if record.f == "cas" => {
                     record.value = Value::Bool(record.value != Value::Bool(false))
                 }
@@ -198,7 +198,8 @@ impl Events {
             _ => {}
         }
         let first = completed.iter().map(|record| record.time).min().unwrap_or_default();
-        // Per operation the next one of its process, and the first one of each process.
+        // Link each operation to the next one of its process. The backward pass leaves each process's first operation
+        // in the map.
         let mut next = vec![None; completed.len()];
         let mut behind: Few<u64, Option<usize>> = Few::default();
         for (place, record) in completed.iter().enumerate().rev() {
@@ -206,13 +207,13 @@ impl Events {
         }
         let invocation = |place: usize, time| {
             let record: &Record = &completed[place];
-            // The result of a read is not its argument.
+            // A completed read holds its result, which must not become the invocation's argument.
             let is_read = record.f == "read" && record.value.as_array().is_none_or(|list| list.len() != 2);
             let value = if is_read { Value::Null } else { record.value.clone() };
             Record { time, kind: Kind::Invoke, value, ..record.clone() }
         };
         for (_, place) in behind.iter() {
-            let place = place.expect("each process has completed something");
+            let place = place.expect("each process in the map has a first operation");
             self.record(invocation(place, first))?;
         }
         for (place, record) in completed.iter().enumerate() {
@@ -263,7 +264,7 @@ fn take_pair(value: &mut Value) -> Option<(Value, Value)> {
 /// Whether values are `[key value]`.
 fn is_independent(records: &[Record]) -> bool {
     let mut invoked = records.iter().filter(|record| record.kind == Kind::Invoke);
-    // Versioned registers have values `[nil value]`.
+    // Versioned registers write `[nil value]`, so a pair that starts with nil has no key.
     let has_key = |record: &Record| pair(&record.value).is_some_and(|(key, _)| !key.is_null());
     invoked.clone().any(has_key)
         && records.iter().all(|record| record.key.is_null())

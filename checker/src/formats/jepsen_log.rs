@@ -71,7 +71,7 @@ pub(super) fn is_event(line: &str) -> bool {
 
 fn of_today(line: usize, operation: &str) -> Option<Event> {
     let mut fields = Reader::new(operation, line);
-    // Most log lines are not events, and their first character shows it.
+    // Most log lines are not events. Reject those by their first character, before parsing.
     if !fields.peek()?.is_ascii_digit() && !operation.trim_start().starts_with([':', '-']) {
         return None;
     }

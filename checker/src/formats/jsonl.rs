@@ -204,7 +204,7 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
         None => None,
     };
     let (mut own, mut of_jepsen) = (Recorder::default(), Events::default());
-    // The first event decides.
+    // The first event decides whether the file has Seedbed's events or Jepsen's.
     let mut is_own = None;
     for document in documents {
         let (line, content) = document?;
@@ -302,7 +302,7 @@ fn number(line: usize, field: &str, value: &Value) -> Result<Option<u64>, Format
         let unit = if field == "time" { ", in nanoseconds" } else { "" };
         wrong(line, format!("a whole number as `{field}`{unit}, found {}", short(value)))
     };
-    // Spreadsheets and shells write numbers as texts.
+    // Spreadsheets and shells may write numbers as strings.
     let number = || value.as_u64().or_else(|| value.as_str()?.parse().ok());
     if value.is_null() { Ok(None) } else { number().map(Some).ok_or_else(unlike) }
 }
@@ -323,9 +323,9 @@ fn parsed<'l, T: Deserialize<'l>>(line: usize, content: &'l str, what: &str) -> 
 /// Writes a history.
 pub fn write(recording: &Recording) -> String {
     let head = Head { history: VERSION, model: recording.model.clone(), initial: recording.initial.clone() };
-    let mut text = serde_json::to_string(&head).expect("a head is plain data");
+    let mut text = serde_json::to_string(&head).expect("serialising a header cannot fail");
     text.push('\n');
-    // Per process the number of its latest operation.
+    // Per process, the id of its latest operation.
     let mut latest: Few<u64, u64> = Few::default();
     let mut operations = 0;
     for record in recording.records() {
@@ -342,7 +342,7 @@ pub fn write(recording: &Recording) -> String {
         let Record { time, process, f, key, value, .. } = record;
         let id = *latest.of(*process);
         let line = Line { id, client: *process, kind, f, key, value, time: time.0 };
-        text += &serde_json::to_string(&line).expect("an event is plain data");
+        text += &serde_json::to_string(&line).expect("serialising an event cannot fail");
         text.push('\n');
     }
     text

@@ -273,7 +273,7 @@ impl Format {
         let inner = line.trim_start_matches(['[', '(', ' ']);
         match line {
             _ if jepsen_log::is_event(line) => Some(Self::JepsenLog),
-            // An object may have its fields on lines of their own.
+            // A line that starts with a quote is a field of a pretty-printed JSON object.
             _ if inner.starts_with("{\"") || line.starts_with('"') => Some(Self::Jsonl),
             _ if line.starts_with("{:") && line.contains(":key \"") => Some(Self::KvLog),
             _ if inner.starts_with("{:") || inner.starts_with('#') => Some(Self::Edn),

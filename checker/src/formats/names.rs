@@ -33,7 +33,7 @@ impl Names {
         })
     }
 
-    /// A sentence with the names in place of their numbers.
+    /// Replaces the interned numbers in a sentence with their names.
     pub(super) fn told(&self, sentence: &str) -> String {
         if self.names.is_empty() {
             return sentence.to_owned();
@@ -55,11 +55,13 @@ mod tests {
     use super::Names;
 
     #[test]
-    fn names_come_back_in_sentences() {
+    fn interned_names_are_restored_in_sentences() {
         let mut names = Names::default();
         let numbers = names.numbered(&json!([7, "x", null, -1, "x", true]));
-        let [seven, x, null, minus, again, yes] = &numbers.as_array().expect("a list")[..] else {
-            panic!("six")
+        let [seven, x, null, minus, again, yes] =
+            &numbers.as_array().expect("interning a list should give a list")[..]
+        else {
+            panic!("interning should keep all six elements")
         };
         assert_eq!((seven, null), (&json!(7), &json!(null)));
         assert_eq!(x, again);

@@ -80,7 +80,7 @@ impl Scale {
 
 /// The row of each operation.
 fn rows<O, R>(history: &History<O, R>) -> Vec<usize> {
-    // Per client how many of its outcomes were unknown when an operation began.
+    // Per client, how many of its operations have ended with an unknown outcome so far.
     let mut unknown: BTreeMap<ClientId, usize> = BTreeMap::new();
     let mut lives = Vec::with_capacity(history.operations());
     for event in history.events() {
@@ -122,8 +122,9 @@ fn partition<S: Spec + Display>(part: &Part<'_, S>, start: &S, scale: &Scale, bu
     let mut largest = Map::new();
     for place in search.longest() {
         let operation = &part.operations[place];
-        state =
-            state.step(operation.op, operation.ret).expect("the object explains the order that was found");
+        state = state
+            .step(operation.op, operation.ret)
+            .expect("replaying the order that the search found cannot fail");
         order.push(json!({ "Index": place, "StateDescription": escaped(&state.to_string()) }));
         largest.insert(place.to_string(), json!(0));
     }

@@ -117,7 +117,7 @@ impl Recording {
             if let EventKind::Invoke(op) = &event.kind {
                 asked[event.op.0 as usize] = Some(op);
             }
-            let op = asked[event.op.0 as usize].expect("what returns was invoked");
+            let op = asked[event.op.0 as usize].expect("a history has no return without an invocation");
             let (key, invoked) = kv_recorded::asked(op);
             let (kind, value) = match &event.kind {
                 EventKind::Invoke(_) => (Kind::Invoke, invoked),
@@ -209,13 +209,13 @@ impl Recording {
                 continue;
             }
             let open = open.of(*process).take();
-            let (op, place) = open.expect("a recording's operations begin before they end");
+            let (op, place) = open.expect("a recording has no return without an invocation");
             let outcome = match record.kind {
                 Kind::Fail => Outcome::Fail,
                 Kind::Info => Outcome::Unknown,
                 Kind::Ok | Kind::Invoke => {
                     let EventKind::Invoke(asked) = &history.events()[place].kind else {
-                        unreachable!("an invocation was recorded there")
+                        unreachable!("an open operation's index must point to its invocation")
                     };
                     Outcome::Ok((reader.ret)(asked, value).map_err(unlike)?)
                 }
@@ -266,14 +266,14 @@ impl Recording {
 #[derive(Debug, Default)]
 pub struct Recorder {
     recording: Recording,
-    /// Per process, what it did last.
+    /// Per process, its latest event.
     last: Few<u64, Option<Last>>,
     ids: BTreeSet<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Last {
-    /// `place` is the index of the invocation among the records.
+    /// `index` is the position of the invocation among the records.
     Invoked {
         line: usize,
         id: Option<u64>,
@@ -318,7 +318,7 @@ impl Recorder {
                     return Err(FormatError::ReturnsTwice { line, process, first });
                 }
                 Some(Last::Invoked { id: Some(open), .. }) if id.is_some_and(|id| id != open) => {
-                    let id = id.expect("it was compared");
+                    let id = id.expect("the match guard found an id");
                     return Err(FormatError::OtherOperation { line, process, id, open });
                 }
                 Some(Last::Invoked { place, .. }) => {

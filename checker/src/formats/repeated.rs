@@ -17,7 +17,7 @@ pub(super) fn forget<'e>(events: impl Iterator<Item = (u64, Kind, &'e str, &'e m
         match kind {
             Kind::Invoke => asked.of(process).clone_from(value),
             Kind::Ok if *value == *asked.of(process) || value.is_null() => answers.push(value),
-            // This is a real answer, so all the others are too.
+            // This answer is a real offset, so the earlier matches were offsets too.
             Kind::Ok => return,
             Kind::Fail | Kind::Info => {}
         }

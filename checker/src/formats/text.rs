@@ -47,7 +47,7 @@ pub fn decode(mut bytes: Vec<u8>, whole: impl Fn(io::Error) -> FormatError) -> R
         let read = MultiGzDecoder::new(&bytes[..]).read_to_end(&mut unpacked);
         read.map_err(|error| invalid(&format!("the file is compressed by gzip and damaged: {error}")))?;
         bytes = unpacked;
-        // There are files that unpack to themselves.
+        // Unpack only once: a gzip file can contain itself.
         if bytes.starts_with(GZIP) {
             return Err(invalid("the file is compressed by gzip twice: unpack it"));
         }

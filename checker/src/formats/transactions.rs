@@ -85,7 +85,7 @@ impl Recording {
         let start = self.start_of_keys();
         let mut actions = |record: &Record| actions::<A>(record, names, &start);
         let mut located = LocatedTransactions { transactions: Vec::new(), lines: Vec::new() };
-        // Per process the place of the transaction that it waits for.
+        // Per process, the index of its open transaction.
         let mut open: Few<u64, Option<usize>> = Few::default();
         let mut now = 0;
         for (place, record) in self.records().iter().enumerate() {
@@ -112,7 +112,7 @@ impl Recording {
                 continue;
             }
             let open = open.of(*process).take();
-            let number = open.expect("a recording's operations begin before they end");
+            let number = open.expect("a recording has no return without an invocation");
             let transaction = &mut located.transactions[number];
             match kind {
                 Kind::Ok => {
@@ -227,7 +227,7 @@ impl Recording {
     ) -> Result<DecidedTransactions, FormatError> {
         let mut names = Names::default();
         let LocatedTransactions { transactions, lines } = self.transactions_by::<A>(&mut names)?;
-        // A history that names its model also fixes the initial state.
+        // If the history names its model or an initial value, the keys' initial state is known.
         let knows_start = self.model.is_some() || !self.initial.is_null();
         let Decision { mut report, undecided, exhausted, .. } = A::decide(&transactions, knows_start, budget)
             .map_err(|malformed| match malformed {
@@ -308,7 +308,7 @@ fn actions<A: RecordedAction>(
     list.iter().map(action).collect()
 }
 
-/// An action without what it read.
+/// An action without the result of its read.
 fn asked<A: RecordedAction>(action: &A) -> (&'static str, u64, Value) {
     let (f, key, value) = action.show();
     (f, key, if f == READ { Value::Null } else { value })

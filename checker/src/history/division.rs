@@ -44,7 +44,7 @@ impl<'h, S: Spec> Outline<'h, S> {
         })
     }
 
-    /// A part with only the operations at `places`, which must be sorted.
+    /// A part with only the operations at `indices`, which must be sorted.
     pub(crate) fn some(&self, places: &[u32]) -> Part<'h, S> {
         let operations: Vec<_> = places.iter().map(|place| self.operation(*place)).collect();
         let answered = operations.partition_point(Operation::is_answered);
@@ -67,7 +67,7 @@ impl<'h, S: Spec> Outline<'h, S> {
 
     fn into_part(self) -> Part<'h, S> {
         self.part();
-        self.part.into_inner().expect("it was just asked for")
+        self.part.into_inner().expect("part() initialises the cell")
     }
 
     /// Gives each operation another interval; their order must stay the same.
@@ -76,7 +76,7 @@ impl<'h, S: Spec> Outline<'h, S> {
         other: impl Fn(&Operation<'h, S::Op, S::Ret>) -> Interval,
     ) -> Self {
         self.part();
-        let part = self.part.get_mut().expect("it was just asked for");
+        let part = self.part.get_mut().expect("part() initialises the cell");
         for (operation, interval) in part.operations.iter_mut().zip(&mut self.intervals) {
             *interval = other(operation);
             (operation.call, operation.end) = (interval.call, interval.end);
@@ -160,7 +160,7 @@ impl<'h, S: Spec> Columns<'h, S> {
         let is_it = |column: &Column<'h, S>| column.hash == hash && column.key == key;
         let known = self.table.find(hash, |number| is_it(&self.all[number as usize]));
         let number = known.unwrap_or_else(|| {
-            let number = u32::try_from(self.all.len()).expect("keys fit into memory");
+            let number = u32::try_from(self.all.len()).expect("a history has fewer than 2^32 keys");
             self.table.add(hash, number, |number| self.all[number as usize].hash);
             let register = self.initial.register(key).map(Register::new);
             self.all.push(Column { key, hash, intervals: Vec::new(), register });
@@ -180,7 +180,7 @@ fn joined<'h, S: Spec>(
     keys.sort_unstable();
     let mut order = vec![0; keys.len()];
     for (at, column) in (0..).zip(&columns) {
-        order[keys.binary_search(&column.key).expect("it is one of them")] = at;
+        order[keys.binary_search(&column.key).expect("the sorted keys include each column's key")] = at;
     }
     let columns = sorting::permuted(columns, &order);
     let mut groups = Groups::new(columns.len());
@@ -223,7 +223,7 @@ fn joined<'h, S: Spec>(
     for ((_, interval), column) in several.iter().zip(touched) {
         match column {
             Some(column) => {
-                let at = outline_of[groups.root(column)].expect("every key has a part");
+                let at = outline_of[groups.root(column)].expect("every key belongs to a part");
                 outlines[at].intervals.push(*interval);
                 outlines[at].register = None;
             }

@@ -106,9 +106,9 @@ struct World<'w> {
     workload: &'w Workload,
     draw: Draw,
     store: Kv,
-    /// Per key, the values it had.
+    /// The earlier values of each key.
     past: Few<Bytes, Vec<Option<Bytes>>>,
-    /// Writes that nobody waits for any more and that have not taken effect.
+    /// Writes of unknown outcome that have not taken effect yet.
     adrift: Vec<Op>,
     written: u32,
     is_flaw_due: bool,
@@ -162,7 +162,7 @@ pub fn kv(workload: &Workload, seed: u64) -> History<Op, Ret> {
 }
 
 impl World<'_> {
-    /// Now and then a forgotten write takes effect.
+    /// Occasionally applies one of the delayed writes.
     fn drift(&mut self) {
         if !self.adrift.is_empty() && self.draw.below(40) == 0 {
             let op = self.adrift.swap_remove(self.draw.below(self.adrift.len() as u32) as usize);
@@ -248,9 +248,9 @@ impl World<'_> {
 mod tests {
     use super::{Draw, Flaw, Mix, Values, Workload, kv};
 
-    /// Seeds are named in tests and reports: what they lead to stays the same.
+    /// Tests and reports cite seeds, so the history of a seed must never change.
     #[test]
-    fn a_seed_leads_to_the_same_history_for_ever() {
+    fn generated_histories_are_stable_across_versions() {
         let mut draw = Draw(1);
         assert_eq!([(); 5].map(|()| draw.below(1_000)), [566, 745, 971, 444, 444]);
         let few = Workload {

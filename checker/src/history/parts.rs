@@ -110,7 +110,7 @@ impl<'h, O, R> Operation<'h, O, R> {
     pub(crate) fn between(events: &'h [Event<O, R>], Interval { call, end }: Interval) -> Self {
         let Event { op: id, client, time: invoked, kind: EventKind::Invoke(op) } = &events[call as usize]
         else {
-            unreachable!("an operation begins with its invocation")
+            unreachable!("an interval's call must index an invocation event")
         };
         let (ret, returned) = match events.get(end as usize) {
             Some(Event { time, kind: EventKind::Return(Outcome::Ok(ret)), .. }) => (Some(ret), *time),
@@ -212,7 +212,7 @@ impl<'h, S: Spec> Part<'h, S> {
         let mut failed = Vec::new();
         for (at, event) in (0..).zip(self.events) {
             match &event.kind {
-                // Operations are numbered as they are invoked.
+                // Operation ids follow invocation order, so `calls` is indexed by id.
                 EventKind::Invoke(_) => {
                     calls.resize(calls.len().max(event.op.0 as usize + 1), at);
                     calls[event.op.0 as usize] = at;
@@ -230,7 +230,7 @@ impl<'h, S: Spec> Part<'h, S> {
         failed
     }
 
-    /// Those of `operations` at the places `chosen`, in order.
+    /// A part with the `operations` at the sorted indices `chosen`.
     pub(crate) fn of(
         operations: &[Operation<'h, S::Op, S::Ret>],
         chosen: &[usize],
@@ -256,7 +256,7 @@ impl<'h, S: Spec> Part<'h, S> {
         self.goals.get_or_init(|| Some(S::goals(self))).as_ref()
     }
 
-    /// [`Spec::blind`] of the operation of unknown outcome at a place of the part.
+    /// [`Spec::blind`] of the operation of unknown outcome at an index of the part.
     pub fn is_blind(&self, place: usize) -> bool {
         self.blind.get_or_init(|| S::blind(self))[place - self.answered]
     }
@@ -270,8 +270,10 @@ impl<'h, S: Spec> Part<'h, S> {
     /// false.
     pub(crate) fn with_future(self, future: Future) -> Self {
         if future == Future::Open {
-            assert!(self.goals.set(None).is_ok(), "nobody asked before");
-            self.blind.set(vec![false; self.operations.len() - self.answered]).expect("nobody asked before");
+            assert!(self.goals.set(None).is_ok(), "goals were computed before the continuation was set");
+            self.blind
+                .set(vec![false; self.operations.len() - self.answered])
+                .expect("blind writes were computed before the continuation was set");
         }
         Self { future, ..self }
     }
@@ -327,14 +329,14 @@ pub(crate) fn single_keys<S: Spec>(operations: &[Operation<'_, S::Op, S::Ret>]) 
     keys
 }
 
-/// Validates a history, and calls `tell` for each operation in the order of [`operations`].
+/// Validates a history, and calls `visit` for each operation in the order of [`operations`].
 pub(crate) fn walk<O, R>(history: &History<O, R>, mut tell: impl FnMut(Interval)) -> Result<(), Malformed> {
     let events = history.events();
     if events.len() >= NEVER as usize {
         return Err(Malformed::TooLong { events: events.len() });
     }
     let mut is_seen = vec![false; history.operations()];
-    // Per client the operation that it waits for, and the event that invoked it.
+    // Per client, its open operation and the index of that invocation.
     let mut awaited: Vec<Option<(OpId, u32)>> = Vec::new();
     let mut unknown: Vec<u32> = Vec::new();
     let mut now = Time::ZERO;
@@ -387,12 +389,18 @@ mod tests {
     use super::{Future, Part, operations};
     use crate::models::kv::Kv;
 
-    /// Of a write that nobody observes all is known, unless what follows may observe it.
+    /// An unobserved write is blind, unless later operations may observe it.
     #[test]
-    fn what_follows_may_observe() {
+    fn open_continuation_disables_goals_and_blind_writes() {
         let mut history = History::<Op, Ret>::default();
         history.invoke(Time(1), ClientId(1), Op::Put { key: "k".into(), value: "a".into() });
-        let part = || Part::<Kv>::new(vec!["k".into()], operations(&history).expect("well formed"), 0);
+        let part = || {
+            Part::<Kv>::new(
+                vec!["k".into()],
+                operations(&history).expect("the history should be well formed"),
+                0,
+            )
+        };
         let told = |part: Part<'_, Kv>| (part.has_a_future(), part.goals().is_some(), part.is_blind(0));
         assert_eq!(told(part()), (false, true, true));
         assert_eq!(told(part().with_future(Future::None)), (false, true, true));

@@ -8,8 +8,8 @@
 //! appears. The cost grows with the cycle's length rather than the component's size. If a large, dense component
 //! exhausts the work limit, the result is the shortest cycle through a sample of the dependencies.
 //!
-//! A [`Walk`] defines which dependencies may follow each other. To detect adjacent anti-dependencies (`rw`), each
-//! transaction counts as two *places*, one of them for arriving by an `rw`. The search finds cycles among places.
+//! A [`CycleQuery`] defines which dependencies may follow each other. To detect adjacent anti-dependencies (`rw`), each
+//! transaction counts as two *vertices*, one of them for arriving by an `rw`. The search finds cycles among vertices.
 
 use super::graph::{Edge, Graph, Kinds};
 
@@ -46,10 +46,10 @@ pub(super) enum Reads {
 }
 
 impl Walk {
-    /// The place that an edge leads to, if the walk may take it from `place`.
+    /// The vertex that an edge leads to, if the query allows the edge from `vertex`.
     fn step(&self, place: u32, edge: &Edge) -> Option<u32> {
         if edge.why.kind() == Kinds::ON {
-            // The dependency is the one that led to the gate.
+            // An edge out of a gate continues the dependency that entered the gate, so keep the `rw` flag.
             return Some(2 * edge.to + place % 2);
         }
         if !self.kinds.has(edge.why.kind()) {
@@ -68,7 +68,7 @@ impl Walk {
 
 /// The shortest cycle of each cyclic component among `members`, within the work limit.
 pub(super) fn circles(graph: &Graph, walk: Walk, members: &[u32]) -> Vec<Vec<Edge>> {
-    // A single `rw` never closes a cycle of places, so compute the components for any number of them.
+    // A path with a single `rw` never returns to its first vertex, so compute the components for any number of `rw`.
     let loose = match walk.reads {
         Reads::Single => Walk { reads: Reads::Apart, ..walk },
         Reads::Free | Reads::Apart => walk,
@@ -95,7 +95,7 @@ pub(super) fn circles(graph: &Graph, walk: Walk, members: &[u32]) -> Vec<Vec<Edg
     found
 }
 
-/// A dependency that the cycle must pass through, and the place that it leads to.
+/// A dependency that the cycle must pass through, and the vertex that it leads to.
 type Pivot = (Edge, u32);
 
 /// The dependencies of a component that a cycle may pass through.
@@ -113,7 +113,7 @@ fn pivots(
             pivots.extend(after.map(|after| (*edge, after)));
         }
     }
-    // Both places of a transaction may lead on by the same dependency.
+    // Both vertices of a transaction may yield the same pivot.
     pivots.sort_unstable();
     pivots.dedup();
     pivots
@@ -122,7 +122,7 @@ fn pivots(
 #[derive(Clone, Copy, Default)]
 struct Reached {
     round: u32,
-    /// The previous place, and the index of the edge taken from it.
+    /// The previous vertex, and the index of the edge taken from it.
     before: (u32, u32),
 }
 
@@ -140,7 +140,7 @@ struct Breadth<'g> {
     walk: Walk,
     reached: Vec<Reached>,
     round: u32,
-    /// How often a dependency was looked at.
+    /// How many dependencies were examined.
     visits: u64,
 }
 
@@ -173,7 +173,7 @@ impl Breadth<'_> {
             }
             most *= 2;
         }
-        // No cycle is short, or there are too many paths to check.
+        // The visits ran out before a cycle was found. Try a sample of the pivots, without a limit on the length.
         let mut shortest: Option<Vec<Edge>> = None;
         let spread = pivots.iter().step_by(pivots.len().div_ceil(PIVOTS_MAX).max(1));
         for (tried, pivot) in spread.enumerate() {
@@ -212,7 +212,7 @@ impl Breadth<'_> {
                 let closes = edge.to == pivot.from
                     && match self.walk.reads {
                         Reads::Free => true,
-                        // Two `rw` would be adjacent, possibly through a gate.
+                        // Reject a closing `rw` next to the pivot's `rw`, even if a gate lies between them.
                         Reads::Apart => !(pivot_is_rw && to % 2 == 1),
                         Reads::Single => !(pivot_is_rw && Kinds::READS.has(edge.why.kind())),
                     };
@@ -251,7 +251,7 @@ pub(super) fn members(graph: &Graph, walk: Walk) -> Vec<u32> {
     members
 }
 
-/// The strongly connected components of places that have more than one transaction, each in order.
+/// The strongly connected components that have more than one vertex, each sorted.
 fn components(graph: &Graph, walk: Walk, members: Option<&[u32]>) -> Vec<Vec<u32>> {
     let places = 2 * graph.nodes();
     let mut tarjan = Tarjan {
@@ -289,7 +289,7 @@ struct Tarjan<'g> {
 }
 
 impl Tarjan<'_> {
-    /// Iterative, because a path may include every place.
+    /// Iterative, because a path may include every vertex.
     fn visit(&mut self, root: u32) {
         if self.number[root as usize] != NONE {
             return;
@@ -330,7 +330,11 @@ impl Tarjan<'_> {
     }
 
     fn close(&mut self, place: u32) {
-        let at = self.open.iter().rposition(|open| *open == place).expect("it is open");
+        let at = self
+            .open
+            .iter()
+            .rposition(|open| *open == place)
+            .expect("a component's root must be on Tarjan's stack");
         let mut component = self.open.split_off(at);
         component.iter().for_each(|place| self.is_open[*place as usize] = false);
         if component.len() > 1 {

@@ -63,7 +63,7 @@ pub(super) fn decide(
     wrote: &str,
     budget: Budget,
 ) -> Decision {
-    // Try the strongest first: it usually holds and implies the rest. Then go up from the weakest.
+    // Try the strictest level first: it usually holds and implies the rest. Then go up from the weakest.
     let strictest = LEVELS[4];
     let order =
         [strictest].into_iter().chain(LEVELS).filter(|(_, promise)| open == Open::All || !promise.is_serial);
@@ -81,6 +81,8 @@ pub(super) fn decide(
         known.push((promise, answer));
         match answer {
             Answer::Order => holding.push(promise),
+            // Report no failure of the first probe: a weaker level may fail too, and the strictest level comes again
+            // last.
             _ if is_first => {}
             Answer::Unknown { placed: linearized } => {
                 undecided.push(level);
@@ -95,7 +97,7 @@ pub(super) fn decide(
         }
     }
     report.anomalies.sort_by_key(|anomaly| (anomaly.order, anomaly.kind));
-    // Without predicate reads these two levels are equal.
+    // Without predicate reads, repeatable read equals serializability.
     if undecided.contains(&Level::Serializable) {
         undecided.push(Level::RepeatableRead);
     }
@@ -113,7 +115,7 @@ fn core(puzzle: &Puzzle, spans: &[Span], promise: Promise, furthest: usize, step
     let mut windows = windows.map(|from| puzzle.part(|place| (from..end).contains(&place)));
     let mut core = windows.find(&mut is_broken).unwrap_or_else(|| puzzle.clone());
     let mut size = core.deeds.len().div_ceil(2);
-    // Both building a part and searching it cost work.
+    // Building a subset costs time outside the step budget, so limit the number of subsets too.
     let mut parts_left = PARTS_MAX.min(MADE_MAX / core.deeds.len().max(1));
     while size > 0 && parts_left > 0 {
         let mut at = 0;

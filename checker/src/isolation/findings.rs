@@ -50,7 +50,9 @@ impl Findings {
     ) {
         replaced.sort_unstable();
         for pair in replaced.windows(2) {
-            let [(key, version, a), (other_key, other_version, b)] = *pair else { unreachable!("two") };
+            let [(key, version, a), (other_key, other_version, b)] = *pair else {
+                unreachable!("windows(2) yields pairs")
+            };
             if (key, version) == (other_key, other_version) && a != b {
                 let sentence = format!("T{a} and T{b} both read {}", told(key, version));
                 self.found(AnomalyKind::LostUpdate, vec![a, b], sentence);
@@ -66,7 +68,7 @@ impl Findings {
 
     /// The transactions that took effect, in invocation order, with their reads and writes.
     pub(super) fn puzzle(&self, mut deeds: Vec<Deeds>) -> Puzzle {
-        assert_eq!(deeds.len(), self.spans.len(), "each transaction did something, or nothing");
+        assert_eq!(deeds.len(), self.spans.len(), "each transaction needs one read-write set");
         (0..).zip(&mut deeds).for_each(|(number, deeds)| deeds.number = number);
         deeds.retain(|deeds| self.is_committed[deeds.number as usize]);
         deeds.sort_by_key(|deeds| self.spans[deeds.number as usize].invoked);

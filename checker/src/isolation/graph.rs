@@ -66,7 +66,7 @@ impl Dependency {
         match self {
             Self::Ww { key, .. } => Self::Ww { key, value },
             Self::Rw { key, .. } => Self::Rw { key, value },
-            other => unreachable!("{other:?} leads to no gate"),
+            other => unreachable!("a {other:?} dependency cannot lead to a gate"),
         }
     }
 }
@@ -123,7 +123,7 @@ impl Edge {
             }
             Dependency::Process => format!("T{from} came before T{to} in its process"),
             Dependency::RealTime => format!("T{from} had returned when T{to} was invoked"),
-            Dependency::On { .. } => unreachable!("gates are not told of"),
+            Dependency::On { .. } => unreachable!("gate edges must be merged before a cycle is described"),
         }
     }
 }
@@ -150,7 +150,7 @@ impl Graph {
         edges.dedup();
         let mut starts = vec![0; nodes + 1];
         for edge in &edges {
-            assert!(edge.from != edge.to, "nothing depends on itself");
+            assert!(edge.from != edge.to, "a transaction must not depend on itself");
             starts[edge.from as usize + 1] += 1;
         }
         for at in 0..nodes {

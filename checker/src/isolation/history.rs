@@ -91,7 +91,7 @@ pub(super) fn written_once(versions: impl Iterator<Item = (u64, u64, u32)>) -> R
             Some((k, v, first)) if (k, v) == (key, value) => {
                 return Err(Malformed::WrittenTwice { key, value, first, second });
             }
-            Some((k, v, _)) => assert!((k, v) < (key, value), "versions come in order"),
+            Some((k, v, _)) => assert!((k, v) < (key, value), "versions must be sorted by key and value"),
             None => {}
         }
     }

@@ -64,7 +64,7 @@ pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<De
 /// The verb for a write.
 const WROTE: &str = "appended";
 
-/// An element, and who appended it.
+/// An appended element, with its writer.
 #[derive(Clone, Copy, Debug)]
 struct Element {
     key: u64,
@@ -74,7 +74,7 @@ struct Element {
     is_replaced: bool,
     /// Whether it had appended to it before.
     is_next: bool,
-    /// Its place in the order of versions, if it was read.
+    /// Its position in the version order, if it was read.
     place: Option<u32>,
 }
 
@@ -92,7 +92,7 @@ struct Seen<'h> {
 /// The key, transaction and result of a read.
 type Shown<'h> = (u64, u32, &'h [u64]);
 
-/// What a transaction knows of a list.
+/// A transaction's own view of one list.
 struct Known<'h> {
     key: u64,
     /// What it read last.
@@ -209,10 +209,13 @@ impl<'h> Lists<'h> {
             }
         }
         reads.sort_by_key(|(key, ..)| *key);
-        // Per key, the longest read, or all reads if they are not just prefixes of it.
+        // Keep only the longest read of a key if all others are its prefixes. Otherwise keep all reads.
         let (mut kept, mut dirty) = (Vec::new(), Vec::new());
         for of_key in reads.chunk_by_mut(|a, b| a.0 == b.0) {
-            let longest = *of_key.iter().max_by_key(|(.., values)| values.len()).expect("a chunk has a read");
+            let longest = *of_key
+                .iter()
+                .max_by_key(|(.., values)| values.len())
+                .expect("chunk_by yields no empty chunk");
             let is_plain = of_key.iter().all(|(.., other)| longest.2.starts_with(other));
             if is_plain && self.first_aborted(longest.0, longest.2).is_none() {
                 kept.push(vec![longest]);
@@ -241,14 +244,17 @@ impl<'h> Lists<'h> {
     fn longest(&mut self, of_key: &[Shown<'h>]) -> Shown<'h> {
         let lasting = |(key, _, values): &Shown<'h>| self.certain(*key, values);
         let length = |read: &&Shown<'h>| (lasting(read).len(), read.2.len());
-        let longest = *of_key.iter().max_by_key(length).expect("a key has a read");
-        // An element that disappeared may belong to an aborted transaction.
+        let longest = *of_key.iter().max_by_key(length).expect("each key in the list has at least one read");
+        // Compare only elements of committed transactions. Any other element may disappear in a rollback.
         let order = lasting(&longest);
         let contradicts = |other: &&Shown<'h>| !order.starts_with(&lasting(other));
         let (kind, pair) = match of_key.iter().find(contradicts) {
             Some(other) => (AnomalyKind::IncompatibleOrder, Some((longest, *other))),
             None => {
-                let all = of_key.iter().max_by_key(|(.., values)| values.len()).expect("a key has a read");
+                let all = of_key
+                    .iter()
+                    .max_by_key(|(.., values)| values.len())
+                    .expect("each key in the list has at least one read");
                 let other = of_key.iter().find(|(.., other)| !all.2.starts_with(other));
                 (AnomalyKind::G1a, other.map(|other| (*all, *other)))
             }
@@ -308,12 +314,16 @@ impl<'h> Lists<'h> {
                         Action::Append { key: other, value } if *other == key => Some(*value),
                         _ => None,
                     });
-                let before = of_key.take_while(|other| other != value).last().expect("it is not the first");
+                let before = of_key
+                    .take_while(|other| other != value)
+                    .last()
+                    .expect("is_next implies an earlier append by the same transaction");
                 if self.element(key, before).is_none_or(|before| self.elements[before].place.is_none()) {
                     let sentence = format!(
                         "T{reader} read {value} of {key} without {before}, which T{writer} had appended before"
                     );
-                    // A rollback may remove elements one at a time.
+                    // If the writer may have aborted, the read may have seen a partial rollback, which is only a dirty
+                    // read.
                     let is_certain = self.findings.is_certain(writer);
                     let kind = if is_certain { AnomalyKind::IncompatibleOrder } else { AnomalyKind::G1a };
                     self.findings.found(kind, vec![writer, reader], sentence);
@@ -355,11 +365,11 @@ impl<'h> Lists<'h> {
     fn dependencies(&self) -> Edges {
         let mut edges = Edges { all: Vec::new(), nodes: self.transactions.len() as u32 };
         let element = |key, value| self.element(key, value).map(|at| self.elements[at]);
-        // The writers of unread elements, by key like the version orders.
+        // Per key, the writers of its unread elements. The indices match `self.versions`.
         let mut unread: Vec<Fan> = Vec::new();
         for Versions { key, values } in &self.versions {
             let writers = values.iter().filter_map(|value| element(*key, *value));
-            // The last element, and the last whose writer certainly committed.
+            // Track the previous element, and the previous element whose writer certainly committed.
             let (mut last, mut lasting): (Option<Element>, Option<Element>) = (None, None);
             for next in writers {
                 let why = Dependency::Ww { key: *key, value: next.value };

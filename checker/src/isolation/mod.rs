@@ -23,14 +23,14 @@
 //! let transaction = |process, actions| Transaction {
 //!     process, invoked: 0, returned: Some(9), outcome: Outcome::Committed, actions,
 //! };
-//! // Each reads what the other is about to change.
+//! // The first two transactions each read the key that the other appends to.
 //! let history = [
 //!     transaction(1, vec![Read { key: 1, values: vec![] }, Append { key: 2, value: 10 }]),
 //!     transaction(2, vec![Read { key: 2, values: vec![] }, Append { key: 1, value: 20 }]),
 //!     transaction(3, vec![Read { key: 1, values: vec![20] }, Read { key: 2, values: vec![10] }]),
 //! ];
 //! let report = lists::judge(&history)?;
-//! assert_eq!(report.anomalies[0].kind, AnomalyKind::G2Item, "write skew");
+//! assert_eq!(report.anomalies[0].kind, AnomalyKind::G2Item, "the cycle should be write skew");
 //! assert!(report.holds(Level::SnapshotIsolation) && !report.holds(Level::Serializable));
 //! assert_eq!(
 //!     report.anomalies[0].sentence,
@@ -53,15 +53,15 @@
 //!     {:type :invoke, :process 1, :f :txn, :value [[:r 3 nil]],    :time 30}
 //!     {:type :ok,     :process 1, :f :txn, :value [[:r 3 []]],     :time 40}
 //! ")?;
-//! let model = TransactionModel::named("list-append").expect("`seedbed list models` has it");
+//! let model = TransactionModel::named("list-append").expect("list-append is a built-in model");
 //! let judged = model.judge(&recording)?;
-//! let stale = judged.report.first_against(Level::StrictSerializable).expect("the read is stale");
+//! let stale = judged.report.first_against(Level::StrictSerializable).expect("the stale read should break strict serializability");
 //! assert_eq!(stale.to_string(), "G-single-realtime: T0 had returned when T1 was invoked; \
 //!     T1 read 3 before T0 appended 1 to it");
-//! assert_eq!(judged.lines[1], 4, "T1 was invoked there");
+//! assert_eq!(judged.lines[1], 4, "T1 is invoked in line 4");
 //! assert!(judged.report.strongest().contains(&Level::Serializable));
 //!
-//! // The other way round.
+//! // Writing the transactions and reading them back loses nothing.
 //! let transactions = recording.transactions::<lists::Action>()?.transactions;
 //! assert_eq!(edn::read(&edn::write(&Recording::of_transactions(&transactions)?))?.transactions()?.transactions,
 //!     transactions);

@@ -29,10 +29,10 @@ fn in_processes(transactions: &[Span], is_committed: &[bool]) -> Vec<Edge> {
     for process in
         order.chunk_by(|a, b| transactions[*a as usize].process == transactions[*b as usize].process)
     {
-        // A process may continue after a transaction of unknown outcome, which then has no end.
+        // A transaction of unknown outcome never returns, so the edge starts at the last one that did return.
         let mut last: Option<u32> = None;
         for pair in process.windows(2) {
-            let [before, to] = *pair else { unreachable!("windows of two") };
+            let [before, to] = *pair else { unreachable!("windows(2) yields pairs") };
             let has_returned = |returned: u64| returned < transactions[to as usize].invoked;
             if transactions[before as usize].returned.is_some_and(has_returned) {
                 last = Some(before);
@@ -145,12 +145,15 @@ fn without_gates(circle: &[Edge], transactions: usize) -> Vec<Edge> {
     for edge in circle {
         match edge.why {
             Dependency::On { value } => {
-                let before = told.last_mut().expect("a circle does not begin at a gate");
+                let before = told.last_mut().expect("a cycle must not start at a gate");
                 (before.to, before.why) = (edge.to, before.why.on_to(value));
             }
             _ => told.push(*edge),
         }
     }
-    assert!(told.iter().all(|edge| (edge.to as usize) < transactions), "a gate leads on");
+    assert!(
+        told.iter().all(|edge| (edge.to as usize) < transactions),
+        "an edge still ends at a gate after the gates were merged"
+    );
     told
 }

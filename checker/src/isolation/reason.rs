@@ -147,7 +147,7 @@ impl Known {
                     if is_known(first, second) || is_known(second, first) {
                         continue;
                     }
-                    // Would a cycle close if the first wrote before the second?
+                    // The second must write first if the opposite order would close a cycle.
                     let too_early = |reader: usize| {
                         reader != second && self.is_after(self.commit(second), self.begin(reader))
                     };

@@ -80,7 +80,7 @@ pub(crate) fn decide_from(
 /// The verb for a write.
 const WROTE: &str = "wrote";
 
-/// A value, and who wrote it.
+/// A written value, with its writer.
 #[derive(Clone, Copy, Debug)]
 struct Version {
     key: u64,
@@ -123,7 +123,7 @@ impl<'h> Registers<'h> {
             let mut read: Vec<(u64, Option<u64>)> = Vec::new();
             for action in &transaction.actions {
                 match *action {
-                    // These reads are unknown, even if the transaction turns out to have committed.
+                    // Only committed transactions report their reads. Ignore the reads of all others.
                     Action::Read { .. } if transaction.outcome != Outcome::Committed => {}
                     Action::Read { key, value } => {
                         let is_own = versions[first..].iter().any(|own| own.key == key);
@@ -143,7 +143,7 @@ impl<'h> Registers<'h> {
         versions.sort_by_key(|version| (version.key, version.value));
         history::written_once(versions.iter().map(|version| (version.key, version.value, version.writer)))?;
         let mut findings = Findings::new(transactions);
-        // Only reads reveal the order of writes.
+        // Only reads reveal the order of register writes, so no cycle can break a level that allows dirty reads.
         findings.doubt_all();
         Ok(Self { transactions, findings, versions, seen: Vec::new(), start: Start::Empty })
     }
@@ -262,7 +262,7 @@ impl<'h> Registers<'h> {
         let mut edges = Edges { all: Vec::new(), nodes: self.transactions.len() as u32 };
         // The known successors of versions: key, version, next writer, next value.
         let mut following: Vec<(u64, u64, u32, u64)> = Vec::new();
-        // All writers, by key. They follow the initial version.
+        // Per key, all its writers. Each of them follows the initial version.
         let mut writers: Vec<(u64, Fan)> = Vec::new();
         let mut in_time = InTime::default();
         for of_key in self.versions.chunk_by(|a, b| a.key == b.key) {

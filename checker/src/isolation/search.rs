@@ -84,18 +84,21 @@ const AHEAD: usize = 64;
 
 /// Looks for an order of the transactions, which come in the order of their invocations.
 pub(super) fn search(puzzle: &Puzzle, spans: &[Span], promise: Promise, steps: &mut u64) -> Answer {
-    // The set-up costs steps too.
+    // Charge the set-up to the budget too.
     *steps = steps.saturating_sub(puzzle.deeds.len() as u64);
     if *steps == 0 && !puzzle.deeds.is_empty() {
         return Answer::Unknown { placed: 0 };
     }
     let mut search = Search::new(puzzle, spans, promise);
     let answer = search.run(steps);
-    assert!(answer != Answer::Order || search.left == 0, "an order has all transactions");
+    assert!(
+        answer != Answer::Order || search.left == 0,
+        "the search reported an order with transactions left over"
+    );
     answer
 }
 
-/// Rows stored contiguously.
+/// One list per transaction, stored contiguously.
 struct Rows<T> {
     starts: Vec<u32>,
     all: Vec<T>,
@@ -110,7 +113,7 @@ impl<T> Rows<T> {
 struct Write {
     key: u32,
     version: u32,
-    /// Its position among the puzzle's ordered writes of the key. `NONE` if it follows them all.
+    /// Its position among the problem's ordered writes of the key. `NONE` if it follows them all.
     place: u32,
 }
 
@@ -162,7 +165,7 @@ impl<'s> Search<'s> {
     fn new(puzzle: &Puzzle, spans: &'s [Span], promise: Promise) -> Self {
         let count = puzzle.deeds.len();
         let spans: Vec<&Span> = puzzle.deeds.iter().map(|deeds| &spans[deeds.number as usize]).collect();
-        assert!(spans.is_sorted_by_key(|span| span.invoked), "they come in the order of their invocations");
+        assert!(spans.is_sorted_by_key(|span| span.invoked), "transactions must be sorted by invocation");
         let names = Names::new(puzzle);
         let (reads, writes) = (names.reads(puzzle), names.writes(puzzle));
         let mut readers_left = vec![0; names.versions()];
@@ -217,6 +220,7 @@ impl<'s> Search<'s> {
             }
             if let Some(next) = self.choose(from, is_new, steps) {
                 self.make(next);
+                // This set of moves has already led to a dead end, so try the next transaction.
                 if !next.is_safe && !self.met.add(self.sum) {
                     self.take_back(next);
                     (from, is_new) = (self.next[next.transaction as usize], false);
@@ -226,6 +230,7 @@ impl<'s> Search<'s> {
                 (from, is_new) = (self.next[head as usize], true);
                 continue;
             }
+            // Dead end. Undo moves up to the last unsafe one, because a safe move has no alternative worth trying.
             loop {
                 let Some(last) = way.pop() else { return Answer::NoOrder { furthest: self.furthest.1 } };
                 self.take_back(last);
@@ -359,7 +364,8 @@ impl<'s> Search<'s> {
         if last.commits {
             for write in self.writes.of(last.transaction).rev() {
                 let Write { key, place, .. } = self.writes.all[write];
-                self.newest[key as usize] = self.replaced.pop().expect("each write replaced a version");
+                self.newest[key as usize] =
+                    self.replaced.pop().expect("undoing a write needs the version that it replaced");
                 self.writers_left[key as usize] += 1;
                 self.placed[key as usize].0 -= u32::from(place != NONE);
             }
@@ -383,7 +389,8 @@ impl<'s> Search<'s> {
                 self.readers_left[self.reads.all[read].1 as usize] += 1;
             }
             self.sum = self.sum.wrapping_sub(mark(last.transaction, 0));
-            // These two were its neighbours, and all later removals from the ring are undone.
+            // Relink the transaction. Its stored neighbours are still valid, because all later removals from the ring
+            // are undone.
             let (previous, after) = (self.previous[t], self.next[t]);
             (self.next[previous as usize], self.previous[after as usize]) =
                 (last.transaction, last.transaction);
@@ -444,14 +451,17 @@ impl Names {
     }
 
     fn key(&self, key: u64) -> u32 {
-        self.keys.binary_search(&key).expect("all keys are known") as u32
+        self.keys.binary_search(&key).expect("every read or written key has an id") as u32
     }
 
     fn version(&self, key: u64, version: Option<u64>) -> u32 {
         match version {
             None => self.key(key),
             Some(version) => {
-                let at = self.versions.binary_search(&(key, version)).expect("what was read was written");
+                let at = self
+                    .versions
+                    .binary_search(&(key, version))
+                    .expect("a version was read that no transaction in the problem wrote");
                 (self.keys.len() + at) as u32
             }
         }
@@ -464,7 +474,7 @@ impl Names {
     }
 
     fn writes(&self, puzzle: &Puzzle) -> Rows<Write> {
-        // Renumber the positions, because the puzzle may omit some writes.
+        // Renumber the positions, because a subset of the history may omit some writes.
         let mut placed: Vec<(u64, u32)> = Vec::new();
         for deeds in &puzzle.deeds {
             placed.extend(deeds.writes.iter().filter_map(|(key, _, place)| Some((*key, (*place)?))));

@@ -1,7 +1,7 @@
-//! Every model on random small histories: the verdict is that of trying all orders.
+//! Checks every model on small random histories against a brute-force search of all orders.
 //!
-//! A history comes from clients that work on one atomic object, some of whom never learn how their
-//! operation ended; in half of the histories one answer is replaced by another that somebody was given.
+//! The clients of a history work on one atomic object, and some outcomes stay unknown. In half of the histories, one
+//! answer is replaced by the answer to another operation.
 
 use contract::{ClientId, EventKind, History, OpId, Outcome, Time};
 use stateright::semantics::SequentialSpec;
@@ -27,21 +27,21 @@ use crate::{Budget, Malformed, Spec, Verdict, judge};
 const HISTORIES: u64 = 4_000;
 const SIZE: Size = Size { clients: 3, operations: 7 };
 
-/// How much goes on in a history.
+/// The size of a generated history.
 #[derive(Clone, Copy)]
 pub(super) struct Size {
     pub(super) clients: u32,
     pub(super) operations: usize,
 }
 
-/// Where a client is with its operation.
+/// The progress of a client's operation.
 enum Client<O, R> {
     Idle,
     Waiting(OpId, O),
     Served(OpId, R),
 }
 
-/// What clients of an object saw.
+/// Generates a linearizable history of an object. `ask` draws an operation, and `serve` applies it.
 pub(super) fn history<S, O: Clone, R: Clone>(
     draw: &mut Draw,
     size: Size,
@@ -132,7 +132,7 @@ fn can_go_on<S: Spec>(state: &S, left: &[Tried<'_, S::Op, S::Ret>]) -> bool {
     if left.iter().all(|(_, ret, ..)| ret.is_none()) {
         return true;
     }
-    let first_end = left.iter().map(|(.., end)| *end).min().expect("something is left");
+    let first_end = left.iter().map(|(.., end)| *end).min().expect("an answered operation is still unplaced");
     (0..left.len()).filter(|next| left[*next].2 < first_end).any(|next| {
         let (op, ret, ..) = left[next];
         state.step(op, ret).is_some_and(|after| {
@@ -142,7 +142,7 @@ fn can_go_on<S: Spec>(state: &S, left: &[Tried<'_, S::Op, S::Ret>]) -> bool {
     })
 }
 
-/// A history as the judges of recorded ones see it.
+/// Converts a history to the type-erased model.
 fn hidden<O, R>(
     history: &History<O, R>,
     hide_op: impl Fn(&O) -> erased::Op,
@@ -169,7 +169,7 @@ fn hidden<O, R>(
     hidden
 }
 
-/// Judges random histories of a model in both ways.
+/// Compares the judge with brute force on random histories of a model.
 fn agree<S>(
     initial: &S,
     ask: impl Fn(&mut Draw) -> S::Op,
@@ -200,15 +200,17 @@ fn agree_by<S>(
         let mut draw = Draw(seed);
         let sound = history(&mut draw, SIZE, initial.clone(), &ask, &serve);
         let history = if seed % 2 == 0 { sound } else { mutated(&sound, &mut draw) };
-        let verdict = judge(&history).expect("a well-formed history");
+        let verdict = judge(&history).expect("the generated history should be well formed");
         let shown = || history.events().iter().map(|event| format!("\n{event}")).collect::<String>();
         match (has_order(&history, initial), &verdict) {
             (true, Verdict::Ok) => {}
             (false, Verdict::Violation(_)) if seed % 2 == 1 => broken += 1,
-            (expected, verdict) => panic!("seed {seed}: order {expected}, {verdict}{}", shown()),
+            (expected, verdict) => {
+                panic!("seed {seed}: brute force says {expected}, the judge says {verdict}{}", shown())
+            }
         }
     }
-    assert!(broken > HISTORIES / 20, "only {broken} histories were broken");
+    assert!(broken > HISTORIES / 20, "only {broken} histories were invalid");
 }
 
 /// The object's own answer.
@@ -245,12 +247,12 @@ fn queue_op(draw: &mut Draw) -> queue::Op {
 }
 
 #[test]
-fn registers() {
+fn register_model_agrees_with_brute_force() {
     agree(&Register::default(), register_op, own);
 }
 
 #[test]
-fn registers_by_key() {
+fn keyed_registers_agree_with_brute_force() {
     let ask = |draw: &mut Draw| keyed::Op { key: item(draw), op: register_op(draw) };
     let serve = |objects: &mut Keyed<Register>, op: &keyed::Op<register::Op>, _: &mut Draw| {
         let rets = match op.op {
@@ -261,7 +263,7 @@ fn registers_by_key() {
             register::Op::Cas { .. } => vec![register::Ret::Swapped(true), register::Ret::Swapped(false)],
         };
         let mut possible = rets.into_iter().filter_map(|ret| Some((objects.step(op, Some(&ret))?, ret)));
-        let (after, ret) = possible.next().expect("a register has an answer");
+        let (after, ret) = possible.next().expect("the register should accept one of the candidate answers");
         *objects = after;
         ret
     };
@@ -275,7 +277,7 @@ fn registers_by_key() {
 }
 
 #[test]
-fn consensus() {
+fn consensus_model_agrees_with_brute_force() {
     let ask = |draw: &mut Draw| match draw.below(3) {
         0 => consensus::Op::Read,
         1 => consensus::Op::Write(item(draw)),
@@ -285,7 +287,7 @@ fn consensus() {
 }
 
 #[test]
-fn counters() {
+fn counter_model_agrees_with_brute_force() {
     let ask = |draw: &mut Draw| match draw.below(3) {
         0 => counter::Op::Read,
         1 => counter::Op::Add(i64::from(draw.below(4)) - 1),
@@ -295,7 +297,7 @@ fn counters() {
 }
 
 #[test]
-fn sets() {
+fn set_model_agrees_with_brute_force() {
     let ask = |draw: &mut Draw| match draw.below(4) {
         0 => set::Op::Read,
         1 => set::Op::Add(item(draw)),
@@ -310,19 +312,19 @@ fn sets() {
 }
 
 #[test]
-fn queues() {
+fn queue_model_agrees_with_brute_force() {
     agree(&Queue::default(), queue_op, own);
 }
 
 #[test]
-fn unordered_queues() {
+fn unordered_queue_agrees_with_brute_force() {
     let serve = |queue: &mut AnyOf<UnorderedQueue>, op: &queue::Op, draw: &mut Draw| {
         let mut rets = vec![Answer::Done, Answer::Value(None)];
         let items = [Datum::from("x"), Datum::from(1), Datum::from(2)];
         rets.extend(items.into_iter().map(|item| Answer::Value(Some(item))));
         rets.rotate_left(draw.below(5) as usize);
         let mut possible = rets.into_iter().filter_map(|ret| Some((queue.step(op, Some(&ret))?, ret)));
-        let (after, ret) = possible.next().expect("a queue has an answer");
+        let (after, ret) = possible.next().expect("the queue should accept one of the candidate answers");
         *queue = after;
         ret
     };
@@ -330,7 +332,7 @@ fn unordered_queues() {
 }
 
 #[test]
-fn locks() {
+fn lock_model_agrees_with_brute_force() {
     let ask = |draw: &mut Draw| {
         let name = if draw.below(4) == 0 { None } else { Some(item(draw)) };
         if draw.below(2) == 0 { lock::Op::Acquire(name) } else { lock::Op::Release(name) }
@@ -339,7 +341,7 @@ fn locks() {
 }
 
 #[test]
-fn logs() {
+fn log_model_agrees_with_brute_force() {
     let ask = |draw: &mut Draw| match draw.below(3) {
         0 => log::Op::Read,
         1 => log::Op::ReadAt(draw.below(3)),
@@ -355,13 +357,13 @@ fn logs() {
 /// The first of these answers that the object can give.
 fn possible<S: Spec>(object: &mut S, op: &S::Op, rets: Vec<S::Ret>) -> S::Ret {
     let mut possible = rets.into_iter().filter_map(|ret| Some((object.step(op, Some(&ret))?, ret)));
-    let (after, ret) = possible.next().expect("an object has an answer");
+    let (after, ret) = possible.next().expect("the object should accept one of the candidate answers");
     *object = after;
     ret
 }
 
 #[test]
-fn versioned_registers() {
+fn versioned_register_agrees_with_brute_force() {
     let ask = |draw: &mut Draw| {
         let version = Some(u64::from(draw.below(4))).filter(|version| *version < 3);
         match draw.below(3) {
@@ -389,7 +391,7 @@ fn versioned_registers() {
 }
 
 #[test]
-fn banks() {
+fn bank_model_agrees_with_brute_force() {
     let ask = |draw: &mut Draw| match draw.below(2) {
         0 => bank::Op::Read,
         _ => {
@@ -398,7 +400,7 @@ fn banks() {
         }
     };
     let serve = |bank: &mut Bank, op: &bank::Op, _: &mut Draw| {
-        // Of twenty in two accounts.
+        // The two accounts always total 20.
         let balances = |first| {
             let both = [(0, first), (1, 20 - first)];
             both.map(|(account, balance)| (Datum::from(account), Some(balance))).to_vec()
@@ -406,8 +408,12 @@ fn banks() {
         let reads = (0..=20).map(|first| bank::Ret::Balances(balances(first)));
         possible(bank, op, reads.chain([bank::Ret::Done]).collect())
     };
-    agree(&Bank::initial(&serde_json::json!({"0": 10, "1": 10})).expect("balances"), ask, serve);
-    // Where nobody knows what was there at first, the first read tells.
+    agree(
+        &Bank::initial(&serde_json::json!({"0": 10, "1": 10})).expect("the initial balances should parse"),
+        ask,
+        serve,
+    );
+    // If the initial balances are unknown, the first read fixes them.
     let serve_unknown = |bank: &mut Bank, op: &bank::Op, draw: &mut Draw| match op {
         bank::Op::Read if bank.known().is_none() => {
             let balances = [(0, 7), (1, 13)].map(|(account, balance)| (Datum::from(account), Some(balance)));

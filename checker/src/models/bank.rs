@@ -87,7 +87,7 @@ impl Spec for Bank {
             (Op::Transfer { from, to, amount }, None | Some(Ret::Done)) => {
                 let mut after = self.clone();
                 let moved = after.add(from, amount.checked_neg()?).and_then(|()| after.add(to, *amount));
-                // An unanswered transfer may have been impossible.
+                // A transfer of unknown outcome may be impossible, and then has no effect.
                 if moved.is_none() { ret.is_none().then(|| self.clone()) } else { Some(after) }
             }
             _ => None,

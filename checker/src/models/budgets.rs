@@ -1,5 +1,5 @@
-//! A budget bounds what a judge does, whatever the model: on histories that are hard for it, all that is asked of the
-//! object and all that the object looks at is counted, and is no more than the budget allows.
+//! Checks that the budget bounds a judge's work for every model. On hard histories, the test counts each call to the
+//! object and each element that the object examines.
 
 use std::cell::Cell;
 
@@ -14,15 +14,15 @@ thread_local! {
     static WORK: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Something was asked of an object, or an element was looked at.
+/// Counts one call to an object, or one examined element.
 pub(super) fn count() {
     WORK.set(WORK.get() + 1);
 }
 
-/// What one client asks, and its answer; without one nobody knows.
+/// An operation's name, argument and answer. Without an answer, the outcome is unknown.
 type Asked = (&'static str, Value, Option<Value>);
 
-/// What these clients ask, all at once; and then what others ask, one after the other.
+/// Records the `at_once` operations concurrently, and the `then` operations one after the other.
 fn recording(at_once: Vec<Asked>, then: Vec<Asked>) -> Recording {
     let mut recorder = Recorder::default();
     let mut line = 0;
@@ -30,7 +30,7 @@ fn recording(at_once: Vec<Asked>, then: Vec<Asked>) -> Recording {
         line += 1;
         let time = contract::Time(line as u64);
         let record = Record { line, time, process, kind, f: f.to_owned(), key: Value::Null, value };
-        recorder.add(record, None).expect("they begin and end in order");
+        recorder.add(record, None).expect("the test's events should be in order");
     };
     for (process, (f, value, _)) in (0..).zip(&at_once) {
         add(Kind::Invoke, process, f, value.clone());
@@ -41,16 +41,15 @@ fn recording(at_once: Vec<Asked>, then: Vec<Asked>) -> Recording {
     }
     for (f, value, answer) in then {
         add(Kind::Invoke, 0, f, value);
-        add(Kind::Ok, 0, f, answer.expect("these are answered"));
+        add(Kind::Ok, 0, f, answer.expect("each sequential operation needs an answer"));
     }
     recorder.finish()
 }
 
-/// A history that no search ends soon: so many operations at once, which have many orders, and then an answer that none of
-/// them explains, or only few.
+/// A history that needs a long search: `count` concurrent operations, then an answer that few or no orders explain.
 fn hard(model: &str, count: i64) -> Recording {
     let (done, no) = (|| Some(Value::Null), || Some(json!(false)));
-    // Every third is of unknown outcome.
+    // Every third operation has an unknown outcome.
     let ask = |f: &'static str, value: &dyn Fn(i64) -> Value| -> Vec<Asked> {
         let answer = |number: i64| if number % 3 == 0 { None } else { Some(Value::Null) };
         (0..count).map(|number| (f, value(number), answer(number))).collect()
@@ -69,7 +68,7 @@ fn hard(model: &str, count: i64) -> Recording {
             recording(ask("write", &value), vec![("read", json!(null), Some(end))])
         }
         "consensus" => recording(ask("write", &few), vec![("read", json!(null), Some(json!(8)))]),
-        // Each sum of some of the unknown ones is different.
+        // Powers of two give each subset of the additions a different sum.
         "counter" => {
             let value = |number: i64| json!(1_i64 << (number % 60));
             recording(ask("add", &value), vec![("read", json!(null), Some(json!(-1)))])
@@ -105,17 +104,17 @@ fn hard(model: &str, count: i64) -> Recording {
                 vec![("read", json!(null), Some(json!({"0": 5, "1": 1, "2": 0})))],
             )
         }
-        other => panic!("no history is hard for {other}"),
+        other => panic!("the test has no hard history for the model {other}"),
     }
 }
 
-/// What judging costs, beside the steps: it is read, divided and looked at a few times.
+/// The allowed work: a share per step, plus a few passes over the history.
 fn allowed(operations: u64, steps: u64) -> u64 {
     40 * steps + 2_000 * operations
 }
 
 #[test]
-fn a_budget_bounds_the_work_of_each_model() {
+fn budget_bounds_the_work_of_every_model() {
     let mut unknown = 0;
     for model in MODELS {
         let Objects::Hidden(reader) = model.objects else { continue };
@@ -123,21 +122,21 @@ fn a_budget_bounds_the_work_of_each_model() {
             for promise in [Consistency::Linearizable, Consistency::Sequential] {
                 let recording = hard(model.name, size);
                 let reader = reader(&recording);
-                let located = recording.history_by(&reader).expect("these are the model's operations");
-                let initial = recording.start_by(&reader).expect("it is the usual one");
+                let located = recording.history_by(&reader).expect("the hard history should fit its model");
+                let initial = recording.start_by(&reader).expect("the default initial state should parse");
                 WORK.set(0);
                 let verdict = judge_weak(&located.history, &initial, promise, Budget { steps });
-                let (verdict, work) = (verdict.expect("well formed"), WORK.get());
+                let (verdict, work) = (verdict.expect("the history should be well formed"), WORK.get());
                 let operations = located.lines.len() as u64;
                 println!("{} {promise} {operations} {steps}: {work}, {verdict}", model.name);
                 assert!(
                     work <= allowed(operations, steps),
-                    "{} {promise}: {work} for {steps} steps and {operations} operations",
+                    "{} {promise}: {work} units of work exceed the bound for {steps} steps and {operations} operations",
                     model.name
                 );
                 unknown += u32::from(matches!(verdict, Verdict::Unknown(_)));
             }
         }
     }
-    assert!(unknown > 40, "only {unknown} of the histories are hard");
+    assert!(unknown > 40, "only {unknown} histories exhausted their budget");
 }

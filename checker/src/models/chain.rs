@@ -15,7 +15,7 @@ struct Link<T> {
     before: Chain<T>,
 }
 
-// A derived impl would require the same trait of the items.
+// Deriving `Clone` would require `T: Clone`.
 impl<T> Clone for Chain<T> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn copies_share_and_a_long_one_can_be_dropped() {
+    fn long_shared_list_compares_and_drops_without_overflow() {
         let mut chain = Chain::default();
         for item in 0..1_000_000 {
             chain = chain.with(item, 0);

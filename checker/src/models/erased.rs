@@ -76,7 +76,7 @@ impl<R: Any + Display> Told for R {}
 
 /// Downcasts a state, operation or answer. A model only ever receives its own.
 fn own<T: 'static>(any: &dyn Any) -> &T {
-    any.downcast_ref().expect("a history has one model")
+    any.downcast_ref().expect("a history must not mix values of different models")
 }
 
 /// A model that an [`Object`] can wrap.

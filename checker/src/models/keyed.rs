@@ -46,7 +46,7 @@ impl<S: Spec> Keyed<S> {
     pub(super) fn after(&self, key: &Datum, op: &S::Op, ret: Option<&S::Ret>) -> Option<Self> {
         let object = self.object(key).step(op, ret)?;
         let mut after = self.clone();
-        // An object that is as at the start is the same as one that nobody used.
+        // Store only objects that differ from the initial state, so that equal states compare equal.
         match (self.place(key), object == *self.initial) {
             (Ok(at), true) => drop(after.objects.remove(at)),
             (Err(_), true) => {}

@@ -66,7 +66,7 @@ pub(super) fn helpers(part: &Part<'_, Kv>, target: usize) -> Helpers {
         (Op::Append { key, .. }, Some(Ret::Done)) => {
             helpers.each = writes(part, key).filter(|write| !part.is_blind(*write)).collect();
         }
-        // An overwriting operation, or an answer that no state can give.
+        // An overwrite needs no helper, and no helper can explain an impossible answer.
         _ => {}
     }
     helpers
@@ -212,11 +212,11 @@ fn contains(value: &[u8], piece: &[u8]) -> bool {
 
 /// Per operation of unknown outcome, whether it is blind.
 pub(super) fn blind(part: &Part<'_, Kv>) -> Vec<bool> {
-    let goals = part.goals().expect("a part with a future has no blind writes");
+    let goals = part.goals().expect("blind() needs the goals, which an open continuation leaves unknown");
     let is_blind = |write: &KvOperation<'_>| match write.op {
         Op::Put { key, value } | Op::Append { key, value } | Op::Cas { key, value, .. } => {
             let is_piece = |goal: &(&Bytes, Content<'_>)| matches!(goal, (other, Content::Bytes(goal)) if *other == key && contains(goal, value));
-            // A cas that is moved may not find its expected value.
+            // Moving a cas can change whether it swaps, so a cas is blind only if no cas on its key was refused.
             let may_move = !matches!(write.op, Op::Cas { .. }) || !goals.refused.contains(&key);
             may_move && !value.is_empty() && !goals.found.iter().any(is_piece)
         }

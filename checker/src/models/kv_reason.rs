@@ -163,7 +163,7 @@ impl<'c, 'h> Claim<'c, 'h> {
         })?;
         let because =
             format!("{} by {} was invoked once, and that is there twice", short(append.op), append.client);
-        // Saved replays use this kind.
+        // Saved replays have the kind `no-order` for this violation, so it must not change.
         Some(("no-order", because, vec![append.id]))
     }
 
@@ -259,7 +259,7 @@ impl<'c, 'h> Claim<'c, 'h> {
     }
 }
 
-/// Whether a value holds a piece at two places that do not overlap.
+/// Whether a value holds two copies of a piece that do not overlap.
 fn is_twice(value: &[u8], piece: &[u8]) -> bool {
     let mut places = value.windows(piece.len()).enumerate().filter(|(_, window)| *window == piece);
     places.next().is_some_and(|(first, _)| places.any(|(other, _)| other >= first + piece.len()))
@@ -308,7 +308,7 @@ fn may_leave(op: &Op, left: Option<&Bytes>) -> bool {
         Op::Put { value, .. } | Op::Cas { value, .. } => left == Some(value),
         Op::Append { value, .. } => left.is_some_and(|left| left.ends_with(value)),
         Op::Delete { .. } => left.is_none(),
-        // Whatever was decided before stays.
+        // A decide keeps any earlier value, so it can leave any value.
         Op::Decide { .. } => left.is_some(),
         Op::Get { .. } | Op::Scan { .. } => false,
     }

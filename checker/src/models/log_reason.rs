@@ -41,7 +41,7 @@ pub(super) fn reason(logged: &Logged<'_, '_>, failing: usize) -> Option<Reason> 
 }
 
 impl<'l, 'h> Logged<'l, 'h> {
-    /// The others that append something and were invoked before an operation returned.
+    /// The other appends that were invoked before `until` returned.
     fn appends(
         &self,
         until: &'l LogOperation<'h>,
@@ -90,7 +90,7 @@ impl<'l, 'h> Logged<'l, 'h> {
         (length > most as i64).then_some(("beyond-the-end", because, None))
     }
 
-    /// Nobody can have appended the element before the operation returned.
+    /// No operation can have appended the element before the reader returned.
     fn source(&self, reader: &'l LogOperation<'h>, element: &Datum) -> Option<Because> {
         if self.initial.contains(element) || self.appends(reader).any(|(_, appended)| appended == element) {
             return None;

@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn queues_of_the_same_elements_are_the_same_however_they_came_about() {
+    fn queue_equality_ignores_dequeued_elements() {
         let queue = |items: &[i64], taken: usize| {
             let mut queue = Queue::default();
             items.iter().for_each(|item| queue.enqueue(Datum::Int(*item)));
@@ -177,7 +177,7 @@ mod tests {
             queue
         };
         let (a, b) = (queue(&[1, 2, 3, 4], 2), queue(&[2, 1, 9, 3, 4], 3));
-        assert!(a == b && a.hash() == b.hash(), "{a} and {b}");
+        assert!(a == b && a.hash() == b.hash(), "queues {a} and {b} should be equal, with equal hashes");
         assert!(a != queue(&[4, 3], 0) && a != queue(&[3, 4, 5], 0) && a != queue(&[4], 0));
         assert_eq!(a.to_string(), "[3, 4]");
     }

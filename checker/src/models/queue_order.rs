@@ -30,7 +30,7 @@ pub(super) fn decided<S: Spec>(
             }
             (Op::Dequeue, Some(Answer::Value(None))) => Queued::Empty,
             (Op::Dequeue, None) => Queued::Unseen,
-            // No queue gives this answer.
+            // The answer has the wrong type for its operation, so leave the part to the search.
             _ => return None,
         });
     }

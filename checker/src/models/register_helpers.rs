@@ -8,12 +8,12 @@ use crate::spec::{Content, Helpers, RegisterOp, Spec};
 pub(super) fn helpers<S: Spec>(part: &Part<'_, S>, target: usize) -> Helpers {
     let Operation { op, ret, .. } = part.operations[target];
     let each = match S::register_op(op, ret) {
-        // No operation empties the register.
+        // No operation empties the register, so no helper can explain an empty read.
         Some(RegisterOp::Read(Content::Nothing)) => Vec::new(),
         Some(RegisterOp::Read(seen) | RegisterOp::Swap { old: seen, .. }) => towards(part, seen),
         // A write hides all earlier writes.
         Some(RegisterOp::Write(_)) => Vec::new(),
-        // Any write of an unexpected value helps, and they are not interchangeable.
+        // Any write that changes the content may help, and such writes are not interchangeable.
         Some(RegisterOp::Refused { .. } | RegisterOp::Append(_)) | None => return Helpers::all(part),
     };
     Helpers { each, alike: Vec::new() }

@@ -96,7 +96,7 @@ impl PartialEq for Set {
         let mut changes = Vec::new();
         while !own.is_shared_with(others) {
             let (side, sign) = if own.len() >= others.len() { (&mut own, 1) } else { (&mut others, -1) };
-            let (change, before) = side.last().expect("the longer of two has a last change");
+            let (change, before) = side.last().expect("the longer change log cannot be empty");
             changes.push(balance(change, sign));
             *side = before;
         }
@@ -156,7 +156,7 @@ impl Spec for Set {
         set_order::decided(part, initial, |op, ret| (op, ret))
     }
 
-    /// All changes may have to be looked at.
+    /// An operation may scan all changes.
     fn effort(&self, _op: &Op, _ret: Option<&Answer>) -> usize {
         self.changes.len() as usize
     }
@@ -190,7 +190,7 @@ impl Recorded for Set {
             }
             Op::Read => {
                 let Answer::Items(mut items) = Answer::items(value)? else {
-                    unreachable!("a list of elements was read")
+                    unreachable!("Answer::items returns only Answer::Items")
                 };
                 items.sort_unstable();
                 Ok(Answer::Items(items))
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sets_of_the_same_elements_are_the_same_however_they_came_about() {
+    fn set_equality_ignores_the_order_of_changes() {
         let changed = |set: &Set, changes: &[(i64, Change)]| {
             let mut set = set.clone();
             for (element, change) in changes {
@@ -233,7 +233,10 @@ mod tests {
         let base = changed(&Set::default(), &[(1, Added), (2, Added)]);
         let a = changed(&base, &[(3, Added), (1, Removed), (4, Added)]);
         let b = changed(&base, &[(5, Added), (4, Added), (3, Added), (5, Removed), (1, Removed)]);
-        assert!(a == b && a.changes.hash() == b.changes.hash(), "{a} and {b}");
+        assert!(
+            a == b && a.changes.hash() == b.changes.hash(),
+            "sets {a} and {b} should be equal, with equal hashes"
+        );
         assert!(a != base && a != changed(&a, &[(2, Removed)]));
         assert!(a == changed(&Set::default(), &[(4, Added), (3, Added), (2, Added)]));
         assert_eq!(a.to_string(), "[2, 3, 4]");

@@ -25,7 +25,7 @@ pub(super) fn decided<S: Spec>(
         values.number(element.content());
     }
     let start = elements.len();
-    // The first read that shows something twice, which no set does.
+    // The first read that shows an element twice. No set can give that answer.
     let mut twice: Option<(usize, &Datum)> = None;
     let mut operations = Vec::with_capacity(part.operations.len());
     for (place, operation) in part.operations.iter().enumerate() {
@@ -39,7 +39,7 @@ pub(super) fn decided<S: Spec>(
         operations.push(match seen(operation.op, operation.ret) {
             (Op::Add(element), None | Some(Answer::Done)) => Grown::Add(number(element)),
             (Op::Read, Some(Answer::Items(items))) => {
-                // They are in order, so that equal ones are neighbours.
+                // The items are sorted, so duplicates are adjacent.
                 if let Some(pair) = items.windows(2).find(|pair| pair[0] == pair[1]) {
                     twice = twice.or(Some((place, &pair[0])));
                 }

@@ -1,5 +1,5 @@
-//! What is decided about queues and sets without a search: it is what trying all orders says, and no search is left to do
-//! where elements are different.
+//! Checks the polynomial algorithms for queues, sets and logs against brute force. With distinct elements, they must
+//! rarely or never leave a part to the search.
 
 use contract::{EventKind, History, Outcome};
 
@@ -15,7 +15,8 @@ use crate::spec::{Decided, Spec};
 
 /// How many small histories are judged; `SHORTCUT_HISTORIES` sets another number, such as a million.
 fn count() -> u64 {
-    std::env::var("SHORTCUT_HISTORIES").map_or(30_000, |text| text.parse().expect("a number"))
+    std::env::var("SHORTCUT_HISTORIES")
+        .map_or(30_000, |text| text.parse().expect("SHORTCUT_HISTORIES should be a number"))
 }
 
 /// Judges random histories without a search and in full. Returns how many were broken, and how many left to a search.
@@ -35,32 +36,47 @@ where
         let initial = initial(&mut draw);
         let sound = history(&mut draw, size, initial.clone(), &ask, &serve);
         let history = if seed % 2 == 0 { sound } else { mutated(&sound, &mut draw) };
-        // What is answered as another operation would be is no queue's or set's matter.
+        // Skip histories in which the mutation gave an operation an answer of the wrong type.
         if !is_plausible(&history, &is_kind) {
             continue;
         }
         let shown = || history.events().iter().map(|event| format!("\n{event}")).collect::<String>();
         let expected = has_order(&history, &initial);
         let (mut is_ordered, mut is_decided) = (true, true);
-        for part in &split(&history, &initial).expect("well formed") {
+        for part in &split(&history, &initial).expect("the history should be well formed") {
             match S::decided(part, &initial) {
                 Some(Decided::Ordered(order)) => {
-                    assert!(part.is_explained(&initial, &order), "seed {seed}: {order:?}{}", shown());
+                    assert!(
+                        part.is_explained(&initial, &order),
+                        "seed {seed}: the order {order:?} is invalid{}",
+                        shown()
+                    );
                 }
                 Some(Decided::Refuted { failing, reason, .. }) => {
                     is_ordered = false;
                     let reason = reason.or_else(|| S::reason(part, &initial, failing));
                     let (sentence, named) = reason.map_or_else(Default::default, |r| (r.sentence, r.named));
                     let mut search = Search::new(part, &initial);
-                    assert_eq!(search.run(u64::MAX), Status::Refuted, "seed {seed}: {}{}", sentence, shown());
-                    assert!(failing >= search.front(), "seed {seed}: {}{}", sentence, shown());
+                    assert_eq!(
+                        search.run(u64::MAX),
+                        Status::Refuted,
+                        "seed {seed}: the search does not confirm the refutation: {}{}",
+                        sentence,
+                        shown()
+                    );
+                    assert!(
+                        failing >= search.front(),
+                        "seed {seed}: the blamed operation has a valid order: {}{}",
+                        sentence,
+                        shown()
+                    );
                     assert!(named.iter().all(|id| id.0 < history.operations() as u32));
                 }
                 None => is_decided = false,
             }
         }
         if is_decided {
-            assert_eq!(is_ordered, expected, "seed {seed}{}", shown());
+            assert_eq!(is_ordered, expected, "seed {seed}: the verdict differs from brute force{}", shown());
         }
         broken += u64::from(!expected);
         left += u64::from(!is_decided);
@@ -104,19 +120,19 @@ fn start(draw: &mut Draw) -> Queue {
 }
 
 #[test]
-fn queues_of_different_elements_need_no_search() {
+fn queues_of_distinct_elements_need_no_search() {
     let ask = |draw: &mut Draw| match draw.below(2) {
         0 => queue::Op::Dequeue,
         _ => queue::Op::Enqueue(another(draw)),
     };
     let (broken, left) = compared(start, ask, served, is_queue_kind);
-    assert!(broken > count() / 20, "only {broken} histories were broken");
-    assert_eq!(left, 0, "histories were left to a search");
+    assert!(broken > count() / 20, "only {broken} histories were invalid");
+    assert_eq!(left, 0, "no history should need a search");
 }
 
-/// Where elements are equal, most of what is in order is found to be so.
+/// With equal elements, the algorithm still finds most valid orders.
 #[test]
-fn queues_of_equal_elements_need_a_search_at_times() {
+fn queues_with_duplicates_sometimes_need_a_search() {
     let ask = |draw: &mut Draw| match draw.below(2) {
         0 => queue::Op::Dequeue,
         _ => queue::Op::Enqueue(Datum::Int(i64::from(draw.below(2)))),
@@ -126,7 +142,7 @@ fn queues_of_equal_elements_need_a_search_at_times() {
 }
 
 #[test]
-fn sets_that_only_grow_need_no_search() {
+fn grow_only_sets_need_no_search() {
     let ask = |draw: &mut Draw| match draw.below(2) {
         0 => set::Op::Read,
         _ => set::Op::Add(Datum::Int(i64::from(draw.below(5)))),
@@ -153,12 +169,12 @@ fn sets_that_only_grow_need_no_search() {
     let (broken, left) = compared(start, ask, serve, |op, ret| {
         matches!((op, ret), (set::Op::Add(_), Answer::Done) | (set::Op::Read, Answer::Items(_)))
     });
-    assert!(broken > count() / 100, "only {broken} histories were broken");
-    assert_eq!(left, 0, "histories were left to a search");
+    assert!(broken > count() / 100, "only {broken} histories were invalid");
+    assert_eq!(left, 0, "no history should need a search");
 }
 
 #[test]
-fn logs_of_different_elements_seldom_need_a_search() {
+fn logs_of_distinct_elements_rarely_need_a_search() {
     let ask = |draw: &mut Draw| match draw.below(5) {
         0 => log::Op::Read,
         1 => log::Op::ReadAt(draw.below(4)),
@@ -183,22 +199,22 @@ fn logs_of_different_elements_seldom_need_a_search() {
         Answer::Value(_) => *op != log::Op::Read,
         _ => *op == log::Op::Read,
     });
-    assert!(broken > count() / 20, "only {broken} histories were broken");
+    assert!(broken > count() / 20, "only {broken} histories were invalid");
     assert!(left < count() / 3, "{left} histories were left to a search");
 }
 
-/// Many clients, and a backlog of thousands: a search would have to know in which order all of them came.
+/// With a backlog of thousands of elements, a search would have to guess the order of all their enqueues.
 #[test]
-fn long_queues_are_decided() {
+fn long_queue_histories_need_no_search() {
     let ask = |draw: &mut Draw| match draw.below(5) {
         0 | 1 => queue::Op::Dequeue,
         _ => queue::Op::Enqueue(another(draw)),
     };
     let judge = |history: &History<queue::Op, Answer>| {
         let initial = Queue::default();
-        let parts = split(history, &initial).expect("well formed");
-        let [part] = &parts[..] else { panic!("a queue is one part") };
-        Queue::decided(part, &initial).expect("the elements are different")
+        let parts = split(history, &initial).expect("the history should be well formed");
+        let [part] = &parts[..] else { panic!("a queue's history should form one part") };
+        Queue::decided(part, &initial).expect("a queue of distinct elements should need no search")
     };
     for seed in 0..20 {
         let mut draw = Draw(seed);
@@ -209,7 +225,10 @@ fn long_queues_are_decided() {
         if is_plausible(&broken, is_queue_kind)
             && let Decided::Refuted { reason, .. } = judge(&broken)
         {
-            assert!(!reason.expect("a queue has one").named.is_empty(), "seed {seed}");
+            assert!(
+                !reason.expect("a queue's refutation should have a reason").named.is_empty(),
+                "seed {seed}"
+            );
         }
     }
 }

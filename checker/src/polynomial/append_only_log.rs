@@ -19,9 +19,9 @@ use crate::polynomial::bisection::{Found, first_without_place};
 pub(crate) enum Appended {
     /// An append, with its offset if one was returned.
     Append(u32, Option<u32>),
-    /// It showed everything.
+    /// A read of the whole sequence.
     Read(Vec<u32>),
-    /// It showed the element at an offset, or that there is none.
+    /// A read of one offset, with its element if there was one.
     ReadAt(u32, Option<u32>),
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct Sequence<'r> {
     elements: Vec<u32>,
     /// The known position of each element.
     places: Vec<u32>,
-    /// Per number the operation that appends it.
+    /// Per element, the operation that appends it.
     appends: Vec<u32>,
     answered: usize,
 }
@@ -165,14 +165,15 @@ impl<'r> Sequence<'r> {
             Appended::Append(element, _) => self.places[*element as usize] as usize >= seen,
             Appended::Read(_) | Appended::ReadAt(..) => false,
         };
-        // The answered ones come in the order of their returns.
+        // Answered operations are sorted by return, which is the order that unobserved elements need.
         let unseen = (0..).zip(&self.operations[..certain]).filter(is_unseen);
         elements.extend(unseen.filter_map(|(_, operation)| match operation {
             Appended::Append(element, _) => Some(*element),
             Appended::Read(_) | Appended::ReadAt(..) => None,
         }));
 
-        // Per element, and for one past the end, the events between which it must enter, counted from 1.
+        // Each element must enter between the events `from` and `until`, counted from 1. An extra entry stands for the
+        // next element.
         let mut from = vec![0; elements.len() + 1];
         let mut until = vec![NONE; elements.len() + 1];
         for (at, element) in elements.iter().enumerate().skip(self.initial as usize) {

@@ -85,7 +85,7 @@ struct Stay {
     end: Moment,
     from: Moment,
     to: Moment,
-    /// Whether an answer shows that it went out.
+    /// Whether an answered dequeue returned the element.
     is_seen: bool,
     taker: Option<u32>,
 }
@@ -140,6 +140,7 @@ impl<'r> Fifo<'r> {
                     None => Found::Ordered(placed),
                 });
             }
+            // With equal elements the matching of dequeues to enqueues is a guess, so its failure proves nothing.
             Err(_) if self.has_twins => {
                 return unmatched.map(|(failing, why)| Found::Refuted { failing, placed: Vec::new(), why });
             }
@@ -195,6 +196,7 @@ impl<'r> Fifo<'r> {
             });
         }
         stays.sort_unstable_by_key(|stay| (stay.end, stay.call));
+        // Dequeues of unknown outcome take the elements that no answer shows, oldest first.
         let mut takers = self.takers(certain).into_iter();
         for stay in stays.iter_mut().filter(|stay| stay.taker.is_none()) {
             let Some(taker) = takers.next() else { break };
@@ -258,7 +260,9 @@ impl<'r> Fifo<'r> {
             let moment = next.checked_sub(1).map_or(call, |at| held[at].1.max(call));
             if moment >= end {
                 let holds = stays.iter().filter(|stay| stay.end <= call && call < stay.from);
-                let first = holds.max_by_key(|stay| stay.from).expect("something was there");
+                let first = holds
+                    .max_by_key(|stay| stay.from)
+                    .expect("a non-empty interval is covered by some element");
                 return Err(Why::NeverEmpty(self.elements[first.element as usize].enqueue.ok()));
             }
             empty.push((moment, place));
@@ -283,6 +287,7 @@ impl<'r> Fifo<'r> {
             if let Ok(place) = self.elements[stay.element as usize].enqueue {
                 order.push((came, rank, 1, place));
             }
+            // An element that is never dequeued blocks all later ones.
             is_stuck |= stay.taker.is_none();
             if let (false, Some(taker)) = (is_stuck, stay.taker) {
                 went = went.max(came).max(stay.from);
@@ -340,7 +345,7 @@ fn queue(stays: &[Stay]) -> Vec<Stay> {
         while let Some(at) = by_call.next_if(|at| stays[*at as usize].call < stays[first].end) {
             possible.push(Reverse((stays[at as usize].from, at)));
         }
-        let Reverse((_, at)) = possible.pop().expect("the first comes in before it is there");
+        let Reverse((_, at)) = possible.pop().expect("the earliest remaining element is always a candidate");
         is_out[at as usize] = true;
         queue.push(stays[at as usize]);
     }

@@ -12,7 +12,7 @@ use crate::polynomial::bisection::{Found, first_without_place};
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Grown {
     Add(u32),
-    /// It showed these elements, each once.
+    /// A read of the whole set, with its distinct elements.
     Read(Vec<u32>),
 }
 
@@ -110,6 +110,7 @@ impl Growth<'_> {
                 }
                 now = now.max(self.call(add));
             }
+            // No order exists if the read lacks an element of a smaller read, or returns before it can take effect.
             if again != shown_before || now >= self.end(*place) {
                 return None;
             }

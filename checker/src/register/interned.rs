@@ -68,7 +68,7 @@ impl Spec for Cell {
             Numbered::Swap { old, new } if self.0 == old => Some(Self(new)),
             Numbered::Swap { .. } => ret.is_none().then_some(*self),
             Numbered::Refused(old) => (self.0 != old).then_some(*self),
-            Numbered::Append(_) => unreachable!("a content with something added has no number"),
+            Numbered::Append(_) => unreachable!("registers with appends are never interned"),
         }
     }
 
@@ -186,13 +186,12 @@ mod tests {
         history
     }
 
-    /// A register is one in numbers unless something is appended. Of its writes of unknown outcome those are blind
-    /// whose content nobody observed.
+    /// Also checks that a write of unknown outcome is blind if no operation observed its content.
     #[test]
-    fn a_register_is_judged_in_numbers() {
+    fn register_is_interned_unless_it_has_appends() {
         let (initial, history, appended) = (Kv::default(), history(false), history(true));
-        let all = outlines(&history, &initial).expect("well formed");
-        let part = Cell::outlined(&all[0]).expect("it is a register");
+        let all = outlines(&history, &initial).expect("the history should be well formed");
+        let part = Cell::outlined(&all[0]).expect("a key without appends should convert to a register");
         assert_eq!((part.operations.len(), part.answered), (3, 1));
         assert_eq!((1..3).map(|place| part.is_blind(place)).collect::<Vec<bool>>(), [true, false]);
         assert_eq!(Cell(7).register(&Whole), Some(Content::Number(7)));
@@ -200,7 +199,7 @@ mod tests {
             [Numbered::Read(1), Numbered::Refused(1), Numbered::Write(1)].map(|op| Cell::is_read(&op, None)),
             [true, true, false]
         );
-        let all = outlines(&appended, &initial).expect("well formed");
-        assert!(Cell::outlined(&all[0]).is_none(), "a content with something added has no number");
+        let all = outlines(&appended, &initial).expect("the history should be well formed");
+        assert!(Cell::outlined(&all[0]).is_none(), "a key with appends must not be interned");
     }
 }

@@ -52,7 +52,7 @@ impl<'a> Register<'a> {
     /// A register with an initial content.
     pub(crate) fn new(initial: Content<'a>) -> Self {
         let mut values = Values::new();
-        assert_eq!(values.number(initial), INITIAL, "the start has the first number");
+        assert_eq!(values.number(initial), INITIAL, "the initial content must be interned first");
         let values = RefCell::new(values);
         Self { operations: Vec::new(), values, usage: vec![START], has_swaps: false, has_appends: false }
     }
@@ -112,7 +112,7 @@ impl<'a> Register<'a> {
         all
     }
 
-    /// What the operations claim.
+    /// The effects of the operations, as recorded.
     pub(crate) fn claims(&self) -> Claims<'_, 'a> {
         Claims {
             operations: Cow::Borrowed(&self.operations),
@@ -125,7 +125,7 @@ impl<'a> Register<'a> {
 }
 
 impl Numbered {
-    /// The content that was there before it.
+    /// The content that the operation found, if it depends on one.
     pub(crate) fn observed(self) -> Option<u32> {
         match self {
             Self::Read(content) | Self::Swap { old: content, .. } => Some(content),
@@ -263,11 +263,11 @@ pub(crate) fn sources(claims: &mut Claims<'_, '_>) -> Vec<Option<Source>> {
 struct Makers {
     /// Per content the append that adds it, and how many there are.
     appends: Vec<(u32, u32)>,
-    /// The lengths of what is appended, in order.
+    /// The distinct lengths of the appended values, sorted.
     lengths: Vec<usize>,
     /// Per content, the number of ways to produce it (two means two or more), computed on demand.
     ways: Vec<Option<Ways>>,
-    /// How many bytes of contents were looked at.
+    /// How many bytes of contents were examined.
     looked_at: u64,
 }
 

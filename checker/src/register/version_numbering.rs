@@ -25,7 +25,7 @@ pub(crate) struct Twins {
     guesses: Vec<(u32, Numbered)>,
 }
 
-/// How many versions are looked at for a guess.
+/// How many versions are examined for a guess.
 const GUESSES: usize = 8;
 /// The average number of versions to examine per operation before giving up. There are few unless a write stays open
 /// for long.
@@ -111,6 +111,7 @@ impl Twins {
             claims.operations.to_mut()[at] =
                 new.map_or(Numbered::Read(seen), |new| Numbered::Swap { old: seen, new });
         }
+        // If over half of the reads are guesses, an order is unlikely. Leave the part to the search.
         if 2 * twins.guesses.len() > asked {
             return None;
         }

@@ -95,7 +95,7 @@ struct Block {
     until: Moment,
 }
 
-/// What is known about the reads of a node.
+/// The time bounds of a node's reads.
 #[derive(Clone, Copy)]
 struct Reads {
     first_return: Moment,

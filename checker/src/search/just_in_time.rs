@@ -334,9 +334,9 @@ mod tests {
     use crate::linearizability::{Attempt, Search, Status};
     use crate::models::kv::Kv;
 
-    /// Long enough that states are forgotten many times.
+    /// The histories are long enough that old states are discarded many times.
     #[test]
-    fn just_in_time_finds_what_the_search_finds() {
+    fn just_in_time_agrees_with_depth_first_search() {
         let mut refuted = 0;
         for seed in 0..30 {
             let workload = Workload {
@@ -349,30 +349,46 @@ mod tests {
                 flaw: if seed % 2 == 0 { Flaw::None } else { Flaw::StaleRead { from: 1_200 } },
             };
             let history = generate::kv(&workload, seed);
-            for part in &split(&history, &Kv::default()).expect("well formed") {
+            for part in &split(&history, &Kv::default()).expect("the history should be well formed") {
                 let (mut search, mut jit) =
                     (Search::new(part, &Kv::default()), JustInTime::from_start(part, &Kv::default()));
                 let expected = Attempt::run(&mut search, 3_000_000);
                 while jit.run(100) == Status::Paused && jit.steps() < 3_000_000 {
                     let count = jit.states.len();
-                    assert!(count < STATES_MIN * 4 + 100, "{count} states are kept, few of which are ahead");
+                    assert!(
+                        count < STATES_MIN * 4 + 100,
+                        "unused states are not discarded: {count} are kept"
+                    );
                     let average = jit.states.bytes() / count as u64;
-                    assert!(count < STATES_MIN || (100..300).contains(&average), "{average} bytes for each");
+                    assert!(
+                        count < STATES_MIN || (100..300).contains(&average),
+                        "implausible memory estimate: {average} bytes per state"
+                    );
                 }
-                assert!(jit.steps() >= jit.front() as u64, "whatever has a place took a step");
-                assert!(jit.bytes() > jit.states.bytes(), "configurations take memory too");
+                assert!(
+                    jit.steps() >= jit.front() as u64,
+                    "each placed operation should cost at least one step"
+                );
+                assert!(
+                    jit.bytes() > jit.states.bytes(),
+                    "the memory estimate should include configurations"
+                );
                 let found = jit.run(1);
                 assert!(
                     found == expected || expected == Status::Paused || found == Status::Paused,
-                    "seed {seed}"
+                    "seed {seed}: the two searches disagree"
                 );
                 if found == Status::Refuted && expected == Status::Refuted {
-                    assert_eq!(jit.front(), search.front(), "seed {seed}");
+                    assert_eq!(
+                        jit.front(),
+                        search.front(),
+                        "seed {seed}: the searches fail at different operations"
+                    );
                     refuted += 1;
                 }
-                assert!(jit.layers.len() < 100, "what is behind is forgotten");
+                assert!(jit.layers.len() < 100, "layers before the front should be discarded");
             }
         }
-        assert!(refuted > 5, "{refuted} refuted");
+        assert!(refuted > 5, "only {refuted} parts were refuted");
     }
 }

@@ -114,13 +114,13 @@ struct Configuration {
 /// What is tried next in a configuration.
 #[derive(Clone, Copy)]
 enum Choice {
-    /// The reads in focus, from this place of the focus on.
+    /// The reads in focus, from this index on.
     Read(u32),
-    /// Any other operation in focus, from this place on.
+    /// The other operations in focus, from this index on.
     Write(u32),
-    /// The helpers of the operation at a place in focus, from this helper on.
+    /// The helpers of the operation at this index in the focus, from this helper on.
     Helper(u32, u32),
-    /// The target of the helpers before.
+    /// The target of the helpers just placed.
     Target,
     /// Another helper of the same target, from this helper on.
     More(u32),
@@ -140,7 +140,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     pub fn new(part: &'p Part<'h, S>, initial: &S) -> Self {
         let windows = Windows::new(part);
         let optional = part.operations.len() - part.answered;
-        // The front and the state, the window, and the target if there can be one.
+        // The words hold the front and the state, then the target if helpers exist, then one bit per open operation.
         let width = 1 + windows.widest().saturating_sub(1).div_ceil(64) + usize::from(optional > 0);
         let mut states = States::new();
         let state = states.start(initial.clone(), 0);
@@ -250,10 +250,13 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
                 }
                 Choice::Target => {
                     self.at.next = Choice::More(0);
-                    return Some((self.at.target.expect("helpers have a target") as usize, None));
+                    return Some((
+                        self.at.target.expect("a helper was placed without a target") as usize,
+                        None,
+                    ));
                 }
                 Choice::More(from) => {
-                    let target = self.at.target.expect("helpers have a target");
+                    let target = self.at.target.expect("a helper was placed without a target");
                     if self.is_helped(target) {
                         return None;
                     }
@@ -321,12 +324,14 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         let after = self.states.after(self.at.state, operation as u32, &self.part.operations[operation]);
         self.steps += self.states.extra_steps();
         let Some(after) = after else { return };
+        // A helper must change the state, and the new state must be able to lead to the target.
         if let Some(target) = target
             && (after == self.at.state
                 || !self.states.get(after).is_helped(self.part, operation, target as usize))
         {
             return;
         }
+        // A read that fits has no better position, so backtracking tries no alternative to it.
         if target.is_none() && self.is_read[operation] {
             self.at.next = Choice::Nothing;
         }
@@ -374,7 +379,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
 
     fn take_back(&mut self) {
         self.longest.note(self.at.front, &self.path);
-        let last = self.path.pop().expect("there is a placement to take back");
+        let last = self.path.pop().expect("backtracking needs a non-empty path");
         self.longest.shared = self.longest.shared.min(self.path.len());
         self.mark(last.operation as usize, false);
         self.at = last.before;
@@ -385,7 +390,10 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         if self.lavish.is_some() && optional.is_some() {
             return;
         }
-        assert!(self.placed[operation] != placed, "an operation has one place or none");
+        assert!(
+            self.placed[operation] != placed,
+            "an operation was placed twice, or removed without being placed"
+        );
         self.placed[operation] = placed;
         if let Some(optional) = optional {
             self.used[optional / 64] ^= 1 << (optional % 64);

@@ -36,7 +36,7 @@ impl Table {
 
     /// Adds a number that is not in the table. `hash_of` returns the hash of an existing entry.
     pub(crate) fn add(&mut self, hash: u64, number: u32, hash_of: impl Fn(u32) -> u64) {
-        assert!(number != EMPTY, "the table is full");
+        assert!(number != EMPTY, "the hash table ran out of 32-bit numbers");
         if self.used * 2 >= self.slots.len() {
             let slots = vec![EMPTY; self.slots.len() * 4];
             for number in std::mem::replace(&mut self.slots, slots) {
@@ -211,7 +211,7 @@ pub(crate) struct Visit {
 }
 
 impl Visit {
-    /// What the comparison cost.
+    /// The cost of the comparison, in steps.
     pub(crate) fn steps(&self) -> u64 {
         self.compared / ELEMENTS_PER_STEP
     }
@@ -271,7 +271,7 @@ impl Configurations {
 
     fn keep(&mut self, number: u32, set: &[u64]) {
         let place = self.older.len() as u32;
-        assert!(place != EMPTY, "the table is full");
+        assert!(place != EMPTY, "the configuration store ran out of 32-bit indices");
         self.sets.extend_from_slice(set);
         self.older.push(self.newest[number as usize]);
         self.newest[number as usize] = place;
@@ -293,7 +293,9 @@ pub(crate) struct Words(u64);
 /// Packs fewer than eight bytes and their count into a unique number. Copying them into a word would stall store
 /// forwarding for a few dozen cycles.
 fn short(bytes: &[u8]) -> u64 {
-    let four = |at: usize| u32::from_le_bytes(bytes[at..at + 4].try_into().expect("there are four"));
+    let four = |at: usize| {
+        u32::from_le_bytes(bytes[at..at + 4].try_into().expect("a slice of four bytes converts to an array"))
+    };
     let word = match bytes.len() {
         length @ 4.. => u64::from(four(0)) | u64::from(four(length - 4)) >> (8 * (8 - length)) << 32,
         0 => 0,
@@ -314,7 +316,7 @@ impl Hasher for Words {
     fn write(&mut self, bytes: &[u8]) {
         let mut words = bytes.chunks_exact(8);
         for word in words.by_ref() {
-            self.write_u64(u64::from_le_bytes(word.try_into().expect("a chunk has eight bytes")));
+            self.write_u64(u64::from_le_bytes(word.try_into().expect("chunks_exact(8) yields eight bytes")));
         }
         self.write_u64(short(words.remainder()));
     }
@@ -338,32 +340,42 @@ mod tests {
     use crate::models::kv::Kv;
 
     #[test]
-    fn a_table_stays_at_most_half_full() {
+    fn table_stays_at_most_half_full() {
         let mut table = Table::new();
         for number in 0..10_000 {
             let hash = |number: u32| hash_words(&[u64::from(number)]);
             table.add(hash(number), number, hash);
-            assert!(table.used * 2 <= table.slots.len(), "{} of {}", table.used, table.slots.len());
+            assert!(
+                table.used * 2 <= table.slots.len(),
+                "the table is over half full: {} of {} slots",
+                table.used,
+                table.slots.len()
+            );
             assert_eq!(table.find(hash(number), |other| other == number), Some(number));
         }
-        assert!(table.slots.len() < 100_000, "{} slots", table.slots.len());
+        assert!(table.slots.len() < 100_000, "the table grew too much: {} slots", table.slots.len());
     }
 
-    /// Of a good hash the highest and the lowest bits alone tell most things apart.
+    /// Asserts that the hashes are distinct, and that their highest and lowest bits are each well spread.
     fn assert_spread(hashes: &[u64]) {
         let all: BTreeSet<u64> = hashes.iter().copied().collect();
-        assert_eq!(all.len(), hashes.len(), "of so few no two have the same");
+        assert_eq!(all.len(), hashes.len(), "two inputs have the same hash");
         for shift in [0, 52] {
-            // Of as many places as there are hashes, chance leaves out about one in three.
+            // With as many buckets as hashes, a random hash leaves about one bucket in three empty.
             let places = hashes.len() as u64;
             let used: BTreeSet<u64> =
                 hashes.iter().map(|hash| (hash >> shift) % 4096 * places / 4096).collect();
-            assert!(used.len() * 2 > hashes.len(), "{} of {} places are used", used.len(), hashes.len());
+            assert!(
+                used.len() * 2 > hashes.len(),
+                "only {} of {} buckets are used",
+                used.len(),
+                hashes.len()
+            );
         }
     }
 
     #[test]
-    fn hashes_tell_things_apart() {
+    fn similar_inputs_get_well_spread_hashes() {
         let of_bytes = |bytes: &[u8]| {
             let mut hasher = Words::default();
             hasher.write(bytes);
@@ -379,7 +391,7 @@ mod tests {
         assert_spread(
             &(0..2_000).map(|number| hash_words(&[number % 40, number / 40])).collect::<Vec<u64>>(),
         );
-        // Texts of each length in which one byte differs.
+        // Byte strings of each length that differ in one byte.
         let mut texts = Vec::new();
         for length in 0..20 {
             texts.push(vec![0; length]);
@@ -395,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_are_those_of_states_and_of_steps() {
+    fn memory_estimate_counts_states_and_transitions() {
         let mut states = States::new();
         let put = |value: &str| contract::kv::Op::Put { key: "k".into(), value: value.into() };
         let (a, b) = (put("a"), put("b"));
@@ -407,18 +419,26 @@ mod tests {
             history.invoke(contract::Time(1), contract::ClientId(2), b);
             history
         };
-        let operations = crate::parts::operations(&history).expect("well formed");
-        let second = states.after(first, 0, &operations[0]).expect("a put fits");
+        let operations = crate::parts::operations(&history).expect("the history should be well formed");
+        let second = states.after(first, 0, &operations[0]).expect("a put is valid in every state");
         let beyond = states.bytes() - 100 - STEP_BYTES;
-        assert_eq!(beyond, 64 + 16 + 1, "the state itself, a place for its value, and that");
-        assert_eq!(states.after(first, 0, &operations[0]), Some(second), "it is remembered");
-        assert_eq!((states.len(), states.bytes()), (2, 100 + beyond + STEP_BYTES), "nothing is new");
-        states.after(second, 1, &operations[1]).expect("a put fits");
+        assert_eq!(beyond, 64 + 16 + 1, "a new state costs its header, one value slot and one byte");
+        assert_eq!(
+            states.after(first, 0, &operations[0]),
+            Some(second),
+            "a repeated transition should reach the same state"
+        );
+        assert_eq!(
+            (states.len(), states.bytes()),
+            (2, 100 + beyond + STEP_BYTES),
+            "a cached transition should add no memory"
+        );
+        states.after(second, 1, &operations[1]).expect("a put is valid in every state");
         assert_eq!((states.len(), states.bytes()), (3, 100 + 2 * beyond + 2 * STEP_BYTES));
     }
 
     #[test]
-    fn steps_are_remembered() {
+    fn transition_cache_returns_stored_results() {
         let mut steps = Steps { table: Table::new(), known: Vec::new() };
         assert_eq!(steps.find(7), None);
         steps.add(7, Some(3));
@@ -430,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn what_uses_up_more_is_nothing_new() {
+    fn configuration_using_a_superset_is_dominated() {
         let mut visited = Configurations::new(2, 1);
         let mut visit = |words: [u64; 2], set: u64| {
             let visit = visited.visit(&words, &[set]);
@@ -439,7 +459,7 @@ mod tests {
         assert_eq!(visit([1, 2], 0b110), (true, 0));
         assert_eq!(visit([1, 2], 0b111), (false, 1));
         assert_eq!(visit([1, 2], 0b011), (true, 1));
-        assert_eq!(visit([1, 2], 0b111), (false, 1), "the newest is compared first");
+        assert_eq!(visit([1, 2], 0b111), (false, 1), "the newest set should be compared first");
         assert_eq!(visit([1, 2], 0b110), (false, 2));
         assert_eq!(visit([2, 2], 0b111), (true, 0));
         assert!(visited.contains(&[1, 2]) && visited.contains(&[2, 2]) && !visited.contains(&[2, 1]));

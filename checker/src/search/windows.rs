@@ -35,7 +35,7 @@ impl Lists {
 
     /// Ends the list that `items` were added to.
     fn end(&mut self) {
-        self.starts.push(u32::try_from(self.items.len()).expect("windows fit into memory"));
+        self.starts.push(u32::try_from(self.items.len()).expect("the windows hold fewer than 2^32 entries"));
     }
 
     fn get(&self, list: usize) -> &[u32] {
@@ -79,7 +79,10 @@ impl Windows {
             while let Some(called) = calls.next_if(|o| known[*o as usize].call < operation.end) {
                 now_open.insert(now_open.partition_point(|o| *o < called), called);
             }
-            assert!(now_open[0] as usize == front, "what returned earlier is no longer open");
+            assert!(
+                now_open[0] as usize == front,
+                "the front must be the first open operation in return order"
+            );
             let optional = unknown.partition_point(|o| o.call < operation.end);
             if let (Some(focus), Some(ranges)) = (&mut windows.focus, &ranges) {
                 let ties = &ties[..ties.partition_point(|(place, _)| *place < optional)];
@@ -135,7 +138,7 @@ pub(crate) fn twins<S: Spec>(part: &Part<'_, S>) -> Vec<Option<u32>> {
         hasher.finish()
     };
     let hashes: Vec<u64> = unknown.iter().map(hash).collect();
-    // The last of each kind stands for it.
+    // Each class of equal operations is represented by its latest member.
     let mut kinds = Table::new();
     let mut last: Vec<u32> = Vec::new();
     let mut twins = Vec::with_capacity(unknown.len());
@@ -194,10 +197,10 @@ mod tests {
     use crate::parts::{Interval, NEVER, Part, operations};
 
     #[test]
-    fn pairs_that_are_open_are_counted() {
+    fn concurrent_pairs_match_brute_force_count() {
         let mut draw = Draw(3);
         for answered in 0..40 {
-            // The ends are in order, and all events have different moments.
+            // Returns are sorted. Calls are even and returns are odd, so a call never ties with a return.
             let interval = |at: u32| Interval { call: 2 * draw.below(50 * at + 1), end: 100 * at + 1 };
             let mut intervals: Vec<Interval> = (0..answered).map(interval).collect();
             let is_pair = |a: &Interval, b: &Interval| a.call < b.end && b.call < a.end;
@@ -213,19 +216,23 @@ mod tests {
     }
 
     #[test]
-    fn a_reach_holds_all_that_it_meets() {
+    fn reach_covers_transitively_overlapping_ranges() {
         assert_eq!(reach((3, 5), [(4, 7), (7, 9), (6, 8), (0, 3), (12, 13)].into_iter()), (3, 9));
         assert_eq!(reach((3, 5), [(2, 4), (0, 1), (1, 3), (5, 6)].into_iter()), (1, 5));
-        assert_eq!(reach((3, 5), [(0, 3), (5, 8)].into_iter()), (3, 5), "they only touch");
+        assert_eq!(reach((3, 5), [(0, 3), (5, 8)].into_iter()), (3, 5), "adjacent ranges do not overlap");
     }
 
     #[test]
-    fn what_does_the_same_is_used_in_order() {
+    fn equal_unknown_writes_link_to_their_predecessor() {
         let mut history = History::<Op, Ret>::default();
         for (client, value) in (1..).zip(["a", "b", "a", "a", "b", "c"]) {
             history.invoke(Time(1), ClientId(client), Op::Put { key: "k".into(), value: value.into() });
         }
-        let part = Part::<Kv>::new(vec!["k".into()], operations(&history).expect("well formed"), 0);
+        let part = Part::<Kv>::new(
+            vec!["k".into()],
+            operations(&history).expect("the history should be well formed"),
+            0,
+        );
         let expected = [None, None, Some(0), Some(2), Some(1), None];
         assert_eq!(twins(&part), expected);
         let windows = Windows::new(&part);

@@ -271,7 +271,7 @@ where
 
 /// [`Spec::step`] for a reference object of stateright.
 pub fn step<S: SequentialSpec + Clone>(object: &S, op: &S::Op, ret: Option<&S::Ret>) -> Option<S> {
-    // `is_valid_step` may change the object even when it rejects, so only the copy is touched.
+    // `is_valid_step` may change the object even when it rejects the answer, so call it on a copy.
     let mut after = object.clone();
     let accepted = match ret {
         Some(ret) => after.is_valid_step(op, ret),

@@ -51,7 +51,9 @@ mod tests {
     use crate::spec::Spec;
 
     fn store(value: &str) -> Kv {
-        Kv::default().step(&Op::Put { key: "k".into(), value: value.into() }, None).expect("a put fits")
+        Kv::default()
+            .step(&Op::Put { key: "k".into(), value: value.into() }, None)
+            .expect("a put is valid in every state")
     }
 
     fn reached(value: &str, used: u64, is_merged: bool) -> Reached<Kv> {
@@ -59,23 +61,23 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_much_is_merged_state_by_state() {
+    fn excess_configurations_merge_per_state() {
         let all = [("a", 0b110), ("a", 0b010), ("a", 0b001), ("a", 0b111), ("a", 0b1100), ("b", 0b100)];
         let all = all.map(|(value, used)| reached(value, used, false));
         let kept = carried(all.to_vec(), 1);
         let expected = [("a", 0b001, false), ("b", 0b100, false), ("a", 0b000, true)];
         assert_eq!(kept, expected.map(|(value, used, is_merged)| reached(value, used, is_merged)));
-        // With room for three nothing is merged, and of supersets nothing is left.
+        // With a limit of three, no merge is needed. Supersets are still dropped.
         let kept = carried(all.to_vec(), 3);
         let expected = [("a", 0b001), ("a", 0b010), ("b", 0b100), ("a", 0b1100)];
         assert_eq!(kept, expected.map(|(value, used)| reached(value, used, false)));
     }
 
     #[test]
-    fn what_was_merged_stays_so() {
+    fn merged_configurations_stay_merged() {
         let kept = carried(vec![reached("a", 0b11, true), reached("a", 0b110, true)], 16);
         assert_eq!(kept, [reached("a", 0b10, true)]);
-        // Unless what is not can do as much.
+        // An unmerged configuration that dominates a merged one replaces it.
         let kept = carried(vec![reached("a", 0b11, true), reached("a", 0b10, false)], 16);
         assert_eq!(kept, [reached("a", 0b10, false)]);
     }

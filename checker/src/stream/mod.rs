@@ -30,11 +30,11 @@
 //!         break;
 //!     }
 //! }
-//! let (time, violation) = found.expect("b was overwritten by nobody");
-//! assert_eq!(time, Time(230), "with the event that completes the stretch");
+//! let (time, violation) = found.expect("the stale read should be reported");
+//! assert_eq!(time, Time(230), "the return that completes the stretch reports the violation");
 //! assert_eq!(violation.reason.kind, "stale");
 //! # let stream = Stream::by_key(Kv::default(), Budget::default());
-//! // A stream without a violation tells at its end what the judge of the whole history would.
+//! // A stream without a violation ends with the verdict for the whole history.
 //! assert_eq!(stream.finish(), Verdict::Ok);
 //! # Ok::<(), seedbed_checker::Malformed>(())
 //! ```
@@ -82,7 +82,7 @@ pub struct Stream<S: Spec> {
     is_whole: bool,
     /// One channel per key, or a single one under `None` if all keys are judged together.
     channels: BTreeMap<Option<S::Key>, Channel<S>>,
-    /// Per client the operation that it waits for, and where that is recorded.
+    /// Per client, its open operation and that operation's key.
     awaited: BTreeMap<ClientId, (OpId, Option<S::Key>)>,
     events: u64,
     operations: u32,
@@ -151,7 +151,7 @@ where
     /// shorter ones more time.
     #[must_use]
     pub fn with_stretch(self, operations: usize) -> Self {
-        assert!(operations > 0, "a stretch has operations");
+        assert!(operations > 0, "a stretch needs at least one operation");
         Self { stretch: operations, ..self }
     }
 
@@ -159,7 +159,7 @@ where
     /// more time. Fewer make an unknown verdict likelier if outcomes are unknown ([`Resource::Configurations`]).
     #[must_use]
     pub fn with_configurations(self, configurations: usize) -> Self {
-        assert!(configurations > 0, "there is an order as long as there is a configuration");
+        assert!(configurations > 0, "a stream must keep at least one configuration per state");
         Self { configurations, ..self }
     }
 
@@ -192,7 +192,9 @@ where
                 let key = match S::keys(asked) {
                     _ if self.is_whole => None,
                     Keys::One(key) => Some(key.clone()),
-                    Keys::Range { .. } | Keys::All => panic!("{asked} is about several keys"),
+                    Keys::Range { .. } | Keys::All => {
+                        panic!("{asked} touches several keys, which Stream::by_key does not support")
+                    }
                 };
                 let recorded = Recorded {
                     id: op,
@@ -214,7 +216,7 @@ where
                 let Some((_, key)) = self.awaited.get(&client).filter(|(open, _)| *open == op) else {
                     return Err(Malformed::NotAwaited { event: place, client, op });
                 };
-                let channel = self.channels.get_mut(key).expect("what was invoked is recorded");
+                let channel = self.channels.get_mut(key).expect("the invocation created its key's channel");
                 channel.complete(op, event.time, at, outcome);
                 let violation =
                     if channel.answered.len() >= channel.due { self.judge(&key.clone(), true) } else { None };
@@ -228,7 +230,7 @@ where
     pub fn finish(mut self) -> Verdict {
         let keys: Vec<Option<S::Key>> = self.channels.keys().cloned().collect();
         for key in keys {
-            let channel = self.channels.get_mut(&key).expect("it was there");
+            let channel = self.channels.get_mut(&key).expect("the key was taken from the map of channels");
             for recorded in std::mem::take(&mut channel.open).into_values() {
                 channel.add_optional(recorded);
             }
@@ -249,7 +251,8 @@ where
 
     /// Judges as much of a key's history as possible.
     fn judge(&mut self, key: &Option<S::Key>, goes_on: bool) -> Option<Violation> {
-        let channel = self.channels.get_mut(key).expect("it was there");
+        let channel = self.channels.get_mut(key).expect("a key is judged only after its channel is created");
+        // A stretch of this key ran out of steps, so its configurations are unknown and no later stretch can be judged.
         if channel.is_lost {
             channel.answered.clear();
             return None;
@@ -316,7 +319,7 @@ where
     }
 
     fn complete(&mut self, op: OpId, now: Time, at: u64, outcome: &Outcome<S::Ret>) {
-        let mut recorded = self.open.remove(&op).expect("who is awaited is open");
+        let mut recorded = self.open.remove(&op).expect("an awaited operation must be open in its channel");
         match outcome {
             Outcome::Ok(ret) => {
                 (recorded.ret, recorded.returned, recorded.end) = (Some(ret.clone()), now, at);
@@ -390,7 +393,8 @@ where
         let near = |moment: u64| match moment {
             u64::MAX => NEVER,
             // Earlier events are clamped to just before the stretch.
-            _ => u32::try_from((moment + 1).saturating_sub(base)).expect("a stretch is short"),
+            _ => u32::try_from((moment + 1).saturating_sub(base))
+                .expect("a stretch spans fewer than 2^32 events"),
         };
         let operation = |recorded: &'_ Recorded<S>| (near(recorded.call), near(recorded.end));
         let mut operations = Vec::with_capacity(self.answered.len() + self.optional.len());
@@ -451,7 +455,7 @@ mod tests {
     use super::{is_in, set_of, with_gap, without};
 
     #[test]
-    fn sets_move_where_a_place_comes_and_goes() {
+    fn inserting_and_removing_a_bit_shifts_the_set() {
         let members = [0, 3, 62, 63, 64, 65, 127, 128, 130];
         let places = |set: &[u64]| (0..300).filter(|place| is_in(set, *place)).collect::<Vec<usize>>();
         let set = set_of(131, |place| members.contains(&place));
@@ -459,7 +463,7 @@ mod tests {
         for at in [0, 1, 62, 63, 64, 100, 130, 131] {
             let moved = with_gap(&set, at, 132);
             assert_eq!(places(&moved), members.map(|place| place + usize::from(place >= at)));
-            assert_eq!(without(&moved, at, 131), set, "what came at {at} is gone again");
+            assert_eq!(without(&moved, at, 131), set, "removing bit {at} should undo its insertion");
         }
     }
 }

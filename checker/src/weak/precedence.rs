@@ -109,7 +109,7 @@ impl Clocks {
     }
 }
 
-/// What one read saw under one key.
+/// The version that one read saw of one key.
 struct Sight {
     key: usize,
     reader: u32,
@@ -123,7 +123,7 @@ pub(super) fn found(lines: &Lines, keys: &[Accesses], steps: &mut u64) -> Option
         return None;
     }
     let (sights, writes, is_certain) = facts(lines, keys);
-    // Per operation those that come before it.
+    // Per operation, its direct predecessors.
     let mut before: Vec<Vec<(u32, Why)>> = vec![Vec::new(); count];
     for at in 0..count as u32 {
         before[at as usize].extend(lines.own_before[at as usize].map(|own| (own, Why::Own)));
@@ -149,14 +149,14 @@ pub(super) fn found(lines: &Lines, keys: &[Accesses], steps: &mut u64) -> Option
     }
 }
 
-/// What the reads of each key saw; per key and line the writes that certainly happened, in order; and per
-/// operation whether it certainly happened.
+/// Returns the reads' observations, the writes that certainly happened (per key and line, in order), and whether each
+/// operation certainly happened.
 fn facts(lines: &Lines, keys: &[Accesses]) -> (Vec<Sight>, Vec<Vec<Vec<u32>>>, Vec<bool>) {
     let is_answered = |at: usize| (lines.places[at].line as usize) < lines.clients;
     let mut is_certain: Vec<bool> = (0..lines.places.len()).map(is_answered).collect();
     let source =
         |accesses: &Accesses, saw: u32| (saw != START).then(|| accesses.list[saw as usize - 1].at as u32);
-    // What an operation of unknown outcome saw counts only if it was seen itself.
+    // An operation of unknown outcome certainly happened if a certain operation observed its write. Follow such chains.
     for accesses in keys {
         let mut open: Vec<usize> =
             (0..accesses.list.len()).filter(|place| is_answered(accesses.list[*place].at)).collect();
@@ -240,7 +240,10 @@ fn clocks(lines: &Lines, before: &[Vec<(u32, Why)>], is_certain: &[bool]) -> Opt
         }
         if is_certain[at as usize] {
             let Place { line, nth } = lines.places[at as usize];
-            assert!(numbers[own + line as usize] < nth, "an operation comes after those in front of it");
+            assert!(
+                numbers[own + line as usize] < nth,
+                "an operation's predecessors must not include a later operation of its line"
+            );
             numbers[own + line as usize] = nth;
         }
         for newer in &after[at as usize] {
@@ -265,6 +268,7 @@ fn cycle(before: &[Vec<(u32, Why)>]) -> Found {
         Why::Own => (2, *newer),
     };
     let contradicted = order.contradicted();
-    let (older, newer, why) = contradicted.into_iter().min_by_key(says).expect("there is a cycle");
+    let (older, newer, why) =
+        contradicted.into_iter().min_by_key(says).expect("a graph without a topological order has a cycle");
     Found::Cycle(why, older, newer)
 }

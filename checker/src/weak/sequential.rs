@@ -80,7 +80,7 @@ pub(super) fn judge<S: Spec>(
     })
 }
 
-/// What was seen under each key, if the operations are about registers.
+/// The accesses to each key. `None` unless all operations act on registers.
 fn accesses<S: Spec>(all: &[Operation<'_, S::Op, S::Ret>], initial: &S) -> Option<Vec<Accesses>> {
     let keys = by_key::<S>(all)?;
     keys.iter().map(|(key, touches)| Some(Accesses::new(touches, initial.register(key)?))).collect()
@@ -274,14 +274,14 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
                 }
                 Choice::Helper(..) | Choice::Nothing => return None,
                 Choice::Target => {
-                    let target = self.at.target.expect("helpers have a target");
+                    let target = self.at.target.expect("a helper was placed without a target");
                     self.at.next = Choice::More(0);
                     if self.head(self.lines.places[target as usize].line as usize) == Some(target) {
                         return Some((target, None));
                     }
                 }
                 Choice::More(from) => {
-                    let target = self.at.target.expect("helpers have a target");
+                    let target = self.at.target.expect("a helper was placed without a target");
                     let (helper, next) = self.helper(target, from)?;
                     self.at.next = Choice::More(next);
                     return Some((helper, Some(target)));
@@ -319,7 +319,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn place(&mut self, operation: u32, target: Option<u32>) {
         self.steps += 1;
         let after = self.states.after(self.at.state, operation, &self.part.operations[operation as usize]);
-        // Finding this candidate examined every client's next operation and its predecessors.
+        // Charge for finding this candidate, which examined every client's next operation and its predecessors.
         let clients = self.lines.clients as u64;
         let asked = clients * if self.clocks.is_some() { clients } else { 1 };
         self.steps += self.states.extra_steps() + asked / (8 * ELEMENTS_PER_STEP);
@@ -359,7 +359,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     }
 
     fn take_back(&mut self) {
-        let last = self.path.last().copied().expect("there is a placement to take back");
+        let last = self.path.last().copied().expect("backtracking needs a non-empty path");
         if self.answered > self.longest || self.path.len() == 1 && self.longest == 0 {
             self.longest = self.answered;
             self.stuck = (self.first_left(), Some(last.operation as usize));
@@ -373,7 +373,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn first_left(&self) -> usize {
         let heads = (0..self.lines.clients)
             .filter_map(|line| self.lines.lines[line].get(self.placed[line] as usize).copied());
-        heads.min().expect("a search that is stuck has operations left") as usize
+        heads.min().expect("a stuck search has an unplaced answered operation") as usize
     }
 
     fn mark(&mut self, operation: usize, is_placed: bool) {

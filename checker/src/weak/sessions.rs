@@ -24,7 +24,7 @@ struct Claim {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// Nothing comes before the start.
+    /// The initial version precedes every write.
     Start,
     /// The later operation found the version that the earlier one wrote.
     Built,
@@ -43,7 +43,7 @@ pub(super) fn judge<S: Spec>(
     let shown: Vec<Shown<'_>> = operations.iter().map(Operation::shown).collect();
     let keys = by_key::<S>(&operations).ok_or(WeakError::NoRegister(guarantee))?;
     let (mut reads, mut told_apart) = (0, 0);
-    // The violation that is complete first, whatever its key.
+    // Across all keys, keep the violation whose failing operation returns first.
     let mut first: Option<(u32, Violation)> = None;
     for (key, touches) in &keys {
         let start = initial.register(key).ok_or(WeakError::NoRegister(guarantee))?;
@@ -56,7 +56,9 @@ pub(super) fn judge<S: Spec>(
         if first.as_ref().is_none_or(|(known, _)| end < *known) {
             let mut chosen: Vec<usize> = accesses.list.iter().map(|access| access.at).collect();
             chosen.sort_unstable();
-            let at = chosen.binary_search(&accesses.list[failing].at).expect("it is one of them");
+            let at = chosen
+                .binary_search(&accesses.list[failing].at)
+                .expect("the chosen operations include the failing one");
             let part = Part::<S>::of(&operations, &chosen, vec![key.clone()]);
             first = Some((end, Violation::of_promise(guarantee.name(), &part, at, reason)));
         }
@@ -119,12 +121,12 @@ impl<'h> Session<'_, 'h> {
             }
             Consistency::ReadYourWrites => self.claim_own_writes(&mut order),
             Consistency::WritesFollowReads => self.claim_writes_after_reads(&mut order),
-            other => unreachable!("{other} is no session guarantee"),
+            other => unreachable!("{other} is not a session guarantee"),
         }
         order
     }
 
-    /// The accesses that are looked at.
+    /// The accesses up to the event `until`.
     fn accesses(&self) -> impl Iterator<Item = (usize, &Access)> {
         let is_seen = |(place, _): &(usize, &Access)| {
             let operation = self.operation(*place);
@@ -192,9 +194,9 @@ impl<'h> Session<'_, 'h> {
     }
 
     fn claim_writes_after_reads(&self, order: &mut Order<Claim>) {
-        // Per client, what it read since its last answered write.
+        // Per client, the versions that it has read since its last answered write.
         let mut had_read: Few<ClientId, Vec<(Version, usize)>> = Few::default();
-        // Per version and client, where the client read it first.
+        // Per version and client, the index of the client's first read of that version.
         let mut first_read: Vec<Few<ClientId, Option<usize>>> = Vec::new();
         first_read.resize_with(self.accesses.len() + 1, Few::default);
         for (place, access) in self.accesses() {
@@ -214,7 +216,7 @@ impl<'h> Session<'_, 'h> {
                 first_read[saw as usize].of(client).get_or_insert(place);
             }
         }
-        // Per reader and writer, the last of the writer's writes that the reader saw, and where.
+        // Per reader and writer, the writer's latest write that the reader saw, and the index of that read.
         let mut seen: Few<ClientId, Few<ClientId, Option<(usize, usize)>>> = Few::default();
         for (place, saw) in self.reads() {
             let seen = seen.of(self.operation(place).client);

@@ -31,7 +31,7 @@ pub(super) struct Access {
 /// The accesses to a key, in invocation order.
 pub(super) struct Accesses {
     pub(super) list: Vec<Access>,
-    /// The place in the list of the first read of something that nobody wrote.
+    /// The index of the first read of a value that no operation wrote.
     pub(super) from_nowhere: Option<usize>,
     /// Whether every read is unambiguous.
     pub(super) is_certain: bool,
@@ -72,7 +72,8 @@ pub(super) fn by_key<'h, S: Spec>(
     keys.dedup();
     let mut touches: Vec<Vec<Touch<'h>>> = vec![Vec::new(); keys.len()];
     for (key, touch) in single {
-        touches[keys.binary_search(key).expect("it is one of them")].push(touch);
+        touches[keys.binary_search(key).expect("the sorted keys include every single-key operation's key")]
+            .push(touch);
     }
     for (at, call, touched, shown) in several {
         for place in touched.places(&keys) {
@@ -118,7 +119,7 @@ impl Accesses {
                 Some(Source::Start) => Some(START),
                 Some(Source::Operation { operation, .. }) => Some(operation + 1),
                 Some(Source::Nowhere) => {
-                    // A swap that may not have happened saw nothing that must be explained.
+                    // An unanswered swap may not have happened, so its expected value needs no writer.
                     if touch.is_answered {
                         accesses.from_nowhere.get_or_insert(place);
                     }
@@ -221,7 +222,8 @@ impl<W: Copy> Order<W> {
         let mut chain = Vec::new();
         let mut version = to;
         while version != from {
-            let (before, why) = came[version as usize].expect("there is a chain");
+            let (before, why) =
+                came[version as usize].expect("chain() needs a path between the two versions");
             chain.push((before, version, why));
             version = before;
         }

@@ -14,7 +14,7 @@ pub struct Blame {
     pub at: Time,
     /// How many events had been recorded when it was seen.
     pub(crate) seen_after: usize,
-    /// The law that is broken.
+    /// The invariant that is broken.
     pub law: String,
     /// The failure in one sentence.
     pub message: String,
@@ -49,7 +49,7 @@ impl Blame {
         }
     }
 
-    /// The blame for an isolation anomaly. `place` maps a transaction's number to its index.
+    /// The blame for an isolation anomaly. `index` maps a transaction's number to its index.
     pub fn of_anomaly(level: &str, anomaly: &Anomaly, place: impl Fn(u32) -> usize) -> Self {
         let cycle_name = match anomaly.kind {
             AnomalyKind::G0 => Some("A write cycle"),
@@ -73,7 +73,7 @@ impl Blame {
         }
     }
 
-    /// The blame for a broken law that involves no operation.
+    /// The blame for a broken invariant that involves no operation.
     pub fn of_law(law: &str, message: &str) -> Self {
         Self { law: law.to_owned(), message: message.to_owned(), ..Self::default() }
     }
@@ -90,7 +90,8 @@ impl Timeline {
         let Some(Blame { at, seen_after, culprits, .. }) = &self.blame else { return self.events.len() };
         let end = self.events.partition_point(|event| event.at <= *at);
         if culprits.is_empty() {
-            // A monitor sees a step before its messages leave.
+            // A monitor fires before the replica's messages are recorded, so include the sends, losses and returns that
+            // follow.
             let seen = seen_after.saturating_sub(self.forgotten).min(end);
             let follows =
                 |event: &&Event| matches!(event.what, What::Send { .. } | What::Lose(..) | What::Return(_));

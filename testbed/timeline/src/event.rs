@@ -43,7 +43,7 @@ pub enum What {
     Write(Text),
     /// Its replica does not lead, and sends this message without waiting for the write that it has just begun.
     Hurry(Text),
-    /// Its replica hears that a write is durable.
+    /// Its replica learns that a write is durable.
     Durable,
     /// Its replica starts from what the disk holds.
     Recover,
@@ -155,9 +155,9 @@ pub struct Band {
 
 #[cfg(test)]
 mod tests {
-    /// Fresh memory is half of what recording costs.
+    /// Page faults on fresh memory are half the cost of recording, so events must stay small.
     #[test]
-    fn an_event_is_small() {
-        assert!(size_of::<super::Event>() <= 48, "{}", size_of::<super::Event>());
+    fn event_fits_in_48_bytes() {
+        assert!(size_of::<super::Event>() <= 48, "an event takes {} bytes", size_of::<super::Event>());
     }
 }

@@ -26,7 +26,8 @@ impl Timeline {
                     let arguments: Vec<_> =
                         [key, value].iter().filter(|it| !it.is_null()).map(ToString::to_string).collect();
                     timeline.invoke(*time, client, Rc::new(format!("{f}({})", arguments.join(", "))));
-                    timeline.operations.last_mut().expect("it was just added").process = record.process;
+                    timeline.operations.last_mut().expect("invoke() just added an operation").process =
+                        record.process;
                     with_value.extend((!value.is_null()).then_some(client));
                     continue;
                 }
@@ -34,7 +35,8 @@ impl Timeline {
                 Kind::Fail => Outcome::Failed,
                 Kind::Info => Outcome::Unknown,
             };
-            // Null is an answer to a read. To what came with a value, such as a write, it only says "done".
+            // Null is a real answer to a read. For an operation with an argument, such as a write, null only means
+            // "done".
             let has_answer = !with_value.remove(&client) || !value.is_null();
             timeline.complete(*time, client, outcome, has_answer.then(|| Rc::new(value.to_string()) as Text));
         }
@@ -102,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_history_keeps_its_failure_and_what_that_names() {
+    fn long_history_keeps_culprits_and_witnesses() {
         let event = |line: usize| Record {
             line,
             time: Time(line as u64),
@@ -116,14 +118,14 @@ mod tests {
         let blame =
             Blame { culprits: vec![(150_000, String::new())], witnesses: vec![3], ..Blame::default() };
         let timeline = Timeline::of_history(&records, Some(blame));
-        let blame = timeline.blame.expect("it was given one");
+        let blame = timeline.blame.expect("the timeline should keep its blame");
         let named: Vec<_> =
             blame.operations().map(|place| timeline.operations[place].text.to_string()).collect();
         assert_eq!(named, ["read(150000)", "read(3)"]);
         assert_eq!((timeline.operations.len(), blame.at), (OPERATIONS_MAX + 1, Time(300_001)));
         assert!(
             timeline.operations.iter().all(|operation| operation.client == ClientId(1)),
-            "processes share a lane"
+            "successive processes should share one lane"
         );
     }
 }

@@ -124,9 +124,9 @@ impl Terms {
 mod tests {
     use super::*;
 
-    /// Every sequence of four writes and cuts, beside a plain list.
+    /// Compares every sequence of four writes and truncations with a plain list.
     #[test]
-    fn terms_are_those_of_a_list() {
+    fn run_length_terms_match_a_plain_list() {
         for case in 0..15_u64.pow(4) {
             let (mut terms, mut list) = (Terms::default(), Vec::new());
             for step in (0..4).map(|place| case / 15_u64.pow(place) % 15) {
@@ -141,7 +141,7 @@ mod tests {
                 }
                 assert!(
                     (1..).zip(&list).all(|(index, epoch)| terms.at(Index(index)) == *epoch),
-                    "case {case}"
+                    "case {case}: the terms differ from the list"
                 );
             }
         }

@@ -1,4 +1,4 @@
-//! Derives the states of replicas from their steps.
+//! Derives the states of replicas from the events that they handle.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -113,7 +113,7 @@ impl Timeline {
         self.look(at, who, view);
     }
 
-    /// A replica took a step.
+    /// A replica handled an event.
     pub fn stepped<R: Replica>(
         &mut self,
         at: Time,
@@ -150,7 +150,7 @@ impl Timeline {
         self.look(at, who, after);
     }
 
-    /// A replica is about to hear that a write is durable.
+    /// A replica is about to learn that a write is durable.
     pub fn durable(&mut self, at: Time, who: (NodeId, GroupId), token: Token) {
         let replica = self.replica(who);
         replica.still = None;

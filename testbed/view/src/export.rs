@@ -42,7 +42,7 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
             write(event.who, event.at, traced)?;
         }
     }
-    // Faults overlap without nesting, which only asynchronous events may.
+    // Faults can overlap without nesting. The format allows that only for asynchronous events (`b` and `e`).
     let faults = timeline.bands.iter().map(|band| (None, "fault", band.text.clone(), band.from, band.until));
     let operations = timeline.operations.iter().map(|operation| {
         let (text, until) =
@@ -102,7 +102,7 @@ pub fn shiviz(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
         *clock.entry(who).or_default() += 1;
         match what {
             What::Send { id, .. } => drop(under_way.insert(*id, clock.clone())),
-            // A second copy tells its receiver nothing new.
+            // Only the first delivery merges the sender's clock. A duplicate adds no information.
             What::Receive(id) => {
                 for (host, time) in under_way.remove(id).unwrap_or_default() {
                     let known = clock.entry(host).or_default();
@@ -112,7 +112,7 @@ pub fn shiviz(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
             _ => {}
         }
         let at = if timeline.counts_steps { format!("step {}:", at.0) } else { format!("at {at}") };
-        // What ends a line for JavaScript's `.`.
+        // Remove the line terminators that JavaScript's `.` does not match.
         let text = phrase(timeline, &messages, place).replace(['\n', '\r', '\u{2028}', '\u{2029}'], " ");
         let times: Vec<String> = clock.iter().map(|(host, time)| format!("\"{host}\":{time}")).collect();
         writeln!(out, "{at} {text}\n{who} {{{}}}", times.join(","))?;

@@ -25,7 +25,7 @@ impl<'a> Messages<'a> {
         for (place, event) in timeline.events.iter().enumerate() {
             match &event.what {
                 What::Send { id, text, .. } => {
-                    let from = event.who.expect("a message has a sender");
+                    let from = event.who.expect("a send event must name its sender");
                     messages.0.push(Message { id: *id, sent: place, from, text, received: None, lost: None });
                 }
                 What::Receive(id) if let Some(found) = messages.place(*id) => {

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// Nobody reads a longer table, and it would take the room of the timeline.
+/// The most lines in a table. A longer table is unreadable, and takes space from the timeline.
 const ROWS_MAX: usize = 1000;
 
 /// A verdict with its details. A page shows one chapter at a time.

@@ -113,7 +113,7 @@ pub(super) struct Columns {
 
 impl Columns {
     pub(super) fn of(timeline: &Timeline) -> Self {
-        // The clock of a history from elsewhere may have begun in 1970.
+        // An imported history may use Unix time, so count from its first operation.
         let origin =
             timeline.operations.first().filter(|_| timeline.nodes == 0).map_or(0, |first| first.invoked.0);
         let mut columns = Self {

@@ -67,7 +67,7 @@ fn fit(mut timeline: Timeline, room: usize) -> Option<String> {
         }
         let all = timeline.events.len();
         let keep = (all as f64 * room as f64 / packed.len() as f64 * 0.9) as usize;
-        // Nine tenths lie before the failure: that is where its causes are.
+        // Keep nine tenths of the window before the failure, where its causes are.
         let end = (timeline.events_to_failure() + keep / 10).clamp(keep, all);
         timeline.narrow(end - keep..end);
     }
@@ -77,15 +77,16 @@ fn fit(mut timeline: Timeline, room: usize) -> Option<String> {
 fn pack(value: &impl Serialize) -> String {
     let mut gzip = GzEncoder::new(Vec::new(), Compression::new(4));
     let mut buffer = BufWriter::new(&mut gzip);
-    serde_json::to_writer(&mut buffer, value).expect("plain data goes into memory");
-    buffer.flush().expect("memory takes everything");
+    serde_json::to_writer(&mut buffer, value)
+        .expect("serialising a chapter or timeline to a Vec cannot fail");
+    buffer.flush().expect("writing to a Vec cannot fail");
     drop(buffer);
-    BASE64_STANDARD.encode(gzip.finish().expect("memory takes everything"))
+    BASE64_STANDARD.encode(gzip.finish().expect("writing to a Vec cannot fail"))
 }
 
 /// The page of some chapters.
 pub fn html(chapters: &[Packed]) -> String {
-    // A browser hashes the text as it has parsed it, with plain line feeds (HTML, "Preprocessing the input stream").
+    // Browsers convert CRLF to LF before hashing (HTML, "Preprocessing the input stream"), so do the same.
     let [style, script] = [STYLE, SCRIPT].map(|text| text.replace("\r\n", "\n"));
     let [style_hash, script_hash] =
         [&style, &script].map(|text| BASE64_STANDARD.encode(Sha256::digest(text)));

@@ -53,7 +53,7 @@ impl<'a> Beat<'a> {
     }
 }
 
-/// Returns the beats up to the failure, without the first start of each replica.
+/// Returns the reactions up to the failure, without the first start of each replica.
 pub(super) fn all(timeline: &Timeline) -> Vec<Beat<'_>> {
     let mut holdings: BTreeMap<_, &Holding> =
         timeline.before.iter().map(|(who, holding)| (*who, holding)).collect();
@@ -87,7 +87,7 @@ pub(super) fn all(timeline: &Timeline) -> Vec<Beat<'_>> {
                 is_suspect: false,
             });
         }
-        let beat = beats.last_mut().expect("one was just begun, or goes on");
+        let beat = beats.last_mut().expect("the event either continues a reaction or has just started one");
         beat.events.end = place + 1;
         if let (Some(who), What::Holds(now)) = (event.who, &event.what) {
             let before = holdings.insert((who, now.group), now);

@@ -1,4 +1,4 @@
-//! Hints on beats that put a law at risk. A story shows them as *Bends*.
+//! Hints on reactions that put an invariant at risk. A story shows them as *Bends*.
 //!
 //! A hint is not a verdict: correct runs have some too, such as two leaders at once. *Breaks* comes only from a monitor
 //! or a checker.
@@ -21,16 +21,16 @@ use super::rank::Rank;
 use super::sentence::entries;
 use crate::words::quoted;
 
-/// State carried over from earlier beats.
+/// State carried over from earlier reactions.
 #[derive(Default)]
 struct Past<'a> {
     /// The live nodes that act as leaders, with their terms.
     leading: BTreeMap<(GroupId, Address), Epoch>,
     /// The leader of the highest term.
     newest: BTreeMap<GroupId, (Epoch, Address)>,
-    /// By node, the last beat since its start that did not wait for its write, and what it sent.
+    /// By node, the last reaction since its start that did not wait for its write, and what it sent.
     hurried: BTreeMap<Address, (usize, &'a Text)>,
-    /// The index of the beat in which each node last crashed.
+    /// The index of the reaction in which each node last crashed.
     crashed: BTreeMap<Address, usize>,
 }
 
@@ -47,7 +47,7 @@ pub(super) fn all<'a>(timeline: &'a Timeline, beats: &mut [Beat<'a>]) {
                     past.crashed.insert(who, place);
                 }
                 What::Recover => past.recover(who, place, beats),
-                // Only answers that the failure names: a deposed leader may well refuse a request.
+                // Flag only answers that the failure names, because a deposed leader may correctly refuse a request.
                 What::Send { to: Address::Client(client), .. }
                     if beat.rank >= Rank::Evidence && timeline.groups() == 1 =>
                 {
@@ -71,7 +71,7 @@ impl Past<'_> {
     /// Handles a restart. A message sent before its write was durable gets a hint only if the crash lost that write.
     fn recover(&mut self, who: Address, place: usize, beats: &mut [Beat<'_>]) {
         let Some((before, now)) = beats[place].before.zip(beats[place].after) else { return };
-        // A protocol that keeps its log in memory asks the others for it.
+        // A recovering replica keeps its log in memory and refetches it from its peers, so it has lost nothing durable.
         if now.role == Role::Recovering {
             return;
         }

@@ -1,8 +1,8 @@
 //! Summarises a timeline in a few steps.
 //!
-//! Events are grouped into *beats*: a stimulus and a node's reaction to it (`beat.rs`). Each beat is ranked by its
-//! changes and its relation to the failure (`rank.rs`). It also gets hints on the laws that it puts at risk
-//! (`bends.rs`). The highest-ranked beats become sentences, in order of time (`sentence.rs`).
+//! Events are grouped into *reactions*: a stimulus and all that a node does in response (`reaction.rs`). Each reaction
+//! is ranked by its changes and its relation to the failure (`rank.rs`). It also gets hints on the invariants that it
+//! puts at risk (`hints.rs`). The highest-ranked reactions become sentences, in order of time (`sentence.rs`).
 //!
 //! A story explains and never judges: verdicts come from monitors and checkers.
 
@@ -26,7 +26,7 @@ use crate::messages::Messages;
 /// How many steps a short story has, if that much happened.
 const STEPS_MIN: usize = 10;
 const STEPS_MAX: usize = 30;
-/// How many steps set the scene.
+/// How many steps of context precede the first one that relates to the failure.
 const SCENE: usize = 3;
 
 /// How much of a timeline a story covers.
@@ -50,9 +50,10 @@ pub struct Step {
     pub sentence: String,
     /// Each node's state afterwards.
     pub holds: Vec<String>,
-    /// Hints on the laws that this step puts at risk.
+    /// Hints on the invariants that this step puts at risk.
     pub bends: Vec<String>,
-    /// Whether to look here first: it bends a law near the failure, or else it is the last fault.
+    /// Whether this step is a likely cause: it puts an invariant at risk near the failure, or else it is the last
+    /// fault.
     pub suspect: bool,
     /// The violation detected at this step, if any.
     pub breaks: Option<String>,
@@ -83,7 +84,7 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Beat<'_>>)) -> 
     let mut beats = beat::all(timeline);
     rank::all(timeline, &messages, &mut beats);
     bends::all(timeline, &mut beats);
-    // With nothing better to go by, the last fault is the first place to look.
+    // If no hint marks a suspect, the last fault is the most likely cause.
     if timeline.blame.is_some() && !beats.iter().any(|beat| beat.is_suspect) {
         let is_fault = |beat: &&mut Beat<'_>| matches!(beat.cause(timeline), What::Down(_) | What::Fault(_));
         beats.iter_mut().rfind(is_fault).into_iter().for_each(|beat| beat.is_suspect = true);
@@ -106,15 +107,15 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Beat<'_>>)) -> 
     steps
 }
 
-/// Keeps the highest-ranked beats. Later beats win ties.
+/// Keeps the highest-ranked reactions. Later reactions win ties.
 fn choose(timeline: &Timeline, beats: &mut Vec<Beat<'_>>) {
-    // Of all that precedes the first beat related to the failure, only the last few set the scene.
+    // Before the first reaction that relates to the failure, keep only the last few as context. Demote the others.
     let first =
         beats.iter().position(|beat| (Rank::Related..Rank::Failure).contains(&beat.rank)).unwrap_or(0);
     let earlier = beats[..first].iter_mut().rev().filter(|beat| beat.rank >= Rank::Change);
     earlier.skip(SCENE).for_each(|beat| beat.rank = Rank::Election);
     beats.sort_by_key(|beat| Reverse((beat.rank, beat.events.start)));
-    // Somebody chose each step of a script or a counterexample.
+    // Every step of a script or a counterexample was chosen deliberately, so all of them matter.
     let matter = beats.partition_point(|beat| beat.rank >= Rank::Change || timeline.counts_steps);
     beats.truncate(matter.clamp(STEPS_MIN, STEPS_MAX));
     beats.sort_by_key(|beat| beat.events.start);
@@ -138,7 +139,7 @@ impl<'a> Cluster<'a> {
         Self { events: 0, holdings, down: down.collect() }
     }
 
-    /// Advances to the end of a beat. Returns each node's state in the beat's group.
+    /// Advances to the end of a reaction. Returns each node's state in the reaction's group.
     fn after(&mut self, timeline: &'a Timeline, beat: &Beat<'_>) -> Vec<String> {
         for event in timeline.events.range(self.events..beat.events.end) {
             let Some(who) = event.who else { continue };

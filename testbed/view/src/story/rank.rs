@@ -1,4 +1,4 @@
-//! How much a beat matters.
+//! How much a reaction matters.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::beat::Beat;
 use crate::messages::Messages;
 use crate::words::transaction;
 
-/// The importance of a beat, in ascending order.
+/// The importance of a reaction, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     /// Nothing visible changes.
@@ -47,7 +47,7 @@ impl Named {
     fn of(timeline: &Timeline) -> Self {
         let Some(blame) = &timeline.blame else { return Self::default() };
         let mut named = Self { operations: blame.operations().collect(), ..Self::default() };
-        // A sentence about operations holds keys and values of users.
+        // A message about operations quotes users' keys and values, which could be mistaken for nodes or terms.
         if !named.operations.is_empty() {
             return named;
         }
@@ -74,7 +74,7 @@ impl Named {
 
 pub(super) fn all<'a>(timeline: &'a Timeline, messages: &Messages<'_>, beats: &mut [Beat<'a>]) {
     let named = Named::of(timeline);
-    // Clients in the middle of a transaction that the failure names.
+    // The clients that are inside a transaction that the failure names.
     let mut within = BTreeSet::new();
     for place in 0..beats.len() {
         let beat = &mut beats[place];
@@ -91,7 +91,7 @@ pub(super) fn all<'a>(timeline: &'a Timeline, messages: &Messages<'_>, beats: &m
                 _ => {}
             }
         }
-        // Whoever gave the answer or the vote that counts belongs to the story too.
+        // If a received answer or vote is evidence, then the reaction that sent it is evidence too.
         if let (Rank::Evidence, What::Receive(id)) = (beat.rank, beat.cause(timeline))
             && let Some(message) = messages.get(*id)
         {

@@ -1,4 +1,4 @@
-//! Describes a beat in a sentence.
+//! Describes a reaction in a sentence.
 
 use contract::Index;
 use timeline::{Holding, Timeline, What};
@@ -7,7 +7,7 @@ use super::beat::Beat;
 use crate::messages::Messages;
 use crate::words::{listed, phrase, quoted};
 
-/// How many distinct messages of a beat are quoted. The others are counted.
+/// How many distinct messages of a reaction are quoted. The others are counted.
 const MESSAGES_MAX: usize = 2;
 /// How many writes and flushes before a crash are listed.
 const REQUESTS_MAX: usize = 6;
@@ -18,7 +18,7 @@ pub(super) fn of<'a>(timeline: &'a Timeline, messages: &Messages<'_>, beat: &Bea
     let mut is_call = false;
     for (place, what) in beat.events.clone().zip(beat.whats(timeline)) {
         match what {
-            // The operation says all that its request and its response would.
+            // Describe only the operation: its request and response messages would repeat it.
             What::Invoke(operation) | What::Return(operation) => {
                 subject = format!("c{} ", timeline.operations[*operation].process);
                 clauses = vec![phrase(timeline, messages, place)];
@@ -100,7 +100,7 @@ fn sends<'a>(timeline: &'a Timeline, messages: &Messages<'_>, beat: &Beat<'a>) -
             None => alike.push((text, vec![to])),
         }
     }
-    // What a node tells a client matters more than what it tells its peers.
+    // List messages to clients first, because they matter more than messages to peers.
     alike.sort_by_key(|(_, receivers)| !receivers[0].starts_with('c'));
     let more: usize = alike.iter().skip(MESSAGES_MAX).map(|(_, receivers)| receivers.len()).sum();
     let told = alike

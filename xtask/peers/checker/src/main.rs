@@ -1,13 +1,14 @@
-//! Other checkers of linearizability on the histories of this one's generator, in one run: a line per
-//! history, with the processor time that each checker took.
+//! Compares Seedbed with other linearizability checkers on generated histories. Prints one line per history, with each
+//! checker's processor time.
 //!
-//! `cargo run --release --manifest-path peers/checker/Cargo.toml [CASE]`. Each checker runs in a process of
-//! its own, which ends when it has taken [`LIMIT_S`] seconds or [`LIMIT_MIB`] of memory.
+//! `cargo run --release --manifest-path xtask/peers/checker/Cargo.toml [CASE]`. Each checker runs in its own process,
+//! which is limited to [`LIMIT_S`] seconds and [`LIMIT_MIB`] of memory.
 //!
-//! - *stateright* 0.31, `LinearizabilityTester`: tries the orders of all threads, without a memory of what it
-//!   has tried. A client goes on as a new thread after an operation of unknown outcome.
-//! - *todc-utils* 0.1, `WGLChecker`: Wing & Gong's search with Lowe's memory. It knows no unknown outcomes, and
-//!   neither of the two divides a history by key; here they are given the parts one by one.
+//! - *stateright* 0.31, `LinearizabilityTester`: tries all orders of the threads, and caches none that it
+//!   has tried. A client continues as a new thread after an operation of unknown outcome.
+//! - *todc-utils* 0.1, `WGLChecker`: Wing & Gong's search with Lowe's cache. It has no unknown outcomes.
+//! 
+//! Neither tool divides a history by key, so this program passes them one key at a time.
 //!
 //! A verdict that differs is printed and makes the exit code 1.
 
@@ -25,7 +26,7 @@ use todc_utils::{Action, Specification, WGLChecker};
 
 /// How many seconds of processor time a checker may take.
 const LIMIT_S: u64 = 20;
-/// For how many milliseconds a checker is measured at least.
+/// The minimum time for which a checker is measured, in milliseconds.
 const MEASURE_MS: f64 = 200.0;
 /// How much memory a checker may take.
 const LIMIT_MIB: u64 = 4096;
@@ -43,7 +44,7 @@ const REGISTER: Workload = Workload {
 };
 const FEW: Values = Values::Few(&["a", "b", "c", "d", "e"]);
 
-/// The histories that are compared on.
+/// The workloads of the comparison.
 fn cases() -> Vec<(&'static str, Workload)> {
     let stale = |operations: u32| Flaw::StaleRead { from: operations - operations / 50 };
     let long = Workload { operations: 10_000, ..REGISTER };
@@ -70,9 +71,9 @@ fn cases() -> Vec<(&'static str, Workload)> {
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if let [checker, case] = &arguments[..] {
-        let (_, workload) = cases().into_iter().find(|(name, _)| name == case).expect("a known case");
+        let (_, workload) = cases().into_iter().find(|(name, _)| name == case).expect("the case should be one of cases()");
         let history = generate::kv(&workload, 1);
-        // The kernel counts in ticks of milliseconds: what is short is done often.
+        // The kernel counts processor time in whole milliseconds, so repeat short checks.
         let (before, mut runs) = (processor_ms(), 0.0);
         loop {
             let verdict = verdict(checker, &history);
@@ -101,11 +102,11 @@ fn main() -> ExitCode {
     if agree { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// What a checker said.
+/// The result and cost of one checker on one history.
 struct Told {
-    /// `None` if it came to none.
+    /// `None` if the checker reached no verdict.
     verdict: Option<String>,
-    /// What that took, or the limit that ended it.
+    /// The time and memory used, or the limit that stopped the checker.
     figures: String,
 }
 
@@ -114,11 +115,11 @@ fn measured(checker: &str, case: &str) -> Told {
     if checker == "todc-utils" && case.contains("unknown") {
         return undecided("–".to_owned());
     }
-    let this = std::env::current_exe().expect("a program knows where it is");
-    // The shell's limits end a process that takes too much.
+    let this = std::env::current_exe().expect("the path of the running program should be known");
+    // `ulimit` stops a checker that exceeds the time or memory limit.
     let limits = format!("ulimit -t {LIMIT_S}; ulimit -v {}; exec \"$0\" \"$1\" \"$2\"", LIMIT_MIB * 1024);
     let output = Command::new("sh").args(["-c", &limits]).arg(this).args([checker, case]).output();
-    let output = output.expect("there is a shell");
+    let output = output.expect("sh should start");
     let text = String::from_utf8_lossy(&output.stdout);
     let words: Vec<&str> = text.split_whitespace().collect();
     match (&words[..], output.status.code()) {
@@ -143,7 +144,7 @@ fn verdict(checker: &str, history: &History<Op, Ret>) -> &'static str {
         },
         "todc-utils" => by_key(history).values().all(todc),
         "stateright" => by_key(history).values().all(stateright),
-        other => panic!("there is no checker {other}"),
+        other => panic!("unknown checker {other}"),
     };
     if is_ok { "ok" } else { "violation" }
 }
@@ -160,14 +161,14 @@ fn by_key(history: &History<Op, Ret>) -> BTreeMap<Bytes, History<Op, Ret>> {
             | Op::Delete { key }
             | Op::Cas { key, .. }) = op
             else {
-                panic!("{op} is about several keys")
+                panic!("{op} is not a single-key operation")
             };
             let part = parts.entry(key.clone()).or_default();
             numbers.insert(event.op, (key.clone(), part.invoke(event.time, event.client, op.clone())));
         }
         if let EventKind::Return(outcome) = &event.kind {
             let (key, op) = &numbers[&event.op];
-            let part = parts.get_mut(key).expect("it was invoked");
+            let part = parts.get_mut(key).expect("the invocation created its key's history");
             part.complete(event.time, event.client, *op, outcome.clone());
         }
     }
@@ -185,13 +186,13 @@ fn stateright(history: &History<Op, Ret>) -> bool {
                 drop(tester.on_return((event.client.0, *life), ret.clone()))
             }
             EventKind::Return(Outcome::Unknown) => *life += 1,
-            EventKind::Return(Outcome::Fail) => unreachable!("the generator makes none"),
+            EventKind::Return(Outcome::Fail) => unreachable!("generated histories have no failed operations"),
         }
     }
     tester.is_consistent()
 }
 
-/// The store as todc-utils takes it.
+/// The key-value store as a specification for todc-utils.
 struct Store;
 
 impl Specification for Store {
@@ -222,7 +223,7 @@ fn todc(history: &History<Op, Ret>) -> bool {
             EventKind::Return(Outcome::Ok(ret)) => {
                 actions.push((process, Action::Response((asked[&event.op].clone(), Some(ret.clone())))));
             }
-            EventKind::Return(_) => unreachable!("these histories have no unknown outcomes"),
+            EventKind::Return(_) => unreachable!("todc-utils gets only histories without unknown outcomes"),
         }
     }
     WGLChecker::<Store>::is_linearizable(todc_utils::History::from_actions(actions))
@@ -235,7 +236,7 @@ fn processor_ms() -> f64 {
     ns / 1e6
 }
 
-/// The most memory that this process had, in MiB.
+/// The peak memory of this process, in MiB.
 fn memory_mib() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap_or("0");
