@@ -120,9 +120,9 @@ fn cases() -> Vec<Case> {
 
 /// The key-value store as a single object. Its only hint is which operations are reads.
 #[derive(Clone, PartialEq, Hash)]
-struct Undivided(Kv);
+struct SingleObjectKv(Kv);
 
-impl Spec for Undivided {
+impl Spec for SingleObjectKv {
     type Op = Op;
     type Ret = Ret;
     type Key = Whole;
@@ -190,7 +190,7 @@ fn explode() {
     let _ = fs::write("/proc/self/clear_refs", "5");
     for (name, (ms, verdict)) in [
         ("explode/with hints", measure(&history, &Kv::default())),
-        ("explode/without", measure(&history, &Undivided(Kv::default()))),
+        ("explode/without", measure(&history, &SingleObjectKv(Kv::default()))),
     ] {
         let mib = memory("VmHWM:").saturating_sub(before) / 1024;
         println!("{name:<36} {ms:>9.2} ms {mib:>5} MiB  {verdict}");
@@ -272,7 +272,7 @@ fn run(case: &Case) {
         // Writing 5 resets the kernel's record of peak memory (VmHWM).
         let _ = fs::write("/proc/self/clear_refs", "5");
         let (ms, verdict) = if case.is_whole {
-            measure(&history, &Undivided(Kv::default()))
+            measure(&history, &SingleObjectKv(Kv::default()))
         } else {
             measure(&history, &Kv::default())
         };

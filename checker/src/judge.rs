@@ -6,15 +6,15 @@ use std::ops::Range;
 use contract::{History, OpId};
 use serde::{Deserialize, Serialize};
 
-use crate::division::{Outline, outlines};
+use crate::division::{PartOutline, outlines};
 use crate::explain::Violation;
-use crate::linearizability::{Attempt, Search, Status};
+use crate::linearizability::{ResumableSearch, Search, Status};
 use crate::models::kv::Kv;
 use crate::parts::{Malformed, Part};
-use crate::register::interned::Cell;
-use crate::register::reads_from::Register;
-use crate::register::zones::{Decision, Refuted, Zones};
-use crate::search::just_in_time::JustInTime;
+use crate::register::interned::InternedRegister;
+use crate::register::reads_from::RegisterHistory;
+use crate::register::zones::{Refutation, ZoneChecker, ZoneDecision};
+use crate::search::just_in_time::JustInTimeSearch;
 use crate::search::windows;
 use crate::spec::{Decided, Reason, Spec};
 use crate::witness::witness;
@@ -47,7 +47,7 @@ const SLICE_STEPS_MIN: u64 = 1 << 12;
 const SLICE_STEPS_MAX: u64 = 1 << 18;
 
 /// How many operations are examined for a reason, starting where a search is stuck.
-const LOOK_MAX: usize = 64;
+const EXAMINED_MAX: usize = 64;
 
 /// The result of a check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -181,32 +181,36 @@ pub fn judge_while<S: Spec>(
 }
 
 /// Judges all parts.
-pub(crate) fn judge_parts<S: Spec>(outlines: Vec<Outline<'_, S>>, initial: &S, budget: Budget) -> Verdict {
+pub(crate) fn judge_parts<S: Spec>(
+    outlines: Vec<PartOutline<'_, S>>,
+    initial: &S,
+    budget: Budget,
+) -> Verdict {
     judge_parts_while(outlines, initial, budget, &mut || true)
         .expect("a check that is never cancelled returns a verdict")
 }
 
 /// Judges all parts: first those that need no search, then the others side by side.
 fn judge_parts_while<S: Spec>(
-    outlines: Vec<Outline<'_, S>>,
+    outlines: Vec<PartOutline<'_, S>>,
     initial: &S,
     budget: Budget,
     goes_on: &mut dyn FnMut() -> bool,
 ) -> Option<Verdict> {
-    let operations = outlines.iter().map(Outline::answered).sum();
+    let operations = outlines.iter().map(PartOutline::answered).sum();
     let (mut steps, mut linearized) = (0, 0);
-    let mut undecided: Vec<(Outline<'_, S>, bool)> = Vec::new();
+    let mut undecided: Vec<(PartOutline<'_, S>, bool)> = Vec::new();
     for outline in outlines {
         steps += if outline.register.is_some() { outline.intervals.len() as u64 } else { 0 };
-        let is_misguessed = match zones(&outline) {
-            Decision::Linearizable => None,
-            Decision::Proposed(order) if outline.part().is_explained(initial, &order) => None,
-            Decision::Refuted(Refuted { failing, placed }) => {
+        let failed_with_guesses = match zones(&outline) {
+            ZoneDecision::Linearizable => None,
+            ZoneDecision::Proposed(order) if outline.part().is_explained(initial, &order) => None,
+            ZoneDecision::Refuted(Refutation { failing, placed }) => {
                 return Some(Verdict::Violation(Violation::of(&outline, initial, failing, &placed, None)));
             }
-            Decision::Misguessed(_) => Some(true),
+            ZoneDecision::Misguessed(_) => Some(true),
             // Only parts that are not registers have a model-specific algorithm.
-            Decision::Unsure if outline.register.is_none() => match S::decided(outline.part(), initial) {
+            ZoneDecision::Unsure if outline.register.is_none() => match S::decided(outline.part(), initial) {
                 Some(Decided::Ordered(_)) => None,
                 Some(Decided::Refuted { failing, placed, reason }) => {
                     let violation = Violation::of(&outline, initial, failing, &placed, reason);
@@ -214,58 +218,58 @@ fn judge_parts_while<S: Spec>(
                 }
                 None => Some(false),
             },
-            Decision::Proposed(_) | Decision::Unsure => Some(false),
+            ZoneDecision::Proposed(_) | ZoneDecision::Unsure => Some(false),
         };
-        match is_misguessed {
-            Some(is_misguessed) => undecided.push((outline, is_misguessed)),
+        match failed_with_guesses {
+            Some(failed_with_guesses) => undecided.push((outline, failed_with_guesses)),
             None => linearized += outline.answered(),
         }
     }
-    let pairs = |outline: &Outline<'_, S>| windows::pairs(&outline.intervals, OPEN_PAIRS_MAX);
+    let pairs = |outline: &PartOutline<'_, S>| windows::pairs(&outline.intervals, OPEN_PAIRS_MAX);
     if undecided.iter().map(|(outline, _)| pairs(outline)).sum::<u64>() > OPEN_PAIRS_MAX {
         return Some(Verdict::Unknown(Exhausted { what: Resource::Memory, steps, linearized, operations }));
     }
-    let cells: Vec<Option<Part<'_, Cell>>> =
-        undecided.iter().map(|(outline, _)| Cell::outlined(outline)).collect();
-    let mut running: Vec<Runner<'_, '_, S>> = Vec::new();
-    for ((outline, is_misguessed), cell) in undecided.iter().zip(&cells) {
-        let attempt: Box<dyn Attempt + '_> = match cell {
-            Some(cell) => Box::new(Search::new(cell, &Cell::START)),
+    let cells: Vec<Option<Part<'_, InternedRegister>>> =
+        undecided.iter().map(|(outline, _)| InternedRegister::outlined(outline)).collect();
+    let mut running: Vec<PartJudge<'_, '_, S>> = Vec::new();
+    for ((outline, failed_with_guesses), cell) in undecided.iter().zip(&cells) {
+        let attempt: Box<dyn ResumableSearch + '_> = match cell {
+            Some(cell) => Box::new(Search::new(cell, &InternedRegister::START)),
             None => Box::new(Search::new(outline.part(), initial)),
         };
-        running.push(Runner {
+        running.push(PartJudge {
             outline,
             initial,
             cell: cell.as_ref(),
             attempt,
-            is_misguessed: *is_misguessed,
+            failed_with_guesses: *failed_with_guesses,
             longest: None,
             front: 0,
-            looked_at: 0,
+            examined: 0,
         });
     }
     // Parts take turns, so that hard parts do not hide a violation in another.
     let mut slice = SLICE_STEPS_MIN;
     while !running.is_empty() {
         let mut paused = Vec::new();
-        for mut runner in running {
+        for mut part_judge in running {
             if !goes_on() {
                 return None;
             }
-            let turn_steps = slice.max(4 * runner.outline.intervals.len() as u64);
-            let turn = runner.turn(turn_steps.min(budget.steps.saturating_sub(steps)));
+            let turn_steps = slice.max(4 * part_judge.outline.intervals.len() as u64);
+            let turn = part_judge.turn(turn_steps.min(budget.steps.saturating_sub(steps)));
             steps += turn.steps;
             match turn.result {
                 TurnResult::Violation(violation) => return Some(Verdict::Violation(*violation)),
-                TurnResult::Linearizable => linearized += runner.outline.answered(),
-                TurnResult::Paused => paused.push(runner),
+                TurnResult::Linearizable => linearized += part_judge.outline.answered(),
+                TurnResult::Paused => paused.push(part_judge),
             }
         }
         running = paused;
-        let bytes: u64 = running.iter().map(|runner| runner.attempt.bytes()).sum();
+        let bytes: u64 = running.iter().map(|part_judge| part_judge.attempt.bytes()).sum();
         let what = if steps >= budget.steps { Resource::Steps } else { Resource::Memory };
         if !running.is_empty() && (steps >= budget.steps || bytes > STATE_BYTES_MAX) {
-            linearized += running.iter().map(|runner| runner.attempt.front()).sum::<usize>();
+            linearized += running.iter().map(|part_judge| part_judge.attempt.front()).sum::<usize>();
             return Some(Verdict::Unknown(Exhausted { what, steps, linearized, operations }));
         }
         slice = (slice * 2).min(SLICE_STEPS_MAX);
@@ -274,29 +278,29 @@ fn judge_parts_while<S: Spec>(
 }
 
 /// Judges a part by its blocks, if it acts on one register.
-fn zones<'r, 'h, S: Spec>(outline: &'r Outline<'h, S>) -> Decision<'r, 'h> {
+fn zones<'r, 'h, S: Spec>(outline: &'r PartOutline<'h, S>) -> ZoneDecision<'r, 'h> {
     let answered = outline.answered();
-    let claims = outline.register.as_ref().map(Register::claims);
-    let zones = claims.and_then(|claims| Zones::new(&outline.intervals, answered, claims));
-    zones.map_or(Decision::Unsure, Zones::decide)
+    let claims = outline.register.as_ref().map(RegisterHistory::claims);
+    let zones = claims.and_then(|claims| ZoneChecker::new(&outline.intervals, answered, claims));
+    zones.map_or(ZoneDecision::Unsure, ZoneChecker::decide)
 }
 
 /// Judges one part, turn by turn. A long search is usually caused by an impossible answer. The runner therefore
 /// examines the operations where the search is stuck for a reason, which proves a violation.
-struct Runner<'p, 'h, S: Spec> {
-    outline: &'p Outline<'h, S>,
+struct PartJudge<'p, 'h, S: Spec> {
+    outline: &'p PartOutline<'h, S>,
     initial: &'p S,
     /// The part as register operations, if it has that form.
-    cell: Option<&'p Part<'p, Cell>>,
-    attempt: Box<dyn Attempt + 'p>,
+    cell: Option<&'p Part<'p, InternedRegister>>,
+    attempt: Box<dyn ResumableSearch + 'p>,
     /// Whether the blocks might refute the part once the guesses are dropped.
-    is_misguessed: bool,
+    failed_with_guesses: bool,
     /// The longest order that the search found before it was given up for just-in-time linearization.
     longest: Option<Vec<u32>>,
     /// Where the search was at the end of the last turn.
     front: usize,
     /// The index up to which operations were examined for a reason.
-    looked_at: usize,
+    examined: usize,
 }
 
 /// The result and cost of a turn.
@@ -311,7 +315,7 @@ enum TurnResult {
     Paused,
 }
 
-impl<S: Spec> Runner<'_, '_, S> {
+impl<S: Spec> PartJudge<'_, '_, S> {
     fn turn(&mut self, slice: u64) -> Turn {
         let before = self.attempt.steps();
         let status = self.attempt.run(slice);
@@ -323,14 +327,14 @@ impl<S: Spec> Runner<'_, '_, S> {
                 TurnResult::Violation(Box::new(self.violation(failing, &placed, None)))
             }
             // The search might find an earlier failure, but it is slow, so report this one.
-            Status::Paused if let Some(Refuted { failing, placed }) = self.refuted_anyway() => {
+            Status::Paused if let Some(Refutation { failing, placed }) = self.refute_without_guesses() => {
                 TurnResult::Violation(Box::new(self.violation(failing, &placed, None)))
             }
             Status::Paused => {
-                let places = self.stuck_at();
-                steps += (places.len() * self.outline.intervals.len()) as u64 / 4;
-                self.forget();
-                self.look(places)
+                let indices = self.stuck_at();
+                steps += (indices.len() * self.outline.intervals.len()) as u64 / 4;
+                self.switch_to_just_in_time();
+                self.find_reason(indices)
                     .map_or(TurnResult::Paused, |violation| TurnResult::Violation(Box::new(violation)))
             }
         };
@@ -338,9 +342,9 @@ impl<S: Spec> Runner<'_, '_, S> {
     }
 
     /// Tries to refute the part by its blocks without guesses. Runs once, and late, because most searches end first.
-    fn refuted_anyway(&mut self) -> Option<Refuted> {
-        match std::mem::take(&mut self.is_misguessed).then(|| zones(self.outline)) {
-            Some(Decision::Misguessed(zones)) => zones.refuted_anyway(),
+    fn refute_without_guesses(&mut self) -> Option<Refutation> {
+        match std::mem::take(&mut self.failed_with_guesses).then(|| zones(self.outline)) {
+            Some(ZoneDecision::Misguessed(zones)) => zones.refute_without_guesses(),
             _ => None,
         }
     }
@@ -355,36 +359,36 @@ impl<S: Spec> Runner<'_, '_, S> {
 
     /// Replaces a search that stores too much with just-in-time linearization. That finds the same verdict with the
     /// same steps and less memory, but yields no order.
-    fn forget(&mut self) {
+    fn switch_to_just_in_time(&mut self) {
         if self.longest.is_some() || self.attempt.bytes() < SEARCH_BYTES_MAX {
             return;
         }
         self.longest = Some(self.attempt.longest());
         self.front = 0;
         self.attempt = match self.cell {
-            Some(cell) => Box::new(JustInTime::from_start(cell, &Cell::START)),
-            None => Box::new(JustInTime::from_start(self.outline.part(), self.initial)),
+            Some(cell) => Box::new(JustInTimeSearch::from_start(cell, &InternedRegister::START)),
+            None => Box::new(JustInTimeSearch::from_start(self.outline.part(), self.initial)),
         };
     }
 
     /// The unexamined indices where the search may be stuck. Empty if it is making progress.
     fn stuck_at(&mut self) -> Range<usize> {
         let front = self.attempt.front();
-        let gets_on = front >= self.front + LOOK_MAX;
+        let is_progressing = front >= self.front + EXAMINED_MAX;
         self.front = front;
-        let from = front.max(self.looked_at);
-        let to = (front + LOOK_MAX).min(self.outline.answered());
-        if gets_on || to <= from {
+        let from = front.max(self.examined);
+        let to = (front + EXAMINED_MAX).min(self.outline.answered());
+        if is_progressing || to <= from {
             return from..from;
         }
-        self.looked_at = to;
+        self.examined = to;
         from..to
     }
 
-    fn look(&self, mut places: Range<usize>) -> Option<Violation> {
+    fn find_reason(&self, mut indices: Range<usize>) -> Option<Violation> {
         let part = self.outline.part();
-        let (place, reason) =
-            places.find_map(|place| Some((place, S::reason(part, self.initial, place)?)))?;
-        Some(self.violation(place, &self.longest(), Some(reason)))
+        let (index, reason) =
+            indices.find_map(|index| Some((index, S::reason(part, self.initial, index)?)))?;
+        Some(self.violation(index, &self.longest(), Some(reason)))
     }
 }

@@ -144,19 +144,19 @@ fn with_answers(
 }
 
 /// An operation with the indices of its invocation and its return.
-struct Seen<'h, O, R> {
+struct OracleOperation<'h, O, R> {
     op: &'h O,
     ret: Option<&'h R>,
     call: usize,
     end: usize,
 }
 
-fn seen<O, R>(history: &History<O, R>) -> Vec<Seen<'_, O, R>> {
-    let mut all: BTreeMap<OpId, Seen<'_, O, R>> = BTreeMap::new();
+fn seen<O, R>(history: &History<O, R>) -> Vec<OracleOperation<'_, O, R>> {
+    let mut all: BTreeMap<OpId, OracleOperation<'_, O, R>> = BTreeMap::new();
     for (at, event) in history.events().iter().enumerate() {
         match &event.kind {
             EventKind::Invoke(op) => {
-                all.insert(event.op, Seen { op, ret: None, call: at, end: usize::MAX });
+                all.insert(event.op, OracleOperation { op, ret: None, call: at, end: usize::MAX });
             }
             EventKind::Return(Outcome::Ok(ret)) => {
                 let seen = all.get_mut(&event.op).expect("a history has no return without an invocation");
@@ -170,7 +170,7 @@ fn seen<O, R>(history: &History<O, R>) -> Vec<Seen<'_, O, R>> {
 }
 
 /// Tries every order, by the definition and with no thought of speed.
-fn has_an_order<S: SequentialSpec + Clone>(object: &S, left: &[&Seen<'_, S::Op, S::Ret>]) -> bool {
+fn has_an_order<S: SequentialSpec + Clone>(object: &S, left: &[&OracleOperation<'_, S::Op, S::Ret>]) -> bool {
     left.iter().all(|operation| operation.ret.is_none())
         || left.iter().enumerate().any(|(at, next)| {
             if left.iter().any(|other| other.end < next.call) {
@@ -364,7 +364,7 @@ fn model_without_hints_agrees_with_brute_force() {
 
 /// The key-value store as a [`Spec`]. Each operation selects correct, missing or wrong hints.
 #[derive(Clone, PartialEq, Hash)]
-struct Hinted(Kv);
+struct HintedKv(Kv);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Hints {
@@ -405,10 +405,10 @@ fn judge_with_hints(history: &History<Op, Ret>, hints: Hints, budget: Budget) ->
             }
         }
     }
-    judge(&hinted, &Hinted(Kv::default()), budget).expect("generated histories are well formed")
+    judge(&hinted, &HintedKv(Kv::default()), budget).expect("generated histories are well formed")
 }
 
-impl Spec for Hinted {
+impl Spec for HintedKv {
     type Op = HintedOp;
     type Ret = Ret;
     type Key = Bytes;

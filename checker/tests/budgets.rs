@@ -63,13 +63,13 @@ fn exhausted_budget_reports_steps_and_progress() {
     // Two equal appends make the reads-from relation ambiguous, so this part needs a short search.
     stages.push(vec![append("search", "a"), append("search", "a"), put("search", "")]);
     stages.push(vec![get("search", "aa")]);
-    let told = |steps| exhausted(&stages, steps).to_string();
+    let describe = |steps| exhausted(&stages, steps).to_string();
     let expected = [
         "out of steps after 296 steps, with 2 of 50 operations in order",
         "out of steps after 10000 steps, with 48 of 50 operations in order",
         "out of steps after 100000 steps, with 48 of 50 operations in order",
     ];
-    assert_eq!([0, 10_000, 100_000].map(told), expected);
+    assert_eq!([0, 10_000, 100_000].map(describe), expected);
 }
 
 /// The callback is polled between turns. If it never cancels, the verdict is the usual one.
@@ -114,7 +114,7 @@ fn impossible_later_answer_ends_a_stuck_search() {
 #[test]
 fn sequential_consistency_check_respects_the_budget() {
     let stages = hard("k", 20);
-    let told = |steps| {
+    let describe = |steps| {
         let verdict =
             judge_weak(&history(&stages), &Kv::default(), Consistency::Sequential, Budget { steps });
         verdict.expect("the history should be well formed").to_string()
@@ -123,7 +123,7 @@ fn sequential_consistency_check_respects_the_budget() {
         "unknown: out of steps after 0 steps, with 0 of 22 operations in order",
         "unknown: out of steps after 10000 steps, with 21 of 22 operations in order",
     ];
-    assert_eq!([0, 10_000].map(told), expected);
+    assert_eq!([0, 10_000].map(describe), expected);
 }
 
 /// The reported progress includes the operations of earlier stretches.
@@ -131,7 +131,7 @@ fn sequential_consistency_check_respects_the_budget() {
 fn exhausted_stream_reports_steps_and_progress() {
     let mut stages: Vec<Stage> = (0..10).map(|number| vec![put("k", &number.to_string())]).collect();
     stages.extend(hard("k", 20));
-    let told = |steps| {
+    let describe = |steps| {
         let mut stream = Stream::by_key(Kv::default(), Budget { steps }).with_stretch(5);
         for event in history(&stages).events() {
             assert!(stream.event(event).expect("the history should be well formed").is_none());
@@ -142,5 +142,5 @@ fn exhausted_stream_reports_steps_and_progress() {
         "unknown: out of steps after 0 steps, with 0 of 5 operations in order",
         "unknown: out of steps after 10018 steps, with 10 of 32 operations in order",
     ];
-    assert_eq!([0, 10_000].map(told), expected);
+    assert_eq!([0, 10_000].map(describe), expected);
 }

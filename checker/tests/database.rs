@@ -22,7 +22,7 @@ pub(crate) enum Isolation {
 const PROCESSES: usize = 3;
 
 /// A transaction that runs.
-struct Running {
+struct OpenTransaction {
     transaction: Transaction<Action>,
     /// How many actions are to come.
     left: u32,
@@ -37,7 +37,7 @@ pub(crate) struct Database {
     draw: Draw,
     /// All committed states, the first is empty.
     states: Vec<Vec<Vec<u64>>>,
-    running: Vec<Option<Running>>,
+    running: Vec<Option<OpenTransaction>>,
     next_value: u64,
     now: u64,
     done: Vec<Transaction<Action>>,
@@ -74,7 +74,7 @@ impl Database {
         self.done
     }
 
-    fn begin(&mut self, process: u32) -> Running {
+    fn begin(&mut self, process: u32) -> OpenTransaction {
         let newest = self.states.len() - 1;
         let snapshot = match self.isolation {
             Isolation::StaleSnapshot => newest.saturating_sub(self.draw.below(4) as usize),
@@ -82,11 +82,11 @@ impl Database {
         };
         let (invoked, outcome) = (self.now, Outcome::Committed);
         let transaction = Transaction { process, invoked, returned: None, outcome, actions: Vec::new() };
-        Running { transaction, left: 1 + self.draw.below(4), snapshot, locks: Vec::new() }
+        OpenTransaction { transaction, left: 1 + self.draw.below(4), snapshot, locks: Vec::new() }
     }
 
     /// One action, or the end.
-    fn step(&mut self, process: usize, mut running: Running, keys: u64) -> Option<Running> {
+    fn step(&mut self, process: usize, mut running: OpenTransaction, keys: u64) -> Option<OpenTransaction> {
         if running.left == 0 {
             self.end(running);
             return None;
@@ -97,7 +97,7 @@ impl Database {
             Isolation::ReadUncommitted | Isolation::ReadCommitted => !reads,
             Isolation::Snapshot | Isolation::StaleSnapshot => false,
         };
-        let is_locked = |other: &Running| other.locks.contains(&key);
+        let is_locked = |other: &OpenTransaction| other.locks.contains(&key);
         if locks && self.running.iter().flatten().any(is_locked) {
             // Abort instead of waiting for the lock, which could deadlock.
             running.transaction.outcome = Outcome::Aborted;
@@ -119,7 +119,7 @@ impl Database {
         Some(running)
     }
 
-    fn read(&self, process: usize, running: &Running, key: u64) -> Vec<u64> {
+    fn read(&self, process: usize, running: &OpenTransaction, key: u64) -> Vec<u64> {
         let newest = self.states.len() - 1;
         let state = match self.isolation {
             Isolation::Snapshot | Isolation::StaleSnapshot => running.snapshot,
@@ -138,7 +138,7 @@ impl Database {
         values
     }
 
-    fn end(&mut self, mut running: Running) {
+    fn end(&mut self, mut running: OpenTransaction) {
         running.transaction.returned = Some(self.now);
         let newest = self.states.last().expect("run() pushes the initial state first");
         let mut after = newest.clone();

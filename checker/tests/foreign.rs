@@ -21,20 +21,20 @@ fn values(recording: &Recording) -> Vec<Value> {
 
 #[test]
 fn file_without_operations_is_rejected() {
-    let said = |format: Format, text: &str| {
+    let error_text = |format: Format, text: &str| {
         format.read(text).expect_err("a file without events should be rejected").to_string()
     };
     for (format, name) in Format::ALL {
         for text in ["", "\n", "\u{feff}\r\n"] {
             let expected = "line 1: expected an operation, found an empty file";
-            assert_eq!(said(format, text), expected, "{name}");
+            assert_eq!(error_text(format, text), expected, "{name}");
         }
     }
     assert_eq!(
-        said(Format::JepsenLog, "Everything looks good!\nby\n"),
+        error_text(Format::JepsenLog, "Everything looks good!\nby\n"),
         "line 1: expected an operation, found 2 other lines from here on"
     );
-    assert_eq!(said(Format::Edn, "; nothing\n[]"), "line 1: expected an operation, found none");
+    assert_eq!(error_text(Format::Edn, "; nothing\n[]"), "line 1: expected an operation, found none");
     // A history with only nemesis events is accepted, with a note for the user.
     let idle = edn::read("{:process :nemesis, :type :info, :f :kill}")
         .expect("a history of nemesis events should parse");
@@ -286,21 +286,22 @@ fn json_reader_accepts_arrays_keywords_and_pretty_printing() {
     let keys = lines.replace("\"value\": 1,", "\"value\": [\"x\", 1],").replace("[5, 6]", "[\"x\", [5, 6]]");
     assert_eq!(jsonl::read(&keys).expect("[key value] pairs should parse").records()[0].key, "x");
 
-    let said = |text: &str| jsonl::read(text).expect_err("the malformed JSON should be rejected").to_string();
+    let error_text =
+        |text: &str| jsonl::read(text).expect_err("the malformed JSON should be rejected").to_string();
     assert_eq!(
-        said(&format!("[{}", lines.replace('\n', ",\n"))),
+        error_text(&format!("[{}", lines.replace('\n', ",\n"))),
         "line 5: expected a ] at the end of the array"
     );
     assert_eq!(
-        said(r#"{"client":0,"type":"invoke","f":"read","time":1.5}"#),
+        error_text(r#"{"client":0,"type":"invoke","f":"read","time":1.5}"#),
         "line 1: expected a whole number as `time`, in nanoseconds, found 1.5"
     );
     assert_eq!(
-        said(r#"{"client":"alice","type":"invoke","f":"read"}"#),
+        error_text(r#"{"client":"alice","type":"invoke","f":"read"}"#),
         "line 1: expected a whole number as `client`, found \"alice\""
     );
     assert!(
-        said(&lines.replacen("\"time\": 3}", "", 1)).starts_with("line 3: "),
+        error_text(&lines.replacen("\"time\": 3}", "", 1)).starts_with("line 3: "),
         "the error should name the truncated line"
     );
 }
@@ -331,16 +332,17 @@ fn decoder_handles_gzip_utf16_and_byte_order_marks() {
         assert_eq!(decoded(bytes).as_deref(), Ok(text));
     }
     assert_eq!(decoded(b"1\r2\r".into()).as_deref(), Ok("1\n2\n"), "bare carriage returns should end lines");
-    let said = |bytes: &[u8]| decoded(bytes.to_vec()).expect_err("undecodable bytes should be rejected");
+    let error_text =
+        |bytes: &[u8]| decoded(bytes.to_vec()).expect_err("undecodable bytes should be rejected");
     assert_eq!(
-        said(b"a\nb\xe9\n"),
+        error_text(b"a\nb\xe9\n"),
         "line 2: expected text in UTF-8, found the byte 0xe9: save the file as UTF-8"
     );
-    assert!(said(&zipped(text.as_bytes())[..20]).contains("compressed by gzip and damaged"));
-    assert!(said(&zipped(&zipped(text.as_bytes()))).contains("compressed by gzip twice"));
-    assert!(said(b"\x28\xb5\x2f\xfd").contains("compressed by zstd: unpack it"));
-    assert!(said(b"JEPSEN\0\0\0\x01").contains("take history.edn, which is beside it"));
-    assert!(said(&marked(b"\xff\xfe", &little[..7])).contains("half a character"));
+    assert!(error_text(&zipped(text.as_bytes())[..20]).contains("compressed by gzip and damaged"));
+    assert!(error_text(&zipped(&zipped(text.as_bytes()))).contains("compressed by gzip twice"));
+    assert!(error_text(b"\x28\xb5\x2f\xfd").contains("compressed by zstd: unpack it"));
+    assert!(error_text(b"JEPSEN\0\0\0\x01").contains("take history.edn, which is beside it"));
+    assert!(error_text(&marked(b"\xff\xfe", &little[..7])).contains("half a character"));
 }
 
 /// Jepsen continues with a new process after an unknown outcome.

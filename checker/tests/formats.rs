@@ -34,8 +34,8 @@ fn sample_histories_get_their_expected_verdicts() {
             let has_one = known.iter().any(|history| {
                 let text = std::fs::read_to_string(histories().join(&history.file))
                     .expect("the sample file should be readable");
-                let told = read(&history.file, &text).expect("the sample file should parse").model;
-                history.is_ok == is_ok && history.model.clone().or(told).as_deref() == Some(model.name)
+                let result = read(&history.file, &text).expect("the sample file should parse").model;
+                history.is_ok == is_ok && history.model.clone().or(result).as_deref() == Some(model.name)
             });
             assert!(has_one, "the model {} has no sample with is_ok = {is_ok}", model.name);
         }
@@ -45,45 +45,49 @@ fn sample_histories_get_their_expected_verdicts() {
 #[test]
 fn parse_errors_name_the_line_and_the_cause() {
     let line = "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n";
-    let said = |last: &str| {
+    let error_text = |last: &str| {
         let read = jepsen_log::read(&format!("{line}{last}"));
         let error = read.expect_err("the malformed last line should be rejected");
         assert_eq!(error.line(), Some(2));
         error.to_string()
     };
     assert_eq!(
-        said("INFO  jepsen.util - 1\t:ok\t:read\t3"),
+        error_text("INFO  jepsen.util - 1\t:ok\t:read\t3"),
         "line 2: process 1 returns, but has invoked nothing"
     );
-    assert_eq!(said("INFO  jepsen.util - 0\t:ok\t:read\tx"), "line 2: expected a whole number, found x");
     assert_eq!(
-        said("INFO  jepsen.util - 1\t:invoke\t:cas\t[1]"),
+        error_text("INFO  jepsen.util - 0\t:ok\t:read\tx"),
+        "line 2: expected a whole number, found x"
+    );
+    assert_eq!(
+        error_text("INFO  jepsen.util - 1\t:invoke\t:cas\t[1]"),
         "line 2: expected [old new], two whole numbers, found [1]"
     );
     assert_eq!(
-        said("INFO  jepsen.util - 0\t:done\t:read\t1"),
+        error_text("INFO  jepsen.util - 0\t:done\t:read\t1"),
         "line 2: expected :invoke, :ok, :fail or :info of a :read, :write or :cas, found :done of a :read"
     );
-    let said =
+    let error_text =
         |text: &str| kv_log::read(text).expect_err("the malformed line should be rejected").to_string();
-    assert_eq!(said("hello"), "line 1: expected :process and a number");
+    assert_eq!(error_text("hello"), "line 1: expected :process and a number");
     assert_eq!(
-        said("{:process 1, :type :invoke, :f :put, :key \"k\", :value nil}"),
+        error_text("{:process 1, :type :invoke, :f :put, :key \"k\", :value nil}"),
         "line 1: expected :value and a string"
     );
-    let said = |text: &str| edn::read(text).expect_err("the malformed EDN should be rejected").to_string();
+    let error_text =
+        |text: &str| edn::read(text).expect_err("the malformed EDN should be rejected").to_string();
     assert_eq!(
-        said("\n{:process 1\n :type :ok"),
+        error_text("\n{:process 1\n :type :ok"),
         "line 2: expected a map for an event, with a } at the end of a map (line 3)"
     );
-    assert_eq!(said("[{:process :nemesis}\n7]"), "line 2: expected a map for an event, found 7");
-    assert_eq!(said("[{:process :nemesis}\n"), "line 2: expected a ] at the end of the list");
+    assert_eq!(error_text("[{:process :nemesis}\n7]"), "line 2: expected a map for an event, found 7");
+    assert_eq!(error_text("[{:process :nemesis}\n"), "line 2: expected a ] at the end of the list");
     assert_eq!(
-        said(";; head\n{:process 0, :type :done, :f :read}"),
+        error_text(";; head\n{:process 0, :type :done, :f :read}"),
         "line 2: expected :invoke, :ok, :fail or :info, found :done"
     );
     assert_eq!(
-        said(
+        error_text(
             "{:process 0,\n :type :invoke, :f :read, :value nil}\n{:process 1, :type :ok, :f :read, :value 3}"
         ),
         "line 3: process 1 returns, but has invoked nothing"
@@ -96,44 +100,50 @@ fn parse_errors_name_the_line_and_the_cause() {
 
 #[test]
 fn events_out_of_order_are_rejected() {
-    let said = |events: &[&str]| {
+    let error_text = |events: &[&str]| {
         let text = format!("{{\"history\":1,\"model\":\"register\"}}\n{}", events.join("\n"));
         jsonl::read(&text).expect_err("events out of order should be rejected").to_string()
     };
     let invoke = r#"{"id":7,"client":1,"type":"invoke","f":"read","time":10}"#;
     let ok = r#"{"id":7,"client":1,"type":"ok","value":1,"time":20}"#;
-    assert_eq!(said(&[invoke, ok, ok]), "line 4: an operation of process 1 returns twice, first in line 3");
-    assert_eq!(said(&[ok]), "line 2: process 1 returns, but has invoked nothing");
     assert_eq!(
-        said(&[invoke, &invoke.replace('7', "8")]),
+        error_text(&[invoke, ok, ok]),
+        "line 4: an operation of process 1 returns twice, first in line 3"
+    );
+    assert_eq!(error_text(&[ok]), "line 2: process 1 returns, but has invoked nothing");
+    assert_eq!(
+        error_text(&[invoke, &invoke.replace('7', "8")]),
         "line 3: process 1 invokes an operation, but the one in line 2 is still open"
     );
     assert_eq!(
-        said(&[invoke, &ok.replace('7', "8")]),
+        error_text(&[invoke, &ok.replace('7', "8")]),
         "line 3: operation 8 returns to process 1, which waits for operation 7"
     );
     assert_eq!(
-        said(&[invoke, ok, &invoke.replace("10", "30")]),
+        error_text(&[invoke, ok, &invoke.replace("10", "30")]),
         "line 4: operation 7 is invoked a second time"
     );
     assert_eq!(
-        said(&[invoke, &ok.replace("20", "9")]),
+        error_text(&[invoke, &ok.replace("20", "9")]),
         "line 3: the time is earlier than that of the previous event"
     );
     assert_eq!(
-        said(&[invoke, r#"{"client":1,"type":"ok","f":"write"}"#]),
+        error_text(&[invoke, r#"{"client":1,"type":"ok","f":"write"}"#]),
         "line 3: expected the return of the read of line 2, found another operation or key"
     );
-    assert_eq!(said(&[r#"{"client":1,"type":"invoke"}"#]), "line 2: expected `f`, the operation's name");
     assert_eq!(
-        said(&[r#"{"client":1,"type":"begin"}"#]),
+        error_text(&[r#"{"client":1,"type":"invoke"}"#]),
+        "line 2: expected `f`, the operation's name"
+    );
+    assert_eq!(
+        error_text(&[r#"{"client":1,"type":"begin"}"#]),
         "line 2: expected an event with `client` and `type`: unknown variant `begin`, expected one of `invoke`, `ok`, `fail`, `info` in column 26"
     );
 }
 
 #[test]
 fn model_errors_state_the_expected_input() {
-    let said = |model: &str, event: &str| {
+    let error_text = |model: &str, event: &str| {
         let text = format!("{{\"client\":1,\"type\":\"invoke\",{event}}}");
         let recording = jsonl::read(&text).expect("the test event should parse");
         let model = Model::named(model).expect("the model should be built in");
@@ -143,16 +153,16 @@ fn model_errors_state_the_expected_input() {
             .to_string()
     };
     assert_eq!(
-        said("kv", r#""f":"fetch","key":"k""#),
+        error_text("kv", r#""f":"fetch","key":"k""#),
         "line 1: expected one of the operations get, put, append, delete, cas, scan, decide, found fetch"
     );
-    assert_eq!(said("kv", r#""f":"get""#), "line 1: expected a key, found null");
+    assert_eq!(error_text("kv", r#""f":"get""#), "line 1: expected a key, found null");
     assert_eq!(
-        said("register", r#""f":"write","value":"x""#),
+        error_text("register", r#""f":"write","value":"x""#),
         "line 1: expected a whole number, found \"x\""
     );
     assert_eq!(
-        said("queue", r#""f":"pop""#),
+        error_text("queue", r#""f":"pop""#),
         "line 1: expected one of the operations enqueue, dequeue, found pop"
     );
 }

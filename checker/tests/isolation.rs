@@ -49,7 +49,7 @@ fn judge(transactions: &[Transaction<Action>]) -> Report {
     lists::judge(transactions).expect("the history should be well formed")
 }
 
-fn told(text: &str) -> Vec<String> {
+fn describe(text: &str) -> Vec<String> {
     judge(&parse(text)).anomalies.iter().map(ToString::to_string).collect()
 }
 
@@ -68,7 +68,7 @@ fn each_anomaly_gets_its_sentence_and_levels() {
         StrongSnapshotIsolation as Strong,
     };
     let none: &[Level] = &[];
-    let rows: &[(&str, &str, &[&str], &[Level])] = &[
+    let cases: &[(&str, &str, &[&str], &[Level])] = &[
         ("nothing", "1 0-9 c: a1=1 r1=[1]\n2 10-19 c: r1=[1]", &[], &Level::ALL),
         ("garbage read", "1 0-9 c: r1=[7]", &["garbage read: T0 read 7 of 1, which nobody appended"], none),
         (
@@ -199,8 +199,8 @@ fn each_anomaly_gets_its_sentence_and_levels() {
         ("an outcome that was unknown", "1 0-? u: a1=1\n2 2-3 c: r1=[1]", &[], &Level::ALL),
         ("an outcome that may be", "1 0-? u: a1=1\n2 2-3 c: r1=[]", &[], &Level::ALL),
     ];
-    for (name, text, expected, levels) in rows {
-        assert_eq!(&told(text)[..], *expected, "{name}");
+    for (name, text, expected, levels) in cases {
+        assert_eq!(&describe(text)[..], *expected, "{name}");
         assert_eq!(&holding(text)[..], *levels, "{name}");
     }
     // The same histories over registers must give the same levels, except for anomalies that need lists.
@@ -214,7 +214,7 @@ fn each_anomaly_gets_its_sentence_and_levels() {
         ]
         .contains(name)
     };
-    for (name, text, _, levels) in rows.iter().filter(|(name, ..)| !has_lists_only(name)) {
+    for (name, text, _, levels) in cases.iter().filter(|(name, ..)| !has_lists_only(name)) {
         let report =
             registers::judge(&as_registers(&parse(text))).expect("the history should be well formed");
         let holding: Vec<Level> = Level::ALL.into_iter().filter(|level| report.holds(*level)).collect();
@@ -230,7 +230,7 @@ fn register_version_order_uses_process_and_real_time() {
         SnapshotIsolation as SI, StrongSessionSnapshotIsolation as Session,
         StrongSnapshotIsolation as Strong,
     };
-    let rows: &[(&str, &str, &str, &[Level])] = &[
+    let cases: &[(&str, &str, &str, &[Level])] = &[
         (
             "an own write that is lost",
             "1 0-1 c: a1=2\n1 2-3 c: a1=3\n1 4-5 c: r1=[2]",
@@ -257,13 +257,13 @@ fn register_version_order_uses_process_and_real_time() {
         ),
         ("writes that nobody read", "1 0-9 c: a1=1 a2=1\n2 0-9 c: a1=2 a2=2", "", &Level::ALL),
     ];
-    for (name, text, sentence, levels) in rows {
+    for (name, text, sentence, levels) in cases {
         let decision = registers::decide(&as_registers(&parse(text)), Budget::default())
             .expect("the history should be well formed");
         let holding: Vec<Level> =
             Level::ALL.into_iter().filter(|level| decision.holds(*level) == Some(true)).collect();
-        let told = decision.report.anomalies.first().map_or(String::new(), ToString::to_string);
-        assert_eq!((&told[..], &holding[..]), (*sentence, *levels), "{name}");
+        let first = decision.report.anomalies.first().map_or(String::new(), ToString::to_string);
+        assert_eq!((&first[..], &holding[..]), (*sentence, *levels), "{name}");
     }
 }
 
@@ -356,14 +356,14 @@ fn ring(count: usize) -> Vec<Transaction<Action>> {
 fn shortest_cycle_is_reported() {
     for (count, chord) in [(60, 40), (3_000, 1_700), (20_000, 17_777)] {
         let mut history = ring(count);
-        let told = |history: &[Transaction<Action>]| {
+        let describe = |history: &[Transaction<Action>]| {
             let report = judge(history);
             let [anomaly] = &report.anomalies[..] else {
                 panic!("expected exactly one anomaly: {:#?}", report.anomalies)
             };
             (anomaly.kind, anomaly.transactions.clone())
         };
-        let (kind, transactions) = told(&history);
+        let (kind, transactions) = describe(&history);
         assert_eq!(
             (kind, transactions.len()),
             (AnomalyKind::G1c, count),
@@ -371,7 +371,7 @@ fn shortest_cycle_is_reported() {
         );
         let reads = |key: usize, values| Action::Read { key: key as u64, values };
         history[chord].actions.push(reads(chord + 4, vec![1]));
-        let (kind, mut transactions) = told(&history);
+        let (kind, mut transactions) = describe(&history);
         transactions.sort_unstable();
         let expected: Vec<u32> = (0..5).map(|number| (chord + number) as u32).collect();
         assert_eq!((kind, transactions), (AnomalyKind::G1c, expected));
@@ -401,10 +401,14 @@ fn shortest_g_single_cycle_is_reported() {
 
 #[test]
 fn malformed_transaction_histories_are_rejected() {
-    let told = |text: &str| lists::judge(&parse(text)).expect_err("the malformed history should be rejected");
+    let describe =
+        |text: &str| lists::judge(&parse(text)).expect_err("the malformed history should be rejected");
     let (key, value, first, second) = (1, 5, 0, 1);
-    assert_eq!(told("1 0-9 c: a1=5\n2 0-9 c: a1=5"), Malformed::WrittenTwice { key, value, first, second });
-    assert_eq!(told("1 5-3 c: a1=5"), Malformed::EndsBeforeItBegins(0));
+    assert_eq!(
+        describe("1 0-9 c: a1=5\n2 0-9 c: a1=5"),
+        Malformed::WrittenTwice { key, value, first, second }
+    );
+    assert_eq!(describe("1 5-3 c: a1=5"), Malformed::EndsBeforeItBegins(0));
 }
 
 /// A history of a database that runs at a level; at the end everything is read.

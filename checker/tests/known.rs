@@ -35,10 +35,10 @@ const REFUSED: Option<Ret> = Some(Ret::Swapped(false));
 const UNKNOWN: Option<Ret> = None;
 
 /// An operation's client, its invocation and return in milliseconds, its request and its answer.
-type Line = (u16, u64, u64, Op, Option<Ret>);
+type OperationSpec = (u16, u64, u64, Op, Option<Ret>);
 
 /// Operations are numbered in the order of their invocations.
-fn history(lines: &[Line]) -> History<Op, Ret> {
+fn history(lines: &[OperationSpec]) -> History<Op, Ret> {
     let mut events: Vec<(u64, bool, usize)> = Vec::new();
     for (at, (_, from, to, ..)) in lines.iter().enumerate() {
         events.extend([(*from, true, at), (*to, false, at)]);
@@ -58,14 +58,14 @@ fn history(lines: &[Line]) -> History<Op, Ret> {
     history
 }
 
-fn violation(lines: &[Line]) -> Violation {
+fn violation(lines: &[OperationSpec]) -> Violation {
     match judge_kv(&history(lines), Budget::default()) {
         Ok(Verdict::Violation(violation)) => violation,
         other => panic!("expected a violation, got {other:?}"),
     }
 }
 
-fn assert_said(lines: &[Line], signature: &str, sentence: &str) {
+fn assert_reason(lines: &[OperationSpec], signature: &str, sentence: &str) {
     let violation = violation(lines);
     assert_eq!(violation.to_string(), sentence);
     assert_eq!(violation.signature(), signature);
@@ -80,7 +80,7 @@ fn stale_read_reports_sentence_core_and_window() {
         (2, 12_000, 12_204, get("k3"), value("v17")),
         (1, 12_100, 12_300, put("k3", "v22"), DONE),
     ];
-    assert_said(
+    assert_reason(
         &lines,
         "linearizable/get/stale",
         "get(k3) by c2 returned \"v17\" at 12.204s, \
@@ -105,7 +105,7 @@ fn stale_read_reports_sentence_core_and_window() {
 /// A valid witness makes the search unnecessary. An invalid one falls back to the search.
 #[test]
 fn valid_witness_skips_the_search() {
-    let mut lines = built_to_explode("k");
+    let mut lines = exponential_history("k");
     let read: String = (2..32).map(|client| format!("{client}.")).collect();
     lines[30].4 = value(&read);
     let history = history(&lines);
@@ -122,7 +122,7 @@ fn valid_witness_skips_the_search() {
 
 #[test]
 fn earlier_read_proves_a_later_read_stale() {
-    assert_said(
+    assert_reason(
         &[
             (1, 1, 5, put("k", "old"), DONE),
             (1, 10, 90, put("k", "new"), DONE),
@@ -137,7 +137,7 @@ fn earlier_read_proves_a_later_read_stale() {
 
 #[test]
 fn lost_write_is_reported_as_missing() {
-    assert_said(
+    assert_reason(
         &[(1, 1, 2, put("k", "v"), DONE), (2, 3, 4, get("k"), NOTHING)],
         "linearizable/get/missing",
         "get(k) by c2 returned nothing at 0.004s, \
@@ -147,7 +147,7 @@ fn lost_write_is_reported_as_missing() {
 
 #[test]
 fn read_of_unwritten_value_is_reported() {
-    assert_said(
+    assert_reason(
         &[(1, 1, 2, put("k", "v"), DONE), (2, 3, 4, get("k"), value("w"))],
         "linearizable/get/never-written",
         "get(k) by c2 returned \"w\" at 0.004s, but nothing ever wrote \"w\"",
@@ -156,7 +156,7 @@ fn read_of_unwritten_value_is_reported() {
 
 #[test]
 fn read_of_a_future_write_is_reported() {
-    assert_said(
+    assert_reason(
         &[(2, 3, 4, get("k"), value("v")), (1, 5, 6, put("k", "v"), DONE)],
         "linearizable/get/from-the-future",
         "get(k) by c2 returned \"v\" at 0.004s, but put(k, \"v\") by c1 was invoked only at 0.005s",
@@ -165,7 +165,7 @@ fn read_of_a_future_write_is_reported() {
 
 #[test]
 fn cas_that_swapped_a_stale_value_is_reported() {
-    assert_said(
+    assert_reason(
         &[
             (1, 1, 2, put("k", "a"), DONE),
             (1, 3, 4, delete("k"), DONE),
@@ -184,7 +184,7 @@ fn cas_that_refused_the_current_value_is_reported() {
         (3, 3, 9, put("l", "z"), DONE),
         (2, 5, 6, cas("k", "a", "b"), REFUSED),
     ];
-    assert_said(
+    assert_reason(
         &lines,
         "linearizable/cas/refused",
         "cas(k, \"a\", \"b\") by c2 returned not swapped at 0.006s, \
@@ -204,13 +204,13 @@ fn reordered_and_lost_appends_are_reported() {
         ]
     };
     assert_eq!(judge_kv(&history(&lines("ab")), Budget::default()), Ok(Verdict::Ok));
-    assert_said(
+    assert_reason(
         &lines("ba"),
         "linearizable/get/stale",
         "get(k) by c3 returned \"ba\" at 0.006s, \
          but append(k, \"b\") had returned at 0.004s and nothing wrote \"ba\" after it",
     );
-    assert_said(
+    assert_reason(
         &lines("b"),
         "linearizable/get/lost-append",
         "get(k) by c3 returned \"b\" at 0.006s, \
@@ -227,7 +227,7 @@ fn scan_that_misses_a_key_is_reported() {
         (2, 5, 6, scan("k1", "k3"), Some(Ret::Pairs(pairs))),
         (3, 1, 9, get("k7"), NOTHING),
     ];
-    assert_said(
+    assert_reason(
         &lines,
         "linearizable/scan/missing",
         "scan(k1..k3) by c2 returned no k2 at 0.006s, \
@@ -238,7 +238,7 @@ fn scan_that_misses_a_key_is_reported() {
 
 #[test]
 fn violation_without_specific_reason_gets_generic_sentence() {
-    assert_said(
+    assert_reason(
         &[
             (1, 1, 100, put("k", "a"), DONE),
             (2, 1, 100, put("k", "b"), DONE),
@@ -289,7 +289,7 @@ fn linearizable_kv_histories_yield_no_reason() {
 #[test]
 fn explanations_have_a_bounded_size() {
     let long = "x".repeat(1_000);
-    let mut lines: Vec<Line> =
+    let mut lines: Vec<OperationSpec> =
         (2..60).map(|client| (client, 1, 5_000, put("k", &format!("{client}{long}")), DONE)).collect();
     lines.push((1, 10, 20, get("k"), value(&format!("1{long}"))));
     let violation = violation(&lines);
@@ -299,8 +299,8 @@ fn explanations_have_a_bounded_size() {
 
 /// Thirty concurrent appends have 2^30 subsets, and no order shows the first append twice. A concurrent delete prevents
 /// a quick refutation.
-fn built_to_explode(key: &str) -> Vec<Line> {
-    let mut lines: Vec<Line> =
+fn exponential_history(key: &str) -> Vec<OperationSpec> {
+    let mut lines: Vec<OperationSpec> =
         (2..32).map(|client| (client, 1, 1_000, append(key, &format!("{client}.")), DONE)).collect();
     let read: String = (1..32).map(|client| format!("{}.", client.max(2))).collect();
     lines.push((1, 2_000, 3_000, get(key), value(&read)));
@@ -311,7 +311,7 @@ fn built_to_explode(key: &str) -> Vec<Line> {
 #[test]
 fn exponential_search_ends_as_unknown_within_budget() {
     for steps in [0, 1, 1_000, 500_000] {
-        match judge_kv(&history(&built_to_explode("k")), Budget { steps })
+        match judge_kv(&history(&exponential_history("k")), Budget { steps })
             .expect("the history should be well formed")
         {
             Verdict::Unknown(exhausted) => {
@@ -328,7 +328,7 @@ fn exponential_search_ends_as_unknown_within_budget() {
 
 #[test]
 fn impossible_answer_ends_an_exponential_search() {
-    let mut lines = built_to_explode("k");
+    let mut lines = exponential_history("k");
     lines[30].4 = value("31.impossible");
     let Verdict::Violation(violation) =
         judge_kv(&history(&lines), Budget { steps: 10_000 }).expect("the history should be well formed")
@@ -341,7 +341,7 @@ fn impossible_answer_ends_an_exponential_search() {
 /// The search of the hard part never ends.
 #[test]
 fn hard_part_does_not_hide_another_parts_violation() {
-    let mut lines = built_to_explode("hard");
+    let mut lines = exponential_history("hard");
     for at in 0..40 {
         lines.push((40, 2 * at, 2 * at + 1, put("simple", &at.to_string()), DONE));
     }

@@ -14,14 +14,14 @@ const KEYS: u64 = 2;
 
 /// What keys hold: lists, or registers, which keep the last element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Keep {
+enum KeyKind {
     All,
     Last,
 }
 
 type State = Vec<Vec<u64>>;
 
-impl Keep {
+impl KeyKind {
     fn write(self, state: &mut State, key: u64, value: u64) {
         if self == Self::Last {
             state[key as usize].clear();
@@ -52,13 +52,13 @@ fn writes(transaction: &Transaction<Action>) -> impl Iterator<Item = (u64, u64)>
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Time {
+enum TimeConstraint {
     Free,
     Process,
     Real,
 }
 
-impl Time {
+impl TimeConstraint {
     fn is_before(self, a: &Transaction<Action>, b: &Transaction<Action>) -> bool {
         let is_before = a.returned.is_some_and(|returned| returned < b.invoked);
         match self {
@@ -71,7 +71,7 @@ impl Time {
 
 /// Whether some order of starts and commits lets each transaction read the state at its start, without two concurrent
 /// writers of a key. With `at_once`, each commit directly follows its start.
-fn has_order(history: &[&Transaction<Action>], keep: Keep, time: Time, at_once: bool) -> bool {
+fn has_order(history: &[&Transaction<Action>], keep: KeyKind, time: TimeConstraint, at_once: bool) -> bool {
     // A search state holds the set of started transactions, the set of committed ones, and the data.
     let mut open: Vec<(u32, u32, State)> = vec![(0, 0, vec![Vec::new(); KEYS as usize])];
     let mut met: BTreeSet<(u32, u32, State)> = open.iter().cloned().collect();
@@ -137,9 +137,9 @@ fn any_order(count: usize, order: &mut Vec<usize>, will_do: &mut impl FnMut(&[us
 /// The reads of committed transactions: the reader, its own earlier writes to the key, the key, and the result.
 fn reads(history: &[Transaction<Action>]) -> impl Iterator<Item = (usize, Vec<u64>, u64, &Vec<u64>)> {
     history.iter().enumerate().filter(|(_, t)| t.outcome == Outcome::Committed).flat_map(|(reader, t)| {
-        t.actions.iter().enumerate().filter_map(move |(place, action)| match action {
+        t.actions.iter().enumerate().filter_map(move |(index, action)| match action {
             Action::Read { key, values } => {
-                let own = t.actions[..place].iter().filter_map(|action| match action {
+                let own = t.actions[..index].iter().filter_map(|action| match action {
                     Action::Append { key: other, value } if other == key => Some(*value),
                     _ => None,
                 });
@@ -156,25 +156,25 @@ fn writer(history: &[Transaction<Action>], key: u64, value: u64) -> Option<usize
 
 /// Whether the writes have an order and every read shows written values. `taken` marks the transactions that took
 /// effect.
-fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: Keep, committed_only: bool) -> bool {
+fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: KeyKind, committed_only: bool) -> bool {
     let exists = reads(history).all(|(reader, own, key, values)| {
-        values.iter().enumerate().all(|(place, value)| {
+        values.iter().enumerate().all(|(index, value)| {
             let is_later = |writer| writer == reader && !own.contains(value);
-            !values[..place].contains(value)
+            !values[..index].contains(value)
                 && writer(history, key, *value).is_some_and(|writer| !is_later(writer))
         })
     });
     let members: Vec<usize> = (0..history.len()).filter(|number| taken[*number]).collect();
     exists
         && any_order(members.len(), &mut Vec::new(), &mut |order| {
-            let place = |number: usize| order.iter().position(|at| members[*at] == number);
+            let index = |number: usize| order.iter().position(|at| members[*at] == number);
             let list = |key: u64| {
                 let in_order = order.iter().flat_map(|at| writes(&history[members[*at]]));
                 in_order.filter(|(other, _)| *other == key).map(|(_, value)| value).collect::<Vec<_>>()
             };
             reads(history).all(|(reader, own, key, values)| {
                 let is_taken =
-                    |value: &&u64| place(writer(history, key, **value).expect("it exists")).is_some();
+                    |value: &&u64| index(writer(history, key, **value).expect("it exists")).is_some();
                 let of_others: Vec<u64> =
                     values.iter().copied().filter(|value| !own.contains(value)).collect();
                 if committed_only {
@@ -185,21 +185,21 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: Keep, commi
                             == Some((key, *last))
                     });
                     let is_before = of_others.iter().all(|value| {
-                        place(writer(history, key, *value).expect("it exists"))
-                            .is_some_and(|at| Some(at) < place(reader))
+                        index(writer(history, key, *value).expect("it exists"))
+                            .is_some_and(|at| Some(at) < index(reader))
                     });
                     if !is_whole || !is_before {
                         return false;
                     }
                 }
-                if keep == Keep::Last {
+                if keep == KeyKind::Last {
                     return true;
                 }
                 // Ignore elements whose writer may have aborted. An aborted element is rolled back, so no committed one
                 // may follow it.
                 let may_have_aborted = |value: &u64| {
                     let writer = writer(history, key, *value).expect("it exists");
-                    place(writer).is_none() && history[writer].outcome == Outcome::Unknown
+                    index(writer).is_none() && history[writer].outcome == Outcome::Unknown
                 };
                 let known: Vec<u64> =
                     values.iter().copied().filter(|value| !may_have_aborted(value)).collect();
@@ -211,7 +211,7 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: Keep, commi
 }
 
 /// Whether a history satisfies a level, by brute force.
-fn keeps(history: &[Transaction<Action>], keep: Keep, level: Level) -> bool {
+fn keeps(history: &[Transaction<Action>], keep: KeyKind, level: Level) -> bool {
     let unknown: Vec<usize> =
         (0..history.len()).filter(|at| history[*at].outcome == Outcome::Unknown).collect();
     (0..1 << unknown.len()).any(|chosen: u32| {
@@ -230,11 +230,15 @@ fn keeps(history: &[Transaction<Action>], keep: Keep, level: Level) -> bool {
         match level {
             Level::ReadUncommitted => is_ordered(history, &taken, keep, false),
             Level::ReadCommitted => is_ordered(history, &taken, keep, true),
-            Level::SnapshotIsolation => has_order(&members, keep, Time::Free, false),
-            Level::StrongSessionSnapshotIsolation => has_order(&members, keep, Time::Process, false),
-            Level::StrongSnapshotIsolation => has_order(&members, keep, Time::Real, false),
-            Level::RepeatableRead | Level::Serializable => has_order(&members, keep, Time::Free, true),
-            Level::StrictSerializable => has_order(&members, keep, Time::Real, true),
+            Level::SnapshotIsolation => has_order(&members, keep, TimeConstraint::Free, false),
+            Level::StrongSessionSnapshotIsolation => {
+                has_order(&members, keep, TimeConstraint::Process, false)
+            }
+            Level::StrongSnapshotIsolation => has_order(&members, keep, TimeConstraint::Real, false),
+            Level::RepeatableRead | Level::Serializable => {
+                has_order(&members, keep, TimeConstraint::Free, true)
+            }
+            Level::StrictSerializable => has_order(&members, keep, TimeConstraint::Real, true),
         }
     })
 }
@@ -280,9 +284,9 @@ fn random(draw: &mut Draw) -> Vec<Transaction<Action>> {
     }
     // Pick a version order for each key. The reads below show prefixes of it, with occasional swaps.
     for list in &mut lists {
-        for place in 1..list.len() {
+        for index in 1..list.len() {
             if draw.below(3) == 0 {
-                list.swap(place - 1, place);
+                list.swap(index - 1, index);
             }
         }
     }
@@ -299,7 +303,7 @@ fn random(draw: &mut Draw) -> Vec<Transaction<Action>> {
 }
 
 /// A line for each transaction.
-fn told(history: &[Transaction<Action>]) -> String {
+fn history_text(history: &[Transaction<Action>]) -> String {
     let action = |action: &Action| match action {
         Action::Append { key, value } => format!(" w{key}={value}"),
         Action::Read { key, values } => format!(" r{key}={values:?}"),
@@ -314,7 +318,7 @@ fn told(history: &[Transaction<Action>]) -> String {
     history.iter().map(line).collect()
 }
 
-fn compare(keep: Keep, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
+fn compare(keep: KeyKind, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
     let count: u64 =
         std::env::var("HISTORIES").map_or(3_000, |text| text.parse().expect("HISTORIES should be a number"));
     let databases = [
@@ -338,27 +342,27 @@ fn compare(keep: Keep, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
             }
             _ => random(&mut draw),
         };
-        if keep == Keep::Last {
+        if keep == KeyKind::Last {
             for action in history.iter_mut().flat_map(|transaction| &mut transaction.actions) {
                 let Action::Read { values, .. } = action else { continue };
                 *values = values.last().copied().into_iter().collect();
             }
         }
         let decision = decide(&history);
-        for (place, level) in Level::ALL.into_iter().enumerate() {
+        for (index, level) in Level::ALL.into_iter().enumerate() {
             let expected = keeps(&history, keep, level);
-            kept[place] += u64::from(expected);
+            kept[index] += u64::from(expected);
             assert_eq!(
                 decision.holds(level),
                 Some(expected),
                 "{keep:?} {seed}: {level}: {:?}\n{}",
                 decision.report.anomalies,
-                told(&history)
+                history_text(&history)
             );
         }
     }
     for (kept, level) in kept.iter().zip(Level::ALL) {
-        let is_always = keep == Keep::Last && level == Level::ReadUncommitted;
+        let is_always = keep == KeyKind::Last && level == Level::ReadUncommitted;
         assert!(
             (count / 20..count).contains(kept) || is_always,
             "{kept} of {count} histories satisfy {level}, which is too few or all"
@@ -368,7 +372,7 @@ fn compare(keep: Keep, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
 
 #[test]
 fn register_levels_match_their_definitions() {
-    compare(Keep::Last, |history| {
+    compare(KeyKind::Last, |history| {
         registers::decide(&as_registers(history), Budget::default())
             .expect("the history should be well formed")
     });
@@ -376,7 +380,7 @@ fn register_levels_match_their_definitions() {
 
 #[test]
 fn list_levels_match_their_definitions() {
-    compare(Keep::All, |history| {
+    compare(KeyKind::All, |history| {
         lists::decide(history, Budget::default()).expect("the history should be well formed")
     });
 }

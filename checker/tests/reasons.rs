@@ -5,7 +5,7 @@ use std::path::Path;
 use seedbed_checker::formats::read;
 use seedbed_checker::{Budget, Verdict};
 
-fn said(folder: &Path, file: &str) -> String {
+fn reasons(folder: &Path, file: &str) -> String {
     let text = std::fs::read_to_string(folder.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"));
     let recording = read(file, &text).expect("the test history should parse");
     let model = recording.model(None).expect("the header should name a model");
@@ -22,10 +22,10 @@ fn violation_reasons_match_the_golden_table() {
     let expected =
         std::fs::read_to_string(folder.join("reasons.tsv")).expect("reasons.tsv should be readable");
     let files = expected.lines().skip(1).filter_map(|line| line.split('\t').next());
-    let said: String = files.map(|file| said(&folder, file) + "\n").collect();
+    let reasons: String = files.map(|file| reasons(&folder, file) + "\n").collect();
     assert_eq!(
-        format!("file\tkind\tsentence\n{said}"),
+        format!("file\tkind\tsentence\n{reasons}"),
         expected,
-        "reasons.tsv differs from the actual reasons:\n{said}"
+        "reasons.tsv differs from the actual reasons:\n{reasons}"
     );
 }

@@ -19,7 +19,7 @@ fn history(steps: &[(u16, Op, Option<Ret>)]) -> History<Op, Ret> {
 }
 
 #[track_caller]
-fn assert_said(steps: &[(u16, Op, Option<Ret>)], kind: &str, sentence: &str) {
+fn assert_reason(steps: &[(u16, Op, Option<Ret>)], kind: &str, sentence: &str) {
     let judged = judge(&history(steps), &Register::default(), Budget::default());
     let Ok(Verdict::Violation(violation)) = judged else { panic!("expected a violation, got {judged:?}") };
     assert_eq!(violation.to_string(), sentence);
@@ -35,35 +35,35 @@ fn read(value: i64) -> Option<Ret> {
 #[test]
 fn register_violations_get_specific_reasons() {
     let (one, two) = (Op::Write(1), Op::Write(2));
-    assert_said(
+    assert_reason(
         &[(1, one, DONE), (1, two, DONE), (2, Op::Read, read(1))],
         "stale",
         "read by c2 returned 1 at 3.500s, but write(2) had returned at 2.500s and nothing wrote 1 after it",
     );
-    assert_said(
+    assert_reason(
         &[(1, one, DONE), (2, Op::Read, Some(Ret::Value(None)))],
         "missing",
         "read by c2 returned nothing at 2.500s, but write(1) had returned at 1.500s and nothing wrote nothing \
          after it",
     );
-    assert_said(
+    assert_reason(
         &[(2, Op::Read, read(1)), (1, one, DONE)],
         "from-the-future",
         "read by c2 returned 1 at 1.500s, but write(1) by c1 was invoked only at 2.000s",
     );
-    assert_said(
+    assert_reason(
         &[(2, Op::Read, read(7))],
         "never-written",
         "read by c2 returned 7 at 1.500s, but nothing ever wrote 7",
     );
     let cas = Op::Cas { old: 1, new: 3 };
-    assert_said(
+    assert_reason(
         &[(1, one, DONE), (3, Op::Read, read(1)), (1, two, DONE), (2, cas, Some(Ret::Swapped(true)))],
         "stale",
         "cas(1, 3) by c2 returned swapped at 4.500s, but write(2) had returned at 3.500s and nothing wrote 1 \
          after it",
     );
-    assert_said(
+    assert_reason(
         &[(1, one, DONE), (3, Op::Read, read(1)), (2, cas, Some(Ret::Swapped(false)))],
         "refused",
         "cas(1, 3) by c2 returned not swapped at 3.500s, but write(1) had returned at 1.500s and nothing wrote \

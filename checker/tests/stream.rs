@@ -106,8 +106,8 @@ fn malformed_events_are_refused() {
     let mut event = |time: u64, client: u16, op: u32, outcome: Option<Outcome<Ret>>| {
         let get = || EventKind::Invoke(Op::Get { key: "k".into() });
         let kind = outcome.map_or_else(get, EventKind::Return);
-        let told = stream.event(&Event { time: Time(time), client: ClientId(client), op: OpId(op), kind });
-        told.map(|violation| assert_eq!(violation, None))
+        let result = stream.event(&Event { time: Time(time), client: ClientId(client), op: OpId(op), kind });
+        result.map(|violation| assert_eq!(violation, None))
     };
     let nothing = || Some(Outcome::Ok(Ret::Value(None)));
     assert_eq!(event(5, 1, 3, None), Ok(()));

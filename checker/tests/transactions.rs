@@ -187,7 +187,7 @@ fn event_order_decides_when_times_are_missing() {
     assert_eq!(report.strongest(), [Level::StrongSessionSnapshotIsolation, Level::Serializable]);
 }
 
-fn said(model: &str, read: Result<Recording, FormatError>) -> String {
+fn error_text(model: &str, read: Result<Recording, FormatError>) -> String {
     let model = TransactionModel::named(model).expect("the model should be built in");
     let judged = read.and_then(|recording| model.judge(&recording));
     judged.expect_err("the malformed history should be rejected").to_string()
@@ -210,7 +210,7 @@ fn non_integer_keys_and_values_keep_their_names() {
     let twice =
         text.replace("[[:r :x []]]", "[[:append :x \"a\"]]").replace("[[:r :x]]", "[[:append :x \"a\"]]");
     assert_eq!(
-        said("list-append", edn::read(&twice)),
+        error_text("list-append", edn::read(&twice)),
         "line 3: expected a value that nobody else writes, found a to x, which line 1 writes too"
     );
 }
@@ -239,7 +239,7 @@ fn initial_register_value_is_given_or_inferred() {
 #[test]
 fn malformed_transactions_are_reported_with_their_line() {
     let invoke = "{:type :invoke, :process 0, :f :txn, :value [[:append 3 1] [:r 4 nil]]}\n";
-    let lists = |events: &str| said("list-append", edn::read(&format!("{invoke}{events}")));
+    let lists = |events: &str| error_text("list-append", edn::read(&format!("{invoke}{events}")));
     let asks = |value: &str| lists(&format!("{{:type :invoke, :process 1, :f :txn, :value {value}}}"));
     let answers = |value: &str| lists(&format!("{{:type :ok, :process 0, :f :txn, :value {value}}}"));
     let action = "line 2: expected [name key value], an action, in a list of them, found";
@@ -272,7 +272,7 @@ fn malformed_transactions_are_reported_with_their_line() {
 
     let registers = |value: &str| {
         let line = format!(r#"{{"client":1,"type":"invoke","f":"txn","value":{value}}}"#);
-        said("rw-register", jsonl::read(&line))
+        error_text("rw-register", jsonl::read(&line))
     };
     assert_eq!(registers(r#"[["append",1,2]]"#), "line 1: expected one of the actions w, r, found append");
     assert_eq!(registers(r#"[["w",1,null]]"#), "line 1: expected a value, a whole number, found null");
@@ -281,15 +281,18 @@ fn malformed_transactions_are_reported_with_their_line() {
 
 #[test]
 fn transaction_events_out_of_order_are_rejected() {
-    let said = |events: &[&str]| {
+    let error_text = |events: &[&str]| {
         let line = |event: &&str| format!("{{{event}, :process 0, :f :txn, :value []}}\n");
-        said("list-append", edn::read(&events.iter().map(line).collect::<String>()))
+        error_text("list-append", edn::read(&events.iter().map(line).collect::<String>()))
     };
     let (invoke, ok) = (":type :invoke", ":type :ok");
-    assert_eq!(said(&[ok]), "line 1: process 0 returns, but has invoked nothing");
-    assert_eq!(said(&[invoke, ok, ok]), "line 3: an operation of process 0 returns twice, first in line 2");
+    assert_eq!(error_text(&[ok]), "line 1: process 0 returns, but has invoked nothing");
     assert_eq!(
-        said(&[invoke, invoke]),
+        error_text(&[invoke, ok, ok]),
+        "line 3: an operation of process 0 returns twice, first in line 2"
+    );
+    assert_eq!(
+        error_text(&[invoke, invoke]),
         "line 2: process 0 invokes an operation, but the one in line 1 is still open"
     );
     // At equal times invocations come first, except that a process returns before its own next invocation.

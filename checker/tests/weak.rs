@@ -109,7 +109,7 @@ fn loose_with(seed: u64, has_scans: bool, has_few: bool) -> History<Op, Ret> {
 
 /// An operation of a history.
 #[derive(Debug)]
-struct Seen<'h> {
+struct OracleOperation<'h> {
     client: ClientId,
     op: &'h Op,
     ret: Option<&'h Ret>,
@@ -119,11 +119,11 @@ struct Seen<'h> {
     returned: Time,
 }
 
-fn seen(history: &History<Op, Ret>) -> Vec<Seen<'_>> {
-    let mut all: Vec<Seen<'_>> = Vec::new();
+fn seen(history: &History<Op, Ret>) -> Vec<OracleOperation<'_>> {
+    let mut all: Vec<OracleOperation<'_>> = Vec::new();
     for (at, event) in history.events().iter().enumerate() {
         match &event.kind {
-            EventKind::Invoke(op) => all.push(Seen {
+            EventKind::Invoke(op) => all.push(OracleOperation {
                 client: event.client,
                 op,
                 ret: None,
@@ -143,7 +143,11 @@ fn seen(history: &History<Op, Ret>) -> Vec<Seen<'_>> {
 }
 
 /// Whether the answered operations, with any subset of the others, have a valid order that respects `precedes`.
-fn has_an_order(store: &Kv, left: &[&Seen<'_>], precedes: &impl Fn(&Seen<'_>, &Seen<'_>) -> bool) -> bool {
+fn has_an_order(
+    store: &Kv,
+    left: &[&OracleOperation<'_>],
+    precedes: &impl Fn(&OracleOperation<'_>, &OracleOperation<'_>) -> bool,
+) -> bool {
     left.iter().all(|operation| operation.ret.is_none())
         || left.iter().enumerate().any(|(at, next)| {
             if left.iter().any(|other| precedes(other, next)) {
@@ -161,13 +165,16 @@ fn has_an_order(store: &Kv, left: &[&Seen<'_>], precedes: &impl Fn(&Seen<'_>, &S
 
 fn is_sequential(history: &History<Op, Ret>) -> bool {
     let all = seen(history);
-    let precedes = |a: &Seen<'_>, b: &Seen<'_>| a.client == b.client && a.ret.is_some() && a.call < b.call;
+    let precedes = |a: &OracleOperation<'_>, b: &OracleOperation<'_>| {
+        a.client == b.client && a.ret.is_some() && a.call < b.call
+    };
     has_an_order(&Kv::default(), &all.iter().collect::<Vec<_>>(), &precedes)
 }
 
 fn is_stale_bounded(history: &History<Op, Ret>, bound: Duration) -> bool {
     let all = seen(history);
-    let precedes = |a: &Seen<'_>, b: &Seen<'_>| match b.op.is_read() && !bound.is_zero() {
+    let precedes = |a: &OracleOperation<'_>, b: &OracleOperation<'_>| match b.op.is_read() && !bound.is_zero()
+    {
         true => a.returned != Time::FAR && a.returned + bound < b.invoked,
         false => a.end < b.call,
     };
@@ -175,7 +182,7 @@ fn is_stale_bounded(history: &History<Op, Ret>, bound: Duration) -> bool {
 }
 
 /// The value that an operation saw of a key, and the value that it wrote. A missing key is `""`.
-fn touched<'h>(o: &Seen<'h>, key: &Bytes) -> (Option<Bytes>, Option<&'h Bytes>) {
+fn touched<'h>(o: &OracleOperation<'h>, key: &Bytes) -> (Option<Bytes>, Option<&'h Bytes>) {
     match (o.op, o.ret) {
         (Op::Get { key: k }, Some(Ret::Value(value))) if k == key => {
             (Some(value.clone().unwrap_or_default()), None)
@@ -212,8 +219,8 @@ fn keeps(history: &History<Op, Ret>, guarantee: Consistency) -> bool {
                     a.ret.is_none() && !observed(&touches, wrote) || rank(saw) < rank(wrote)
                 }
                 _ => true,
-            }) && touches.iter().enumerate().all(|(place, (b, (b_saw, b_wrote)))| {
-                touches[..place].iter().all(|(a, (a_saw, a_wrote))| {
+            }) && touches.iter().enumerate().all(|(index, (b, (b_saw, b_wrote)))| {
+                touches[..index].iter().all(|(a, (a_saw, a_wrote))| {
                     if a.client != b.client || a.ret.is_none() {
                         return true;
                     }
@@ -241,10 +248,10 @@ fn keeps(history: &History<Op, Ret>, guarantee: Consistency) -> bool {
     })
 }
 
-type Touches<'t, 'h> = Vec<(&'t Seen<'h>, (Option<Bytes>, Option<&'h Bytes>))>;
+type KeyEffects<'t, 'h> = Vec<(&'t OracleOperation<'h>, (Option<Bytes>, Option<&'h Bytes>))>;
 
 /// Whether a value must have been there.
-fn observed(touches: &Touches<'_, '_>, value: &Bytes) -> bool {
+fn observed(touches: &KeyEffects<'_, '_>, value: &Bytes) -> bool {
     touches.iter().any(|(o, (saw, wrote))| {
         saw.as_ref() == Some(value)
             && (o.ret.is_some() || wrote.is_some_and(|wrote| observed(touches, wrote)))
@@ -252,7 +259,7 @@ fn observed(touches: &Touches<'_, '_>, value: &Bytes) -> bool {
 }
 
 /// Whether the writer of `value` had read `before`.
-fn had_read(touches: &Touches<'_, '_>, value: &Bytes, before: &Bytes) -> bool {
+fn had_read(touches: &KeyEffects<'_, '_>, value: &Bytes, before: &Bytes) -> bool {
     let Some(at) = touches.iter().position(|(_, (_, wrote))| *wrote == Some(value)) else { return false };
     let writer = touches[at].0.client;
     // A client that goes on after an unknown outcome is still the same client.
@@ -373,7 +380,7 @@ fn stronger_consistency_implies_weaker_consistency() {
 }
 
 /// A history without concurrency. Each operation is a client, a name, and the value written or read.
-fn told(steps: &[(u16, &str, &str)]) -> History<Op, Ret> {
+fn serial_history(steps: &[(u16, &str, &str)]) -> History<Op, Ret> {
     let mut history = History::default();
     for (at, (client, what, value)) in (1..).zip(steps) {
         let (begin, end) = (Time(at * 1_000_000_000), Time(at * 1_000_000_000 + 500_000_000));
@@ -405,7 +412,7 @@ fn violation(history: &History<Op, Ret>, consistency: Consistency) -> Violation 
 
 #[test]
 fn weak_violation_names_both_operations_and_the_cause() {
-    let went_back = told(&[(1, "put", "a"), (1, "put", "b"), (2, "get", "b"), (2, "get", "a")]);
+    let went_back = serial_history(&[(1, "put", "a"), (1, "put", "b"), (2, "get", "b"), (2, "get", "a")]);
     let found = violation(&went_back, Consistency::MonotonicReads);
     assert_eq!(
         found.to_string(),
@@ -416,14 +423,19 @@ fn weak_violation_names_both_operations_and_the_cause() {
     assert_eq!(found.signature(), "monotonic-reads/get/went-back");
     assert_eq!(violation(&went_back, Consistency::MonotonicWrites).failing, OpId(3));
 
-    let missed = told(&[(1, "put", "a"), (1, "get", "")]);
+    let missed = serial_history(&[(1, "put", "a"), (1, "get", "")]);
     assert_eq!(
         violation(&missed, Consistency::ReadYourWrites).to_string(),
         "get(k) by c1 returned nothing at 2.500s, but put(k, \"a\") by c1 had returned at 1.500s, which is newer: \
          nothing is older than what was there at the start"
     );
-    let overtaken =
-        told(&[(1, "put", "a"), (2, "get", "a"), (2, "put", "b"), (3, "get", "b"), (3, "get", "a")]);
+    let overtaken = serial_history(&[
+        (1, "put", "a"),
+        (2, "get", "a"),
+        (2, "put", "b"),
+        (3, "get", "b"),
+        (3, "get", "a"),
+    ]);
     assert_eq!(
         violation(&overtaken, Consistency::WritesFollowReads).to_string(),
         "get(k) by c3 returned \"a\" at 5.500s, but get(k) by c3 had returned \"b\" at 4.500s, which is newer: \
@@ -436,8 +448,11 @@ fn weak_violation_names_both_operations_and_the_cause() {
     );
     let bound = Consistency::StaleBounded(Duration::from_millis(800));
     assert_eq!(
-        violation(&told(&[(1, "put", "a"), (1, "put", "b"), (2, "get", "b"), (2, "get", "a")]), bound)
-            .to_string(),
+        violation(
+            &serial_history(&[(1, "put", "a"), (1, "put", "b"), (2, "get", "b"), (2, "get", "a")]),
+            bound
+        )
+        .to_string(),
         "get(k) by c2 returned \"a\" at 4.500s, but put(k, \"b\") had returned at 2.500s and nothing wrote \"a\" \
          after it; a read may be stale for 0.800s at most"
     );
@@ -445,23 +460,30 @@ fn weak_violation_names_both_operations_and_the_cause() {
 
 #[test]
 fn ambiguous_reads_give_unknown_instead_of_ok() {
-    let twice = told(&[(1, "put", "a"), (2, "put", "a"), (1, "get", "a"), (1, "put", "b"), (1, "get", "b")]);
+    let twice = serial_history(&[
+        (1, "put", "a"),
+        (2, "put", "a"),
+        (1, "get", "a"),
+        (1, "put", "b"),
+        (1, "get", "b"),
+    ]);
     let verdict = judge_weak(&twice, &Kv::default(), Consistency::MonotonicReads, Budget::default());
     assert_eq!(
         verdict.expect("the history should be well formed").to_string(),
         "unknown: 1 of 2 reads returned what more than one operation may have written"
     );
-    let wrong = told(&[(1, "put", "a"), (2, "put", "a"), (1, "get", "a"), (1, "put", "b"), (1, "get", "")]);
+    let wrong =
+        serial_history(&[(1, "put", "a"), (2, "put", "a"), (1, "get", "a"), (1, "put", "b"), (1, "get", "")]);
     assert_eq!(violation(&wrong, Consistency::ReadYourWrites).failing, OpId(4));
-    let nowhere = told(&[(1, "get", "a")]);
+    let nowhere = serial_history(&[(1, "get", "a")]);
     assert_eq!(violation(&nowhere, Consistency::WritesFollowReads).reason.kind, "never-written");
 }
 
 /// A queue history without concurrency. Each operation is a client, a name, an argument and an answer.
 fn queue(steps: &[(u64, &str, Value, Value)]) -> Recording {
     let mut recorder = Recorder::new(Some("queue".to_owned()), Value::Null);
-    for (at, (process, f, asked, told)) in (1..).zip(steps) {
-        for (kind, value) in [(Kind::Invoke, asked), (Kind::Ok, told)] {
+    for (at, (process, f, asked, answer)) in (1..).zip(steps) {
+        for (kind, value) in [(Kind::Invoke, asked), (Kind::Ok, answer)] {
             let record = Record {
                 line: at,
                 time: Time(at as u64 * 1_000_000),
@@ -492,9 +514,10 @@ fn session_guarantees_reject_the_queue_model() {
 /// An appended value appears once, and at the same position in every read.
 #[test]
 fn duplicated_or_reordered_appends_violate_weak_models() {
-    let twice = told(&[(1, "append", "a"), (2, "get", "aa")]);
-    let by_turns = told(&[(1, "append", "a"), (2, "append", "b"), (3, "get", "abab")]);
-    let both_ways = told(&[(1, "append", "a"), (2, "append", "b"), (3, "get", "ab"), (4, "get", "ba")]);
+    let twice = serial_history(&[(1, "append", "a"), (2, "get", "aa")]);
+    let by_turns = serial_history(&[(1, "append", "a"), (2, "append", "b"), (3, "get", "abab")]);
+    let both_ways =
+        serial_history(&[(1, "append", "a"), (2, "append", "b"), (3, "get", "ab"), (4, "get", "ba")]);
     for promise in SESSIONS.into_iter().chain([Consistency::Sequential]) {
         assert_eq!(violation(&twice, promise).reason.kind, "never-written", "{promise}");
         assert_eq!(violation(&by_turns, promise).failing, OpId(2), "{promise}");
@@ -509,7 +532,7 @@ fn unanswered_cas_does_not_constrain_append_order() {
     let steps =
         [(2, "append", "a"), (3, "put", "x"), (1, "get", "a"), (1, "get", "x"), (4, "cas from", "xa")];
     for promise in SESSIONS.into_iter().chain([Consistency::Sequential]) {
-        assert!(verdict(&told(&steps), promise), "{promise}");
+        assert!(verdict(&serial_history(&steps), promise), "{promise}");
     }
 }
 
@@ -541,23 +564,23 @@ fn earliest_violation_is_reported_across_keys() {
 /// If only the search refutes a history, the sentence says where the longest order ends.
 #[test]
 fn failed_sequential_search_reports_where_it_stuck() {
-    let told = |steps: &[(u64, &str, Value, Value)]| match judge_queue(&queue(steps), Consistency::Sequential)
-    {
-        Ok(Verdict::Violation(violation)) => {
-            (violation.failing, violation.reason.named, violation.reason.sentence)
-        }
-        other => panic!("expected a violation, got {other:?}"),
-    };
+    let stuck_at =
+        |steps: &[(u64, &str, Value, Value)]| match judge_queue(&queue(steps), Consistency::Sequential) {
+            Ok(Verdict::Violation(violation)) => {
+                (violation.failing, violation.reason.named, violation.reason.sentence)
+            }
+            other => panic!("expected a violation, got {other:?}"),
+        };
     let enqueue = |client: u64, value: i64| (client, "enqueue", json!(value), Value::Null);
     let dequeue = |client: u64, value: i64| (client, "dequeue", Value::Null, json!(value));
     let nobody = [enqueue(1, 1), dequeue(2, 2)];
     let sentence = "no order of the 2 operations that keeps each client's own explains every answer: the longest ends \
                     before dequeue by c2 returned 2 at 0.002s, after enqueue(1) by c1 returned done at 0.001s";
-    assert_eq!(told(&nobody), (OpId(1), vec![OpId(0)], sentence.to_owned()));
+    assert_eq!(stuck_at(&nobody), (OpId(1), vec![OpId(0)], sentence.to_owned()));
     let twice = [enqueue(1, 1), enqueue(1, 2), dequeue(2, 1), dequeue(2, 1), enqueue(3, 3)];
     let sentence = "no order of the 5 operations that keeps each client's own explains every answer: the longest ends \
                     before dequeue by c2 returned 1 at 0.004s, after enqueue(3) by c3 returned done at 0.005s";
-    assert_eq!(told(&twice), (OpId(3), vec![OpId(4)], sentence.to_owned()));
+    assert_eq!(stuck_at(&twice), (OpId(3), vec![OpId(4)], sentence.to_owned()));
 }
 
 /// Three clients read from lagging replicas. The history is sequentially consistent but not linearizable, and the

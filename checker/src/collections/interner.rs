@@ -2,19 +2,19 @@
 
 use std::hash::Hasher;
 
-use crate::search::visited::{Table, Words};
+use crate::collections::hash_table::{IndexTable, WordHasher};
 use crate::spec::Content;
 
 /// Contents that are known by their numbers.
-pub(crate) struct Values<'a> {
-    table: Table,
+pub(crate) struct ContentInterner<'a> {
+    table: IndexTable,
     /// Per number the content's hash, and the content.
     contents: Vec<(u64, Content<'a>)>,
 }
 
-impl<'a> Values<'a> {
+impl<'a> ContentInterner<'a> {
     pub(crate) fn new() -> Self {
-        Self { table: Table::new(), contents: Vec::new() }
+        Self { table: IndexTable::new(), contents: Vec::new() }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -57,7 +57,7 @@ fn is_same(a: Content<'_>, b: Content<'_>) -> bool {
 }
 
 fn hash(content: Content<'_>) -> u64 {
-    let mut hasher = Words::default();
+    let mut hasher = WordHasher::default();
     match content {
         Content::Nothing => {}
         Content::Number(number) => hasher.write_u64(number as u64),

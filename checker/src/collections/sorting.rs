@@ -1,8 +1,6 @@
 //! Sorting and searching for nearly sorted data. Operations come in return order, so their invocations are sorted too,
 //! except among concurrent operations.
 
-use crate::parts::Interval;
-
 /// The indices of `keys`, stably sorted by key.
 ///
 /// This is a bucket sort. It takes linear time unless many keys are close together.
@@ -23,9 +21,9 @@ pub(crate) fn sorted(keys: &[u32]) -> Vec<u32> {
         starts[slot + 1] += starts[slot];
     }
     let mut sorted = vec![0; count];
-    for (place, slot) in (0..).zip(slots) {
+    for (index, slot) in (0..).zip(slots) {
         let next = &mut starts[slot as usize];
-        sorted[*next as usize] = place;
+        sorted[*next as usize] = index;
         *next += 1;
     }
     // The loop above advanced each bucket's start to its end.
@@ -33,7 +31,7 @@ pub(crate) fn sorted(keys: &[u32]) -> Vec<u32> {
     for end in &starts[..count] {
         let end = *end as usize;
         if end > from + 1 {
-            sorted[from..end].sort_by_key(|place| keys[*place as usize]);
+            sorted[from..end].sort_by_key(|index| keys[*index as usize]);
         }
         from = end;
     }
@@ -44,38 +42,19 @@ pub(crate) fn sorted(keys: &[u32]) -> Vec<u32> {
 pub(crate) fn sort_by<T: Copy>(items: &mut Vec<T>, key: impl Fn(&T) -> u32) {
     let keys: Vec<u32> = items.iter().map(key).collect();
     if !keys.is_sorted() {
-        *items = sorted(&keys).into_iter().map(|place| items[place as usize]).collect();
+        *items = sorted(&keys).into_iter().map(|index| items[index as usize]).collect();
     }
 }
 
 /// Reorders items by a permutation of their indices.
 pub(crate) fn permuted<T>(items: Vec<T>, order: &[u32]) -> Vec<T> {
     let mut items: Vec<Option<T>> = items.into_iter().map(Some).collect();
-    order.iter().map(|place| items[*place as usize].take().expect("a permutation repeats no index")).collect()
-}
-
-/// An operation's distance from a centre operation: whether it is unrelated, the gap from its return to the centre's
-/// invocation, and the gap from its invocation to the centre's return. The first gap is zero for concurrent operations.
-/// One that never returned is concurrent with all later ones.
-pub(crate) type Distance = (bool, u32, u32);
-
-pub(crate) fn distance(center: Interval, other: Interval, is_apart: bool) -> Distance {
-    (is_apart, center.call.saturating_sub(other.end), center.end.abs_diff(other.call))
-}
-
-/// The indices of at most `most` operations, the nearest first.
-pub(crate) fn nearest(mut near: Vec<(Distance, u32)>, most: usize) -> Vec<u32> {
-    if near.len() > most {
-        near.select_nth_unstable(most);
-        near.truncate(most);
-    }
-    near.sort_unstable();
-    near.into_iter().map(|(_, place)| place).collect()
+    order.iter().map(|index| items[*index as usize].take().expect("a permutation repeats no index")).collect()
 }
 
 /// The partition point of `is_low`, which must be at or before `near`. This is a galloping search: its time is
 /// logarithmic in the distance from `near`.
-pub(crate) fn low<T>(items: &[T], near: usize, is_low: impl Fn(&T) -> bool) -> usize {
+pub(crate) fn partition_point_near<T>(items: &[T], near: usize, is_low: impl Fn(&T) -> bool) -> usize {
     let (mut high, mut step) = (near, 1);
     while high > 0 {
         let at = high.saturating_sub(step);
@@ -89,7 +68,7 @@ pub(crate) fn low<T>(items: &[T], near: usize, is_low: impl Fn(&T) -> bool) -> u
 
 #[cfg(test)]
 mod tests {
-    use super::{low, sorted};
+    use super::{partition_point_near, sorted};
     use crate::generate::Draw;
 
     #[test]
@@ -110,7 +89,7 @@ mod tests {
             let items: Vec<usize> = (0..40).collect();
             for near in count..=40 {
                 assert_eq!(
-                    low(&items, near, |item| *item < count),
+                    partition_point_near(&items, near, |item| *item < count),
                     count,
                     "searching back from index {near}"
                 );

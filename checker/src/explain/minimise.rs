@@ -22,8 +22,8 @@
 use crate::collections::sorting;
 use crate::linearizability::{Search, Status};
 use crate::parts::{NEVER, Operation, Part};
-use crate::register::reads_from::Register;
-use crate::register::zones::{Decision, Zones};
+use crate::register::reads_from::RegisterHistory;
+use crate::register::zones::{ZoneChecker, ZoneDecision};
 use crate::search::windows;
 use crate::spec::{Content, Decided, Helpers, Keys, RegisterOp, Spec};
 
@@ -32,20 +32,20 @@ const NEAR: [usize; 4] = [0, 8, 32, 128];
 /// How many possible writers of the failing operation's value are kept at first.
 const SOURCES_MAX: usize = 256;
 /// The step limit of one search.
-const QUESTION_STEPS: u64 = 16_000;
+const SEARCH_STEPS: u64 = 16_000;
 /// The step limit of a search in which optional operations may repeat. It ends soon or never.
-const LAVISH_STEPS: u64 = 2_000;
+const REPEATS_STEPS: u64 = 2_000;
 /// The step limit of all searches together.
 const STEPS_MAX: u64 = 200_000;
 /// After this many steps, even checks that need no search stop.
-const QUESTIONS_STEPS_MAX: u64 = 4 * STEPS_MAX;
+const CHECKS_STEPS_MAX: u64 = 4 * STEPS_MAX;
 /// How many pairs of an answer and a candidate writer count as one step.
 const PAIRS_PER_STEP: usize = 1024;
 /// How many optional writers may matter at most.
 const OPTIONAL_MAX: usize = 512;
 
 /// The operations that a violation needs, as indices into its part.
-pub(crate) struct Core {
+pub(crate) struct ViolationCore {
     /// The operations that cannot be relaxed, sorted.
     pub(crate) kept: Vec<usize>,
     /// The other writers that these observed.
@@ -55,7 +55,7 @@ pub(crate) struct Core {
 }
 
 /// The result of one check.
-enum Answer {
+enum CheckResult {
     Refuted,
     /// Holds the order, if known, as indices into the checked part.
     HasOrder(Vec<usize>),
@@ -70,7 +70,7 @@ pub(crate) fn core<S: Spec>(
     failing: usize,
     named: &[usize],
     near: &[usize],
-) -> Option<Core> {
+) -> Option<ViolationCore> {
     let writers = writers(part, failing);
     let sources = sources(part, failing, &writers);
     let mut kept = vec![failing];
@@ -93,15 +93,15 @@ pub(crate) fn core<S: Spec>(
             if optional.len() > OPTIONAL_MAX {
                 break;
             }
-            match ask(&relaxed(part, &kept, &optional), initial, &mut steps) {
-                Answer::Refuted => return Some(minimised(part, initial, kept, optional, &mut steps)),
-                Answer::HasOrder(order) => {
+            match check(&relaxed(part, &kept, &optional), initial, &mut steps) {
+                CheckResult::Refuted => return Some(minimised(part, initial, kept, optional, &mut steps)),
+                CheckResult::HasOrder(order) => {
                     let unknown = unknown(part, &kept, &optional);
-                    let used = order.into_iter().filter_map(|place| place.checked_sub(asked));
-                    let used: Vec<usize> = used.map(|place| unknown[place]).collect();
+                    let used = order.into_iter().filter_map(|index| index.checked_sub(asked));
+                    let used: Vec<usize> = used.map(|index| unknown[index]).collect();
                     add(&mut kept, &used);
                 }
-                Answer::Unsure => {}
+                CheckResult::Unsure => {}
             }
         }
     }
@@ -115,7 +115,7 @@ fn minimised<S: Spec>(
     mut kept: Vec<usize>,
     mut optional: Vec<usize>,
     steps: &mut u64,
-) -> Core {
+) -> ViolationCore {
     let may_write = |at: &usize| !S::is_read(part.operations[*at].op, part.operations[*at].ret);
     let mut piece = (kept.len() / 2).max(1);
     let mut is_minimal = true;
@@ -124,7 +124,7 @@ fn minimised<S: Spec>(
         // stays.
         let mut end = kept.len();
         while end > 1 {
-            if *steps >= QUESTIONS_STEPS_MAX {
+            if *steps >= CHECKS_STEPS_MAX {
                 is_minimal = false;
                 break;
             }
@@ -134,10 +134,10 @@ fn minimised<S: Spec>(
             let mut more = optional.clone();
             more.extend(gone.into_iter().filter(may_write));
             let more = useful(part, &fewer, &more, steps);
-            match ask(&relaxed(part, &fewer, &more), initial, steps) {
-                Answer::Refuted => (kept, optional) = (fewer, more),
-                Answer::HasOrder(_) => {}
-                Answer::Unsure => is_minimal &= piece > 1,
+            match check(&relaxed(part, &fewer, &more), initial, steps) {
+                CheckResult::Refuted => (kept, optional) = (fewer, more),
+                CheckResult::HasOrder(_) => {}
+                CheckResult::Unsure => is_minimal &= piece > 1,
             }
             end = start;
         }
@@ -148,7 +148,7 @@ fn minimised<S: Spec>(
     }
     kept.sort_unstable();
     let observed = observed(part, initial, &kept, &optional);
-    Core { kept, observed, is_minimal }
+    ViolationCore { kept, observed, is_minimal }
 }
 
 /// The possible writers invoked before the failing operation returned, in invocation order.
@@ -201,8 +201,8 @@ fn useful<S: Spec>(part: &Part<'_, S>, kept: &[usize], optional: &[usize], steps
     let (relaxed, useful) = helpers(part, kept, optional);
     let unknown = unknown(part, kept, optional);
     let mut nth = vec![0; unknown.len()];
-    for (place, twin) in windows::twins(&relaxed).into_iter().enumerate() {
-        nth[place] = twin.map_or(0, |twin| nth[twin as usize] + 1);
+    for (index, previous_equal) in windows::equal_predecessors(&relaxed).into_iter().enumerate() {
+        nth[index] = previous_equal.map_or(0, |previous_equal| nth[previous_equal as usize] + 1);
     }
     let overwrites = |at: usize| {
         matches!(
@@ -286,80 +286,80 @@ fn observed<S: Spec>(part: &Part<'_, S>, initial: &S, kept: &[usize], optional: 
 }
 
 /// Whether there is an order.
-fn ask<S: Spec>(part: &Part<'_, S>, initial: &S, steps: &mut u64) -> Answer {
+fn check<S: Spec>(part: &Part<'_, S>, initial: &S, steps: &mut u64) -> CheckResult {
     *steps += part.operations.len() as u64;
-    if let Some(register) = Register::of(part, initial) {
+    if let Some(register) = RegisterHistory::of(part, initial) {
         let intervals = part.intervals();
-        let zones = Zones::new(&intervals, part.answered, register.claims());
-        match zones.map_or(Decision::Unsure, Zones::decide) {
-            Decision::Linearizable => return Answer::HasOrder(Vec::new()),
-            Decision::Proposed(order) if part.is_explained(initial, &order) => {
-                return Answer::HasOrder(places(order));
+        let zones = ZoneChecker::new(&intervals, part.answered, register.claims());
+        match zones.map_or(ZoneDecision::Unsure, ZoneChecker::decide) {
+            ZoneDecision::Linearizable => return CheckResult::HasOrder(Vec::new()),
+            ZoneDecision::Proposed(order) if part.is_explained(initial, &order) => {
+                return CheckResult::HasOrder(indices(order));
             }
-            Decision::Refuted(_) => return Answer::Refuted,
-            Decision::Misguessed(zones) => {
-                if zones.refuted_anyway().is_some() {
-                    return Answer::Refuted;
+            ZoneDecision::Refuted(_) => return CheckResult::Refuted,
+            ZoneDecision::Misguessed(zones) => {
+                if zones.refute_without_guesses().is_some() {
+                    return CheckResult::Refuted;
                 }
             }
-            Decision::Proposed(_) | Decision::Unsure => {}
+            ZoneDecision::Proposed(_) | ZoneDecision::Unsure => {}
         }
     }
     match S::decided(part, initial) {
-        Some(Decided::Ordered(order)) => return Answer::HasOrder(places(order)),
-        Some(Decided::Refuted { .. }) => return Answer::Refuted,
+        Some(Decided::Ordered(order)) => return CheckResult::HasOrder(indices(order)),
+        Some(Decided::Refuted { .. }) => return CheckResult::Refuted,
         None => {}
     }
     // Most violations remain when optional writers may repeat, and most orders need no repeats. Only registers take
     // this shortcut, because repeats would give a growing object ever more states.
     let is_bounded = part.keys.iter().all(|key| initial.register(key).is_some());
     if is_bounded {
-        match searched(Search::lavish(part, initial), LAVISH_STEPS, steps) {
-            Answer::Refuted => return Answer::Refuted,
-            Answer::HasOrder(order) => {
+        match searched(Search::with_repeats(part, initial), REPEATS_STEPS, steps) {
+            CheckResult::Refuted => return CheckResult::Refuted,
+            CheckResult::HasOrder(order) => {
                 if let Some(order) = each_once(part, order).filter(|order| part.is_explained(initial, order))
                 {
-                    return Answer::HasOrder(places(order));
+                    return CheckResult::HasOrder(indices(order));
                 }
             }
-            Answer::Unsure => {}
+            CheckResult::Unsure => {}
         }
     }
-    searched(Search::new(part, initial), QUESTION_STEPS, steps)
+    searched(Search::new(part, initial), SEARCH_STEPS, steps)
 }
 
 /// Runs a search within the budget.
-fn searched<S: Spec>(mut search: Search<'_, '_, S>, steps_max: u64, steps: &mut u64) -> Answer {
+fn searched<S: Spec>(mut search: Search<'_, '_, S>, steps_max: u64, steps: &mut u64) -> CheckResult {
     if *steps >= STEPS_MAX {
-        return Answer::Unsure;
+        return CheckResult::Unsure;
     }
     let status = search.run(steps_max);
     *steps += search.steps();
     match status {
-        Status::Refuted => Answer::Refuted,
-        Status::Linearizable => Answer::HasOrder(search.longest()),
-        Status::Paused => Answer::Unsure,
+        Status::Refuted => CheckResult::Refuted,
+        Status::Linearizable => CheckResult::HasOrder(search.longest()),
+        Status::Paused => CheckResult::Unsure,
     }
 }
 
-fn places(order: Vec<u32>) -> Vec<usize> {
-    order.into_iter().map(|place| place as usize).collect()
+fn indices(order: Vec<u32>) -> Vec<usize> {
+    order.into_iter().map(|index| index as usize).collect()
 }
 
 /// Replaces each repeat of an operation of unknown outcome with an unused equal one. `None` if there are too few.
 fn each_once<S: Spec>(part: &Part<'_, S>, order: Vec<usize>) -> Option<Vec<u32>> {
     let mut next = vec![None; part.operations.len()];
-    for (place, twin) in (part.answered..).zip(windows::twins(part)) {
-        if let Some(twin) = twin {
-            next[part.answered + twin as usize] = Some(place);
+    for (index, previous_equal) in (part.answered..).zip(windows::equal_predecessors(part)) {
+        if let Some(previous_equal) = previous_equal {
+            next[part.answered + previous_equal as usize] = Some(index);
         }
     }
     let mut is_used = vec![false; part.operations.len()];
-    let once = |mut place: usize| {
-        while std::mem::replace(&mut is_used[place], true) {
-            place = next[place]?;
+    let once = |mut index: usize| {
+        while std::mem::replace(&mut is_used[index], true) {
+            index = next[index]?;
         }
-        Some(place as u32)
+        Some(index as u32)
     };
     order.into_iter().map(once).collect()
 }

@@ -8,12 +8,11 @@ use std::fmt;
 use contract::{OpId, Time};
 use serde::{Deserialize, Serialize};
 
-use self::minimise::Core;
-use self::neighbourhood::{NEAR_MAX, Scene};
-use crate::collections::sorting;
-use crate::division::Outline;
-use crate::parts::{Interval, Operation, Part, Shown};
-use crate::register::interned::Cell;
+use self::minimise::ViolationCore;
+use self::neighbourhood::{NEAR_MAX, Neighbourhood};
+use crate::division::PartOutline;
+use crate::parts::{DisplayOperation, Interval, Operation, Part};
+use crate::register::interned::InternedRegister;
 use crate::spec::{Reason, Spec};
 
 /// How many operations an explanation shows.
@@ -50,16 +49,16 @@ impl Violation {
     /// Builds the evidence that the operation at index `failing` cannot be ordered with all that returned before it.
     /// `placed` is an order of those. Looks for a reason if none is given.
     pub(crate) fn of<S: Spec>(
-        outline: &Outline<'_, S>,
+        outline: &PartOutline<'_, S>,
         initial: &S,
         failing: usize,
         placed: &[u32],
         reason: Option<Reason>,
     ) -> Self {
-        let Outline { intervals, register, .. } = outline;
+        let PartOutline { intervals, register, .. } = outline;
         let closed = register.as_ref().filter(|register| register.is_closed());
-        let Some((register, scene)) =
-            closed.and_then(|register| Some((register, Scene::around(intervals, register, failing)?)))
+        let Some((register, neighbourhood)) = closed
+            .and_then(|register| Some((register, Neighbourhood::around(intervals, register, failing)?)))
         else {
             let part = outline.part();
             let reason = reason.or_else(|| S::reason(part, initial, failing));
@@ -67,19 +66,20 @@ impl Violation {
             let core = near_core(part, part, initial, failing, &reason.named);
             return Self { placed: ids(outline, placed), ..Self::with_core(part, core, failing, reason) };
         };
-        let part = outline.some(&scene.places);
-        let cells = scene.places.iter().map(|place| *place as usize);
-        let cells = Cell::part(cells.map(|place| (&intervals[place], &register.operations[place])));
-        let failing_here = scene.places.partition_point(|place| (*place as usize) < failing);
+        let part = outline.some(&neighbourhood.indices);
+        let cells = neighbourhood.indices.iter().map(|index| *index as usize);
+        let cells =
+            InternedRegister::part(cells.map(|index| (&intervals[index], &register.operations[index])));
+        let failing_here = neighbourhood.indices.partition_point(|index| (*index as usize) < failing);
         // The neighbourhood suffices to rule out other sources of an observed value. Ruling out all other changes needs
         // the whole part.
-        let is_enough = scene.has_all_sources && register.operations[failing].observed().is_some();
+        let is_enough = neighbourhood.has_all_sources && register.operations[failing].observed().is_some();
         let reason = reason.or_else(|| match is_enough {
             true => S::reason(&part, initial, failing_here),
             false => S::reason(outline.part(), initial, failing),
         });
         let reason = reason.unwrap_or_else(|| general(&part, failing_here, before(intervals, failing)));
-        let core = near_core(&part, &cells, &Cell::START, failing_here, &reason.named);
+        let core = near_core(&part, &cells, &InternedRegister::START, failing_here, &reason.named);
         Self { placed: ids(outline, placed), ..Self::with_core(&part, core, failing_here, reason) }
     }
 
@@ -101,11 +101,16 @@ impl Violation {
         Self { check: check.to_owned(), ..Self::with_core(part, None, failing, reason) }
     }
 
-    fn with_core<S: Spec>(part: &Part<'_, S>, core: Option<Core>, failing: usize, reason: Reason) -> Self {
+    fn with_core<S: Spec>(
+        part: &Part<'_, S>,
+        core: Option<ViolationCore>,
+        failing: usize,
+        reason: Reason,
+    ) -> Self {
         let operation = &part.operations[failing];
         let text = operation.op.to_string();
         let name = text.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default();
-        let id = |place: &usize| part.operations[*place].id;
+        let id = |index: &usize| part.operations[*index].id;
         Self {
             check: "linearizable".to_owned(),
             keys: part.keys.iter().map(ToString::to_string).collect(),
@@ -141,7 +146,7 @@ fn near_core<S: Spec, A: Spec>(
     initial: &A,
     failing: usize,
     named: &[OpId],
-) -> Option<Core> {
+) -> Option<ViolationCore> {
     let near = by_distance(part, failing, named);
     let is_named = |at: &&usize| named.contains(&part.operations[**at].id);
     let named: Vec<usize> = near.iter().filter(is_named).copied().collect();
@@ -149,8 +154,8 @@ fn near_core<S: Spec, A: Spec>(
 }
 
 /// The ids of the operations at `indices`.
-fn ids<S: Spec>(outline: &Outline<'_, S>, places: &[u32]) -> Vec<OpId> {
-    places.iter().map(|place| outline.id(*place)).collect()
+fn ids<S: Spec>(outline: &PartOutline<'_, S>, indices: &[u32]) -> Vec<OpId> {
+    indices.iter().map(|index| outline.id(*index)).collect()
 }
 
 /// How many operations were invoked before the failing one returned.
@@ -160,28 +165,30 @@ fn before(intervals: &[Interval], failing: usize) -> usize {
 
 /// The generic reason, used when no specific one is found.
 fn general<S: Spec>(part: &Part<'_, S>, failing: usize, before: usize) -> Reason {
-    let (name, told) = (part.name(), told(&part.operations[failing].shown()));
-    let sentence = format!("no order of the {before} operations on {name} explains that {told}");
+    let (name, description) = (part.name(), describe(&part.operations[failing].shown()));
+    let sentence = format!("no order of the {before} operations on {name} explains that {description}");
     Reason { kind: "no-order".to_owned(), sentence, named: Vec::new() }
 }
 
 /// An operation as the beginning of a sentence: `get(k3) by c2 returned "v17" at 12.204s`.
-pub(crate) fn told(operation: &Shown<'_>) -> String {
+pub(crate) fn describe(operation: &DisplayOperation<'_>) -> String {
     let Operation { op, client, ret, returned, .. } = *operation;
     match ret {
-        Some(ret) => format!("{} by {client} returned {} at {}", short(op), short(ret), clock(returned)),
+        Some(ret) => {
+            format!("{} by {client} returned {} at {}", short(op), short(ret), format_time(returned))
+        }
         None => format!("{} by {client} never returned", short(op)),
     }
 }
 
 /// A clause saying that an operation failed.
-pub(crate) fn failure(operation: &Shown<'_>) -> String {
+pub(crate) fn failure(operation: &DisplayOperation<'_>) -> String {
     let Operation { op, client, returned, .. } = *operation;
-    format!("{} by {client} failed at {}", short(op), clock(returned))
+    format!("{} by {client} failed at {}", short(op), format_time(returned))
 }
 
 /// Formats a time in seconds, with three, six or nine decimals as needed.
-pub(crate) fn clock(time: Time) -> String {
+pub(crate) fn format_time(time: Time) -> String {
     let text = time.to_string();
     let unused = ["000000s", "000s"].into_iter().find(|zeros| text.ends_with(zeros));
     match unused {
@@ -205,20 +212,25 @@ pub(crate) fn short(text: &dyn fmt::Display) -> String {
 /// the rest.
 fn by_distance<S: Spec>(part: &Part<'_, S>, failing: usize, named: &[OpId]) -> Vec<usize> {
     let center = part.operations[failing].interval();
-    let distance = |(place, operation): (u32, &Operation<'_, S::Op, S::Ret>)| {
-        let is_told = place as usize == failing || named.contains(&operation.id);
-        let is_near = operation.call < center.end || is_told;
-        is_near.then(|| (sorting::distance(center, operation.interval(), !is_told), place))
+    let distance = |(index, operation): (u32, &Operation<'_, S::Op, S::Ret>)| {
+        let is_named = index as usize == failing || named.contains(&operation.id);
+        let is_near = operation.call < center.end || is_named;
+        is_near.then(|| (neighbourhood::distance(center, operation.interval(), !is_named), index))
     };
     let near = (0..).zip(&part.operations).filter_map(distance).collect();
-    sorting::nearest(near, NEAR_MAX).into_iter().map(|place| place as usize).collect()
+    neighbourhood::closest(near, NEAR_MAX).into_iter().map(|index| index as usize).collect()
 }
 
 /// The lines of a window.
-fn window<S: Spec>(part: &Part<'_, S>, failing: usize, core: Option<Core>, named: &[OpId]) -> Vec<String> {
+fn window<S: Spec>(
+    part: &Part<'_, S>,
+    failing: usize,
+    core: Option<ViolationCore>,
+    named: &[OpId],
+) -> Vec<String> {
     let mut more = 0;
     let mut shown = match core {
-        Some(Core { kept, observed, .. }) => {
+        Some(ViolationCore { kept, observed, .. }) => {
             let is_named = |at: &usize| named.contains(&part.operations[*at].id);
             let named = (0..part.operations.len()).filter(is_named);
             let mut shown = vec![failing];
@@ -244,14 +256,14 @@ fn window<S: Spec>(part: &Part<'_, S>, failing: usize, core: Option<Core>, named
     lines.chain((more > 0).then(|| format!("  and {more} more that it takes"))).collect()
 }
 
-fn line(operation: &Shown<'_>, is_failing: bool) -> String {
+fn line(operation: &DisplayOperation<'_>, is_failing: bool) -> String {
     let Operation { id, client, op, ret, invoked, returned, .. } = *operation;
     let mark = if is_failing { '>' } else { ' ' };
     // A failed operation has returned too, but without an answer.
-    let end = if returned == Time::FAR { "never".to_owned() } else { clock(returned) };
+    let end = if returned == Time::FAR { "never".to_owned() } else { format_time(returned) };
     let unanswered = if returned == Time::FAR { "unknown" } else { "failed" };
     let ret = ret.map_or_else(|| unanswered.to_owned(), short);
-    format!("{mark} {} to {end} {client} {id} {}: {ret}", clock(invoked), short(op))
+    format!("{mark} {} to {end} {client} {id} {}: {ret}", format_time(invoked), short(op))
 }
 
 #[cfg(test)]

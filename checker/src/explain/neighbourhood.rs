@@ -6,7 +6,7 @@
 
 use crate::collections::sorting;
 use crate::parts::Interval;
-use crate::register::reads_from::{Numbered, Register};
+use crate::register::reads_from::{InternedOp, RegisterHistory};
 
 /// How many operations are near: those concurrent with the failing one, and the last before it.
 pub(crate) const NEAR_MAX: usize = 128;
@@ -16,33 +16,37 @@ const SAME_MAX: usize = 512;
 const ALL_MAX: usize = 4_096;
 
 /// The selected operations.
-pub(crate) struct Scene {
+pub(crate) struct Neighbourhood {
     /// Indices into the part, sorted.
-    pub(crate) places: Vec<u32>,
+    pub(crate) indices: Vec<u32>,
     /// Whether it includes every possible writer of the content that the failing operation observed.
     pub(crate) has_all_sources: bool,
 }
 
-impl Scene {
+impl Neighbourhood {
     /// The operations relevant to the failure of the answered operation `failing`. `None` if there are too many.
-    pub(crate) fn around(intervals: &[Interval], register: &Register<'_>, failing: usize) -> Option<Self> {
+    pub(crate) fn around(
+        intervals: &[Interval],
+        register: &RegisterHistory<'_>,
+        failing: usize,
+    ) -> Option<Self> {
         let operations = &register.operations;
         let mut open = nearest(intervals, failing);
         let refused =
-            open.iter().filter(|place| matches!(operations[**place as usize], Numbered::Refused(_)));
+            open.iter().filter(|index| matches!(operations[**index as usize], InternedOp::Refused(_)));
         match refused.count() {
             0 => {}
             refused => open.extend(changes(intervals, operations, refused)),
         }
         let mut is_in = vec![false; operations.len()];
         let mut is_asked = vec![false; register.contents()];
-        let mut this = Self { places: Vec::new(), has_all_sources: true };
-        while let Some(place) = open.pop() {
-            if std::mem::replace(&mut is_in[place as usize], true) {
+        let mut this = Self { indices: Vec::new(), has_all_sources: true };
+        while let Some(index) = open.pop() {
+            if std::mem::replace(&mut is_in[index as usize], true) {
                 continue;
             }
-            this.places.push(place);
-            if let Some(seen) = operations[place as usize].observed()
+            this.indices.push(index);
+            if let Some(seen) = operations[index as usize].observed()
                 && !std::mem::replace(&mut is_asked[seen as usize], true)
             {
                 let makers = register.makers(seen, SAME_MAX, |at| intervals[at].call);
@@ -50,41 +54,60 @@ impl Scene {
                 this.has_all_sources &= !is_sought || makers.len() < SAME_MAX;
                 open.extend(makers);
             }
-            if this.places.len() + open.len() > ALL_MAX {
+            if this.indices.len() + open.len() > ALL_MAX {
                 return None;
             }
         }
-        this.places.sort_unstable();
+        this.indices.sort_unstable();
         Some(this)
     }
+}
+
+/// An operation's distance from a centre operation: whether it is unrelated, the gap from its return to the centre's
+/// invocation, and the gap from its invocation to the centre's return. The first gap is zero for concurrent operations.
+/// One that never returned is concurrent with all later ones.
+pub(super) type Distance = (bool, u32, u32);
+
+pub(super) fn distance(center: Interval, other: Interval, is_apart: bool) -> Distance {
+    (is_apart, center.call.saturating_sub(other.end), center.end.abs_diff(other.call))
+}
+
+/// The indices of at most `most` operations, the nearest first.
+pub(super) fn closest(mut near: Vec<(Distance, u32)>, most: usize) -> Vec<u32> {
+    if near.len() > most {
+        near.select_nth_unstable(most);
+        near.truncate(most);
+    }
+    near.sort_unstable();
+    near.into_iter().map(|(_, index)| index).collect()
 }
 
 /// An operation, and the nearest of those that were invoked before it returned.
 fn nearest(intervals: &[Interval], center: usize) -> Vec<u32> {
     let all = (0..).zip(intervals).filter(|(_, other)| other.call < intervals[center].end);
-    let distance = |(place, other): (u32, &Interval)| {
-        (sorting::distance(intervals[center], *other, place as usize != center), place)
+    let with_distance = |(index, other): (u32, &Interval)| {
+        (distance(intervals[center], *other, index as usize != center), index)
     };
-    sorting::nearest(all.map(distance).collect(), NEAR_MAX)
+    closest(all.map(with_distance).collect(), NEAR_MAX)
 }
 
 /// The earliest invoked writes and swaps. There are enough that, for any content, `count` of them write a different
 /// one.
-fn changes(intervals: &[Interval], operations: &[Numbered], count: usize) -> Vec<u32> {
+fn changes(intervals: &[Interval], operations: &[InternedOp], count: usize) -> Vec<u32> {
     let mut changes = Vec::new();
     let mut first = None;
     let (mut same, mut others) = (0, 0);
-    for place in sorting::sorted(&intervals.iter().map(|interval| interval.call).collect::<Vec<u32>>()) {
-        match operations[place as usize] {
-            Numbered::Write(made) => {
+    for index in sorting::sorted(&intervals.iter().map(|interval| interval.call).collect::<Vec<u32>>()) {
+        match operations[index as usize] {
+            InternedOp::Write(made) => {
                 let counted = if *first.get_or_insert(made) == made { &mut same } else { &mut others };
                 *counted += 1;
             }
             // A swap may not find its expected value.
-            Numbered::Swap { .. } => {}
-            Numbered::Read(_) | Numbered::Refused(_) | Numbered::Append(_) => continue,
+            InternedOp::Swap { .. } => {}
+            InternedOp::Read(_) | InternedOp::Refused(_) | InternedOp::Append(_) => continue,
         }
-        changes.push(place);
+        changes.push(index);
         if same >= count && others >= count {
             break;
         }
@@ -94,9 +117,9 @@ fn changes(intervals: &[Interval], operations: &[Numbered], count: usize) -> Vec
 
 #[cfg(test)]
 mod tests {
-    use super::{ALL_MAX, NEAR_MAX, SAME_MAX, Scene};
+    use super::{ALL_MAX, NEAR_MAX, Neighbourhood, SAME_MAX};
     use crate::parts::Interval;
-    use crate::register::reads_from::Register;
+    use crate::register::reads_from::RegisterHistory;
     use crate::spec::{Content, RegisterOp};
 
     fn write(value: usize) -> RegisterOp<'static> {
@@ -109,13 +132,13 @@ mod tests {
 
     /// The neighbourhood of the last of these operations, which run one after the other.
     fn around(operations: impl IntoIterator<Item = RegisterOp<'static>>) -> Option<(Vec<u32>, bool)> {
-        let mut register = Register::new(Content::Nothing);
+        let mut register = RegisterHistory::new(Content::Nothing);
         operations.into_iter().for_each(|op| register.add(op));
         let count = register.operations.len();
         let interval = |at: usize| Interval { call: 2 * at as u32, end: 2 * at as u32 + 1 };
         let intervals: Vec<Interval> = (0..count).map(interval).collect();
-        let scene = Scene::around(&intervals, &register, count - 1)?;
-        Some((scene.places, scene.has_all_sources))
+        let neighbourhood = Neighbourhood::around(&intervals, &register, count - 1)?;
+        Some((neighbourhood.indices, neighbourhood.has_all_sources))
     }
 
     /// The indices in `first`, then the last `NEAR_MAX` of `count` indices.

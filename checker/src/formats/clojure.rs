@@ -15,7 +15,7 @@ const DEPTH_MAX: usize = 128;
 
 /// A syntax error.
 #[derive(Debug)]
-pub(super) struct Broken {
+pub(super) struct SyntaxError {
     /// Counted from 1.
     pub(super) line: usize,
     /// What should be there.
@@ -23,7 +23,7 @@ pub(super) struct Broken {
 }
 
 /// A cursor in a text.
-pub(super) struct Reader<'t> {
+pub(super) struct EdnReader<'t> {
     text: &'t str,
     at: usize,
     line: usize,
@@ -33,7 +33,7 @@ pub(super) struct Reader<'t> {
 /// A name: a keyword, a symbol or a string.
 pub(super) type Name<'t> = Cow<'t, str>;
 
-impl<'t> Reader<'t> {
+impl<'t> EdnReader<'t> {
     pub(super) fn new(text: &'t str, line: usize) -> Self {
         Self { text, at: 0, line, depth: 0 }
     }
@@ -81,7 +81,7 @@ impl<'t> Reader<'t> {
     }
 
     /// Consumes tags, metadata and discarded forms in front of a value.
-    pub(super) fn skip_prefixes(&mut self) -> Result<(), Broken> {
+    pub(super) fn skip_prefixes(&mut self) -> Result<(), SyntaxError> {
         loop {
             let after = match self.peek() {
                 Some(b'#') => self.bytes().get(self.at + 1).copied(),
@@ -109,7 +109,7 @@ impl<'t> Reader<'t> {
 
     /// The next key of an open map. At the end of the map, consumes the brace and returns `None`. A key that is not a
     /// name is returned as an empty name.
-    pub(super) fn key(&mut self) -> Result<Option<Name<'t>>, Broken> {
+    pub(super) fn key(&mut self) -> Result<Option<Name<'t>>, SyntaxError> {
         self.skip_prefixes()?;
         match self.peek() {
             None => Err(self.broken("a } at the end of a map")),
@@ -122,7 +122,7 @@ impl<'t> Reader<'t> {
     }
 
     /// Consumes a value and returns it if it is a name.
-    pub(super) fn name(&mut self) -> Result<Option<Name<'t>>, Broken> {
+    pub(super) fn name(&mut self) -> Result<Option<Name<'t>>, SyntaxError> {
         self.skip_prefixes()?;
         match self.peek() {
             Some(b':') => Ok(Some(Cow::Borrowed(self.token().trim_start_matches(':')))),
@@ -136,12 +136,12 @@ impl<'t> Reader<'t> {
     }
 
     /// Consumes a value.
-    pub(super) fn skip(&mut self) -> Result<(), Broken> {
+    pub(super) fn skip(&mut self) -> Result<(), SyntaxError> {
         self.value().map(drop)
     }
 
     /// The next value.
-    pub(super) fn value(&mut self) -> Result<Value, Broken> {
+    pub(super) fn value(&mut self) -> Result<Value, SyntaxError> {
         self.skip_prefixes()?;
         match self.peek() {
             None => Err(self.broken("a value before the end of the file")),
@@ -166,7 +166,7 @@ impl<'t> Reader<'t> {
     }
 
     /// Parses a form that starts with `#` and is not a tag.
-    fn dispatched(&mut self) -> Result<Value, Broken> {
+    fn dispatched(&mut self) -> Result<Value, SyntaxError> {
         self.at += 1;
         match self.bytes().get(self.at) {
             Some(b'{') => self.list(b'}'),
@@ -194,7 +194,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    fn list(&mut self, end: u8) -> Result<Value, Broken> {
+    fn list(&mut self, end: u8) -> Result<Value, SyntaxError> {
         self.at += 1;
         self.inside(|reader| {
             let mut items = Vec::new();
@@ -209,7 +209,7 @@ impl<'t> Reader<'t> {
         })
     }
 
-    fn map(&mut self) -> Result<Value, Broken> {
+    fn map(&mut self) -> Result<Value, SyntaxError> {
         self.at += 1;
         self.inside(|reader| {
             let mut pairs = Map::new();
@@ -227,7 +227,10 @@ impl<'t> Reader<'t> {
         })
     }
 
-    fn inside<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T, Broken>) -> Result<T, Broken> {
+    fn inside<T>(
+        &mut self,
+        read: impl FnOnce(&mut Self) -> Result<T, SyntaxError>,
+    ) -> Result<T, SyntaxError> {
         if self.depth == DEPTH_MAX {
             return Err(self.broken("brackets at most 128 deep"));
         }
@@ -248,7 +251,7 @@ impl<'t> Reader<'t> {
         token
     }
 
-    fn string(&mut self) -> Result<Name<'t>, Broken> {
+    fn string(&mut self) -> Result<Name<'t>, SyntaxError> {
         let (start, line) = (self.at + 1, self.line);
         let has_escapes = self.end_of_string()?;
         let raw = &self.text[start..self.at - 1];
@@ -256,11 +259,11 @@ impl<'t> Reader<'t> {
             return Ok(Cow::Borrowed(raw));
         }
         let text = unescaped(raw);
-        text.map(Cow::Owned).ok_or(Broken { line, expected: "a valid Clojure string escape after \\" })
+        text.map(Cow::Owned).ok_or(SyntaxError { line, expected: "a valid Clojure string escape after \\" })
     }
 
     /// Skips the string that starts here. Returns whether it has escapes.
-    fn end_of_string(&mut self) -> Result<bool, Broken> {
+    fn end_of_string(&mut self) -> Result<bool, SyntaxError> {
         let (start, line) = (self.at, self.line);
         let mut has_escapes = false;
         self.at += 1;
@@ -281,10 +284,10 @@ impl<'t> Reader<'t> {
             }
         }
         self.at = start;
-        Err(Broken { line, expected: "a \" at the end of a string" })
+        Err(SyntaxError { line, expected: "a \" at the end of a string" })
     }
 
-    fn character(&mut self) -> Result<Value, Broken> {
+    fn character(&mut self) -> Result<Value, SyntaxError> {
         self.at += 1;
         let Some(first) = self.rest().chars().next() else { return Err(self.broken("a character")) };
         let start = self.at;
@@ -311,8 +314,8 @@ impl<'t> Reader<'t> {
         self.text.as_bytes()
     }
 
-    fn broken(&self, expected: &'static str) -> Broken {
-        Broken { line: self.line, expected }
+    fn broken(&self, expected: &'static str) -> SyntaxError {
+        SyntaxError { line: self.line, expected }
     }
 }
 
@@ -345,10 +348,10 @@ fn unescaped(raw: &str) -> Option<String> {
     // Java's characters have 16 bits, so larger code points appear as surrogate pairs.
     let mut high = None;
     let mut rest = raw;
-    while let Some(place) = rest.find('\\') {
-        text += &rest[..place];
-        let escape = rest[place + 1..].chars().next()?;
-        rest = &rest[place + 1 + escape.len_utf8()..];
+    while let Some(index) = rest.find('\\') {
+        text += &rest[..index];
+        let escape = rest[index + 1..].chars().next()?;
+        rest = &rest[index + 1 + escape.len_utf8()..];
         text.push(match escape {
             'n' => '\n',
             't' => '\t',

@@ -1,16 +1,16 @@
 //! Splits JSON text into objects. They may take one line or several, and may be in an array.
 
-use super::{FormatError, wrong};
+use super::{FormatError, line_error};
 
 /// The objects of a text, each with its line.
-pub(super) struct Documents<'t> {
+pub(super) struct JsonObjects<'t> {
     rest: &'t str,
     line: usize,
     is_by_line: bool,
     is_in_array: bool,
 }
 
-impl<'t> Documents<'t> {
+impl<'t> JsonObjects<'t> {
     pub(super) fn of(text: &'t str) -> Self {
         let first = text.trim_start();
         let is_in_array = first.starts_with('[');
@@ -45,7 +45,7 @@ impl<'t> Documents<'t> {
     }
 }
 
-impl<'t> Iterator for Documents<'t> {
+impl<'t> Iterator for JsonObjects<'t> {
     type Item = Result<(usize, &'t str), FormatError>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -62,7 +62,7 @@ impl<'t> Iterator for Documents<'t> {
             return if is_whole {
                 self.next()
             } else {
-                Some(Err(wrong(line, "a ] at the end of the array")))
+                Some(Err(line_error(line, "a ] at the end of the array")))
             };
         }
         let content = object(next).unwrap_or(next);
@@ -74,7 +74,7 @@ impl<'t> Iterator for Documents<'t> {
 /// The object at the start of a text, if it is complete.
 fn object(text: &str) -> Option<&str> {
     let (mut depth, mut is_in_text, mut is_escaped) = (0_usize, false, false);
-    for (place, byte) in text.bytes().enumerate() {
+    for (index, byte) in text.bytes().enumerate() {
         match byte {
             _ if is_escaped => is_escaped = false,
             b'\\' => is_escaped = true,
@@ -84,7 +84,7 @@ fn object(text: &str) -> Option<&str> {
             b'}' => {
                 depth = depth.checked_sub(1)?;
                 if depth == 0 {
-                    return Some(&text[..=place]);
+                    return Some(&text[..=index]);
                 }
             }
             _ if depth == 0 => return None,

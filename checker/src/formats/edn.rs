@@ -23,9 +23,9 @@
 
 use serde_json::Value;
 
-use super::clojure::{Broken, Reader};
-use super::jepsen::{Event, Events, kind, process};
-use super::{FormatError, Recording, read_something, wrong};
+use super::clojure::{EdnReader, SyntaxError};
+use super::jepsen::{Event, EventConverter, kind, process};
+use super::{FormatError, Recording, line_error, require_events};
 
 pub use super::edn_writer::write;
 
@@ -37,8 +37,8 @@ pub(super) const CLIENT: &str = "seedbed/client";
 /// # Errors
 /// [`FormatError`] names the first line that is not in the format, or says that there is no event.
 pub fn read(text: &str) -> Result<Recording, FormatError> {
-    let mut events = Events::default();
-    let mut reader = Reader::new(text, 1);
+    let mut events = EventConverter::default();
+    let mut reader = EdnReader::new(text, 1);
     let mut end = None;
     loop {
         reader.skip_prefixes().map_err(unlike)?;
@@ -46,7 +46,7 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
         match (reader.peek(), end) {
             (None, None) => break,
             (None, Some(end)) => {
-                return Err(wrong(line, format!("a {} at the end of the list", char::from(end))));
+                return Err(line_error(line, format!("a {} at the end of the list", char::from(end))));
             }
             (Some(byte @ (b'[' | b'(')), None) => {
                 reader.eat(byte);
@@ -63,7 +63,7 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
                     Ok(event) => events.add(event)?,
                     // A nemesis event is not an operation, and may hold anything that Java prints.
                     Err(_) if is_of_nemesis(begin) => {
-                        reader = Reader::new(begin, line);
+                        reader = EdnReader::new(begin, line);
                         reader.skip_line();
                         events.skip_nemesis(line);
                     }
@@ -72,20 +72,20 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
             }
         }
     }
-    read_something(events.finish()?, text)
+    require_events(events.finish()?, text)
 }
 
 /// The event that begins here.
-fn event(reader: &mut Reader<'_>) -> Result<Event, FormatError> {
+fn event(reader: &mut EdnReader<'_>) -> Result<Event, FormatError> {
     let line = reader.line();
     // A truncated event is detected only at the next event or at the end, so report its own line.
-    let inside = |Broken { line: noticed, expected }: Broken| {
-        let place = if noticed == line { String::new() } else { format!(" (line {noticed})") };
-        wrong(line, format!("a map for an event, with {expected}{place}"))
+    let inside = |SyntaxError { line: noticed, expected }: SyntaxError| {
+        let location = if noticed == line { String::new() } else { format!(" (line {noticed})") };
+        line_error(line, format!("a map for an event, with {expected}{location}"))
     };
     if !reader.eat(b'{') {
         let found = reader.value().map_err(unlike)?;
-        return Err(wrong(line, format!("a map for an event, found {}", crate::explain::short(&found))));
+        return Err(line_error(line, format!("a map for an event, found {}", crate::explain::short(&found))));
     }
     let mut event = Event { line, ..Event::default() };
     let mut client = None;
@@ -94,7 +94,7 @@ fn event(reader: &mut Reader<'_>) -> Result<Event, FormatError> {
             "process" => event.process = process(&reader.value().map_err(inside)?),
             "type" => {
                 let name = reader.name().map_err(inside)?.unwrap_or_default();
-                let what = || wrong(line, format!(":invoke, :ok, :fail or :info, found :{name}"));
+                let what = || line_error(line, format!(":invoke, :ok, :fail or :info, found :{name}"));
                 event.kind = Some(kind(&name).ok_or_else(what)?);
             }
             "f" => event.f = reader.name().map_err(inside)?.map(String::from),
@@ -117,6 +117,6 @@ fn is_of_nemesis(text: &str) -> bool {
         && processes.next().is_none()
 }
 
-fn unlike(broken: Broken) -> FormatError {
-    wrong(broken.line, broken.expected)
+fn unlike(broken: SyntaxError) -> FormatError {
+    line_error(broken.line, broken.expected)
 }

@@ -16,11 +16,11 @@ use serde_json::{Map, Value};
 use super::edn::CLIENT;
 use super::transactions::TXN;
 use super::{Kind, Recording};
-use crate::collections::sorted_map::Few;
+use crate::collections::sorted_map::SortedMap;
 
 /// The writer's state for one client.
 #[derive(Default)]
-struct Client<'r> {
+struct ClientState<'r> {
     asked: Option<&'r Value>,
     /// How many of its operations ended in `:info`, excluding the latest one.
     crashes: u64,
@@ -32,10 +32,10 @@ pub fn write(recording: &Recording) -> String {
     let has_keys = recording.has_keys();
     let clients_end =
         recording.records().iter().map(|record| u128::from(record.process) + 1).max().unwrap_or(0);
-    let mut clients: Few<u64, Client<'_>> = Few::default();
+    let mut clients: SortedMap<u64, ClientState<'_>> = SortedMap::default();
     let mut text = String::new();
     for (index, record) in recording.records().iter().enumerate() {
-        let client = clients.of(record.process);
+        let client = clients.get_or_default(record.process);
         if record.kind == Kind::Invoke {
             client.asked = Some(&record.value);
             client.crashes += u64::from(std::mem::take(&mut client.is_crashed));

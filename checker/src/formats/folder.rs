@@ -11,7 +11,7 @@ use std::fs;
 use std::path::Path;
 
 use super::text::decode;
-use super::{FormatError, read, wrong};
+use super::{FormatError, line_error, read};
 use crate::judge::{Budget, Verdict};
 
 /// A history with a known verdict.
@@ -62,7 +62,7 @@ pub fn known(folder: &Path) -> Result<Vec<Known>, FormatError> {
     let column = |title: &str| head.iter().position(|known| *known == title);
     let (Some(file), Some(verdict)) = (column("file"), column("verdict").or_else(|| column("expected")))
     else {
-        return Err(inside(wrong(1, "the columns `file` and `verdict`")));
+        return Err(inside(line_error(1, "the columns `file` and `verdict`")));
     };
     let model = column("model");
     let recorded = head.iter().position(|title| title.ends_with("_ms"));
@@ -74,7 +74,7 @@ pub fn known(folder: &Path) -> Result<Vec<Known>, FormatError> {
             let is_ok = match cell(verdict) {
                 "Ok" | "ok" => true,
                 "Illegal" | "violation" => false,
-                other => return Err(inside(wrong(line, format!("Ok or Illegal, found {other}")))),
+                other => return Err(inside(line_error(line, format!("Ok or Illegal, found {other}")))),
             };
             Ok(Known {
                 file: cell(file).to_owned(),

@@ -18,8 +18,8 @@ use serde_json::Value;
 
 use super::recording::time_of_line;
 use super::transactions::TXN;
-use super::{FormatError, Kind, Record, Recorder, Recording, repeated, wrong};
-use crate::collections::sorted_map::Few;
+use super::{FormatError, Kind, Record, Recorder, Recording, line_error, repeated};
+use crate::collections::sorted_map::SortedMap;
 
 /// An event as parsed from the text.
 #[derive(Debug, Default)]
@@ -77,15 +77,15 @@ pub(super) fn kind(name: &str) -> Option<Kind> {
 
 /// Makes a recording of events.
 #[derive(Debug, Default)]
-pub(super) struct Events {
+pub(super) struct EventConverter {
     recorder: Recorder,
     /// Completed operations, as long as nothing was invoked.
     completed: Vec<Record>,
     /// Whether events name their process. The first event decides.
-    tell_process: Option<bool>,
+    names_process: Option<bool>,
 }
 
-impl Events {
+impl EventConverter {
     /// Starts a recording in a format that implies the model.
     pub(super) fn of_model(model: &str) -> Self {
         Self { recorder: Recorder::new(Some(model.to_owned()), Value::Null), ..Self::default() }
@@ -108,7 +108,7 @@ impl Events {
             Some(Process::Client(process)) => Some(process),
             // Only clients invoke, succeed or fail, so this event is a client's with a malformed process.
             Some(Process::Other) if event.kind.is_some_and(|kind| kind != Kind::Info) => {
-                return Err(wrong(line, "a whole number as the process of a client"));
+                return Err(line_error(line, "a whole number as the process of a client"));
             }
             Some(Process::Nemesis | Process::Other) => {
                 self.skip_nemesis(line);
@@ -116,21 +116,21 @@ impl Events {
             }
             None => None,
         };
-        if *self.tell_process.get_or_insert(process.is_some()) != process.is_some() {
-            return Err(wrong(line, "`process` in every event, or in none"));
+        if *self.names_process.get_or_insert(process.is_some()) != process.is_some() {
+            return Err(line_error(line, "`process` in every event, or in none"));
         }
         let process = process.unwrap_or(0);
-        let kind = event.kind.ok_or_else(|| wrong(line, "`type`, one of invoke, ok, fail and info"))?;
+        let kind = event.kind.ok_or_else(|| line_error(line, "`type`, one of invoke, ok, fail and info"))?;
         let is_complete = kind != Kind::Invoke && self.recorder.is_empty();
         let f = match f {
             Some(f) => f,
             None if is_transaction(&value) => TXN.to_owned(),
             // The recorder copies a return's missing name from its invocation.
             None if kind != Kind::Invoke && !is_complete => String::new(),
-            None => return Err(wrong(line, "`f`, the operation's name")),
+            None => return Err(line_error(line, "`f`, the operation's name")),
         };
         if f == TXN {
-            name_plainly(&mut value);
+            strip_colons(&mut value);
         }
         let (kind, value) = match kind {
             Kind::Fail if event.is_refused && f == "cas" => (Kind::Ok, Value::Bool(false)),
@@ -159,18 +159,21 @@ impl Events {
         let mut recording = self.recorder.finish();
         let is_independent = is_independent(recording.records());
         // Per process, the key of its open operation.
-        let mut keys: Few<u64, Value> = Few::default();
+        let mut keys: SortedMap<u64, Value> = SortedMap::default();
         for record in recording.records_mut() {
             if is_independent && let Some((key, value)) = take_pair(&mut record.value) {
                 if record.kind == Kind::Invoke {
-                    keys.of(record.process).clone_from(&key);
-                } else if *keys.of(record.process) != key {
-                    return Err(wrong(record.line, "the key of the operation that returns, found another"));
+                    keys.get_or_default(record.process).clone_from(&key);
+                } else if *keys.get_or_default(record.process) != key {
+                    return Err(line_error(
+                        record.line,
+                        "the key of the operation that returns, found another",
+                    ));
                 }
                 (record.key, record.value) = (key, value);
             } else if is_independent {
                 // This return carries no `[key value]` pair, so take the key from its invocation.
-                record.key.clone_from(keys.of(record.process));
+                record.key.clone_from(keys.get_or_default(record.process));
             }
             match record.kind {
                 // A value of `false` means that the cas did not swap. Any other value echoes the argument.
@@ -201,24 +204,24 @@ impl Events {
         // Link each operation to the next one of its process. The backward pass leaves each process's first operation
         // in the map.
         let mut next = vec![None; completed.len()];
-        let mut behind: Few<u64, Option<usize>> = Few::default();
-        for (place, record) in completed.iter().enumerate().rev() {
-            next[place] = behind.of(record.process).replace(place);
+        let mut behind: SortedMap<u64, Option<usize>> = SortedMap::default();
+        for (index, record) in completed.iter().enumerate().rev() {
+            next[index] = behind.get_or_default(record.process).replace(index);
         }
-        let invocation = |place: usize, time| {
-            let record: &Record = &completed[place];
+        let invocation = |index: usize, time| {
+            let record: &Record = &completed[index];
             // A completed read holds its result, which must not become the invocation's argument.
             let is_read = record.f == "read" && record.value.as_array().is_none_or(|list| list.len() != 2);
             let value = if is_read { Value::Null } else { record.value.clone() };
             Record { time, kind: Kind::Invoke, value, ..record.clone() }
         };
-        for (_, place) in behind.iter() {
-            let place = place.expect("each process in the map has a first operation");
-            self.record(invocation(place, first))?;
+        for (_, index) in behind.iter() {
+            let index = index.expect("each process in the map has a first operation");
+            self.record(invocation(index, first))?;
         }
-        for (place, record) in completed.iter().enumerate() {
+        for (index, record) in completed.iter().enumerate() {
             self.record(record.clone())?;
-            if let Some(next) = next[place] {
+            if let Some(next) = next[index] {
                 self.record(invocation(next, record.time))?;
             }
         }
@@ -237,7 +240,7 @@ fn is_transaction(value: &Value) -> bool {
 }
 
 /// Strips the keyword colons that action names keep in JSON.
-fn name_plainly(actions: &mut Value) {
+fn strip_colons(actions: &mut Value) {
     for action in actions.as_array_mut().into_iter().flatten() {
         if let Some(Value::String(name)) = action.get_mut(0)
             && name.starts_with(':')

@@ -20,9 +20,9 @@
 
 use serde_json::{Value, json};
 
-use super::clojure::Reader;
-use super::jepsen::{Event, Events, Process, kind, process};
-use super::{FormatError, Kind, Recording, read_something, wrong};
+use super::clojure::EdnReader;
+use super::jepsen::{Event, EventConverter, Process, kind, process};
+use super::{FormatError, Kind, Recording, line_error, require_events};
 
 const EVENTS: &str = ":invoke, :ok, :fail or :info of a :read, :write or :cas";
 
@@ -37,20 +37,20 @@ const MODEL: &str = "cas-register";
 /// # Errors
 /// [`FormatError`] names the first line that is not in the format, or says that there is no event.
 pub fn read(text: &str) -> Result<Recording, FormatError> {
-    let mut events = Events::of_model(MODEL);
+    let mut events = EventConverter::of_model(MODEL);
     for (line, content) in (1..).zip(text.lines()) {
         let logged = content.split_once(LOGGER).map(|(_, rest)| rest);
         let event = match logged.and_then(|rest| rest.strip_prefix(" - ")) {
-            Some(operation) => of_2014(line, operation)?,
+            Some(operation) => parse_2014(line, operation)?,
             None => {
                 let operation = logged.map_or(content, |rest| rest.strip_prefix(':').unwrap_or(rest));
-                of_today(line, operation)
+                parse_current(line, operation)
             }
         };
         match event {
             Some(event) => events.add(event)?,
             None if is_damaged(content, logged) => {
-                return Err(wrong(line, "process, type, operation and value, found a part of them"));
+                return Err(line_error(line, "process, type, operation and value, found a part of them"));
             }
             None if content.trim_ascii().is_empty() => {}
             None => events.skip(line),
@@ -61,16 +61,16 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
     if !recording.records().iter().all(|record| is_register(&record.f)) {
         recording.model = None;
     }
-    read_something(recording, text)
+    require_events(recording, text)
 }
 
 /// Whether a text begins like the events of a log.
 pub(super) fn is_event(line: &str) -> bool {
-    line.contains(LOGGER) || of_today(1, line).is_some()
+    line.contains(LOGGER) || parse_current(1, line).is_some()
 }
 
-fn of_today(line: usize, operation: &str) -> Option<Event> {
-    let mut fields = Reader::new(operation, line);
+fn parse_current(line: usize, operation: &str) -> Option<Event> {
+    let mut fields = EdnReader::new(operation, line);
     // Most log lines are not events. Reject those by their first character, before parsing.
     if !fields.peek()?.is_ascii_digit() && !operation.trim_start().starts_with([':', '-']) {
         return None;
@@ -86,7 +86,7 @@ fn of_today(line: usize, operation: &str) -> Option<Event> {
     Some(event)
 }
 
-fn of_2014(line: usize, operation: &str) -> Result<Option<Event>, FormatError> {
+fn parse_2014(line: usize, operation: &str) -> Result<Option<Event>, FormatError> {
     let (process, rest) = field(operation);
     let (name, rest) = field(rest);
     let (f, value) = field(rest);
@@ -114,7 +114,7 @@ fn of_2014(line: usize, operation: &str) -> Result<Option<Event>, FormatError> {
         (":ok" | ":fail", ":cas") => (Kind::Ok, json!(name == ":ok")),
         (":fail", ":read" | ":write") => (Kind::Fail, Value::Null),
         (":info", ":read" | ":write" | ":cas") => (Kind::Info, Value::Null),
-        _ => return Err(wrong(line, format!("{EVENTS}, found {name} of a {f}"))),
+        _ => return Err(line_error(line, format!("{EVENTS}, found {name} of a {f}"))),
     };
     (event.kind, event.f, event.value) = (Some(kind), Some(f[1..].to_owned()), value);
     Ok(Some(event))
@@ -140,7 +140,7 @@ fn is_damaged(line: &str, logged: Option<&str>) -> bool {
 
 fn number(line: usize, text: &str) -> Result<Value, FormatError> {
     let number: Option<i64> = text.parse().ok();
-    number.map(Value::from).ok_or_else(|| wrong(line, format!("a whole number, found {text}")))
+    number.map(Value::from).ok_or_else(|| line_error(line, format!("a whole number, found {text}")))
 }
 
 fn pair(line: usize, text: &str) -> Result<Value, FormatError> {
@@ -148,6 +148,6 @@ fn pair(line: usize, text: &str) -> Result<Value, FormatError> {
     let pair =
         pair.and_then(|(old, new)| Some((old.parse::<i64>().ok()?, new.trim_start().parse::<i64>().ok()?)));
     let (old, new) =
-        pair.ok_or_else(|| wrong(line, format!("[old new], two whole numbers, found {text}")))?;
+        pair.ok_or_else(|| line_error(line, format!("[old new], two whole numbers, found {text}")))?;
     Ok(json!([old, new]))
 }

@@ -20,18 +20,18 @@ use serde::de::{Error, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::documents::Documents;
-use super::jepsen::{Event, Events, Process, kind, process};
+use super::documents::JsonObjects;
+use super::jepsen::{Event, EventConverter, Process, kind, process};
 use super::recording::time_of_line;
-use super::{FormatError, Kind, Record, Recorder, Recording, read_something, wrong};
-use crate::collections::sorted_map::Few;
+use super::{FormatError, Kind, Record, Recorder, Recording, line_error, require_events};
+use crate::collections::sorted_map::SortedMap;
 use crate::explain::short;
 
 /// The version of the format.
 const VERSION: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
-struct Head {
+struct Header {
     history: u32,
     model: Option<String>,
     #[serde(default)]
@@ -40,7 +40,7 @@ struct Head {
 
 /// An event as it is written.
 #[derive(Serialize)]
-struct Line<'r> {
+struct OutputEvent<'r> {
     id: u64,
     client: u64,
     #[serde(rename = "type")]
@@ -54,11 +54,11 @@ struct Line<'r> {
 
 /// An event as Seedbed writes it. This is the fast path, and covers most files.
 #[derive(Deserialize)]
-struct Own {
+struct NativeEvent {
     id: Option<u64>,
     client: u64,
     #[serde(rename = "type")]
-    kind: OwnType,
+    kind: NativeKind,
     f: Option<String>,
     #[serde(default)]
     key: Value,
@@ -69,7 +69,7 @@ struct Own {
 
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum OwnType {
+enum NativeKind {
     Invoke,
     Ok,
     Fail,
@@ -78,7 +78,7 @@ enum OwnType {
 
 /// An event as any tool writes it. Missing fields are null.
 #[derive(Default)]
-struct Read {
+struct LenientEvent {
     id: Value,
     client: Value,
     process: Value,
@@ -89,24 +89,24 @@ struct Read {
     time: Value,
 }
 
-impl<'de> Deserialize<'de> for Read {
+impl<'de> Deserialize<'de> for LenientEvent {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Fields;
-        impl<'de> Visitor<'de> for Fields {
-            type Value = Read;
+        struct EventVisitor;
+        impl<'de> Visitor<'de> for EventVisitor {
+            type Value = LenientEvent;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an object")
             }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Read, A::Error> {
-                let mut read = Read::default();
-                while let Some(Name(field)) = map.next_key()? {
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<LenientEvent, A::Error> {
+                let mut read = LenientEvent::default();
+                while let Some(FieldName(field)) = map.next_key()? {
                     match field {
                         Field::Id => read.id = map.next_value()?,
                         Field::Client => read.client = map.next_value()?,
                         Field::Process => read.process = map.next_value()?,
-                        Field::Type => read.kind = Some(map.next_value::<Type>()?.0),
+                        Field::Type => read.kind = Some(map.next_value::<KindField>()?.0),
                         Field::F => read.f = map.next_value()?,
                         Field::Key => read.key = map.next_value()?,
                         Field::Value => read.value = map.next_value()?,
@@ -117,7 +117,7 @@ impl<'de> Deserialize<'de> for Read {
                 Ok(read)
             }
         }
-        deserializer.deserialize_map(Fields)
+        deserializer.deserialize_map(EventVisitor)
     }
 }
 
@@ -134,15 +134,15 @@ enum Field {
 }
 
 /// The name of a field.
-struct Name(Field);
+struct FieldName(Field);
 
 /// The value of `type`.
-struct Type(Kind);
+struct KindField(Kind);
 
 /// Reads a text without keeping it.
-struct Word<T>(fn(&str) -> Result<T, String>);
+struct StrVisitor<T>(fn(&str) -> Result<T, String>);
 
-impl<T> Visitor<'_> for Word<T> {
+impl<T> Visitor<'_> for StrVisitor<T> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -154,7 +154,7 @@ impl<T> Visitor<'_> for Word<T> {
     }
 }
 
-impl<'de> Deserialize<'de> for Name {
+impl<'de> Deserialize<'de> for FieldName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let field = |name: &str| {
             Ok(Self(match name.strip_prefix(':').unwrap_or(name) {
@@ -169,18 +169,18 @@ impl<'de> Deserialize<'de> for Name {
                 _ => Field::Other,
             }))
         };
-        deserializer.deserialize_identifier(Word(field))
+        deserializer.deserialize_identifier(StrVisitor(field))
     }
 }
 
-impl<'de> Deserialize<'de> for Type {
+impl<'de> Deserialize<'de> for KindField {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let of = |name: &str| {
             let unknown =
                 || format!("unknown variant `{name}`, expected one of `invoke`, `ok`, `fail`, `info`");
             kind(name).map(Self).ok_or_else(unknown)
         };
-        deserializer.deserialize_str(Word(of))
+        deserializer.deserialize_str(StrVisitor(of))
     }
 }
 
@@ -189,21 +189,23 @@ impl<'de> Deserialize<'de> for Type {
 /// # Errors
 /// [`FormatError`] names the first line that is not in the format. Without a head line there must be an event.
 pub fn read(text: &str) -> Result<Recording, FormatError> {
-    let mut documents = Documents::of(text).peekable();
-    let head: Option<Head> = match documents
-        .next_if(|next| next.as_ref().is_ok_and(|(_, text)| is_head(text)))
-    {
-        Some(found) => {
-            let (line, content) = found?;
-            let head: Head = parsed(line, content, "a head line with `history` and `model`")?;
-            if head.history != VERSION {
-                return Err(wrong(line, format!("version {VERSION} of the format, found {}", head.history)));
+    let mut documents = JsonObjects::of(text).peekable();
+    let head: Option<Header> =
+        match documents.next_if(|next| next.as_ref().is_ok_and(|(_, text)| is_head(text))) {
+            Some(found) => {
+                let (line, content) = found?;
+                let head: Header = parsed(line, content, "a head line with `history` and `model`")?;
+                if head.history != VERSION {
+                    return Err(line_error(
+                        line,
+                        format!("version {VERSION} of the format, found {}", head.history),
+                    ));
+                }
+                Some(head)
             }
-            Some(head)
-        }
-        None => None,
-    };
-    let (mut own, mut of_jepsen) = (Recorder::default(), Events::default());
+            None => None,
+        };
+    let (mut own, mut of_jepsen) = (Recorder::default(), EventConverter::default());
     // The first event decides whether the file has Seedbed's events or Jepsen's.
     let mut is_own = None;
     for document in documents {
@@ -214,7 +216,7 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
             record(event, line, &mut own)?;
             continue;
         }
-        let event: Read = parsed(line, content, "an event with `client` and `type`")?;
+        let event: LenientEvent = parsed(line, content, "an event with `client` and `type`")?;
         if *is_own.get_or_insert(event.is_own()) {
             if let Some(event) = event.own(line, &mut own)? {
                 record(event, line, &mut own)?;
@@ -229,31 +231,32 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
             (recording.model, recording.initial) = (head.model, head.initial);
             Ok(recording)
         }
-        None => read_something(recording, text),
+        None => require_events(recording, text),
     }
 }
 
-impl Read {
+impl LenientEvent {
     fn is_own(&self) -> bool {
         self.client.is_u64() || (!self.client.is_null() && self.process.is_null())
     }
 
     /// Converts to Seedbed's form. `None` for a nemesis event.
-    fn own(self, line: usize, recorder: &mut Recorder) -> Result<Option<Own>, FormatError> {
+    fn own(self, line: usize, recorder: &mut Recorder) -> Result<Option<NativeEvent>, FormatError> {
         if self.client.is_string() && process(&self.client) == Some(Process::Nemesis) {
             recorder.skip_nemesis(line);
             return Ok(None);
         }
         let client = number(line, "client", &self.client)?;
-        let kind = match self.kind.ok_or_else(|| wrong(line, "`type`, one of invoke, ok, fail and info"))? {
-            Kind::Invoke => OwnType::Invoke,
-            Kind::Ok => OwnType::Ok,
-            Kind::Fail => OwnType::Fail,
-            Kind::Info => OwnType::Info,
-        };
-        Ok(Some(Own {
+        let kind =
+            match self.kind.ok_or_else(|| line_error(line, "`type`, one of invoke, ok, fail and info"))? {
+                Kind::Invoke => NativeKind::Invoke,
+                Kind::Ok => NativeKind::Ok,
+                Kind::Fail => NativeKind::Fail,
+                Kind::Info => NativeKind::Info,
+            };
+        Ok(Some(NativeEvent {
             id: number(line, "id", &self.id)?,
-            client: client.ok_or_else(|| wrong(line, "`client`, a whole number"))?,
+            client: client.ok_or_else(|| line_error(line, "`client`, a whole number"))?,
             kind,
             f: self.f,
             key: self.key,
@@ -271,16 +274,16 @@ impl Read {
     }
 }
 
-fn record(event: Own, line: usize, recorder: &mut Recorder) -> Result<(), FormatError> {
+fn record(event: NativeEvent, line: usize, recorder: &mut Recorder) -> Result<(), FormatError> {
     let kind = match event.kind {
-        OwnType::Invoke => Kind::Invoke,
-        OwnType::Ok => Kind::Ok,
-        OwnType::Fail => Kind::Fail,
-        OwnType::Info => Kind::Info,
+        NativeKind::Invoke => Kind::Invoke,
+        NativeKind::Ok => Kind::Ok,
+        NativeKind::Fail => Kind::Fail,
+        NativeKind::Info => Kind::Info,
     };
     let f = plain(event.f);
     if kind == Kind::Invoke && f.is_none() {
-        return Err(wrong(line, "`f`, the operation's name"));
+        return Err(line_error(line, "`f`, the operation's name"));
     }
     // A missing time is derived from the line, but never precedes the previous event.
     let time = event.time.map_or_else(|| time_of_line(line).max(recorder.now()), Time);
@@ -300,7 +303,7 @@ fn plain(mut name: Option<String>) -> Option<String> {
 fn number(line: usize, field: &str, value: &Value) -> Result<Option<u64>, FormatError> {
     let unlike = || {
         let unit = if field == "time" { ", in nanoseconds" } else { "" };
-        wrong(line, format!("a whole number as `{field}`{unit}, found {}", short(value)))
+        line_error(line, format!("a whole number as `{field}`{unit}, found {}", short(value)))
     };
     // Spreadsheets and shells may write numbers as strings.
     let number = || value.as_u64().or_else(|| value.as_str()?.parse().ok());
@@ -316,17 +319,21 @@ fn parsed<'l, T: Deserialize<'l>>(line: usize, content: &'l str, what: &str) -> 
         let why = error.to_string();
         // The parser's position is relative to this event, not to the file.
         let why = why.split(" at line ").next().unwrap_or_default().to_owned();
-        wrong(line + error.line().saturating_sub(1), format!("{what}: {why} in column {}", error.column()))
+        line_error(
+            line + error.line().saturating_sub(1),
+            format!("{what}: {why} in column {}", error.column()),
+        )
     })
 }
 
 /// Writes a history.
 pub fn write(recording: &Recording) -> String {
-    let head = Head { history: VERSION, model: recording.model.clone(), initial: recording.initial.clone() };
+    let head =
+        Header { history: VERSION, model: recording.model.clone(), initial: recording.initial.clone() };
     let mut text = serde_json::to_string(&head).expect("serialising a header cannot fail");
     text.push('\n');
     // Per process, the id of its latest operation.
-    let mut latest: Few<u64, u64> = Few::default();
+    let mut latest: SortedMap<u64, u64> = SortedMap::default();
     let mut operations = 0;
     for record in recording.records() {
         let kind = match record.kind {
@@ -336,12 +343,12 @@ pub fn write(recording: &Recording) -> String {
             Kind::Info => "info",
         };
         if record.kind == Kind::Invoke {
-            *latest.of(record.process) = operations;
+            *latest.get_or_default(record.process) = operations;
             operations += 1;
         }
         let Record { time, process, f, key, value, .. } = record;
-        let id = *latest.of(*process);
-        let line = Line { id, client: *process, kind, f, key, value, time: time.0 };
+        let id = *latest.get_or_default(*process);
+        let line = OutputEvent { id, client: *process, kind, f, key, value, time: time.0 };
         text += &serde_json::to_string(&line).expect("serialising an event cannot fail");
         text.push('\n');
     }

@@ -13,7 +13,7 @@
 use serde_json::{Value, json};
 
 use super::recording::time_of_line;
-use super::{FormatError, Kind, Record, Recorder, Recording, read_something, wrong};
+use super::{FormatError, Kind, Record, Recorder, Recording, line_error, require_events};
 
 /// Reads a log.
 ///
@@ -25,10 +25,10 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
         let field = |name| field(content, name);
         let string = |name| field(name).and_then(|text| text.strip_prefix('"')?.strip_suffix('"'));
         let process = field(":process ").and_then(|process| process.parse().ok());
-        let process = process.ok_or_else(|| wrong(line, ":process and a number"))?;
-        let key = string(":key ").ok_or_else(|| wrong(line, ":key and a string"))?;
+        let process = process.ok_or_else(|| line_error(line, ":process and a number"))?;
+        let key = string(":key ").ok_or_else(|| line_error(line, ":key and a string"))?;
         let value = string(":value ");
-        let some_value = || value.ok_or_else(|| wrong(line, ":value and a string"));
+        let some_value = || value.ok_or_else(|| line_error(line, ":value and a string"));
         let (kind, f) = (field(":type ").unwrap_or_default(), field(":f ").unwrap_or_default());
         // A return inherits the name of its invocation, which may have been rewritten.
         let (kind, f, value) = match (kind, f) {
@@ -46,13 +46,13 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
             (":info", ":get" | ":put" | ":append") => (Kind::Info, "", Value::Null),
             _ => {
                 let events = ":invoke, :ok, :fail or :info of a :get, :put or :append";
-                return Err(wrong(line, format!("{events}, found {kind} of a {f}")));
+                return Err(line_error(line, format!("{events}, found {kind} of a {f}")));
             }
         };
         let (time, f, key) = (time_of_line(line), f.to_owned(), json!(key));
         recorder.add(Record { line, time, process, kind, f, key, value }, None)?;
     }
-    read_something(recorder.finish(), text)
+    require_events(recorder.finish(), text)
 }
 
 /// The text after a field's name, up to the next comma or brace. The value is the last field, and may hold commas.

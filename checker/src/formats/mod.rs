@@ -210,12 +210,12 @@ impl From<WeakError> for FormatError {
     }
 }
 
-fn wrong(line: usize, what: impl Into<String>) -> FormatError {
+fn line_error(line: usize, what: impl Into<String>) -> FormatError {
     FormatError::Line { line, what: Expected(what.into()) }
 }
 
 /// Rejects a recording without events.
-fn read_something(recording: Recording, text: &str) -> Result<Recording, FormatError> {
+fn require_events(recording: Recording, text: &str) -> Result<Recording, FormatError> {
     if recording.has_events() {
         return Ok(recording);
     }
@@ -225,7 +225,7 @@ fn read_something(recording: Recording, text: &str) -> Result<Recording, FormatE
         None if text.trim().is_empty() => (1, "found an empty file".to_owned()),
         None => (1, "found none".to_owned()),
     };
-    Err(wrong(line, format!("an operation, {found}")))
+    Err(line_error(line, format!("an operation, {found}")))
 }
 
 /// A format that can be read.

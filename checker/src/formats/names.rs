@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// The interned keys and values, by their JSON text.
 #[derive(Debug, Default)]
-pub(super) struct Names {
+pub(super) struct NameInterner {
     numbers: BTreeMap<String, u64>,
     names: Vec<String>,
 }
@@ -14,7 +14,7 @@ pub(super) struct Names {
 /// The first interned number, far above any real counter.
 const FIRST: u64 = 1 << 63;
 
-impl Names {
+impl NameInterner {
     /// Interns a key, a value or a list of values. Null and integers from 0 to below `FIRST` are unchanged.
     pub(super) fn numbered(&mut self, value: &Value) -> Value {
         match value {
@@ -34,15 +34,15 @@ impl Names {
     }
 
     /// Replaces the interned numbers in a sentence with their names.
-    pub(super) fn told(&self, sentence: &str) -> String {
+    pub(super) fn with_names(&self, sentence: &str) -> String {
         if self.names.is_empty() {
             return sentence.to_owned();
         }
         let pieces = sentence.split_inclusive(|c: char| !c.is_ascii_digit());
         let named = |piece: &str| {
             let digits = piece.trim_end_matches(|c: char| !c.is_ascii_digit());
-            let place = digits.parse::<u64>().ok()?.checked_sub(FIRST)?;
-            Some(self.names.get(usize::try_from(place).ok()?)?.to_owned() + &piece[digits.len()..])
+            let index = digits.parse::<u64>().ok()?.checked_sub(FIRST)?;
+            Some(self.names.get(usize::try_from(index).ok()?)?.to_owned() + &piece[digits.len()..])
         };
         pieces.map(|piece| named(piece).unwrap_or_else(|| piece.to_owned())).collect()
     }
@@ -52,11 +52,11 @@ impl Names {
 mod tests {
     use serde_json::json;
 
-    use super::Names;
+    use super::NameInterner;
 
     #[test]
     fn interned_names_are_restored_in_sentences() {
-        let mut names = Names::default();
+        let mut names = NameInterner::default();
         let numbers = names.numbered(&json!([7, "x", null, -1, "x", true]));
         let [seven, x, null, minus, again, yes] =
             &numbers.as_array().expect("interning a list should give a list")[..]
@@ -66,6 +66,6 @@ mod tests {
         assert_eq!((seven, null), (&json!(7), &json!(null)));
         assert_eq!(x, again);
         let sentence = format!("T7 read [{x}, {minus}] of {yes}; 7");
-        assert_eq!(names.told(&sentence), "T7 read [x, -1] of true; 7");
+        assert_eq!(names.with_names(&sentence), "T7 read [x, -1] of true; 7");
     }
 }

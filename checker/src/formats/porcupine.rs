@@ -33,7 +33,7 @@ use crate::division::outlines;
 use crate::judge::Budget;
 use crate::linearizability::Search;
 use crate::models::Recorded;
-use crate::models::reader::Reader;
+use crate::models::reader::RecordParser;
 use crate::parts::Part;
 use crate::spec::Spec;
 
@@ -42,12 +42,12 @@ use crate::spec::Spec;
 /// # Errors
 /// [`FormatError`] if a record is not an operation or answer of the model.
 pub fn export<S: Recorded>(recording: &Recording, budget: Budget) -> Result<Value, FormatError> {
-    export_by(recording, &Reader::<S>::of_model(), budget)
+    export_by(recording, &RecordParser::<S>::of_model(), budget)
 }
 
 pub(crate) fn export_by<S: Spec + Display>(
     recording: &Recording,
-    reader: &Reader<S>,
+    reader: &RecordParser<S>,
     budget: Budget,
 ) -> Result<Value, FormatError> {
     let history = recording.history_by(reader)?.history;
@@ -56,14 +56,14 @@ pub(crate) fn export_by<S: Spec + Display>(
     let outlines = outlines(&history, &start)?;
     let mut times: Vec<Time> = history.events().iter().map(|event| event.time).collect();
     times.dedup();
-    let scale = Scale { end, times, rows: rows(&history) };
+    let layout = Layout { end, times, rows: rows(&history) };
     let partitions: Vec<Value> =
-        outlines.iter().map(|outline| partition(outline.part(), &start, &scale, budget)).collect();
+        outlines.iter().map(|outline| partition(outline.part(), &start, &layout, budget)).collect();
     Ok(json!({ "Partitions": partitions, "Annotations": [] }))
 }
 
 /// The layout of the picture.
-struct Scale {
+struct Layout {
     /// The time of the last event.
     end: Time,
     /// The times of all events, in order.
@@ -72,8 +72,8 @@ struct Scale {
     rows: Vec<usize>,
 }
 
-impl Scale {
-    fn place(&self, time: Time) -> usize {
+impl Layout {
+    fn coordinate(&self, time: Time) -> usize {
         100 * self.times.partition_point(|before| *before < time)
     }
 }
@@ -97,20 +97,20 @@ fn rows<O, R>(history: &History<O, R>) -> Vec<usize> {
     lives.iter().map(|life| all.partition_point(|before| before < life)).collect()
 }
 
-fn partition<S: Spec + Display>(part: &Part<'_, S>, start: &S, scale: &Scale, budget: Budget) -> Value {
+fn partition<S: Spec + Display>(part: &Part<'_, S>, start: &S, layout: &Layout, budget: Budget) -> Value {
     let operations: Vec<Value> = part
         .operations
         .iter()
         .map(|operation| {
-            let told = operation.ret.map_or_else(|| "unknown".to_owned(), ToString::to_string);
-            let returned = operation.returned.min(scale.end);
+            let answer = operation.ret.map_or_else(|| "unknown".to_owned(), ToString::to_string);
+            let returned = operation.returned.min(layout.end);
             json!({
-                "ClientId": scale.rows[operation.id.0 as usize],
-                "Start": scale.place(operation.invoked),
+                "ClientId": layout.rows[operation.id.0 as usize],
+                "Start": layout.coordinate(operation.invoked),
                 "OriginalStart": operation.invoked.0.to_string(),
-                "End": scale.place(returned),
+                "End": layout.coordinate(returned),
                 "OriginalEnd": returned.0.to_string(),
-                "Description": format!("{} -> {told}", operation.op),
+                "Description": format!("{} -> {answer}", operation.op),
                 "Metadata": operation.client.to_string(),
             })
         })
@@ -120,13 +120,13 @@ fn partition<S: Spec + Display>(part: &Part<'_, S>, start: &S, scale: &Scale, bu
     let mut state = start.clone();
     let mut order = Vec::new();
     let mut largest = Map::new();
-    for place in search.longest() {
-        let operation = &part.operations[place];
+    for index in search.longest() {
+        let operation = &part.operations[index];
         state = state
             .step(operation.op, operation.ret)
             .expect("replaying the order that the search found cannot fail");
-        order.push(json!({ "Index": place, "StateDescription": escaped(&state.to_string()) }));
-        largest.insert(place.to_string(), json!(0));
+        order.push(json!({ "Index": index, "StateDescription": escaped(&state.to_string()) }));
+        largest.insert(index.to_string(), json!(0));
     }
     // The viewer assumes that an order is not empty.
     let orders = if order.is_empty() { json!([]) } else { json!([order]) };

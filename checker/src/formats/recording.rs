@@ -6,10 +6,10 @@ use contract::kv::{Op, Ret};
 use contract::{ClientId, EventKind, History, OpId, Outcome, Time};
 use serde_json::Value;
 
-use super::{FormatError, wrong};
-use crate::collections::sorted_map::Few;
+use super::{FormatError, line_error};
+use crate::collections::sorted_map::SortedMap;
 use crate::judge::{Budget, Verdict};
-use crate::models::reader::Reader;
+use crate::models::reader::RecordParser;
 use crate::models::{AnyModel, Model, Recorded, kv_recorded};
 use crate::spec::Spec;
 use crate::weak::{Consistency, judge_weak};
@@ -58,7 +58,7 @@ impl Record {
         }
         if (&returned.f, &returned.key) != (&self.f, &self.key) {
             let awaited = format!("the return of the {} of line {}", self.f, self.line);
-            return Err(wrong(returned.line, format!("{awaited}, found another operation or key")));
+            return Err(line_error(returned.line, format!("{awaited}, found another operation or key")));
         }
         Ok(())
     }
@@ -185,36 +185,36 @@ impl Recording {
     /// # Errors
     /// [`FormatError::Line`] names the first record that is not an operation or answer of the model.
     pub fn history<S: Recorded>(&self) -> Result<Located<S::Op, S::Ret>, FormatError> {
-        self.history_by(&Reader::<S>::of_model())
+        self.history_by(&RecordParser::<S>::of_model())
     }
 
     pub(crate) fn history_by<S: Spec>(
         &self,
-        reader: &Reader<S>,
+        reader: &RecordParser<S>,
     ) -> Result<Located<S::Op, S::Ret>, FormatError> {
         let mut history = History::default();
         let mut lines = Vec::new();
-        let mut clients = Clients::of(&self.records);
+        let mut clients = ClientNumbering::of(&self.records);
         // Per process, its open operation and that invocation's index in the history.
-        let mut open: Few<u64, Option<(OpId, usize)>> = Few::default();
+        let mut open: SortedMap<u64, Option<(OpId, usize)>> = SortedMap::default();
         for record in &self.records {
             let Record { line, time, process, f, key, value, .. } = record;
             let unlike = |what| FormatError::Line { line: *line, what };
             let client = clients.number(*process).ok_or(FormatError::TooManyProcesses { line: *line })?;
             if record.kind == Kind::Invoke {
                 let op = (reader.op)(f, key, value).map_err(unlike)?;
-                let place = history.events().len();
-                *open.of(*process) = Some((history.invoke(*time, client, op), place));
+                let index = history.events().len();
+                *open.get_or_default(*process) = Some((history.invoke(*time, client, op), index));
                 lines.push(*line);
                 continue;
             }
-            let open = open.of(*process).take();
-            let (op, place) = open.expect("a recording has no return without an invocation");
+            let open = open.get_or_default(*process).take();
+            let (op, index) = open.expect("a recording has no return without an invocation");
             let outcome = match record.kind {
                 Kind::Fail => Outcome::Fail,
                 Kind::Info => Outcome::Unknown,
                 Kind::Ok | Kind::Invoke => {
-                    let EventKind::Invoke(asked) = &history.events()[place].kind else {
+                    let EventKind::Invoke(asked) = &history.events()[index].kind else {
                         unreachable!("an open operation's index must point to its invocation")
                     };
                     Outcome::Ok((reader.ret)(asked, value).map_err(unlike)?)
@@ -230,12 +230,12 @@ impl Recording {
     /// # Errors
     /// [`FormatError`] if a record is not an operation or answer of the model, or if the promise does not apply to it.
     pub fn judge_as<S: Recorded>(&self, promise: Consistency, budget: Budget) -> Result<Judged, FormatError> {
-        self.judge_by(&Reader::<S>::of_model(), promise, budget)
+        self.judge_by(&RecordParser::<S>::of_model(), promise, budget)
     }
 
     pub(crate) fn judge_by<S: Spec>(
         &self,
-        reader: &Reader<S>,
+        reader: &RecordParser<S>,
         promise: Consistency,
         budget: Budget,
     ) -> Result<Judged, FormatError> {
@@ -254,10 +254,10 @@ impl Recording {
     /// # Errors
     /// [`FormatError::Line`], for line 1, if it is not a state of the model.
     pub fn start<S: Recorded>(&self) -> Result<S, FormatError> {
-        self.start_by(&Reader::<S>::of_model())
+        self.start_by(&RecordParser::<S>::of_model())
     }
 
-    pub(crate) fn start_by<S: Spec>(&self, reader: &Reader<S>) -> Result<S, FormatError> {
+    pub(crate) fn start_by<S: Spec>(&self, reader: &RecordParser<S>) -> Result<S, FormatError> {
         (reader.initial)(&self.initial).map_err(|what| FormatError::Line { line: 1, what })
     }
 }
@@ -267,17 +267,17 @@ impl Recording {
 pub struct Recorder {
     recording: Recording,
     /// Per process, its latest event.
-    last: Few<u64, Option<Last>>,
+    last: SortedMap<u64, Option<LastEvent>>,
     ids: BTreeSet<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Last {
+enum LastEvent {
     /// `index` is the position of the invocation among the records.
     Invoked {
         line: usize,
         id: Option<u64>,
-        place: usize,
+        index: usize,
     },
     Returned {
         line: usize,
@@ -301,31 +301,31 @@ impl Recorder {
         if self.recording.records.last().is_some_and(|last| record.time < last.time) {
             return Err(FormatError::Backwards { line });
         }
-        let last = self.last.of(process);
+        let last = self.last.get_or_default(process);
         if record.kind == Kind::Invoke {
-            if let Some(Last::Invoked { line: open, .. }) = *last {
+            if let Some(LastEvent::Invoked { line: open, .. }) = *last {
                 return Err(FormatError::StillOpen { line, process, open });
             }
             if let Some(id) = id.filter(|id| !self.ids.insert(*id)) {
                 return Err(FormatError::InvokedTwice { line, id });
             }
-            let place = self.recording.records.len();
-            *last = Some(Last::Invoked { line, id, place });
+            let index = self.recording.records.len();
+            *last = Some(LastEvent::Invoked { line, id, index });
         } else {
             match *last {
                 None => return Err(FormatError::NotInvoked { line, process }),
-                Some(Last::Returned { line: first }) => {
+                Some(LastEvent::Returned { line: first }) => {
                     return Err(FormatError::ReturnsTwice { line, process, first });
                 }
-                Some(Last::Invoked { id: Some(open), .. }) if id.is_some_and(|id| id != open) => {
+                Some(LastEvent::Invoked { id: Some(open), .. }) if id.is_some_and(|id| id != open) => {
                     let id = id.expect("the match guard found an id");
                     return Err(FormatError::OtherOperation { line, process, id, open });
                 }
-                Some(Last::Invoked { place, .. }) => {
-                    self.recording.records[place].completes(&mut record)?;
+                Some(LastEvent::Invoked { index, .. }) => {
+                    self.recording.records[index].completes(&mut record)?;
                 }
             }
-            *last = Some(Last::Returned { line });
+            *last = Some(LastEvent::Returned { line });
         }
         self.recording.records.push(record);
         Ok(())
@@ -372,21 +372,21 @@ pub(super) fn time_of_line(line: usize) -> Time {
 
 /// Maps processes to clients. They keep their numbers if all are small enough, and are otherwise numbered in order of
 /// appearance.
-struct Clients {
-    numbers: Option<Few<u64, Option<u16>>>,
+struct ClientNumbering {
+    numbers: Option<SortedMap<u64, Option<u16>>>,
     /// How many have numbers.
     count: usize,
 }
 
-impl Clients {
+impl ClientNumbering {
     fn of(records: &[Record]) -> Self {
         let is_small = records.iter().all(|record| record.process <= u64::from(u16::MAX));
-        Self { numbers: (!is_small).then(Few::default), count: 0 }
+        Self { numbers: (!is_small).then(SortedMap::default), count: 0 }
     }
 
     fn number(&mut self, process: u64) -> Option<ClientId> {
         let Some(numbers) = &mut self.numbers else { return u16::try_from(process).ok().map(ClientId) };
-        let number = numbers.of(process);
+        let number = numbers.get_or_default(process);
         if number.is_none() {
             *number = Some(u16::try_from(self.count).ok()?);
             self.count += 1;

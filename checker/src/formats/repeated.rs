@@ -7,16 +7,16 @@
 use serde_json::Value;
 
 use super::Kind;
-use crate::collections::sorted_map::Few;
+use crate::collections::sorted_map::SortedMap;
 
 /// Sets echoed answers to appends to null. Each event is a process, a kind, an operation name and a value.
 pub(super) fn forget<'e>(events: impl Iterator<Item = (u64, Kind, &'e str, &'e mut Value)>) {
-    let mut asked: Few<u64, Value> = Few::default();
+    let mut asked: SortedMap<u64, Value> = SortedMap::default();
     let mut answers = Vec::new();
     for (process, kind, _, value) in events.filter(|(_, _, f, _)| *f == "append") {
         match kind {
-            Kind::Invoke => asked.of(process).clone_from(value),
-            Kind::Ok if *value == *asked.of(process) || value.is_null() => answers.push(value),
+            Kind::Invoke => asked.get_or_default(process).clone_from(value),
+            Kind::Ok if *value == *asked.get_or_default(process) || value.is_null() => answers.push(value),
             // This answer is a real offset, so the earlier matches were offsets too.
             Kind::Ok => return,
             Kind::Fail | Kind::Info => {}

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
 
-use super::{FormatError, wrong};
+use super::{FormatError, line_error};
 
 /// The magic bytes of unsupported compressed and binary formats.
 const OTHERS: [(&[u8], &str); 6] = [
@@ -75,7 +75,10 @@ fn from_utf8(bytes: Vec<u8>) -> Result<String, FormatError> {
         let valid = error.utf8_error().valid_up_to();
         let bytes = error.as_bytes();
         let line = 1 + bytes[..valid].iter().filter(|byte| **byte == b'\n').count();
-        wrong(line, format!("text in UTF-8, found the byte {:#04x}: save the file as UTF-8", bytes[valid]))
+        line_error(
+            line,
+            format!("text in UTF-8, found the byte {:#04x}: save the file as UTF-8", bytes[valid]),
+        )
     })?;
     if text.starts_with('\u{feff}') {
         text.remove(0);
@@ -90,13 +93,13 @@ fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, FormatEr
         let line = || 1 + text.matches('\n').count();
         let c = c.map_err(|error| {
             let found = format!("found {:#06x}", error.unpaired_surrogate());
-            wrong(line(), format!("text in UTF-16, {found}: save the file as UTF-8"))
+            line_error(line(), format!("text in UTF-16, {found}: save the file as UTF-8"))
         })?;
         text.push(c);
     }
     if rest.is_empty() {
         Ok(text)
     } else {
-        Err(wrong(text.lines().count(), "text in UTF-16, found half a character"))
+        Err(line_error(text.lines().count(), "text in UTF-16, found half a character"))
     }
 }

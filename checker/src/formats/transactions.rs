@@ -23,9 +23,9 @@ use std::collections::BTreeSet;
 use contract::Time;
 use serde_json::{Value, json};
 
-use super::names::Names;
-use super::{FormatError, Kind, Record, Recorder, Recording, wrong};
-use crate::collections::sorted_map::Few;
+use super::names::NameInterner;
+use super::{FormatError, Kind, Record, Recorder, Recording, line_error};
+use crate::collections::sorted_map::SortedMap;
 use crate::explain::short;
 use crate::isolation::{Decision, Level, Malformed, Outcome, Report, Transaction};
 use crate::judge::{Budget, Exhausted};
@@ -75,32 +75,35 @@ impl Recording {
     /// [`FormatError::Line`] names the first record that is not a transaction of the model or does not match its
     /// invocation.
     pub fn transactions<A: RecordedAction>(&self) -> Result<LocatedTransactions<A>, FormatError> {
-        self.transactions_by(&mut Names::default())
+        self.transactions_by(&mut NameInterner::default())
     }
 
     fn transactions_by<A: RecordedAction>(
         &self,
-        names: &mut Names,
+        names: &mut NameInterner,
     ) -> Result<LocatedTransactions<A>, FormatError> {
         let start = self.start_of_keys();
         let mut actions = |record: &Record| actions::<A>(record, names, &start);
         let mut located = LocatedTransactions { transactions: Vec::new(), lines: Vec::new() };
         // Per process, the index of its open transaction.
-        let mut open: Few<u64, Option<usize>> = Few::default();
+        let mut open: SortedMap<u64, Option<usize>> = SortedMap::default();
         let mut now = 0;
-        for (place, record) in self.records().iter().enumerate() {
+        for (index, record) in self.records().iter().enumerate() {
             let Record { line, process, kind, .. } = record;
-            now = if place == 0 { record.time.0 } else { record.time.0.max(now + 1) };
+            now = if index == 0 { record.time.0 } else { record.time.0.max(now + 1) };
             if record.f != TXN || !record.key.is_null() {
                 let key = if record.key.is_null() { "" } else { " with a key" };
-                return Err(wrong(*line, format!("a {TXN} of several actions, found {}{key}", record.f)));
+                return Err(line_error(
+                    *line,
+                    format!("a {TXN} of several actions, found {}{key}", record.f),
+                ));
             }
             if *kind == Kind::Invoke {
                 let Ok(process_number) = u32::try_from(*process) else {
-                    return Err(wrong(*line, format!("a process below 2^32, found {process}")));
+                    return Err(line_error(*line, format!("a process below 2^32, found {process}")));
                 };
                 let actions = actions(record)?;
-                *open.of(*process) = Some(located.transactions.len());
+                *open.get_or_default(*process) = Some(located.transactions.len());
                 located.lines.push(*line);
                 located.transactions.push(Transaction {
                     process: process_number,
@@ -111,18 +114,18 @@ impl Recording {
                 });
                 continue;
             }
-            let open = open.of(*process).take();
+            let open = open.get_or_default(*process).take();
             let number = open.expect("a recording has no return without an invocation");
             let transaction = &mut located.transactions[number];
             match kind {
                 Kind::Ok => {
-                    let told = actions(record)?;
-                    if !told.iter().map(asked).eq(transaction.actions.iter().map(asked)) {
+                    let answer = actions(record)?;
+                    if !answer.iter().map(asked).eq(transaction.actions.iter().map(asked)) {
                         let invoked = located.lines[number];
                         let what = format!("the actions of line {invoked} with what they read, found others");
-                        return Err(wrong(*line, what));
+                        return Err(line_error(*line, what));
                     }
-                    (transaction.outcome, transaction.actions) = (Outcome::Committed, told);
+                    (transaction.outcome, transaction.actions) = (Outcome::Committed, answer);
                     transaction.returned = Some(now);
                 }
                 Kind::Fail => {
@@ -158,11 +161,11 @@ impl Recording {
         // that continues immediately: it returns first.
         events.sort_by_key(|(time, kind, number)| (*time, *number, *kind != Kind::Invoke));
         let mut behind = vec![true; events.len()];
-        let mut last: Few<u32, Option<(u64, usize)>> = Few::default();
-        for (place, (time, kind, number)) in events.iter().enumerate() {
-            let before = last.of(transactions[*number].process).replace((*time, place));
+        let mut last: SortedMap<u32, Option<(u64, usize)>> = SortedMap::default();
+        for (index, (time, kind, number)) in events.iter().enumerate() {
+            let before = last.get_or_default(transactions[*number].process).replace((*time, index));
             if *kind == Kind::Invoke {
-                behind[place] = false;
+                behind[index] = false;
                 before.filter(|(at, _)| at == time).inspect(|(_, before)| behind[*before] = false);
             }
         }
@@ -198,7 +201,7 @@ impl Recording {
     }
 
     /// The initial value, and the keys where it is ambiguous because a transaction also writes it.
-    fn start_of_keys(&self) -> Start<'_> {
+    fn start_of_keys(&self) -> InitialValue<'_> {
         let initial = Some(&self.initial).filter(|initial| !initial.is_null());
         let actions =
             initial.map_or(&[][..], |_| self.records()).iter().filter_map(|record| record.value.as_array());
@@ -206,7 +209,7 @@ impl Recording {
             Some([f, key, value]) if !is_read(f) && Some(value) == initial => Some(key.to_string()),
             _ => None,
         });
-        Start { initial, written: writes.collect() }
+        InitialValue { initial, written: writes.collect() }
     }
 
     /// Finds the anomalies of all isolation levels, with the default budget.
@@ -225,7 +228,7 @@ impl Recording {
         &self,
         budget: Budget,
     ) -> Result<DecidedTransactions, FormatError> {
-        let mut names = Names::default();
+        let mut names = NameInterner::default();
         let LocatedTransactions { transactions, lines } = self.transactions_by::<A>(&mut names)?;
         // If the history names its model or an initial value, the keys' initial state is known.
         let knows_start = self.model.is_some() || !self.initial.is_null();
@@ -234,21 +237,21 @@ impl Recording {
                 Malformed::WrittenTwice { key, value, first, second } => {
                     let (line, first) = (lines[second as usize], lines[first as usize]);
                     let sentence = format!("{value} to {key}");
-                    if names.told(&sentence) == sentence {
+                    if names.with_names(&sentence) == sentence {
                         return FormatError::WrittenTwice { line, key, value, first };
                     }
-                    let told = names.told(&sentence);
-                    wrong(
+                    let answer = names.with_names(&sentence);
+                    line_error(
                         line,
                         format!(
-                            "a value that nobody else writes, found {told}, which line {first} writes too"
+                            "a value that nobody else writes, found {answer}, which line {first} writes too"
                         ),
                     )
                 }
                 other => FormatError::Transactions(other),
             })?;
         for anomaly in &mut report.anomalies {
-            anomaly.sentence = names.told(&anomaly.sentence);
+            anomaly.sentence = names.with_names(&anomaly.sentence);
         }
         let ended = |outcome| transactions.iter().filter(|t| t.outcome == outcome).count();
         let (committed, aborted) = (ended(Outcome::Committed), ended(Outcome::Aborted));
@@ -258,13 +261,13 @@ impl Recording {
 }
 
 /// The initial value of the keys.
-struct Start<'r> {
+struct InitialValue<'r> {
     initial: Option<&'r Value>,
     /// The keys, as JSON, to which a transaction writes the initial value.
     written: BTreeSet<String>,
 }
 
-impl Start<'_> {
+impl InitialValue<'_> {
     fn is_it(&self, key: &Value, value: &Value) -> bool {
         self.initial == Some(value) && !self.written.contains(&key.to_string())
     }
@@ -282,12 +285,15 @@ fn is_read(f: &Value) -> bool {
 /// Parses the actions of a record.
 fn actions<A: RecordedAction>(
     record: &Record,
-    names: &mut Names,
-    start: &Start<'_>,
+    names: &mut NameInterner,
+    start: &InitialValue<'_>,
 ) -> Result<Vec<A>, FormatError> {
     let unlike = |what| FormatError::Line { line: record.line, what };
     let instead = |found: &Value| {
-        wrong(record.line, format!("[name key value], an action, in a list of them, found {}", short(found)))
+        line_error(
+            record.line,
+            format!("[name key value], an action, in a list of them, found {}", short(found)),
+        )
     };
     let list = record.value.as_array().ok_or_else(|| instead(&record.value))?;
     let action = |action: &Value| {

@@ -12,25 +12,25 @@ use std::hash::{Hash, Hasher};
 
 use contract::{Event, History, OpId};
 
+use crate::collections::hash_table::{IndexTable, WordHasher};
 use crate::collections::sorting;
 use crate::parts::{Interval, Malformed, NEVER, Operation, Part, walk};
-use crate::register::reads_from::Register;
-use crate::search::visited::{Table, Words};
+use crate::register::reads_from::RegisterHistory;
 use crate::spec::{Keys, Spec};
 
 /// A compact summary of a part.
-pub(crate) struct Outline<'h, S: Spec> {
+pub(crate) struct PartOutline<'h, S: Spec> {
     events: &'h [Event<S::Op, S::Ret>],
     /// The keys that it touches, in order.
     keys: Vec<S::Key>,
     /// Per operation, in the order of [`Part::operations`].
     pub(crate) intervals: Vec<Interval>,
     /// The effects of the operations, if they all act on one register.
-    pub(crate) register: Option<Register<'h>>,
+    pub(crate) register: Option<RegisterHistory<'h>>,
     part: OnceCell<Part<'h, S>>,
 }
 
-impl<'h, S: Spec> Outline<'h, S> {
+impl<'h, S: Spec> PartOutline<'h, S> {
     /// How many operations were answered: they come first.
     pub(crate) fn answered(&self) -> usize {
         self.intervals.partition_point(|interval| interval.end != NEVER)
@@ -45,24 +45,24 @@ impl<'h, S: Spec> Outline<'h, S> {
     }
 
     /// A part with only the operations at `indices`, which must be sorted.
-    pub(crate) fn some(&self, places: &[u32]) -> Part<'h, S> {
-        let operations: Vec<_> = places.iter().map(|place| self.operation(*place)).collect();
+    pub(crate) fn some(&self, indices: &[u32]) -> Part<'h, S> {
+        let operations: Vec<_> = indices.iter().map(|index| self.operation(*index)).collect();
         let answered = operations.partition_point(Operation::is_answered);
         Part::new(self.keys.clone(), operations, answered).with_history(self.events)
     }
 
     /// The operation at an index. Once the part is built it is authoritative, because a changed interval no longer
     /// points to the operation's events.
-    fn operation(&self, place: u32) -> Operation<'h, S::Op, S::Ret> {
+    fn operation(&self, index: u32) -> Operation<'h, S::Op, S::Ret> {
         match self.part.get() {
-            Some(part) => part.operations[place as usize],
-            None => Operation::between(self.events, self.intervals[place as usize]),
+            Some(part) => part.operations[index as usize],
+            None => Operation::between(self.events, self.intervals[index as usize]),
         }
     }
 
     /// The id of the operation at an index.
-    pub(crate) fn id(&self, place: u32) -> OpId {
-        self.operation(place).id
+    pub(crate) fn id(&self, index: u32) -> OpId {
+        self.operation(index).id
     }
 
     fn into_part(self) -> Part<'h, S> {
@@ -93,15 +93,15 @@ pub fn split<'h, S: Spec>(
     history: &'h History<S::Op, S::Ret>,
     initial: &'h S,
 ) -> Result<Vec<Part<'h, S>>, Malformed> {
-    Ok(outlines(history, initial)?.into_iter().map(Outline::into_part).collect())
+    Ok(outlines(history, initial)?.into_iter().map(PartOutline::into_part).collect())
 }
 
 /// [`split`], with all parts in outline.
 pub(crate) fn outlines<'h, S: Spec>(
     history: &'h History<S::Op, S::Ret>,
     initial: &'h S,
-) -> Result<Vec<Outline<'h, S>>, Malformed> {
-    let mut columns = Columns::new(initial);
+) -> Result<Vec<PartOutline<'h, S>>, Malformed> {
+    let mut columns = OperationsByKey::new(initial);
     walk(history, |interval| {
         let operation = Operation::between(history.events(), interval);
         // An unanswered read carries no information, but would join keys.
@@ -115,24 +115,24 @@ pub(crate) fn outlines<'h, S: Spec>(
 }
 
 /// The operations that touch only one given key.
-struct Column<'h, S: Spec> {
+struct KeyOperations<'h, S: Spec> {
     key: &'h S::Key,
     hash: u64,
     intervals: Vec<Interval>,
-    register: Option<Register<'h>>,
+    register: Option<RegisterHistory<'h>>,
 }
 
-struct Columns<'h, S: Spec> {
-    table: Table,
-    all: Vec<Column<'h, S>>,
+struct OperationsByKey<'h, S: Spec> {
+    table: IndexTable,
+    all: Vec<KeyOperations<'h, S>>,
     /// The operations that touch several keys.
     several: Vec<(Keys<&'h S::Key>, Interval)>,
     initial: &'h S,
 }
 
-impl<'h, S: Spec> Columns<'h, S> {
+impl<'h, S: Spec> OperationsByKey<'h, S> {
     fn new(initial: &'h S) -> Self {
-        Self { table: Table::new(), all: Vec::new(), several: Vec::new(), initial }
+        Self { table: IndexTable::new(), all: Vec::new(), several: Vec::new(), initial }
     }
 
     fn add(&mut self, operation: &Operation<'h, S::Op, S::Ret>) {
@@ -153,17 +153,17 @@ impl<'h, S: Spec> Columns<'h, S> {
         }
     }
 
-    fn of(&mut self, key: &'h S::Key) -> &mut Column<'h, S> {
-        let mut hasher = Words::default();
+    fn of(&mut self, key: &'h S::Key) -> &mut KeyOperations<'h, S> {
+        let mut hasher = WordHasher::default();
         key.hash(&mut hasher);
         let hash = hasher.finish();
-        let is_it = |column: &Column<'h, S>| column.hash == hash && column.key == key;
+        let is_it = |column: &KeyOperations<'h, S>| column.hash == hash && column.key == key;
         let known = self.table.find(hash, |number| is_it(&self.all[number as usize]));
         let number = known.unwrap_or_else(|| {
             let number = u32::try_from(self.all.len()).expect("a history has fewer than 2^32 keys");
             self.table.add(hash, number, |number| self.all[number as usize].hash);
-            let register = self.initial.register(key).map(Register::new);
-            self.all.push(Column { key, hash, intervals: Vec::new(), register });
+            let register = self.initial.register(key).map(RegisterHistory::new);
+            self.all.push(KeyOperations { key, hash, intervals: Vec::new(), register });
             number
         });
         &mut self.all[number as usize]
@@ -172,10 +172,10 @@ impl<'h, S: Spec> Columns<'h, S> {
 
 /// Joins the columns that operations on several keys touch together.
 fn joined<'h, S: Spec>(
-    columns: Vec<Column<'h, S>>,
+    columns: Vec<KeyOperations<'h, S>>,
     several: &[(Keys<&'h S::Key>, Interval)],
     events: &'h [Event<S::Op, S::Ret>],
-) -> Vec<Outline<'h, S>> {
+) -> Vec<PartOutline<'h, S>> {
     let mut keys: Vec<&S::Key> = columns.iter().map(|column| column.key).collect();
     keys.sort_unstable();
     let mut order = vec![0; keys.len()];
@@ -183,12 +183,12 @@ fn joined<'h, S: Spec>(
         order[keys.binary_search(&column.key).expect("the sorted keys include each column's key")] = at;
     }
     let columns = sorting::permuted(columns, &order);
-    let mut groups = Groups::new(columns.len());
+    let mut groups = UnionFind::new(columns.len());
     let mut touched = Vec::with_capacity(several.len());
     // Per column, the furthest end of a range that starts there. Overlapping ranges are thus joined only once.
     let mut reach: Vec<usize> = (1..=columns.len()).collect();
     for (keys_of_one, _) in several {
-        let range = keys_of_one.places(&keys);
+        let range = keys_of_one.indices(&keys);
         touched.push(range.clone().next());
         if let Some(reach) = reach.get_mut(range.start) {
             *reach = range.end.max(*reach);
@@ -203,13 +203,13 @@ fn joined<'h, S: Spec>(
     }
 
     let outline =
-        |keys, intervals, register| Outline { events, keys, intervals, register, part: OnceCell::new() };
-    let mut outlines: Vec<Outline<'h, S>> = Vec::new();
+        |keys, intervals, register| PartOutline { events, keys, intervals, register, part: OnceCell::new() };
+    let mut outlines: Vec<PartOutline<'h, S>> = Vec::new();
     let mut outline_of: Vec<Option<usize>> = vec![None; columns.len()];
-    for (at, Column { key, intervals, register, .. }) in columns.into_iter().enumerate() {
+    for (at, KeyOperations { key, intervals, register, .. }) in columns.into_iter().enumerate() {
         match outline_of[groups.root(at)] {
             Some(first) => {
-                let first: &mut Outline<'h, S> = &mut outlines[first];
+                let first: &mut PartOutline<'h, S> = &mut outlines[first];
                 first.keys.push(key.clone());
                 first.intervals.extend(intervals);
                 first.register = None;
@@ -242,9 +242,9 @@ fn sort(intervals: &mut [Interval]) {
 }
 
 /// Disjoint sets of numbers (union-find with path halving). The least member represents its set.
-struct Groups(Vec<usize>);
+struct UnionFind(Vec<usize>);
 
-impl Groups {
+impl UnionFind {
     fn new(members: usize) -> Self {
         Self((0..members).collect())
     }

@@ -7,7 +7,7 @@ use contract::kv::{Op, Ret};
 use contract::{Bytes, ClientId, History, OpId, Outcome, Time};
 use stateright::semantics::SequentialSpec;
 
-use crate::collections::sorted_map::Few;
+use crate::collections::sorted_map::SortedMap;
 use crate::models::kv::Kv;
 
 /// What the clients do.
@@ -96,20 +96,20 @@ impl Draw {
 }
 
 /// The progress of a client's operation.
-enum Client {
+enum ClientState {
     Idle,
     Waiting(OpId, Op),
     Served(OpId, Ret),
 }
 
-struct World<'w> {
+struct Generator<'w> {
     workload: &'w Workload,
     draw: Draw,
     store: Kv,
     /// The earlier values of each key.
-    past: Few<Bytes, Vec<Option<Bytes>>>,
+    past: SortedMap<Bytes, Vec<Option<Bytes>>>,
     /// Writes of unknown outcome that have not taken effect yet.
-    adrift: Vec<Op>,
+    delayed: Vec<Op>,
     written: u32,
     is_flaw_due: bool,
 }
@@ -117,55 +117,55 @@ struct World<'w> {
 /// The history of a key-value store that was empty at the start.
 pub fn kv(workload: &Workload, seed: u64) -> History<Op, Ret> {
     let is_flaw_due = workload.flaw != Flaw::None;
-    let mut world = World {
+    let mut generator = Generator {
         workload,
         draw: Draw(seed),
         store: Kv::default(),
-        past: Few::default(),
-        adrift: Vec::new(),
+        past: SortedMap::default(),
+        delayed: Vec::new(),
         written: 0,
         is_flaw_due,
     };
     let mut history = History::default();
-    let mut clients: Vec<Client> = (0..workload.clients).map(|_| Client::Idle).collect();
+    let mut clients: Vec<ClientState> = (0..workload.clients).map(|_| ClientState::Idle).collect();
     let mut now = Time::ZERO;
     while history.operations() < workload.operations as usize
-        || clients.iter().any(|client| !matches!(client, Client::Idle))
+        || clients.iter().any(|client| !matches!(client, ClientState::Idle))
     {
-        now.0 += u64::from(world.draw.below(1_000_000));
-        world.drift();
-        let slot = world.draw.below(u32::from(workload.clients)) as usize;
+        now.0 += u64::from(generator.draw.below(1_000_000));
+        generator.apply_delayed_write();
+        let slot = generator.draw.below(u32::from(workload.clients)) as usize;
         let id = ClientId(slot as u16 + 1);
-        clients[slot] = match std::mem::replace(&mut clients[slot], Client::Idle) {
-            Client::Idle if history.operations() < workload.operations as usize => {
-                let op = world.op();
-                Client::Waiting(history.invoke(now, id, op.clone()), op)
+        clients[slot] = match std::mem::replace(&mut clients[slot], ClientState::Idle) {
+            ClientState::Idle if history.operations() < workload.operations as usize => {
+                let op = generator.op();
+                ClientState::Waiting(history.invoke(now, id, op.clone()), op)
             }
-            Client::Idle => Client::Idle,
-            Client::Waiting(op_id, op) if world.draw.below(1000) < workload.unknown_per_mille => {
-                match world.draw.below(3) {
-                    0 => drop(world.apply(op_id, &op)),
-                    1 => world.adrift.push(op),
+            ClientState::Idle => ClientState::Idle,
+            ClientState::Waiting(op_id, op) if generator.draw.below(1000) < workload.unknown_per_mille => {
+                match generator.draw.below(3) {
+                    0 => drop(generator.apply(op_id, &op)),
+                    1 => generator.delayed.push(op),
                     _ => {}
                 }
                 history.complete(now, id, op_id, Outcome::Unknown);
-                Client::Idle
+                ClientState::Idle
             }
-            Client::Waiting(op_id, op) => Client::Served(op_id, world.apply(op_id, &op)),
-            Client::Served(op_id, ret) => {
+            ClientState::Waiting(op_id, op) => ClientState::Served(op_id, generator.apply(op_id, &op)),
+            ClientState::Served(op_id, ret) => {
                 history.complete(now, id, op_id, Outcome::Ok(ret));
-                Client::Idle
+                ClientState::Idle
             }
         };
     }
     history
 }
 
-impl World<'_> {
+impl Generator<'_> {
     /// Occasionally applies one of the delayed writes.
-    fn drift(&mut self) {
-        if !self.adrift.is_empty() && self.draw.below(40) == 0 {
-            let op = self.adrift.swap_remove(self.draw.below(self.adrift.len() as u32) as usize);
+    fn apply_delayed_write(&mut self) {
+        if !self.delayed.is_empty() && self.draw.below(40) == 0 {
+            let op = self.delayed.swap_remove(self.draw.below(self.delayed.len() as u32) as usize);
             self.store.invoke(&op);
         }
     }
@@ -174,7 +174,8 @@ impl World<'_> {
         match (self.workload.flaw, op) {
             (Flaw::StaleRead { from }, Op::Get { key }) if self.is_flaw_due && id.0 >= from => {
                 let now = self.store.get(key).cloned();
-                let mut others = self.past.of(key.clone()).iter().rev().filter(|value| **value != now);
+                let mut others =
+                    self.past.get_or_default(key.clone()).iter().rev().filter(|value| **value != now);
                 if let Some(stale) = others.nth(usize::from(self.workload.clients)) {
                     self.is_flaw_due = false;
                     return Ret::Value(stale.clone());
@@ -199,7 +200,7 @@ impl World<'_> {
         ) = (op, self.is_flaw_due)
         {
             let now = self.store.get(key).cloned();
-            self.past.of(key.clone()).push(now);
+            self.past.get_or_default(key.clone()).push(now);
         }
         ret
     }

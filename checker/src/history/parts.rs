@@ -95,7 +95,7 @@ pub struct Operation<'h, O: ?Sized, R: ?Sized> {
 }
 
 /// An operation reduced to its times and its text.
-pub(crate) type Shown<'h> = Operation<'h, dyn Display + 'h, dyn Display + 'h>;
+pub(crate) type DisplayOperation<'h> = Operation<'h, dyn Display + 'h, dyn Display + 'h>;
 
 impl<O: ?Sized, R: ?Sized> Clone for Operation<'_, O, R> {
     fn clone(&self) -> Self {
@@ -121,7 +121,7 @@ impl<'h, O, R> Operation<'h, O, R> {
 }
 
 impl<'h, O: Display, R: Display> Operation<'h, O, R> {
-    pub(crate) fn shown(&self) -> Shown<'h> {
+    pub(crate) fn shown(&self) -> DisplayOperation<'h> {
         let Self { id, client, op, ret, invoked, returned, call, end } = *self;
         let ret = ret.map(|ret| ret as &dyn Display);
         Operation { id, client, op, ret, invoked, returned, call, end }
@@ -156,14 +156,14 @@ pub struct Part<'h, S: Spec> {
     pub answered: usize,
     goals: OnceCell<Option<Goals<'h, S::Key>>>,
     blind: OnceCell<Vec<bool>>,
-    future: Future,
+    continuation: Continuation,
     /// The history that the part is from, if it is known.
     events: &'h [Event<S::Op, S::Ret>],
 }
 
 /// What follows the operations of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Future {
+pub(crate) enum Continuation {
     /// Nothing.
     None,
     /// Operations that cannot be the first to observe a judged write. Each such write is observed, overwritten or lost
@@ -185,7 +185,7 @@ impl<'h, S: Spec> Part<'h, S> {
             answered,
             goals: OnceCell::new(),
             blind: OnceCell::new(),
-            future: Future::None,
+            continuation: Continuation::None,
             events: &[],
         }
     }
@@ -204,9 +204,9 @@ impl<'h, S: Spec> Part<'h, S> {
         let is_here = |op: &S::Op| match S::keys(op) {
             Keys::One(key) => {
                 self.keys.binary_search(key).is_ok()
-                    || wide.iter().any(|keys| !keys.places(&[key]).is_empty())
+                    || wide.iter().any(|keys| !keys.indices(&[key]).is_empty())
             }
-            keys => !keys.places(&self.keys).is_empty(),
+            keys => !keys.indices(&self.keys).is_empty(),
         };
         let mut calls: Vec<u32> = Vec::new();
         let mut failed = Vec::new();
@@ -257,25 +257,25 @@ impl<'h, S: Spec> Part<'h, S> {
     }
 
     /// [`Spec::blind`] of the operation of unknown outcome at an index of the part.
-    pub fn is_blind(&self, place: usize) -> bool {
-        self.blind.get_or_init(|| S::blind(self))[place - self.answered]
+    pub fn is_blind(&self, index: usize) -> bool {
+        self.blind.get_or_init(|| S::blind(self))[index - self.answered]
     }
 
     /// Whether the history goes on after it.
-    pub(crate) fn has_a_future(&self) -> bool {
-        self.future != Future::None
+    pub(crate) fn has_continuation(&self) -> bool {
+        self.continuation != Continuation::None
     }
 
     /// Sets the part's future. If that may observe anything, [`Part::goals`] are unknown and [`Part::is_blind`] is
     /// false.
-    pub(crate) fn with_future(self, future: Future) -> Self {
-        if future == Future::Open {
+    pub(crate) fn with_continuation(self, continuation: Continuation) -> Self {
+        if continuation == Continuation::Open {
             assert!(self.goals.set(None).is_ok(), "goals were computed before the continuation was set");
             self.blind
                 .set(vec![false; self.operations.len() - self.answered])
                 .expect("blind writes were computed before the continuation was set");
         }
-        Self { future, ..self }
+        Self { continuation, ..self }
     }
 
     /// Whether an order of indices explains every answer, respects real time and repeats no operation. Takes linear
@@ -330,7 +330,7 @@ pub(crate) fn single_keys<S: Spec>(operations: &[Operation<'_, S::Op, S::Ret>]) 
 }
 
 /// Validates a history, and calls `visit` for each operation in the order of [`operations`].
-pub(crate) fn walk<O, R>(history: &History<O, R>, mut tell: impl FnMut(Interval)) -> Result<(), Malformed> {
+pub(crate) fn walk<O, R>(history: &History<O, R>, mut visit: impl FnMut(Interval)) -> Result<(), Malformed> {
     let events = history.events();
     if events.len() >= NEVER as usize {
         return Err(Malformed::TooLong { events: events.len() });
@@ -367,7 +367,7 @@ pub(crate) fn walk<O, R>(history: &History<O, R>, mut tell: impl FnMut(Interval)
             (EventKind::Return(outcome), Some((open, call))) if open == op => {
                 *awaited = None;
                 match outcome {
-                    Outcome::Ok(_) => tell(Interval { call, end: at as u32 }),
+                    Outcome::Ok(_) => visit(Interval { call, end: at as u32 }),
                     Outcome::Unknown => unknown.push(call),
                     Outcome::Fail => {}
                 }
@@ -377,7 +377,7 @@ pub(crate) fn walk<O, R>(history: &History<O, R>, mut tell: impl FnMut(Interval)
     }
     unknown.extend(awaited.into_iter().flatten().map(|(_, call)| call));
     unknown.sort_unstable();
-    unknown.into_iter().for_each(|call| tell(Interval { call, end: NEVER }));
+    unknown.into_iter().for_each(|call| visit(Interval { call, end: NEVER }));
     Ok(())
 }
 
@@ -386,7 +386,7 @@ mod tests {
     use contract::kv::{Op, Ret};
     use contract::{ClientId, History, Time};
 
-    use super::{Future, Part, operations};
+    use super::{Continuation, Part, operations};
     use crate::models::kv::Kv;
 
     /// An unobserved write is blind, unless later operations may observe it.
@@ -401,10 +401,11 @@ mod tests {
                 0,
             )
         };
-        let told = |part: Part<'_, Kv>| (part.has_a_future(), part.goals().is_some(), part.is_blind(0));
-        assert_eq!(told(part()), (false, true, true));
-        assert_eq!(told(part().with_future(Future::None)), (false, true, true));
-        assert_eq!(told(part().with_future(Future::Settled)), (true, true, true));
-        assert_eq!(told(part().with_future(Future::Open)), (true, false, false));
+        let properties =
+            |part: Part<'_, Kv>| (part.has_continuation(), part.goals().is_some(), part.is_blind(0));
+        assert_eq!(properties(part()), (false, true, true));
+        assert_eq!(properties(part().with_continuation(Continuation::None)), (false, true, true));
+        assert_eq!(properties(part().with_continuation(Continuation::Settled)), (true, true, true));
+        assert_eq!(properties(part().with_continuation(Continuation::Open)), (true, false, false));
     }
 }

@@ -11,7 +11,7 @@
 //! A [`CycleQuery`] defines which dependencies may follow each other. To detect adjacent anti-dependencies (`rw`), each
 //! transaction counts as two *vertices*, one of them for arriving by an `rw`. The search finds cycles among vertices.
 
-use super::graph::{Edge, Graph, Kinds};
+use super::graph::{Edge, Graph, KindSet};
 
 const NONE: u32 = u32::MAX;
 /// The average visits allowed per dependency when searching a component for its shortest cycle.
@@ -25,18 +25,18 @@ const SHORT_PIVOTS: usize = 16;
 
 /// The kind of cycle to search for.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Walk {
+pub(super) struct CycleQuery {
     /// The dependencies that it may contain.
-    pub(super) kinds: Kinds,
+    pub(super) kinds: KindSet,
     /// It must contain one of these.
-    pub(super) through: Kinds,
+    pub(super) through: KindSet,
     /// The constraint on its `rw` dependencies.
-    pub(super) reads: Reads,
+    pub(super) reads: RwConstraint,
 }
 
 /// A constraint on the `rw` dependencies of a cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reads {
+pub(super) enum RwConstraint {
     /// No constraint.
     Free,
     /// No two of them follow each other.
@@ -45,50 +45,50 @@ pub(super) enum Reads {
     Single,
 }
 
-impl Walk {
+impl CycleQuery {
     /// The vertex that an edge leads to, if the query allows the edge from `vertex`.
-    fn step(&self, place: u32, edge: &Edge) -> Option<u32> {
-        if edge.why.kind() == Kinds::ON {
+    fn step(&self, vertex: u32, edge: &Edge) -> Option<u32> {
+        if edge.why.kind() == KindSet::ON {
             // An edge out of a gate continues the dependency that entered the gate, so keep the `rw` flag.
-            return Some(2 * edge.to + place % 2);
+            return Some(2 * edge.to + vertex % 2);
         }
         if !self.kinds.has(edge.why.kind()) {
             return None;
         }
-        let is_rw = Kinds::READS.has(edge.why.kind());
+        let is_rw = KindSet::READS.has(edge.why.kind());
         match self.reads {
-            Reads::Free => Some(2 * edge.to),
-            Reads::Apart | Reads::Single if is_rw && place % 2 == 1 => None,
-            Reads::Apart => Some(2 * edge.to + u32::from(is_rw)),
+            RwConstraint::Free => Some(2 * edge.to),
+            RwConstraint::Apart | RwConstraint::Single if is_rw && vertex % 2 == 1 => None,
+            RwConstraint::Apart => Some(2 * edge.to + u32::from(is_rw)),
             // No second `rw` may follow the first.
-            Reads::Single => Some(2 * edge.to + u32::from(is_rw || place % 2 == 1)),
+            RwConstraint::Single => Some(2 * edge.to + u32::from(is_rw || vertex % 2 == 1)),
         }
     }
 }
 
 /// The shortest cycle of each cyclic component among `members`, within the work limit.
-pub(super) fn circles(graph: &Graph, walk: Walk, members: &[u32]) -> Vec<Vec<Edge>> {
+pub(super) fn shortest_cycles(graph: &Graph, query: CycleQuery, members: &[u32]) -> Vec<Vec<Edge>> {
     // A path with a single `rw` never returns to its first vertex, so compute the components for any number of `rw`.
-    let loose = match walk.reads {
-        Reads::Single => Walk { reads: Reads::Apart, ..walk },
-        Reads::Free | Reads::Apart => walk,
+    let loose = match query.reads {
+        RwConstraint::Single => CycleQuery { reads: RwConstraint::Apart, ..query },
+        RwConstraint::Free | RwConstraint::Apart => query,
     };
     let components = components(graph, loose, Some(members));
     let mut component_of = vec![NONE; if components.is_empty() { 0 } else { 2 * graph.nodes() }];
     for (number, component) in (0..).zip(&components) {
-        component.iter().for_each(|place| component_of[*place as usize] = number);
+        component.iter().for_each(|vertex| component_of[*vertex as usize] = number);
     }
-    let reached = vec![Reached::default(); component_of.len()];
-    let mut search = Breadth { graph, walk, reached, round: 0, visits: 0 };
+    let reached = vec![BfsEntry::default(); component_of.len()];
+    let mut search = CycleSearch { graph, query, reached, round: 0, visits: 0 };
     let mut spare = VISITS_SPARE;
     let mut found = Vec::new();
     for (number, component) in (0..).zip(&components) {
-        let is_in = |place: u32| component_of[place as usize] == number;
-        let pivots = pivots(graph, walk, loose, component, is_in);
-        let edges: usize = component.iter().map(|place| graph.from(place / 2).len()).sum();
+        let is_in = |vertex: u32| component_of[vertex as usize] == number;
+        let pivots = pivots(graph, query, loose, component, is_in);
+        let edges: usize = component.iter().map(|vertex| graph.from(vertex / 2).len()).sum();
         let own = VISITS_PER_EDGE * edges as u64;
         let before = search.visits;
-        let is_open = |place| is_in(place) || (walk.reads == Reads::Single && is_in(place ^ 1));
+        let is_open = |vertex| is_in(vertex) || (query.reads == RwConstraint::Single && is_in(vertex ^ 1));
         found.extend(search.shortest(&pivots, own + spare, is_open));
         spare -= (search.visits - before).saturating_sub(own).min(spare);
     }
@@ -101,15 +101,15 @@ type Pivot = (Edge, u32);
 /// The dependencies of a component that a cycle may pass through.
 fn pivots(
     graph: &Graph,
-    walk: Walk,
-    loose: Walk,
+    query: CycleQuery,
+    loose: CycleQuery,
     component: &[u32],
     is_in: impl Fn(u32) -> bool,
 ) -> Vec<Pivot> {
     let mut pivots = Vec::new();
-    for place in component {
-        for edge in graph.from(place / 2).iter().filter(|edge| walk.through.has(edge.why.kind())) {
-            let after = loose.step(*place, edge).filter(|after| is_in(*after));
+    for vertex in component {
+        for edge in graph.from(vertex / 2).iter().filter(|edge| query.through.has(edge.why.kind())) {
+            let after = loose.step(*vertex, edge).filter(|after| is_in(*after));
             pivots.extend(after.map(|after| (*edge, after)));
         }
     }
@@ -120,14 +120,14 @@ fn pivots(
 }
 
 #[derive(Clone, Copy, Default)]
-struct Reached {
+struct BfsEntry {
     round: u32,
     /// The previous vertex, and the index of the edge taken from it.
     before: (u32, u32),
 }
 
 /// The result of a search.
-enum Sought {
+enum SearchResult {
     Found(Vec<Edge>),
     /// No cycle passes through the dependency.
     Nowhere,
@@ -135,16 +135,16 @@ enum Sought {
     Longer,
 }
 
-struct Breadth<'g> {
+struct CycleSearch<'g> {
     graph: &'g Graph,
-    walk: Walk,
-    reached: Vec<Reached>,
+    query: CycleQuery,
+    reached: Vec<BfsEntry>,
     round: u32,
     /// How many dependencies were examined.
     visits: u64,
 }
 
-impl Breadth<'_> {
+impl CycleSearch<'_> {
     /// The shortest cycle through a pivot, or just a short one if `visits` runs out.
     fn shortest(
         &mut self,
@@ -162,10 +162,10 @@ impl Breadth<'_> {
                 if most < 2 || self.visits >= end {
                     break;
                 }
-                match self.circle(pivot, most, &is_open) {
-                    Sought::Found(circle) => shortest = Some(circle),
-                    Sought::Nowhere => {}
-                    Sought::Longer => is_all = false,
+                match self.cycle(pivot, most, &is_open) {
+                    SearchResult::Found(cycle) => shortest = Some(cycle),
+                    SearchResult::Nowhere => {}
+                    SearchResult::Longer => is_all = false,
                 }
             }
             if shortest.is_some() || (is_all && self.visits < end) {
@@ -181,19 +181,19 @@ impl Breadth<'_> {
                 break;
             }
             let most = shortest.as_ref().map_or(usize::MAX, |shortest| shortest.len() - 1);
-            if let Sought::Found(circle) = self.circle(pivot, most, &is_open) {
-                shortest = Some(circle);
+            if let SearchResult::Found(cycle) = self.cycle(pivot, most, &is_open) {
+                shortest = Some(cycle);
             }
         }
         shortest
     }
 
     /// A shortest cycle that starts with the pivot and has at most `most` dependencies.
-    fn circle(&mut self, (pivot, after): &Pivot, most: usize, is_open: impl Fn(u32) -> bool) -> Sought {
+    fn cycle(&mut self, (pivot, after): &Pivot, most: usize, is_open: impl Fn(u32) -> bool) -> SearchResult {
         self.round += 1;
-        let pivot_is_rw = Kinds::READS.has(pivot.why.kind());
+        let pivot_is_rw = KindSet::READS.has(pivot.why.kind());
         let mut open = vec![*after];
-        self.reached[*after as usize] = Reached { round: self.round, before: (NONE, 0) };
+        self.reached[*after as usize] = BfsEntry { round: self.round, before: (NONE, 0) };
         // `length` counts the dependencies up to the current level, including the pivot.
         let (mut next, mut length, mut length_ends) = (0, 1, 1);
         while next < open.len() {
@@ -201,40 +201,40 @@ impl Breadth<'_> {
                 (length, length_ends) = (length + 1, open.len());
             }
             if length == most {
-                return Sought::Longer;
+                return SearchResult::Longer;
             }
-            let place = open[next];
+            let vertex = open[next];
             next += 1;
-            let edges = self.graph.from(place / 2);
+            let edges = self.graph.from(vertex / 2);
             self.visits += edges.len() as u64;
             for (number, edge) in (0..).zip(edges) {
-                let Some(to) = self.walk.step(place, edge) else { continue };
+                let Some(to) = self.query.step(vertex, edge) else { continue };
                 let closes = edge.to == pivot.from
-                    && match self.walk.reads {
-                        Reads::Free => true,
+                    && match self.query.reads {
+                        RwConstraint::Free => true,
                         // Reject a closing `rw` next to the pivot's `rw`, even if a gate lies between them.
-                        Reads::Apart => !(pivot_is_rw && to % 2 == 1),
-                        Reads::Single => !(pivot_is_rw && Kinds::READS.has(edge.why.kind())),
+                        RwConstraint::Apart => !(pivot_is_rw && to % 2 == 1),
+                        RwConstraint::Single => !(pivot_is_rw && KindSet::READS.has(edge.why.kind())),
                     };
                 if closes {
-                    return Sought::Found(self.way(pivot, place, *edge));
+                    return SearchResult::Found(self.way(pivot, vertex, *edge));
                 }
                 if is_open(to) && self.reached[to as usize].round != self.round {
-                    self.reached[to as usize] = Reached { round: self.round, before: (place, number) };
+                    self.reached[to as usize] = BfsEntry { round: self.round, before: (vertex, number) };
                     open.push(to);
                 }
             }
         }
-        Sought::Nowhere
+        SearchResult::Nowhere
     }
 
-    fn way(&self, pivot: &Edge, mut place: u32, last: Edge) -> Vec<Edge> {
+    fn way(&self, pivot: &Edge, mut vertex: u32, last: Edge) -> Vec<Edge> {
         let mut way = vec![last];
-        while let Reached { before: (before, number), .. } = self.reached[place as usize]
+        while let BfsEntry { before: (before, number), .. } = self.reached[vertex as usize]
             && before != NONE
         {
             way.push(self.graph.from(before / 2)[number as usize]);
-            place = before;
+            vertex = before;
         }
         way.push(*pivot);
         way.reverse();
@@ -243,23 +243,23 @@ impl Breadth<'_> {
 }
 
 /// The transactions that are on a cycle, sorted.
-pub(super) fn members(graph: &Graph, walk: Walk) -> Vec<u32> {
-    let places = components(graph, walk, None).into_iter().flatten();
-    let mut members: Vec<u32> = places.map(|place| place / 2).collect();
+pub(super) fn members(graph: &Graph, query: CycleQuery) -> Vec<u32> {
+    let vertices = components(graph, query, None).into_iter().flatten();
+    let mut members: Vec<u32> = vertices.map(|vertex| vertex / 2).collect();
     members.sort_unstable();
     members.dedup();
     members
 }
 
 /// The strongly connected components that have more than one vertex, each sorted.
-fn components(graph: &Graph, walk: Walk, members: Option<&[u32]>) -> Vec<Vec<u32>> {
-    let places = 2 * graph.nodes();
-    let mut tarjan = Tarjan {
+fn components(graph: &Graph, query: CycleQuery, members: Option<&[u32]>) -> Vec<Vec<u32>> {
+    let vertices = 2 * graph.nodes();
+    let mut tarjan = TarjanSearch {
         graph,
-        walk,
-        number: vec![NONE; places],
-        low: vec![0; places],
-        is_open: vec![false; places],
+        query,
+        number: vec![NONE; vertices],
+        low: vec![0; vertices],
+        is_open: vec![false; vertices],
         is_member: members.map(|members| {
             let mut is_member = vec![false; graph.nodes()];
             members.iter().for_each(|transaction| is_member[*transaction as usize] = true);
@@ -276,9 +276,9 @@ fn components(graph: &Graph, walk: Walk, members: Option<&[u32]>) -> Vec<Vec<u32
     tarjan.found
 }
 
-struct Tarjan<'g> {
+struct TarjanSearch<'g> {
     graph: &'g Graph,
-    walk: Walk,
+    query: CycleQuery,
     number: Vec<u32>,
     low: Vec<u32>,
     is_open: Vec<bool>,
@@ -288,7 +288,7 @@ struct Tarjan<'g> {
     found: Vec<Vec<u32>>,
 }
 
-impl Tarjan<'_> {
+impl TarjanSearch<'_> {
     /// Iterative, because a path may include every vertex.
     fn visit(&mut self, root: u32) {
         if self.number[root as usize] != NONE {
@@ -296,15 +296,15 @@ impl Tarjan<'_> {
         }
         let mut calls = vec![(root, 0)];
         self.enter(root);
-        while let Some((place, edge)) = calls.last_mut() {
-            let place = *place;
-            let Some(next) = self.graph.from(place / 2).get(*edge) else {
+        while let Some((vertex, edge)) = calls.last_mut() {
+            let vertex = *vertex;
+            let Some(next) = self.graph.from(vertex / 2).get(*edge) else {
                 calls.pop();
                 if let Some((before, _)) = calls.last() {
-                    self.low[*before as usize] = self.low[*before as usize].min(self.low[place as usize]);
+                    self.low[*before as usize] = self.low[*before as usize].min(self.low[vertex as usize]);
                 }
-                if self.low[place as usize] == self.number[place as usize] {
-                    self.close(place);
+                if self.low[vertex as usize] == self.number[vertex as usize] {
+                    self.close(vertex);
                 }
                 continue;
             };
@@ -312,31 +312,31 @@ impl Tarjan<'_> {
             if self.is_member.as_ref().is_some_and(|is_member| !is_member[next.to as usize]) {
                 continue;
             }
-            let Some(to) = self.walk.step(place, next) else { continue };
+            let Some(to) = self.query.step(vertex, next) else { continue };
             if self.number[to as usize] == NONE {
                 self.enter(to);
                 calls.push((to, 0));
             } else if self.is_open[to as usize] {
-                self.low[place as usize] = self.low[place as usize].min(self.number[to as usize]);
+                self.low[vertex as usize] = self.low[vertex as usize].min(self.number[to as usize]);
             }
         }
     }
 
-    fn enter(&mut self, place: u32) {
-        (self.number[place as usize], self.low[place as usize]) = (self.next, self.next);
+    fn enter(&mut self, vertex: u32) {
+        (self.number[vertex as usize], self.low[vertex as usize]) = (self.next, self.next);
         self.next += 1;
-        self.is_open[place as usize] = true;
-        self.open.push(place);
+        self.is_open[vertex as usize] = true;
+        self.open.push(vertex);
     }
 
-    fn close(&mut self, place: u32) {
+    fn close(&mut self, vertex: u32) {
         let at = self
             .open
             .iter()
-            .rposition(|open| *open == place)
+            .rposition(|open| *open == vertex)
             .expect("a component's root must be on Tarjan's stack");
         let mut component = self.open.split_off(at);
-        component.iter().for_each(|place| self.is_open[*place as usize] = false);
+        component.iter().for_each(|vertex| self.is_open[*vertex as usize] = false);
         if component.len() > 1 {
             component.sort_unstable();
             self.found.push(component);

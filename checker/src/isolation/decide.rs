@@ -6,7 +6,7 @@
 use super::anomaly::{Anomaly, AnomalyKind, Level, Order, Report};
 use super::history::Span;
 use super::reason;
-use super::search::{Answer, Promise, Puzzle, search};
+use super::search::{OrderProblem, OrderRules, SearchResult, search};
 use crate::judge::{Budget, Exhausted, Resource};
 
 /// The anomalies found, and the levels left undecided.
@@ -30,24 +30,24 @@ impl Decision {
 }
 
 /// The levels that depend on the version order, weakest first.
-const LEVELS: [(Level, Promise); 5] = [
-    (Level::SnapshotIsolation, Promise { is_serial: false, order: Order::Data }),
-    (Level::StrongSessionSnapshotIsolation, Promise { is_serial: false, order: Order::Process }),
-    (Level::StrongSnapshotIsolation, Promise { is_serial: false, order: Order::RealTime }),
-    (Level::Serializable, Promise { is_serial: true, order: Order::Data }),
-    (Level::StrictSerializable, Promise { is_serial: true, order: Order::RealTime }),
+const LEVELS: [(Level, OrderRules); 5] = [
+    (Level::SnapshotIsolation, OrderRules { is_serial: false, order: Order::Data }),
+    (Level::StrongSessionSnapshotIsolation, OrderRules { is_serial: false, order: Order::Process }),
+    (Level::StrongSnapshotIsolation, OrderRules { is_serial: false, order: Order::RealTime }),
+    (Level::Serializable, OrderRules { is_serial: true, order: Order::Data }),
+    (Level::StrictSerializable, OrderRules { is_serial: true, order: Order::RealTime }),
 ];
 
 /// The levels that the known dependencies leave open.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Open {
+pub(super) enum OpenLevels {
     /// All that they do not forbid.
     All,
     /// Only the snapshot levels.
     Snapshots,
 }
 
-impl Promise {
+impl OrderRules {
     /// Whether an order that keeps this promise keeps the other.
     fn includes(self, other: Self) -> bool {
         (self.is_serial || !other.is_serial) && self.order >= other.order
@@ -57,41 +57,43 @@ impl Promise {
 /// Decides the levels that a report leaves open.
 pub(super) fn decide(
     mut report: Report,
-    puzzle: &Puzzle,
+    problem: &OrderProblem,
     spans: &[Span],
-    open: Open,
+    open: OpenLevels,
     wrote: &str,
     budget: Budget,
 ) -> Decision {
     // Try the strictest level first: it usually holds and implies the rest. Then go up from the weakest.
     let strictest = LEVELS[4];
-    let order =
-        [strictest].into_iter().chain(LEVELS).filter(|(_, promise)| open == Open::All || !promise.is_serial);
-    let mut holding: Vec<Promise> = Vec::new();
-    let mut known: Vec<(Promise, Answer)> = Vec::new();
+    let order = [strictest]
+        .into_iter()
+        .chain(LEVELS)
+        .filter(|(_, promise)| open == OpenLevels::All || !promise.is_serial);
+    let mut holding: Vec<OrderRules> = Vec::new();
+    let mut known: Vec<(OrderRules, SearchResult)> = Vec::new();
     let (mut undecided, mut exhausted) = (Vec::new(), None);
-    for (place, (level, promise)) in order.enumerate() {
+    for (index, (level, promise)) in order.enumerate() {
         if !report.holds(level) || holding.iter().any(|other| other.includes(promise)) {
             continue;
         }
-        let is_first = place == 0 && level == strictest.0;
+        let is_first = index == 0 && level == strictest.0;
         let answer = known.iter().find(|(other, _)| *other == promise).map(|(_, answer)| *answer);
         let mut steps = budget.steps / 8;
-        let answer = answer.unwrap_or_else(|| search(puzzle, spans, promise, &mut steps));
+        let answer = answer.unwrap_or_else(|| search(problem, spans, promise, &mut steps));
         known.push((promise, answer));
         match answer {
-            Answer::Order => holding.push(promise),
+            SearchResult::Order => holding.push(promise),
             // Report no failure of the first probe: a weaker level may fail too, and the strictest level comes again
             // last.
             _ if is_first => {}
-            Answer::Unknown { placed: linearized } => {
+            SearchResult::Unknown { placed: linearized } => {
                 undecided.push(level);
-                let (what, steps, operations) = (Resource::Steps, budget.steps / 8, puzzle.deeds.len());
+                let (what, steps, operations) = (Resource::Steps, budget.steps / 8, problem.accesses.len());
                 exhausted = Some(Exhausted { what, steps, linearized, operations });
             }
-            Answer::NoOrder { furthest } => {
+            SearchResult::NoOrder { furthest } => {
                 let mut steps = budget.steps / 8;
-                let core = core(puzzle, spans, promise, furthest, &mut steps);
+                let core = core(problem, spans, promise, furthest, &mut steps);
                 report.anomalies.push(anomaly(&core, spans, promise, wrote));
             }
         }
@@ -107,21 +109,28 @@ pub(super) fn decide(
 }
 
 /// Minimises a history that has no order, as far as `steps` allows.
-fn core(puzzle: &Puzzle, spans: &[Span], promise: Promise, furthest: usize, steps: &mut u64) -> Puzzle {
-    let mut is_broken = |part: &Puzzle| matches!(search(part, spans, promise, steps), Answer::NoOrder { .. });
+fn core(
+    problem: &OrderProblem,
+    spans: &[Span],
+    promise: OrderRules,
+    furthest: usize,
+    steps: &mut u64,
+) -> OrderProblem {
+    let mut is_broken =
+        |part: &OrderProblem| matches!(search(part, spans, promise, steps), SearchResult::NoOrder { .. });
     // The culprits are usually close together, just before the point where the search got stuck.
     let end = furthest + 1;
     let windows = (3..).map(|size| end.saturating_sub(1 << size)).take_while(|from| *from > 0);
-    let mut windows = windows.map(|from| puzzle.part(|place| (from..end).contains(&place)));
-    let mut core = windows.find(&mut is_broken).unwrap_or_else(|| puzzle.clone());
-    let mut size = core.deeds.len().div_ceil(2);
+    let mut windows = windows.map(|from| problem.part(|index| (from..end).contains(&index)));
+    let mut core = windows.find(&mut is_broken).unwrap_or_else(|| problem.clone());
+    let mut size = core.accesses.len().div_ceil(2);
     // Building a subset costs time outside the step budget, so limit the number of subsets too.
-    let mut parts_left = PARTS_MAX.min(MADE_MAX / core.deeds.len().max(1));
+    let mut parts_left = PARTS_MAX.min(MADE_MAX / core.accesses.len().max(1));
     while size > 0 && parts_left > 0 {
         let mut at = 0;
-        while at < core.deeds.len() && parts_left > 0 {
+        while at < core.accesses.len() && parts_left > 0 {
             parts_left -= 1;
-            let without = core.part(|place| !(at..at + size).contains(&place));
+            let without = core.part(|index| !(at..at + size).contains(&index));
             if is_broken(&without) {
                 core = without;
             } else {
@@ -139,10 +148,10 @@ const PARTS_MAX: usize = 1 << 12;
 const MADE_MAX: usize = 1 << 21;
 
 /// Describes the anomaly in a part of a history that has no order.
-fn anomaly(core: &Puzzle, spans: &[Span], promise: Promise, wrote: &str) -> Anomaly {
+fn anomaly(core: &OrderProblem, spans: &[Span], promise: OrderRules, wrote: &str) -> Anomaly {
     let kind = if promise.is_serial { AnomalyKind::G2Item } else { AnomalyKind::GSingle };
     let (transactions, sentence) = reason::of(core, spans, promise, wrote).unwrap_or_else(|| {
-        let transactions: Vec<u32> = core.deeds.iter().map(|deeds| deeds.number).collect();
+        let transactions: Vec<u32> = core.accesses.iter().map(|accesses| accesses.number).collect();
         let names: Vec<String> = transactions.iter().take(8).map(|number| format!("T{number}")).collect();
         let more = transactions.len().checked_sub(8).filter(|more| *more > 0);
         let more = more.map_or(String::new(), |more| format!(" and {more} more"));

@@ -4,22 +4,22 @@
 //! be quadratic, so the paths go through *gates*: nodes that are not transactions. Each member has two gates. One leads
 //! to it and all later members, the other to it and all earlier ones. A member can thus reach all members but itself.
 
-use super::graph::{Dependency, Edge, Edges};
+use super::graph::{Dependency, Edge, EdgeList};
 
 /// Up to this many members get direct edges, which are easier to follow.
 const FEW: usize = 4;
 
 /// Many transactions that are reached together.
-pub(super) struct Fan {
+pub(super) struct FanOut {
     /// The transactions, sorted by number, each with the value it wrote.
     members: Vec<(u32, u64)>,
     /// The first of its gates, if it has any.
     gates: Option<u32>,
 }
 
-impl Fan {
+impl FanOut {
     /// Builds a fan to these writers, each given with the value it wrote.
-    pub(super) fn new(mut members: Vec<(u32, u64)>, edges: &mut Edges) -> Self {
+    pub(super) fn new(mut members: Vec<(u32, u64)>, edges: &mut EdgeList) -> Self {
         members.sort_unstable();
         members.dedup_by_key(|(writer, _)| *writer);
         if members.len() <= FEW {
@@ -41,7 +41,7 @@ impl Fan {
     }
 
     /// Orders `from` before all other members. `why` builds the dependency from a member's value.
-    pub(super) fn lead(&self, from: u32, why: impl Fn(u64) -> Dependency, edges: &mut Edges) {
+    pub(super) fn lead(&self, from: u32, why: impl Fn(u64) -> Dependency, edges: &mut EdgeList) {
         let Some(first) = self.gates else {
             let others = self.members.iter().filter(|(writer, _)| *writer != from);
             edges.all.extend(others.map(|(to, value)| Edge { from, to: *to, why: why(*value) }));

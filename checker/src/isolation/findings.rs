@@ -1,10 +1,10 @@
 //! Collects anomalies for any model of transactions.
 
 use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
-use super::graph::{Dependency, Edge, Edges};
+use super::graph::{Dependency, Edge, EdgeList};
 use super::history::{Outcome, Span, Transaction};
 use super::order::report;
-use super::search::{Deeds, Puzzle};
+use super::search::{OrderProblem, ReadWriteSet};
 
 /// The judge's knowledge so far.
 pub(super) struct Findings {
@@ -29,7 +29,7 @@ impl Findings {
     }
 
     /// Marks every transaction as uncertain under levels that allow dirty reads.
-    pub(super) fn doubt_all(&mut self) {
+    pub(super) fn mark_all_uncertain(&mut self) {
         self.is_certain.fill(false);
     }
 
@@ -42,11 +42,11 @@ impl Findings {
     }
 
     /// Reports pairs of transactions that replace the same version. `replaced` holds the key, version and number of
-    /// each transaction that read a version and wrote the key. `told` describes a pair's actions.
-    pub(super) fn look_for_lost_updates<V: Ord + Copy>(
+    /// each transaction that read a version and wrote the key. `describe` describes a pair's actions.
+    pub(super) fn report_lost_updates<V: Ord + Copy>(
         &mut self,
         mut replaced: Vec<(u64, V, u32)>,
-        told: impl Fn(u64, V) -> String,
+        describe: impl Fn(u64, V) -> String,
     ) {
         replaced.sort_unstable();
         for pair in replaced.windows(2) {
@@ -54,7 +54,7 @@ impl Findings {
                 unreachable!("windows(2) yields pairs")
             };
             if (key, version) == (other_key, other_version) && a != b {
-                let sentence = format!("T{a} and T{b} both read {}", told(key, version));
+                let sentence = format!("T{a} and T{b} both read {}", describe(key, version));
                 self.found(AnomalyKind::LostUpdate, vec![a, b], sentence);
             }
         }
@@ -67,12 +67,12 @@ impl Findings {
     }
 
     /// The transactions that took effect, in invocation order, with their reads and writes.
-    pub(super) fn puzzle(&self, mut deeds: Vec<Deeds>) -> Puzzle {
-        assert_eq!(deeds.len(), self.spans.len(), "each transaction needs one read-write set");
-        (0..).zip(&mut deeds).for_each(|(number, deeds)| deeds.number = number);
-        deeds.retain(|deeds| self.is_committed[deeds.number as usize]);
-        deeds.sort_by_key(|deeds| self.spans[deeds.number as usize].invoked);
-        Puzzle { deeds }
+    pub(super) fn problem(&self, mut accesses: Vec<ReadWriteSet>) -> OrderProblem {
+        assert_eq!(accesses.len(), self.spans.len(), "each transaction needs one read-write set");
+        (0..).zip(&mut accesses).for_each(|(number, accesses)| accesses.number = number);
+        accesses.retain(|accesses| self.is_committed[accesses.number as usize]);
+        accesses.sort_by_key(|accesses| self.spans[accesses.number as usize].invoked);
+        OrderProblem { accesses }
     }
 
     /// Keeps the pairs of writer and value whose writer took effect.
@@ -89,7 +89,7 @@ impl Findings {
     }
 
     /// Reports all anomalies, including dependency cycles. `wrote` is the verb for a write.
-    pub(super) fn report(&mut self, edges: Edges, wrote: &str) -> Report {
+    pub(super) fn report(&mut self, edges: EdgeList, wrote: &str) -> Report {
         let anomalies = std::mem::take(&mut self.anomalies);
         report(&self.spans, (&self.is_certain, &self.is_committed), edges, anomalies, wrote)
     }

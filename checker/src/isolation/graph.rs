@@ -38,7 +38,7 @@ pub(super) enum Dependency {
     Process,
     /// It had returned when the other was invoked.
     RealTime,
-    /// An edge out of a gate ([`Fan`](super::fan::Fan)). If it ends at a transaction, that transaction wrote this
+    /// An edge out of a gate ([`FanOut`](super::fan::FanOut)). If it ends at a transaction, that transaction wrote this
     /// value.
     On {
         /// What the other wrote.
@@ -48,16 +48,16 @@ pub(super) enum Dependency {
 
 impl Dependency {
     /// Which set of kinds this one is in.
-    pub(super) fn kind(self) -> Kinds {
+    pub(super) fn kind(self) -> KindSet {
         match self {
-            Self::Ww { .. } => Kinds::WW,
-            Self::Wr { .. } => Kinds::WR,
-            Self::Rw { .. } => Kinds::RW,
-            Self::RwInTime { in_process: true, .. } => Kinds::RW_PROCESS,
-            Self::RwInTime { in_process: false, .. } => Kinds::RW_REAL_TIME,
-            Self::Process => Kinds::PROCESS,
-            Self::RealTime => Kinds::REAL_TIME,
-            Self::On { .. } => Kinds::ON,
+            Self::Ww { .. } => KindSet::WW,
+            Self::Wr { .. } => KindSet::WR,
+            Self::Rw { .. } => KindSet::RW,
+            Self::RwInTime { in_process: true, .. } => KindSet::RW_PROCESS,
+            Self::RwInTime { in_process: false, .. } => KindSet::RW_REAL_TIME,
+            Self::Process => KindSet::PROCESS,
+            Self::RealTime => KindSet::REAL_TIME,
+            Self::On { .. } => KindSet::ON,
         }
     }
 
@@ -73,9 +73,9 @@ impl Dependency {
 
 /// A set of kinds of dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Kinds(u8);
+pub(super) struct KindSet(u8);
 
-impl Kinds {
+impl KindSet {
     pub(super) const NONE: Self = Self(0);
     pub(super) const WW: Self = Self(1);
     pub(super) const WR: Self = Self(2);
@@ -130,7 +130,7 @@ impl Edge {
 
 /// Dependencies, as they are found.
 #[derive(Default)]
-pub(super) struct Edges {
+pub(super) struct EdgeList {
     pub(super) all: Vec<Edge>,
     /// How many transactions and gates there are.
     pub(super) nodes: u32,

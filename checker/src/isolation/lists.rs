@@ -4,12 +4,12 @@
 //! read of a key gives its version order. Unread elements follow in an unknown order.
 
 use super::anomaly::{AnomalyKind, Report};
-use super::decide::{Decision, Open, decide as decide_orders};
-use super::fan::Fan;
+use super::decide::{Decision, OpenLevels, decide as decide_orders};
+use super::fan::FanOut;
 use super::findings::Findings;
-use super::graph::{Dependency, Edges};
+use super::graph::{Dependency, EdgeList};
 use super::history::{self, Malformed, Outcome, Transaction};
-use super::search::Deeds;
+use super::search::ReadWriteSet;
 use crate::judge::Budget;
 
 /// What a transaction does to one key.
@@ -47,18 +47,18 @@ pub fn judge(transactions: &[Transaction<Action>]) -> Result<Report, Malformed> 
 /// [`Malformed`] if an element is appended twice, or times cannot be right.
 pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<Decision, Malformed> {
     history::check(transactions)?;
-    let mut lists = Lists::new(transactions)?;
-    lists.look_inside();
+    let mut lists = ListAnalysis::new(transactions)?;
+    lists.check_internal_reads();
     lists.order_versions();
-    lists.look_at_reads();
+    lists.check_reads();
     let edges = lists.dependencies();
     let report = lists.findings.report(edges, WROTE);
     // Only the order of unread elements is open. The serial levels accept any such order.
     if report.anomalies.is_empty() || !lists.has_open_order() {
         return Ok(Decision { report, ..Decision::default() });
     }
-    let puzzle = lists.findings.puzzle(lists.deeds());
-    Ok(decide_orders(report, &puzzle, lists.findings.spans(), Open::Snapshots, WROTE, budget))
+    let problem = lists.findings.problem(lists.accesses());
+    Ok(decide_orders(report, &problem, lists.findings.spans(), OpenLevels::Snapshots, WROTE, budget))
 }
 
 /// The verb for a write.
@@ -75,11 +75,11 @@ struct Element {
     /// Whether it had appended to it before.
     is_next: bool,
     /// Its position in the version order, if it was read.
-    place: Option<u32>,
+    position: Option<u32>,
 }
 
 /// The result of a read, without the trailing appends of its own transaction.
-struct Seen<'h> {
+struct ExternalRead<'h> {
     key: u64,
     reader: u32,
     values: &'h [u64],
@@ -90,10 +90,10 @@ struct Seen<'h> {
 }
 
 /// The key, transaction and result of a read.
-type Shown<'h> = (u64, u32, &'h [u64]);
+type ListRead<'h> = (u64, u32, &'h [u64]);
 
 /// A transaction's own view of one list.
-struct Known<'h> {
+struct LocalView<'h> {
     key: u64,
     /// What it read last.
     read: Option<&'h [u64]>,
@@ -104,22 +104,22 @@ struct Known<'h> {
 }
 
 /// The order of versions of one list.
-struct Versions<'h> {
+struct VersionOrder<'h> {
     key: u64,
     values: &'h [u64],
 }
 
-struct Lists<'h> {
+struct ListAnalysis<'h> {
     transactions: &'h [Transaction<Action>],
     findings: Findings,
     /// By key and value.
     elements: Vec<Element>,
-    seen: Vec<Seen<'h>>,
+    seen: Vec<ExternalRead<'h>>,
     /// By key.
-    versions: Vec<Versions<'h>>,
+    versions: Vec<VersionOrder<'h>>,
 }
 
-impl<'h> Lists<'h> {
+impl<'h> ListAnalysis<'h> {
     fn new(transactions: &'h [Transaction<Action>]) -> Result<Self, Malformed> {
         let mut elements = Vec::new();
         for (writer, transaction) in (0..).zip(transactions) {
@@ -131,7 +131,7 @@ impl<'h> Lists<'h> {
                 for other in own.iter_mut().filter(|other| other.key == key) {
                     (other.is_replaced, is_next) = (true, true);
                 }
-                elements.push(Element { key, value, writer, is_replaced: false, is_next, place: None });
+                elements.push(Element { key, value, writer, is_replaced: false, is_next, position: None });
             }
         }
         elements.sort_by_key(|element| (element.key, element.value));
@@ -145,23 +145,23 @@ impl<'h> Lists<'h> {
     }
 
     /// Checks each transaction's reads against its own earlier reads and appends.
-    fn look_inside(&mut self) {
+    fn check_internal_reads(&mut self) {
         for (reader, transaction) in (0..).zip(self.transactions) {
             if transaction.outcome != Outcome::Committed {
                 continue;
             }
-            let mut known: Vec<Known<'h>> = Vec::new();
-            for (place, action) in transaction.actions.iter().enumerate() {
+            let mut known: Vec<LocalView<'h>> = Vec::new();
+            for (position, action) in transaction.actions.iter().enumerate() {
                 let (Action::Append { key, .. } | Action::Read { key, .. }) = *action;
                 let at = known.iter().position(|other| other.key == key).unwrap_or_else(|| {
-                    known.push(Known { key, read: None, own: Vec::new(), own_before: Vec::new() });
+                    known.push(LocalView { key, read: None, own: Vec::new(), own_before: Vec::new() });
                     known.len() - 1
                 });
-                let Known { read, own, own_before, .. } = &mut known[at];
+                let LocalView { read, own, own_before, .. } = &mut known[at];
                 match action {
                     Action::Append { value, .. } => {
                         let shows = |action: &Action| matches!(action, Action::Read { key: other, values } if *other == key && values.contains(value));
-                        if read.is_some() && transaction.actions[..place].iter().any(shows) {
+                        if read.is_some() && transaction.actions[..position].iter().any(shows) {
                             let sentence =
                                 format!("T{reader} read {value} of {key}, and appended it only afterwards");
                             self.findings.found(AnomalyKind::GarbageRead, vec![reader], sentence);
@@ -188,7 +188,7 @@ impl<'h> Lists<'h> {
                         if is_first || !has_own || !is_same {
                             let of_others = values.iter().rposition(|value| !own_before.contains(value));
                             let values = &values[..of_others.map_or(0, |last| last + 1)];
-                            self.seen.push(Seen { key, reader, values, is_first, is_half: false });
+                            self.seen.push(ExternalRead { key, reader, values, is_first, is_half: false });
                         }
                         *read = Some(&values[..]);
                     }
@@ -199,7 +199,7 @@ impl<'h> Lists<'h> {
 
     /// Takes the longest read of each list as its version order. Every other read must be a prefix of it.
     fn order_versions(&mut self) {
-        let mut reads: Vec<Shown<'h>> = Vec::new();
+        let mut reads: Vec<ListRead<'h>> = Vec::new();
         for (reader, transaction) in (0..).zip(self.transactions) {
             if transaction.outcome == Outcome::Committed {
                 reads.extend(transaction.actions.iter().filter_map(|action| match action {
@@ -231,23 +231,23 @@ impl<'h> Lists<'h> {
             kept.push(of_key.to_vec());
         }
         for (key, reader, values, aborted) in dirty {
-            self.look_at_dirty(key, reader, values, aborted);
+            self.report_dirty_read(key, reader, values, aborted);
         }
         for of_key in kept {
             let (key, reader, values) = self.longest(&of_key);
-            self.versions.push(Versions { key, values });
-            self.place(key, reader, values);
+            self.versions.push(VersionOrder { key, values });
+            self.record_positions(key, reader, values);
         }
     }
 
     /// Returns the longest read of a key, and reports reads that contradict it.
-    fn longest(&mut self, of_key: &[Shown<'h>]) -> Shown<'h> {
-        let lasting = |(key, _, values): &Shown<'h>| self.certain(*key, values);
-        let length = |read: &&Shown<'h>| (lasting(read).len(), read.2.len());
+    fn longest(&mut self, of_key: &[ListRead<'h>]) -> ListRead<'h> {
+        let lasting = |(key, _, values): &ListRead<'h>| self.certain(*key, values);
+        let length = |read: &&ListRead<'h>| (lasting(read).len(), read.2.len());
         let longest = *of_key.iter().max_by_key(length).expect("each key in the list has at least one read");
         // Compare only elements of committed transactions. Any other element may disappear in a rollback.
         let order = lasting(&longest);
-        let contradicts = |other: &&Shown<'h>| !order.starts_with(&lasting(other));
+        let contradicts = |other: &&ListRead<'h>| !order.starts_with(&lasting(other));
         let (kind, pair) = match of_key.iter().find(contradicts) {
             Some(other) => (AnomalyKind::IncompatibleOrder, Some((longest, *other))),
             None => {
@@ -284,7 +284,7 @@ impl<'h> Lists<'h> {
     }
 
     /// Reports a read whose first aborted element is at index `from`.
-    fn look_at_dirty(&mut self, key: u64, reader: u32, values: &[u64], from: usize) {
+    fn report_dirty_read(&mut self, key: u64, reader: u32, values: &[u64], from: usize) {
         let element = |value: &u64| self.element(key, *value).map(|at| self.elements[at]);
         let Some(Element { value, writer: aborted, .. }) = element(&values[from]) else { return };
         let survives = |element: &Element| self.findings.is_certain(element.writer);
@@ -299,8 +299,8 @@ impl<'h> Lists<'h> {
         }
     }
 
-    fn place(&mut self, key: u64, reader: u32, values: &[u64]) {
-        for (place, value) in (0..).zip(values) {
+    fn record_positions(&mut self, key: u64, reader: u32, values: &[u64]) {
+        for (position, value) in (0..).zip(values) {
             let Some(at) = self.element(key, *value) else {
                 let sentence = format!("T{reader} read {value} of {key}, which nobody appended");
                 self.findings.found(AnomalyKind::GarbageRead, vec![reader], sentence);
@@ -318,7 +318,7 @@ impl<'h> Lists<'h> {
                     .take_while(|other| other != value)
                     .last()
                     .expect("is_next implies an earlier append by the same transaction");
-                if self.element(key, before).is_none_or(|before| self.elements[before].place.is_none()) {
+                if self.element(key, before).is_none_or(|before| self.elements[before].position.is_none()) {
                     let sentence = format!(
                         "T{reader} read {value} of {key} without {before}, which T{writer} had appended before"
                     );
@@ -329,7 +329,7 @@ impl<'h> Lists<'h> {
                     self.findings.found(kind, vec![writer, reader], sentence);
                 }
             }
-            if self.elements[at].place.replace(place).is_some() {
+            if self.elements[at].position.replace(position).is_some() {
                 let sentence = format!("T{reader} read {value} of {key} twice in one list");
                 self.findings.found(AnomalyKind::DuplicateElements, vec![reader], sentence);
             }
@@ -337,10 +337,10 @@ impl<'h> Lists<'h> {
     }
 
     /// Reports intermediate reads and lost updates.
-    fn look_at_reads(&mut self) {
+    fn check_reads(&mut self) {
         let mut replaced: Vec<(u64, usize, u32)> = Vec::new();
         for at in 0..self.seen.len() {
-            let Seen { key, reader, values, .. } = self.seen[at];
+            let ExternalRead { key, reader, values, .. } = self.seen[at];
             let writer = |value: u64| self.element(key, value).map(|at| self.elements[at]);
             let last = values.last().and_then(|value| writer(*value));
             let half = last.filter(|last| last.is_replaced && last.writer != reader);
@@ -357,17 +357,17 @@ impl<'h> Lists<'h> {
                 self.findings.found(AnomalyKind::G1b, vec![writer, reader], sentence);
             }
         }
-        let told = |key, length| format!("{length} elements of {key}, and both appended to them");
-        self.findings.look_for_lost_updates(replaced, told);
+        let describe = |key, length| format!("{length} elements of {key}, and both appended to them");
+        self.findings.report_lost_updates(replaced, describe);
     }
 
     /// The data dependencies.
-    fn dependencies(&self) -> Edges {
-        let mut edges = Edges { all: Vec::new(), nodes: self.transactions.len() as u32 };
+    fn dependencies(&self) -> EdgeList {
+        let mut edges = EdgeList { all: Vec::new(), nodes: self.transactions.len() as u32 };
         let element = |key, value| self.element(key, value).map(|at| self.elements[at]);
         // Per key, the writers of its unread elements. The indices match `self.versions`.
-        let mut unread: Vec<Fan> = Vec::new();
-        for Versions { key, values } in &self.versions {
+        let mut unread: Vec<FanOut> = Vec::new();
+        for VersionOrder { key, values } in &self.versions {
             let writers = values.iter().filter_map(|value| element(*key, *value));
             // Track the previous element, and the previous element whose writer certainly committed.
             let (mut last, mut lasting): (Option<Element>, Option<Element>) = (None, None);
@@ -384,16 +384,16 @@ impl<'h> Lists<'h> {
                     lasting = Some(next);
                 }
             }
-            let of_key = self.of_key(*key).iter().filter(|element| element.place.is_none());
+            let of_key = self.of_key(*key).iter().filter(|element| element.position.is_none());
             let fan = self.findings.committed(of_key.map(|element| (element.writer, element.value)));
-            let fan = Fan::new(fan, &mut edges);
+            let fan = FanOut::new(fan, &mut edges);
             for last in last.into_iter().chain(lasting).filter(|last| self.findings.is_committed(last.writer))
             {
                 fan.lead(last.writer, |value| Dependency::Ww { key: *key, value }, &mut edges);
             }
             unread.push(fan);
         }
-        for Seen { key, reader, values, is_first, is_half } in &self.seen {
+        for ExternalRead { key, reader, values, is_first, is_half } in &self.seen {
             let Ok(at) = self.versions.binary_search_by_key(key, |versions| versions.key) else { continue };
             let order = &self.versions[at];
             if *is_half || !order.values.starts_with(values) {
@@ -427,7 +427,7 @@ impl<'h> Lists<'h> {
     /// Whether two transactions appended to a key and no read shows their order.
     fn has_open_order(&self) -> bool {
         self.elements.chunk_by(|a, b| a.key == b.key).any(|of_key| {
-            let unread = of_key.iter().filter(|element| element.place.is_none());
+            let unread = of_key.iter().filter(|element| element.position.is_none());
             let mut writers =
                 unread.map(|element| element.writer).filter(|writer| self.findings.is_committed(*writer));
             let first = writers.next();
@@ -436,16 +436,16 @@ impl<'h> Lists<'h> {
     }
 
     /// Each transaction's external reads and final writes.
-    fn deeds(&self) -> Vec<Deeds> {
-        let mut deeds = vec![Deeds::default(); self.transactions.len()];
-        for Seen { key, reader, values, .. } in self.seen.iter().filter(|seen| seen.is_first) {
-            deeds[*reader as usize].reads.push((*key, values.last().copied()));
+    fn accesses(&self) -> Vec<ReadWriteSet> {
+        let mut accesses = vec![ReadWriteSet::default(); self.transactions.len()];
+        for ExternalRead { key, reader, values, .. } in self.seen.iter().filter(|seen| seen.is_first) {
+            accesses[*reader as usize].reads.push((*key, values.last().copied()));
         }
-        for Element { key, value, writer, place, .. } in
+        for Element { key, value, writer, position, .. } in
             self.elements.iter().filter(|element| !element.is_replaced)
         {
-            deeds[*writer as usize].writes.push((*key, *value, *place));
+            accesses[*writer as usize].writes.push((*key, *value, *position));
         }
-        deeds
+        accesses
     }
 }

@@ -1,8 +1,8 @@
 //! Process order, real-time order and the classification of cycles, for all models of transactions.
 
 use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
-use super::cycles::{Reads, Walk, circles, members};
-use super::graph::{Dependency, Edge, Edges, Graph, Kinds};
+use super::cycles::{CycleQuery, RwConstraint, members, shortest_cycles};
+use super::graph::{Dependency, Edge, EdgeList, Graph, KindSet};
 use super::history::Span;
 
 /// Adds the dependency cycles to `anomalies`. `is_certain` marks transactions that certainly took effect, and
@@ -10,13 +10,13 @@ use super::history::Span;
 pub(super) fn report(
     transactions: &[Span],
     (is_certain, is_committed): (&[bool], &[bool]),
-    mut edges: Edges,
+    mut edges: EdgeList,
     mut anomalies: Vec<Anomaly>,
     wrote: &str,
 ) -> Report {
     edges.all.extend(in_processes(transactions, is_committed));
     edges.all.extend(in_real_time(transactions, is_committed));
-    anomalies.extend(of_circles(&Graph::new(edges.nodes as usize, edges.all), is_certain, wrote));
+    anomalies.extend(cycle_anomalies(&Graph::new(edges.nodes as usize, edges.all), is_certain, wrote));
     anomalies.sort_by_key(|anomaly| (anomaly.order, anomaly.kind));
     Report { anomalies }
 }
@@ -71,19 +71,19 @@ fn in_real_time(transactions: &[Span], is_committed: &[bool]) -> Vec<Edge> {
     edges
 }
 
-const DATA: Kinds = Kinds::WW.and(Kinds::WR).and(Kinds::RW);
+const DATA: KindSet = KindSet::WW.and(KindSet::WR).and(KindSet::RW);
 
 /// The cycles as anomalies, one of each kind per component.
-fn of_circles(graph: &Graph, is_certain: &[bool], wrote: &str) -> Vec<Anomaly> {
-    let everything = DATA.and(Kinds::READS).and(Kinds::PROCESS).and(Kinds::REAL_TIME);
-    let all = Walk { kinds: everything, through: everything, reads: Reads::Free };
+fn cycle_anomalies(graph: &Graph, is_certain: &[bool], wrote: &str) -> Vec<Anomaly> {
+    let everything = DATA.and(KindSet::READS).and(KindSet::PROCESS).and(KindSet::REAL_TIME);
+    let all = CycleQuery { kinds: everything, through: everything, reads: RwConstraint::Free };
     let members = members(graph, all);
     if members.is_empty() {
         return Vec::new();
     }
     let mut found: Vec<Anomaly> = Vec::new();
-    let mut add = |circle: &[Edge], order| {
-        let anomaly = named(circle, order, is_certain, wrote);
+    let mut add = |cycle: &[Edge], order| {
+        let anomaly = named(cycle, order, is_certain, wrote);
         let is_known = |other: &Anomaly| {
             other.kind == anomaly.kind && other.transactions.iter().any(|t| anomaly.transactions.contains(t))
         };
@@ -95,65 +95,65 @@ fn of_circles(graph: &Graph, is_certain: &[bool], wrote: &str) -> Vec<Anomaly> {
     let takes_part = |node: &u32| is_certain.get(*node as usize).is_none_or(|is_certain| *is_certain);
     let certain: Vec<u32> = members.iter().copied().filter(takes_part).collect();
     if certain.len() < members.len() {
-        let walk = Walk { kinds: Kinds::WW, through: Kinds::WW, reads: Reads::Free };
-        circles(graph, walk, &certain).iter().for_each(|circle| add(circle, Order::Data));
+        let query = CycleQuery { kinds: KindSet::WW, through: KindSet::WW, reads: RwConstraint::Free };
+        shortest_cycles(graph, query, &certain).iter().for_each(|cycle| add(cycle, Order::Data));
     }
     for (order, extra, reads_in_order) in [
-        (Order::Data, Kinds::NONE, Kinds::NONE),
-        (Order::Process, Kinds::PROCESS, Kinds::RW_PROCESS),
-        (Order::RealTime, Kinds::REAL_TIME, Kinds::RW_REAL_TIME),
+        (Order::Data, KindSet::NONE, KindSet::NONE),
+        (Order::Process, KindSet::PROCESS, KindSet::RW_PROCESS),
+        (Order::RealTime, KindSet::REAL_TIME, KindSet::RW_REAL_TIME),
     ] {
         let tiers = [
-            (Kinds::WW, Kinds::WW, Reads::Free),
-            (Kinds::WW.and(Kinds::WR), Kinds::WR, Reads::Free),
-            (DATA, Kinds::RW, Reads::Single),
-            (DATA, Kinds::RW, Reads::Apart),
-            (DATA, Kinds::RW, Reads::Free),
+            (KindSet::WW, KindSet::WW, RwConstraint::Free),
+            (KindSet::WW.and(KindSet::WR), KindSet::WR, RwConstraint::Free),
+            (DATA, KindSet::RW, RwConstraint::Single),
+            (DATA, KindSet::RW, RwConstraint::Apart),
+            (DATA, KindSet::RW, RwConstraint::Free),
         ];
         for (kinds, through, reads) in tiers {
-            let extra = if kinds.has(Kinds::RW) { extra.and(reads_in_order) } else { extra };
+            let extra = if kinds.has(KindSet::RW) { extra.and(reads_in_order) } else { extra };
             let through = if order == Order::Data { through } else { extra };
-            let walk = Walk { kinds: kinds.and(extra), through, reads };
-            circles(graph, walk, &members).iter().for_each(|circle| add(circle, order));
+            let query = CycleQuery { kinds: kinds.and(extra), through, reads };
+            shortest_cycles(graph, query, &members).iter().for_each(|cycle| add(cycle, order));
         }
     }
     found
 }
 
 /// Classifies a cycle.
-fn named(circle: &[Edge], order: Order, is_certain: &[bool], wrote: &str) -> Anomaly {
-    let circle = without_gates(circle, is_certain.len());
-    let is_rw = |edge: &Edge| Kinds::READS.has(edge.why.kind());
-    let reads = circle.iter().filter(|edge| is_rw(edge)).count();
-    let next = circle.iter().cycle().skip(1);
-    let needs_reads = |edge: &Edge| edge.why.kind() == Kinds::WR || !is_certain[edge.from as usize];
+fn named(cycle: &[Edge], order: Order, is_certain: &[bool], wrote: &str) -> Anomaly {
+    let cycle = without_gates(cycle, is_certain.len());
+    let is_rw = |edge: &Edge| KindSet::READS.has(edge.why.kind());
+    let reads = cycle.iter().filter(|edge| is_rw(edge)).count();
+    let next = cycle.iter().cycle().skip(1);
+    let needs_reads = |edge: &Edge| edge.why.kind() == KindSet::WR || !is_certain[edge.from as usize];
     let kind = match reads {
-        0 if circle.iter().any(needs_reads) => AnomalyKind::G1c,
+        0 if cycle.iter().any(needs_reads) => AnomalyKind::G1c,
         0 => AnomalyKind::G0,
         1 => AnomalyKind::GSingle,
-        _ if circle.iter().zip(next).any(|(a, b)| is_rw(a) && is_rw(b)) => AnomalyKind::G2Item,
+        _ if cycle.iter().zip(next).any(|(a, b)| is_rw(a) && is_rw(b)) => AnomalyKind::G2Item,
         _ => AnomalyKind::GNonadjacent,
     };
-    let transactions = circle.iter().map(|edge| edge.from).collect();
-    let sentences: Vec<String> = circle.iter().map(|edge| edge.sentence(wrote)).collect();
+    let transactions = cycle.iter().map(|edge| edge.from).collect();
+    let sentences: Vec<String> = cycle.iter().map(|edge| edge.sentence(wrote)).collect();
     Anomaly { kind, order, transactions, sentence: sentences.join("; ") }
 }
 
 /// Removes the gates from a cycle, which must not start at one.
-fn without_gates(circle: &[Edge], transactions: usize) -> Vec<Edge> {
-    let mut told: Vec<Edge> = Vec::new();
-    for edge in circle {
+fn without_gates(cycle: &[Edge], transactions: usize) -> Vec<Edge> {
+    let mut merged: Vec<Edge> = Vec::new();
+    for edge in cycle {
         match edge.why {
             Dependency::On { value } => {
-                let before = told.last_mut().expect("a cycle must not start at a gate");
+                let before = merged.last_mut().expect("a cycle must not start at a gate");
                 (before.to, before.why) = (edge.to, before.why.on_to(value));
             }
-            _ => told.push(*edge),
+            _ => merged.push(*edge),
         }
     }
     assert!(
-        told.iter().all(|edge| (edge.to as usize) < transactions),
+        merged.iter().all(|edge| (edge.to as usize) < transactions),
         "an edge still ends at a gate after the gates were merged"
     );
-    told
+    merged
 }

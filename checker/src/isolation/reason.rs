@@ -4,49 +4,54 @@
 //! repeats until a cycle is unavoidable.
 
 use super::anomaly::Order;
-use super::cycles::{Reads, Walk, circles};
-use super::graph::{Dependency, Edge, Graph, Kinds};
+use super::cycles::{CycleQuery, RwConstraint, shortest_cycles};
+use super::graph::{Dependency, Edge, Graph, KindSet};
 use super::history::Span;
-use super::search::{Promise, Puzzle};
+use super::search::{OrderProblem, OrderRules};
 
 /// The most transactions that can get a reason. Each needs two bits of a word.
 const MAX: usize = 32;
 
 /// The transactions of a cycle, in cycle order, and its description. `None` if no single choice is forced.
-pub(super) fn of(core: &Puzzle, spans: &[Span], promise: Promise, wrote: &str) -> Option<(Vec<u32>, String)> {
-    let count = core.deeds.len();
+pub(super) fn of(
+    core: &OrderProblem,
+    spans: &[Span],
+    promise: OrderRules,
+    wrote: &str,
+) -> Option<(Vec<u32>, String)> {
+    let count = core.accesses.len();
     if count > MAX {
         return None;
     }
-    let mut known = Known { promise, after: [0; 2 * MAX], edges: Vec::new() };
+    let mut known = KnownOrder { promise, after: [0; 2 * MAX], edges: Vec::new() };
     for t in (0..count).filter(|_| !promise.is_serial) {
         known.add_way(known.begin(t), known.commit(t));
     }
     known.orders(core, spans);
     known.data(core);
     // Prefer orders forced by writes, which are easier to follow than those forced by readers.
-    while !known.is_circular() && (known.choose(core, false) || known.choose(core, true)) {}
+    while !known.has_cycle() && (known.choose(core, false) || known.choose(core, true)) {}
     let transactions = (0..count as u32).collect::<Vec<_>>();
-    let all = Kinds::WW.and(Kinds::WR).and(Kinds::RW).and(Kinds::PROCESS).and(Kinds::REAL_TIME);
-    let reads = if promise.is_serial { Reads::Free } else { Reads::Apart };
+    let all = KindSet::WW.and(KindSet::WR).and(KindSet::RW).and(KindSet::PROCESS).and(KindSet::REAL_TIME);
+    let reads = if promise.is_serial { RwConstraint::Free } else { RwConstraint::Apart };
     let graph = Graph::new(count, known.edges);
-    let found = circles(&graph, Walk { kinds: all, through: all, reads }, &transactions);
-    let circle = found.into_iter().min_by_key(Vec::len)?;
-    let name = |place: u32| core.deeds[place as usize].number;
-    let circle: Vec<Edge> =
-        circle.iter().map(|edge| Edge { from: name(edge.from), to: name(edge.to), why: edge.why }).collect();
-    let sentences: Vec<String> = circle.iter().map(|edge| edge.sentence(wrote)).collect();
-    Some((circle.iter().map(|edge| edge.from).collect(), sentences.join("; ")))
+    let found = shortest_cycles(&graph, CycleQuery { kinds: all, through: all, reads }, &transactions);
+    let cycle = found.into_iter().min_by_key(Vec::len)?;
+    let name = |position: u32| core.accesses[position as usize].number;
+    let cycle: Vec<Edge> =
+        cycle.iter().map(|edge| Edge { from: name(edge.from), to: name(edge.to), why: edge.why }).collect();
+    let sentences: Vec<String> = cycle.iter().map(|edge| edge.sentence(wrote)).collect();
+    Some((cycle.iter().map(|edge| edge.from).collect(), sentences.join("; ")))
 }
 
-struct Known {
-    promise: Promise,
+struct KnownOrder {
+    promise: OrderRules,
     /// Per moment, the set of later moments.
     after: [u64; 2 * MAX],
     edges: Vec<Edge>,
 }
 
-impl Known {
+impl KnownOrder {
     /// The moment at which a transaction reads.
     fn begin(&self, t: usize) -> usize {
         2 * t
@@ -61,7 +66,7 @@ impl Known {
         self.after[from] & 1 << to != 0
     }
 
-    fn is_circular(&self) -> bool {
+    fn has_cycle(&self) -> bool {
         (0..2 * MAX).any(|moment| self.is_after(moment, moment))
     }
 
@@ -85,9 +90,9 @@ impl Known {
         }
     }
 
-    fn orders(&mut self, core: &Puzzle, spans: &[Span]) {
-        let span = |t: usize| &spans[core.deeds[t].number as usize];
-        for (a, b) in (0..core.deeds.len()).flat_map(|a| (0..core.deeds.len()).map(move |b| (a, b))) {
+    fn orders(&mut self, core: &OrderProblem, spans: &[Span]) {
+        let span = |t: usize| &spans[core.accesses[t].number as usize];
+        for (a, b) in (0..core.accesses.len()).flat_map(|a| (0..core.accesses.len()).map(move |b| (a, b))) {
             let is_before = span(a).returned.is_some_and(|returned| returned < span(b).invoked);
             match self.promise.order {
                 Order::RealTime if is_before => self.add(a, b, Dependency::RealTime),
@@ -100,9 +105,9 @@ impl Known {
     }
 
     /// Adds the dependencies implied by single reads and by known version positions.
-    fn data(&mut self, core: &Puzzle) {
-        for (reader, deeds) in core.deeds.iter().enumerate() {
-            for (key, version) in &deeds.reads {
+    fn data(&mut self, core: &OrderProblem) {
+        for (reader, accesses) in core.accesses.iter().enumerate() {
+            for (key, version) in &accesses.reads {
                 for (writer, value, _) in writers(core, *key) {
                     match version {
                         None => self.add(reader, writer, Dependency::Rw { key: *key, value }),
@@ -113,9 +118,9 @@ impl Known {
                     }
                 }
             }
-            for (key, _, place) in &deeds.writes {
-                for (other, value, other_place) in writers(core, *key) {
-                    if place.is_some_and(|place| other_place.is_none_or(|other| place < other)) {
+            for (key, _, position) in &accesses.writes {
+                for (other, value, other_position) in writers(core, *key) {
+                    if position.is_some_and(|position| other_position.is_none_or(|other| position < other)) {
                         self.follow(core, *key, reader, (other, value));
                     }
                 }
@@ -124,7 +129,7 @@ impl Known {
     }
 
     /// One transaction wrote a key before another.
-    fn follow(&mut self, core: &Puzzle, key: u64, first: usize, (second, value): (usize, u64)) {
+    fn follow(&mut self, core: &OrderProblem, key: u64, first: usize, (second, value): (usize, u64)) {
         self.add(first, second, Dependency::Ww { key, value });
         for reader in readers(core, key, first) {
             self.add(reader, second, Dependency::Rw { key, value });
@@ -133,9 +138,9 @@ impl Known {
 
     /// Orders one pair of writes whose order is forced, also by their readers if `by_readers`. Returns whether it found
     /// a pair.
-    fn choose(&mut self, core: &Puzzle, by_readers: bool) -> bool {
-        for (first, deeds) in core.deeds.iter().enumerate() {
-            for (key, value, _) in &deeds.writes {
+    fn choose(&mut self, core: &OrderProblem, by_readers: bool) -> bool {
+        for (first, accesses) in core.accesses.iter().enumerate() {
+            for (key, value, _) in &accesses.writes {
                 for (second, ..) in writers(core, *key).filter(|(other, ..)| *other != first) {
                     let is_known = |a: usize, b: usize| {
                         let is_it = |edge: &Edge| {
@@ -165,19 +170,19 @@ impl Known {
 }
 
 /// The writers of a key, with their values and version positions.
-fn writers(core: &Puzzle, key: u64) -> impl Iterator<Item = (usize, u64, Option<u32>)> {
-    core.deeds.iter().enumerate().flat_map(move |(writer, deeds)| {
-        let of_key = deeds.writes.iter().filter(move |(other, ..)| *other == key);
-        of_key.map(move |(_, value, place)| (writer, *value, *place))
+fn writers(core: &OrderProblem, key: u64) -> impl Iterator<Item = (usize, u64, Option<u32>)> {
+    core.accesses.iter().enumerate().flat_map(move |(writer, accesses)| {
+        let of_key = accesses.writes.iter().filter(move |(other, ..)| *other == key);
+        of_key.map(move |(_, value, position)| (writer, *value, *position))
     })
 }
 
 /// The readers of the value that `writer` wrote to a key.
-fn readers(core: &Puzzle, key: u64, writer: usize) -> impl Iterator<Item = usize> {
+fn readers(core: &OrderProblem, key: u64, writer: usize) -> impl Iterator<Item = usize> {
     let written =
-        core.deeds[writer].writes.iter().find(|(other, ..)| *other == key).map(|(_, value, _)| *value);
-    let reads = move |deeds: &super::search::Deeds| {
-        written.is_some_and(|value| deeds.reads.contains(&(key, Some(value))))
+        core.accesses[writer].writes.iter().find(|(other, ..)| *other == key).map(|(_, value, _)| *value);
+    let reads = move |accesses: &super::search::ReadWriteSet| {
+        written.is_some_and(|value| accesses.reads.contains(&(key, Some(value))))
     };
-    core.deeds.iter().enumerate().filter(move |(_, deeds)| reads(deeds)).map(|(reader, _)| reader)
+    core.accesses.iter().enumerate().filter(move |(_, accesses)| reads(accesses)).map(|(reader, _)| reader)
 }

@@ -5,12 +5,12 @@
 //! one. Beyond that, a level holds if a search finds a version order that fits.
 
 use super::anomaly::{AnomalyKind, Report};
-use super::decide::{Decision, Open, decide as decide_orders};
-use super::fan::Fan;
+use super::decide::{Decision, OpenLevels, decide as decide_orders};
+use super::fan::FanOut;
 use super::findings::Findings;
-use super::graph::{Dependency, Edges};
+use super::graph::{Dependency, EdgeList};
 use super::history::{self, Malformed, Outcome, Span, Transaction};
-use super::search::Deeds;
+use super::search::ReadWriteSet;
 use crate::judge::Budget;
 
 /// What a transaction does to one key.
@@ -47,12 +47,12 @@ pub fn judge(transactions: &[Transaction<Action>]) -> Result<Report, Malformed> 
 /// # Errors
 /// [`Malformed`] if a value is written twice to a key, or times cannot be right.
 pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<Decision, Malformed> {
-    decide_from(transactions, Start::Empty, budget)
+    decide_from(transactions, InitialState::Empty, budget)
 }
 
 /// What registers hold at the start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Start {
+pub(crate) enum InitialState {
     /// Nothing.
     Empty,
     /// Unknown. As in Elle, a value that was read but never written is the initial one, if its key has only one such
@@ -63,18 +63,18 @@ pub(crate) enum Start {
 /// Like `decide`, with a choice of initial state.
 pub(crate) fn decide_from(
     transactions: &[Transaction<Action>],
-    start: Start,
+    start: InitialState,
     budget: Budget,
 ) -> Result<Decision, Malformed> {
     history::check(transactions)?;
-    let mut registers = Registers::new(transactions)?;
+    let mut registers = RegisterAnalysis::new(transactions)?;
     registers.start = start;
-    registers.look_inside();
-    registers.look_at_reads();
+    registers.check_internal_reads();
+    registers.check_reads();
     let edges = registers.dependencies();
     let report = registers.findings.report(edges, WROTE);
-    let puzzle = registers.findings.puzzle(registers.deeds());
-    Ok(decide_orders(report, &puzzle, registers.findings.spans(), Open::All, WROTE, budget))
+    let problem = registers.findings.problem(registers.accesses());
+    Ok(decide_orders(report, &problem, registers.findings.spans(), OpenLevels::All, WROTE, budget))
 }
 
 /// The verb for a write.
@@ -94,7 +94,7 @@ struct Version {
 
 /// An external read.
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct ExternalRead {
     key: u64,
     value: Option<u64>,
     reader: u32,
@@ -106,16 +106,16 @@ struct Seen {
     is_version: bool,
 }
 
-struct Registers<'h> {
+struct RegisterAnalysis<'h> {
     transactions: &'h [Transaction<Action>],
     findings: Findings,
     /// By key and value.
     versions: Vec<Version>,
-    seen: Vec<Seen>,
-    start: Start,
+    seen: Vec<ExternalRead>,
+    start: InitialState,
 }
 
-impl<'h> Registers<'h> {
+impl<'h> RegisterAnalysis<'h> {
     fn new(transactions: &'h [Transaction<Action>]) -> Result<Self, Malformed> {
         let mut versions: Vec<Version> = Vec::new();
         for (writer, transaction) in (0..).zip(transactions) {
@@ -144,8 +144,8 @@ impl<'h> Registers<'h> {
         history::written_once(versions.iter().map(|version| (version.key, version.value, version.writer)))?;
         let mut findings = Findings::new(transactions);
         // Only reads reveal the order of register writes, so no cycle can break a level that allows dirty reads.
-        findings.doubt_all();
-        Ok(Self { transactions, findings, versions, seen: Vec::new(), start: Start::Empty })
+        findings.mark_all_uncertain();
+        Ok(Self { transactions, findings, versions, seen: Vec::new(), start: InitialState::Empty })
     }
 
     fn version(&self, key: u64, value: u64) -> Option<Version> {
@@ -154,19 +154,19 @@ impl<'h> Registers<'h> {
     }
 
     /// Checks each transaction's reads against its own earlier reads and writes.
-    fn look_inside(&mut self) {
+    fn check_internal_reads(&mut self) {
         for (reader, transaction) in (0..).zip(self.transactions) {
             if transaction.outcome != Outcome::Committed {
                 continue;
             }
             let first = self.seen.len();
             let mut known: Vec<(u64, Option<u64>)> = Vec::new();
-            for (place, action) in transaction.actions.iter().enumerate() {
+            for (index, action) in transaction.actions.iter().enumerate() {
                 let (Action::Read { key, .. } | Action::Write { key, .. }) = *action;
                 let at = known.iter().position(|(other, _)| *other == key);
                 match (*action, at) {
                     (Action::Write { value, .. }, _) => {
-                        if transaction.actions[..place].contains(&Action::Read { key, value: Some(value) }) {
+                        if transaction.actions[..index].contains(&Action::Read { key, value: Some(value) }) {
                             let sentence =
                                 format!("T{reader} read {value} of {key}, and wrote it only afterwards");
                             self.findings.found(AnomalyKind::GarbageRead, vec![reader], sentence);
@@ -182,8 +182,15 @@ impl<'h> Registers<'h> {
                         let expected = std::mem::replace(&mut known[at].1, value);
                         if expected != value {
                             let (is_first, replaces, is_version) = (false, false, true);
-                            self.seen.push(Seen { key, value, reader, is_first, replaces, is_version });
-                            let (value, expected) = (told(value), told(expected));
+                            self.seen.push(ExternalRead {
+                                key,
+                                value,
+                                reader,
+                                is_first,
+                                replaces,
+                                is_version,
+                            });
+                            let (value, expected) = (value_text(value), value_text(expected));
                             let sentence =
                                 format!("T{reader} read {value} of {key}, and had to find {expected}");
                             self.findings.found(AnomalyKind::Internal, vec![reader], sentence);
@@ -192,7 +199,7 @@ impl<'h> Registers<'h> {
                     (Action::Read { value, .. }, None) => {
                         known.push((key, value));
                         let (is_first, replaces, is_version) = (true, false, true);
-                        self.seen.push(Seen { key, value, reader, is_first, replaces, is_version });
+                        self.seen.push(ExternalRead { key, value, reader, is_first, replaces, is_version });
                     }
                 }
             }
@@ -200,8 +207,8 @@ impl<'h> Registers<'h> {
     }
 
     /// Infers each key's initial value: the only one that was read but not written.
-    fn look_for_start(&mut self) {
-        let is_there = |seen: &Seen| match seen.value {
+    fn infer_initial_values(&mut self) {
+        let is_there = |seen: &ExternalRead| match seen.value {
             Some(value) => self.version(seen.key, value).is_none(),
             None => true,
         };
@@ -219,12 +226,12 @@ impl<'h> Registers<'h> {
     }
 
     /// Reports garbage, aborted and intermediate reads, and lost updates.
-    fn look_at_reads(&mut self) {
-        if self.start == Start::Unknown {
-            self.look_for_start();
+    fn check_reads(&mut self) {
+        if self.start == InitialState::Unknown {
+            self.infer_initial_values();
         }
         for at in 0..self.seen.len() {
-            let Seen { key, value: Some(value), reader, .. } = self.seen[at] else { continue };
+            let ExternalRead { key, value: Some(value), reader, .. } = self.seen[at] else { continue };
             let Some(Version { writer, is_replaced, .. }) = self.version(key, value) else {
                 self.seen[at].is_version = false;
                 let sentence = format!("T{reader} read {value} of {key}, which nobody wrote");
@@ -253,18 +260,18 @@ impl<'h> Registers<'h> {
             .filter(|seen| seen.replaces)
             .map(|seen| (seen.key, seen.value, seen.reader))
             .collect();
-        let told = |key, version| format!("{} of {key}, and both wrote to it", told(version));
-        self.findings.look_for_lost_updates(replaced, told);
+        let describe = |key, version| format!("{} of {key}, and both wrote to it", value_text(version));
+        self.findings.report_lost_updates(replaced, describe);
     }
 
     /// The data dependencies.
-    fn dependencies(&self) -> Edges {
-        let mut edges = Edges { all: Vec::new(), nodes: self.transactions.len() as u32 };
+    fn dependencies(&self) -> EdgeList {
+        let mut edges = EdgeList { all: Vec::new(), nodes: self.transactions.len() as u32 };
         // The known successors of versions: key, version, next writer, next value.
         let mut following: Vec<(u64, u64, u32, u64)> = Vec::new();
         // Per key, all its writers. Each of them follows the initial version.
-        let mut writers: Vec<(u64, Fan)> = Vec::new();
-        let mut in_time = InTime::default();
+        let mut writers: Vec<(u64, FanOut)> = Vec::new();
+        let mut in_time = WriterTimes::default();
         for of_key in self.versions.chunk_by(|a, b| a.key == b.key) {
             let last = of_key.iter().filter(|version| !version.is_replaced);
             for Version { key, value, writer, after, .. } in last.clone() {
@@ -277,10 +284,12 @@ impl<'h> Registers<'h> {
             }
             let members = self.findings.committed(last.map(|version| (version.writer, version.value)));
             in_time.add(of_key[0].key, &members, self.findings.spans());
-            writers.push((of_key[0].key, Fan::new(members, &mut edges)));
+            writers.push((of_key[0].key, FanOut::new(members, &mut edges)));
         }
         following.sort_unstable();
-        for Seen { key, value, reader, is_first, .. } in self.seen.iter().filter(|seen| seen.is_version) {
+        for ExternalRead { key, value, reader, is_first, .. } in
+            self.seen.iter().filter(|seen| seen.is_version)
+        {
             let rw = |value| Dependency::Rw { key: *key, value };
             let Some(value) = *value else {
                 if *is_first && let Ok(at) = writers.binary_search_by_key(key, |(key, _)| *key) {
@@ -310,27 +319,27 @@ impl<'h> Registers<'h> {
     }
 
     /// Each transaction's external reads and final writes.
-    fn deeds(&self) -> Vec<Deeds> {
-        let mut deeds = vec![Deeds::default(); self.transactions.len()];
-        for Seen { key, value, reader, .. } in self.seen.iter().filter(|seen| seen.is_first) {
-            deeds[*reader as usize].reads.push((*key, *value));
+    fn accesses(&self) -> Vec<ReadWriteSet> {
+        let mut accesses = vec![ReadWriteSet::default(); self.transactions.len()];
+        for ExternalRead { key, value, reader, .. } in self.seen.iter().filter(|seen| seen.is_first) {
+            accesses[*reader as usize].reads.push((*key, *value));
         }
         for Version { key, value, writer, .. } in self.versions.iter().filter(|version| !version.is_replaced)
         {
-            deeds[*writer as usize].writes.push((*key, *value, None));
+            accesses[*writer as usize].writes.push((*key, *value, None));
         }
-        deeds
+        accesses
     }
 }
 
 /// The real-time order of each key's writers. A read of an earlier version precedes a later write.
 #[derive(Default)]
-struct InTime {
+struct WriterTimes {
     /// Per key, its writers in the order of their invocations, each with what it wrote.
     real: Vec<(u64, Vec<(u32, u64)>)>,
 }
 
-impl InTime {
+impl WriterTimes {
     fn add(&mut self, key: u64, writers: &[(u32, u64)], spans: &[Span]) {
         let mut writers = writers.to_vec();
         writers.sort_by_key(|(writer, _)| spans[*writer as usize].invoked);
@@ -361,6 +370,6 @@ impl InTime {
     }
 }
 
-fn told(value: Option<u64>) -> String {
+fn value_text(value: Option<u64>) -> String {
     value.map_or("nothing".to_owned(), |value| value.to_string())
 }

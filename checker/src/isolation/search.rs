@@ -16,17 +16,17 @@
 
 use super::anomaly::Order;
 use super::history::Span;
-use crate::search::visited::Table;
+use crate::collections::hash_table::IndexTable;
 
 /// The transactions to order: those that took effect, with their external reads and final writes.
 #[derive(Clone, Default)]
-pub(super) struct Puzzle {
-    pub(super) deeds: Vec<Deeds>,
+pub(super) struct OrderProblem {
+    pub(super) accesses: Vec<ReadWriteSet>,
 }
 
 /// A transaction's external reads and final writes.
 #[derive(Clone, Default)]
-pub(super) struct Deeds {
+pub(super) struct ReadWriteSet {
     /// Its number in the history.
     pub(super) number: u32,
     /// Keys and versions. `None` is the initial version.
@@ -35,26 +35,26 @@ pub(super) struct Deeds {
     pub(super) writes: Vec<(u64, u64, Option<u32>)>,
 }
 
-impl Puzzle {
+impl OrderProblem {
     /// A subset of the transactions, by index. Reads of writes outside the subset are dropped.
     pub(super) fn part(&self, is_in: impl Fn(usize) -> bool) -> Self {
-        let deeds = self.deeds.iter().enumerate().filter(|(place, _)| is_in(*place));
-        let mut deeds: Vec<Deeds> = deeds.map(|(_, deeds)| deeds.clone()).collect();
+        let accesses = self.accesses.iter().enumerate().filter(|(position, _)| is_in(*position));
+        let mut accesses: Vec<ReadWriteSet> = accesses.map(|(_, accesses)| accesses.clone()).collect();
         let written =
-            deeds.iter().flat_map(|deeds| deeds.writes.iter().map(|(key, value, _)| (*key, *value)));
+            accesses.iter().flat_map(|accesses| accesses.writes.iter().map(|(key, value, _)| (*key, *value)));
         let mut written: Vec<(u64, u64)> = written.collect();
         written.sort_unstable();
         let is_there = |(key, value): &(u64, Option<u64>)| {
             value.is_none_or(|value| written.binary_search(&(*key, value)).is_ok())
         };
-        deeds.iter_mut().for_each(|deeds| deeds.reads.retain(is_there));
-        Self { deeds }
+        accesses.iter_mut().for_each(|accesses| accesses.reads.retain(is_there));
+        Self { accesses }
     }
 }
 
 /// The constraints on an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Promise {
+pub(super) struct OrderRules {
     /// Whether each transaction reads and writes at one moment, or may read an earlier one.
     pub(super) is_serial: bool,
     /// The order to respect besides data dependencies.
@@ -63,7 +63,7 @@ pub(super) struct Promise {
 
 /// The result of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum SearchResult {
     /// There is such an order.
     Order,
     /// There is no order. The dead ends lie among the transactions up to `furthest`.
@@ -83,30 +83,35 @@ const NONE: u32 = u32::MAX;
 const AHEAD: usize = 64;
 
 /// Looks for an order of the transactions, which come in the order of their invocations.
-pub(super) fn search(puzzle: &Puzzle, spans: &[Span], promise: Promise, steps: &mut u64) -> Answer {
+pub(super) fn search(
+    problem: &OrderProblem,
+    spans: &[Span],
+    promise: OrderRules,
+    steps: &mut u64,
+) -> SearchResult {
     // Charge the set-up to the budget too.
-    *steps = steps.saturating_sub(puzzle.deeds.len() as u64);
-    if *steps == 0 && !puzzle.deeds.is_empty() {
-        return Answer::Unknown { placed: 0 };
+    *steps = steps.saturating_sub(problem.accesses.len() as u64);
+    if *steps == 0 && !problem.accesses.is_empty() {
+        return SearchResult::Unknown { placed: 0 };
     }
-    let mut search = Search::new(puzzle, spans, promise);
+    let mut search = Search::new(problem, spans, promise);
     let answer = search.run(steps);
     assert!(
-        answer != Answer::Order || search.left == 0,
+        answer != SearchResult::Order || search.left == 0,
         "the search reported an order with transactions left over"
     );
     answer
 }
 
 /// One list per transaction, stored contiguously.
-struct Rows<T> {
+struct FlatLists<T> {
     starts: Vec<u32>,
     all: Vec<T>,
 }
 
-impl<T> Rows<T> {
-    fn of(&self, row: u32) -> std::ops::Range<usize> {
-        self.starts[row as usize] as usize..self.starts[row as usize + 1] as usize
+impl<T> FlatLists<T> {
+    fn of(&self, list: u32) -> std::ops::Range<usize> {
+        self.starts[list as usize] as usize..self.starts[list as usize + 1] as usize
     }
 }
 
@@ -114,7 +119,7 @@ struct Write {
     key: u32,
     version: u32,
     /// Its position among the problem's ordered writes of the key. `NONE` if it follows them all.
-    place: u32,
+    position: u32,
 }
 
 #[derive(Clone, Copy)]
@@ -128,15 +133,15 @@ struct Move {
 
 struct Search<'s> {
     spans: Vec<&'s Span>,
-    promise: Promise,
+    promise: OrderRules,
     /// Per transaction the keys and versions that it read.
-    reads: Rows<(u32, u32)>,
-    writes: Rows<Write>,
+    reads: FlatLists<(u32, u32)>,
+    writes: FlatLists<Write>,
     /// Per transaction the one of its process that had returned before it, or none.
     before: Vec<u32>,
     /// The transactions that returned, by return time.
     returns: Vec<u32>,
-    return_place: Vec<u32>,
+    return_index: Vec<u32>,
     /// Those that have not begun, in a ring: the last entry is its head.
     next: Vec<u32>,
     previous: Vec<u32>,
@@ -157,29 +162,30 @@ struct Search<'s> {
     /// The versions that commits replaced, for undoing them.
     replaced: Vec<u32>,
     sum: u128,
-    met: Met,
+    visited: VisitedSets,
     furthest: (usize, usize),
 }
 
 impl<'s> Search<'s> {
-    fn new(puzzle: &Puzzle, spans: &'s [Span], promise: Promise) -> Self {
-        let count = puzzle.deeds.len();
-        let spans: Vec<&Span> = puzzle.deeds.iter().map(|deeds| &spans[deeds.number as usize]).collect();
+    fn new(problem: &OrderProblem, spans: &'s [Span], promise: OrderRules) -> Self {
+        let count = problem.accesses.len();
+        let spans: Vec<&Span> =
+            problem.accesses.iter().map(|accesses| &spans[accesses.number as usize]).collect();
         assert!(spans.is_sorted_by_key(|span| span.invoked), "transactions must be sorted by invocation");
-        let names = Names::new(puzzle);
-        let (reads, writes) = (names.reads(puzzle), names.writes(puzzle));
+        let names = DenseIds::new(problem);
+        let (reads, writes) = (names.reads(problem), names.writes(problem));
         let mut readers_left = vec![0; names.versions()];
         reads.all.iter().for_each(|(_, version)| readers_left[*version as usize] += 1);
         let (mut writers_left, mut placed) = (vec![0; names.keys.len()], vec![(0, 0); names.keys.len()]);
         for write in &writes.all {
             writers_left[write.key as usize] += 1;
-            placed[write.key as usize].1 += u32::from(write.place != NONE);
+            placed[write.key as usize].1 += u32::from(write.position != NONE);
         }
         let mut returns: Vec<u32> =
             (0..count as u32).filter(|t| spans[*t as usize].returned.is_some()).collect();
         returns.sort_by_key(|t| spans[*t as usize].returned);
-        let mut return_place = vec![NONE; count];
-        (0..).zip(&returns).for_each(|(place, t)| return_place[*t as usize] = place);
+        let mut return_index = vec![NONE; count];
+        (0..).zip(&returns).for_each(|(position, t)| return_index[*t as usize] = position);
         let head = count as u32;
         Self {
             before: if promise.order == Order::Process { in_processes(&spans) } else { vec![NONE; count] },
@@ -190,7 +196,7 @@ impl<'s> Search<'s> {
             reads,
             writes,
             returns,
-            return_place,
+            return_index,
             next: (1..=head).chain([0]).collect(),
             previous: [head].into_iter().chain(0..head).collect(),
             has_committed: vec![false; count],
@@ -202,12 +208,12 @@ impl<'s> Search<'s> {
             readers_left,
             replaced: Vec::new(),
             sum: 0,
-            met: Met::default(),
+            visited: VisitedSets::default(),
             furthest: (0, 0),
         }
     }
 
-    fn run(&mut self, steps: &mut u64) -> Answer {
+    fn run(&mut self, steps: &mut u64) -> SearchResult {
         let mut way: Vec<Move> = Vec::new();
         let head = self.spans.len() as u32;
         // The first untried transaction.
@@ -216,13 +222,13 @@ impl<'s> Search<'s> {
         while self.left > 0 {
             if *steps == 0 {
                 let placed = self.spans.len() - self.left;
-                return Answer::Unknown { placed: placed.max(self.furthest.0) };
+                return SearchResult::Unknown { placed: placed.max(self.furthest.0) };
             }
             if let Some(next) = self.choose(from, is_new, steps) {
                 self.make(next);
                 // This set of moves has already led to a dead end, so try the next transaction.
-                if !next.is_safe && !self.met.add(self.sum) {
-                    self.take_back(next);
+                if !next.is_safe && !self.visited.add(self.sum) {
+                    self.undo(next);
                     (from, is_new) = (self.next[next.transaction as usize], false);
                     continue;
                 }
@@ -232,8 +238,10 @@ impl<'s> Search<'s> {
             }
             // Dead end. Undo moves up to the last unsafe one, because a safe move has no alternative worth trying.
             loop {
-                let Some(last) = way.pop() else { return Answer::NoOrder { furthest: self.furthest.1 } };
-                self.take_back(last);
+                let Some(last) = way.pop() else {
+                    return SearchResult::NoOrder { furthest: self.furthest.1 };
+                };
+                self.undo(last);
                 *steps = steps.saturating_sub(1);
                 if !last.is_safe {
                     (from, is_new) = (self.next[last.transaction as usize], false);
@@ -241,7 +249,7 @@ impl<'s> Search<'s> {
                 }
             }
         }
-        Answer::Order
+        SearchResult::Order
     }
 
     /// The next move, starting at transaction `from`. Prefers a nearby safe move.
@@ -294,7 +302,7 @@ impl<'s> Search<'s> {
         let is_free = |write: &Write| {
             let (there, all) = self.placed[write.key as usize];
             !self.is_locked[write.key as usize]
-                && there == if write.place == NONE { all } else { write.place }
+                && there == if write.position == NONE { all } else { write.position }
         };
         if reads.iter().any(|(key, version)| self.newest[*key as usize] != *version)
             || !writes.iter().all(is_free)
@@ -344,10 +352,10 @@ impl<'s> Search<'s> {
                 self.lock(next.transaction, false);
             }
             for write in self.writes.of(next.transaction) {
-                let Write { key, version, place } = self.writes.all[write];
+                let Write { key, version, position } = self.writes.all[write];
                 self.replaced.push(std::mem::replace(&mut self.newest[key as usize], version));
                 self.writers_left[key as usize] -= 1;
-                self.placed[key as usize].0 += u32::from(place != NONE);
+                self.placed[key as usize].0 += u32::from(position != NONE);
             }
             self.has_committed[t] = true;
             self.left -= 1;
@@ -359,21 +367,21 @@ impl<'s> Search<'s> {
         }
     }
 
-    fn take_back(&mut self, last: Move) {
+    fn undo(&mut self, last: Move) {
         let t = last.transaction as usize;
         if last.commits {
             for write in self.writes.of(last.transaction).rev() {
-                let Write { key, place, .. } = self.writes.all[write];
+                let Write { key, position, .. } = self.writes.all[write];
                 self.newest[key as usize] =
                     self.replaced.pop().expect("undoing a write needs the version that it replaced");
                 self.writers_left[key as usize] += 1;
-                self.placed[key as usize].0 -= u32::from(place != NONE);
+                self.placed[key as usize].0 -= u32::from(position != NONE);
             }
             self.has_committed[t] = false;
             self.left += 1;
             self.sum = self.sum.wrapping_sub(mark(last.transaction, 1));
-            if self.return_place[t] != NONE {
-                self.first_return = self.first_return.min(self.return_place[t] as usize);
+            if self.return_index[t] != NONE {
+                self.first_return = self.first_return.min(self.return_index[t] as usize);
             }
             if !last.begins {
                 self.open.push(last.transaction);
@@ -427,20 +435,21 @@ fn in_processes(spans: &[&Span]) -> Vec<u32> {
 }
 
 /// Dense numbers for keys and versions. The initial versions come first, one per key.
-struct Names {
+struct DenseIds {
     keys: Vec<u64>,
     versions: Vec<(u64, u64)>,
 }
 
-impl Names {
-    fn new(puzzle: &Puzzle) -> Self {
-        let deeds = || puzzle.deeds.iter();
-        let read = deeds().flat_map(|deeds| deeds.reads.iter().map(|(key, _)| *key));
-        let written = deeds().flat_map(|deeds| deeds.writes.iter().map(|(key, ..)| *key));
+impl DenseIds {
+    fn new(problem: &OrderProblem) -> Self {
+        let accesses = || problem.accesses.iter();
+        let read = accesses().flat_map(|accesses| accesses.reads.iter().map(|(key, _)| *key));
+        let written = accesses().flat_map(|accesses| accesses.writes.iter().map(|(key, ..)| *key));
         let mut keys: Vec<u64> = read.chain(written).collect();
         keys.sort_unstable();
         keys.dedup();
-        let written = deeds().flat_map(|deeds| deeds.writes.iter().map(|(key, version, _)| (*key, *version)));
+        let written =
+            accesses().flat_map(|accesses| accesses.writes.iter().map(|(key, version, _)| (*key, *version)));
         let mut versions: Vec<(u64, u64)> = written.collect();
         versions.sort_unstable();
         Self { keys, versions }
@@ -467,41 +476,45 @@ impl Names {
         }
     }
 
-    fn reads(&self, puzzle: &Puzzle) -> Rows<(u32, u32)> {
-        rows(puzzle, |deeds| {
-            deeds.reads.iter().map(|(key, version)| (self.key(*key), self.version(*key, *version))).collect()
+    fn reads(&self, problem: &OrderProblem) -> FlatLists<(u32, u32)> {
+        flat_lists(problem, |accesses| {
+            accesses
+                .reads
+                .iter()
+                .map(|(key, version)| (self.key(*key), self.version(*key, *version)))
+                .collect()
         })
     }
 
-    fn writes(&self, puzzle: &Puzzle) -> Rows<Write> {
+    fn writes(&self, problem: &OrderProblem) -> FlatLists<Write> {
         // Renumber the positions, because a subset of the history may omit some writes.
         let mut placed: Vec<(u64, u32)> = Vec::new();
-        for deeds in &puzzle.deeds {
-            placed.extend(deeds.writes.iter().filter_map(|(key, _, place)| Some((*key, (*place)?))));
+        for accesses in &problem.accesses {
+            placed.extend(accesses.writes.iter().filter_map(|(key, _, position)| Some((*key, (*position)?))));
         }
         placed.sort_unstable();
-        let count = |key: u64, place: u32| {
+        let count = |key: u64, position: u32| {
             let first = placed.partition_point(|(other, _)| *other < key);
-            (placed.partition_point(|other| *other < (key, place)) - first) as u32
+            (placed.partition_point(|other| *other < (key, position)) - first) as u32
         };
-        rows(puzzle, |deeds| {
-            let write = |(key, version, place): &(u64, u64, Option<u32>)| Write {
+        flat_lists(problem, |accesses| {
+            let write = |(key, version, position): &(u64, u64, Option<u32>)| Write {
                 key: self.key(*key),
                 version: self.version(*key, Some(*version)),
-                place: place.map_or(NONE, |place| count(*key, place)),
+                position: position.map_or(NONE, |position| count(*key, position)),
             };
-            deeds.writes.iter().map(write).collect()
+            accesses.writes.iter().map(write).collect()
         })
     }
 }
 
-fn rows<T>(puzzle: &Puzzle, row: impl Fn(&Deeds) -> Vec<T>) -> Rows<T> {
-    let mut rows = Rows { starts: vec![0], all: Vec::new() };
-    for deeds in &puzzle.deeds {
-        rows.all.extend(row(deeds));
-        rows.starts.push(rows.all.len() as u32);
+fn flat_lists<T>(problem: &OrderProblem, list: impl Fn(&ReadWriteSet) -> Vec<T>) -> FlatLists<T> {
+    let mut flat_lists = FlatLists { starts: vec![0], all: Vec::new() };
+    for accesses in &problem.accesses {
+        flat_lists.all.extend(list(accesses));
+        flat_lists.starts.push(flat_lists.all.len() as u32);
     }
-    rows
+    flat_lists
 }
 
 /// A move's term in the sum that hashes a set of moves. Even among 2^32 sets, the probability of a collision is 2^-64.
@@ -518,15 +531,15 @@ fn mark(transaction: u32, commits: u64) -> u128 {
 
 /// Sets of moves that were tried.
 #[derive(Default)]
-struct Met {
-    table: Option<Table>,
+struct VisitedSets {
+    table: Option<IndexTable>,
     sums: Vec<u128>,
 }
 
-impl Met {
+impl VisitedSets {
     /// Adds a set and returns whether it is new.
     fn add(&mut self, sum: u128) -> bool {
-        let table = self.table.get_or_insert_with(Table::new);
+        let table = self.table.get_or_insert_with(IndexTable::new);
         if table.find(sum as u64, |at| self.sums[at as usize] == sum).is_some() {
             return false;
         }

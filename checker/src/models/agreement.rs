@@ -12,7 +12,7 @@ use super::any_of::AnyOf;
 use super::bank::{self, Bank};
 use super::consensus::{self, Consensus};
 use super::counter::{self, Counter};
-use super::erased::{self, Hidden, Object};
+use super::erased::{self, ErasableModel, Object};
 use super::keyed::{self, Keyed};
 use super::lock::{self, Lock};
 use super::log::{self, Log};
@@ -25,17 +25,17 @@ use crate::generate::Draw;
 use crate::{Budget, Malformed, Spec, Verdict, judge};
 
 const HISTORIES: u64 = 4_000;
-const SIZE: Size = Size { clients: 3, operations: 7 };
+const SIZE: HistorySize = HistorySize { clients: 3, operations: 7 };
 
 /// The size of a generated history.
 #[derive(Clone, Copy)]
-pub(super) struct Size {
+pub(super) struct HistorySize {
     pub(super) clients: u32,
     pub(super) operations: usize,
 }
 
 /// The progress of a client's operation.
-enum Client<O, R> {
+enum ClientState<O, R> {
     Idle,
     Waiting(OpId, O),
     Served(OpId, R),
@@ -44,36 +44,36 @@ enum Client<O, R> {
 /// Generates a linearizable history of an object. `ask` draws an operation, and `serve` applies it.
 pub(super) fn history<S, O: Clone, R: Clone>(
     draw: &mut Draw,
-    size: Size,
+    size: HistorySize,
     mut object: S,
     ask: impl Fn(&mut Draw) -> O,
     serve: impl Fn(&mut S, &O, &mut Draw) -> R,
 ) -> History<O, R> {
     let mut history = History::default();
-    let mut clients: Vec<Client<O, R>> = (0..size.clients).map(|_| Client::Idle).collect();
-    let is_idle = |client: &Client<O, R>| matches!(client, Client::Idle);
+    let mut clients: Vec<ClientState<O, R>> = (0..size.clients).map(|_| ClientState::Idle).collect();
+    let is_idle = |client: &ClientState<O, R>| matches!(client, ClientState::Idle);
     while history.operations() < size.operations || !clients.iter().all(is_idle) {
         let now = Time(history.events().len() as u64);
         let slot = draw.below(size.clients) as usize;
         let id = ClientId(slot as u16);
-        clients[slot] = match std::mem::replace(&mut clients[slot], Client::Idle) {
-            Client::Idle if history.operations() < size.operations => {
+        clients[slot] = match std::mem::replace(&mut clients[slot], ClientState::Idle) {
+            ClientState::Idle if history.operations() < size.operations => {
                 let op = ask(draw);
-                Client::Waiting(history.invoke(now, id, op.clone()), op)
+                ClientState::Waiting(history.invoke(now, id, op.clone()), op)
             }
-            Client::Waiting(op_id, op) if draw.below(5) == 0 => {
+            ClientState::Waiting(op_id, op) if draw.below(5) == 0 => {
                 if draw.below(2) == 0 {
                     serve(&mut object, &op, draw);
                 }
                 history.complete(now, id, op_id, Outcome::Unknown);
-                Client::Idle
+                ClientState::Idle
             }
-            Client::Waiting(op_id, op) => Client::Served(op_id, serve(&mut object, &op, draw)),
-            Client::Served(op_id, ret) => {
+            ClientState::Waiting(op_id, op) => ClientState::Served(op_id, serve(&mut object, &op, draw)),
+            ClientState::Served(op_id, ret) => {
                 history.complete(now, id, op_id, Outcome::Ok(ret));
-                Client::Idle
+                ClientState::Idle
             }
-            Client::Idle => Client::Idle,
+            ClientState::Idle => ClientState::Idle,
         };
     }
     history
@@ -110,11 +110,11 @@ fn answer<O, R: Clone>(event: &contract::Event<O, R>) -> Option<(OpId, R)> {
 }
 
 /// An operation, its answer, and the events between which it took effect.
-type Tried<'h, O, R> = (&'h O, Option<&'h R>, usize, usize);
+type OracleOperation<'h, O, R> = (&'h O, Option<&'h R>, usize, usize);
 
 /// Whether some order explains all answers.
 pub(super) fn has_order<S: Spec>(history: &History<S::Op, S::Ret>, initial: &S) -> bool {
-    let mut operations: Vec<Tried<'_, S::Op, S::Ret>> = Vec::new();
+    let mut operations: Vec<OracleOperation<'_, S::Op, S::Ret>> = Vec::new();
     for (at, event) in history.events().iter().enumerate() {
         match &event.kind {
             EventKind::Invoke(op) => operations.push((op, None, at, usize::MAX)),
@@ -128,7 +128,7 @@ pub(super) fn has_order<S: Spec>(history: &History<S::Op, S::Ret>, initial: &S) 
     can_go_on(initial, &operations)
 }
 
-fn can_go_on<S: Spec>(state: &S, left: &[Tried<'_, S::Op, S::Ret>]) -> bool {
+fn can_go_on<S: Spec>(state: &S, left: &[OracleOperation<'_, S::Op, S::Ret>]) -> bool {
     if left.iter().all(|(_, ret, ..)| ret.is_none()) {
         return true;
     }
@@ -143,18 +143,18 @@ fn can_go_on<S: Spec>(state: &S, left: &[Tried<'_, S::Op, S::Ret>]) -> bool {
 }
 
 /// Converts a history to the type-erased model.
-fn hidden<O, R>(
+fn erase<O, R>(
     history: &History<O, R>,
     hide_op: impl Fn(&O) -> erased::Op,
     hide_ret: impl Fn(&O, &R) -> erased::Ret,
 ) -> History<erased::Op, erased::Ret> {
     let mut asked = Vec::new();
-    let mut hidden = History::default();
+    let mut erased = History::default();
     for event in history.events() {
         match &event.kind {
             EventKind::Invoke(op) => {
                 asked.push(op);
-                hidden.invoke(event.time, event.client, hide_op(op));
+                erased.invoke(event.time, event.client, hide_op(op));
             }
             EventKind::Return(outcome) => {
                 let outcome = match outcome {
@@ -162,11 +162,11 @@ fn hidden<O, R>(
                     Outcome::Fail => Outcome::Fail,
                     Outcome::Unknown => Outcome::Unknown,
                 };
-                hidden.complete(event.time, event.client, event.op, outcome);
+                erased.complete(event.time, event.client, event.op, outcome);
             }
         }
     }
-    hidden
+    erased
 }
 
 /// Compares the judge with brute force on random histories of a model.
@@ -175,15 +175,15 @@ fn agree<S>(
     ask: impl Fn(&mut Draw) -> S::Op,
     serve: impl Fn(&mut S, &S::Op, &mut Draw) -> S::Ret,
 ) where
-    S: Hidden<Op: Clone, Ret: Clone>,
+    S: ErasableModel<Op: Clone, Ret: Clone>,
 {
     agree_by(initial, ask, serve, |history| {
-        let hidden = hidden(
+        let erased = erase(
             history,
             |op| erased::Op::of::<S>(op.clone()),
             |op, ret| erased::Ret::of::<S>(op, ret.clone()),
         );
-        judge(&hidden, &Object::of(initial.clone()), Budget::default())
+        judge(&erased, &Object::of(initial.clone()), Budget::default())
     });
 }
 
@@ -271,8 +271,8 @@ fn keyed_registers_agree_with_brute_force() {
         let hide = |op: &keyed::Op<register::Op>| {
             erased::Op::of_key(op.key.clone(), erased::Op::of::<Register>(op.op))
         };
-        let hidden = hidden(history, hide, |op, ret| erased::Ret::of::<Register>(&op.op, *ret));
-        judge(&hidden, &Object::by_key(Object::of(Register(Some(1)))), Budget::default())
+        let erased = erase(history, hide, |op, ret| erased::Ret::of::<Register>(&op.op, *ret));
+        judge(&erased, &Object::by_key(Object::of(Register(Some(1)))), Budget::default())
     });
 }
 

@@ -82,9 +82,9 @@ impl Answer {
         Self::Flag(value.as_bool().unwrap_or(true))
     }
 
-    /// Whether the recorded answer `told` fits this one. A bare `Done` fits any answer.
-    pub(super) fn allows(&self, told: &Self) -> bool {
-        told == self || *told == Self::Done
+    /// Whether the recorded answer `recorded` fits this one. A bare `Done` fits any answer.
+    pub(super) fn allows(&self, recorded: &Self) -> bool {
+        recorded == self || *recorded == Self::Done
     }
 }
 
@@ -128,19 +128,19 @@ impl fmt::Display for Answer {
             Self::Flag(false) => f.write_str("no"),
             Self::Value(Some(value)) => value.fmt(f),
             Self::Value(None) => f.write_str("nothing"),
-            Self::Items(items) => Listed(items.iter()).fmt(f),
+            Self::Items(items) => DisplayList(items.iter()).fmt(f),
         }
     }
 }
 
 /// Displays items as a list in brackets.
-pub(super) struct Listed<I>(pub(super) I);
+pub(super) struct DisplayList<I>(pub(super) I);
 
-impl<I: Iterator<Item: fmt::Display> + Clone> fmt::Display for Listed<I> {
+impl<I: Iterator<Item: fmt::Display> + Clone> fmt::Display for DisplayList<I> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[")?;
-        for (place, item) in self.0.clone().enumerate() {
-            write!(f, "{}{item}", if place > 0 { ", " } else { "" })?;
+        for (index, item) in self.0.clone().enumerate() {
+            write!(f, "{}{item}", if index > 0 { ", " } else { "" })?;
         }
         f.write_str("]")
     }

@@ -113,8 +113,8 @@ impl<S: Choices + Display> Recorded for AnyOf<S> {
 
 impl<S: Ord + Display> Display for AnyOf<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, state) in self.0.iter().enumerate() {
-            write!(f, "{}{state}", if place > 0 { " or " } else { "" })?;
+        for (index, state) in self.0.iter().enumerate() {
+            write!(f, "{}{state}", if index > 0 { " or " } else { "" })?;
         }
         Ok(())
     }

@@ -201,8 +201,8 @@ fn listed<'a>(
     balances: impl Iterator<Item = (&'a Datum, Option<i64>)>,
 ) -> fmt::Result {
     f.write_str("{")?;
-    for (place, (account, balance)) in balances.enumerate() {
-        write!(f, "{}{account}: ", if place > 0 { ", " } else { "" })?;
+    for (index, (account, balance)) in balances.enumerate() {
+        write!(f, "{}{account}: ", if index > 0 { ", " } else { "" })?;
         match balance {
             Some(balance) => write!(f, "{balance}")?,
             None => f.write_str("nothing")?,

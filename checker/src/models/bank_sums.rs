@@ -4,12 +4,12 @@ use contract::OpId;
 
 use super::answer::Datum;
 use super::bank::{Bank, Ret};
-use crate::explain::{clock, told};
+use crate::explain::{describe, format_time};
 use crate::parts::{Operation, Part};
 use crate::spec::{Decided, Reason, Spec};
 
 /// The accounts and total that the first balances fix for all others.
-struct Known {
+struct Baseline {
     /// The read that showed them. `None` if they come from the initial state.
     by: Option<(OpId, String)>,
     total: i128,
@@ -23,7 +23,7 @@ pub(super) fn decided<S: Spec>(
     ret: impl for<'a> Fn(&'a S::Ret) -> &'a Ret,
 ) -> Option<Decided> {
     let accounts = |balances: &[(Datum, i64)]| balances.iter().map(|(account, _)| account.clone()).collect();
-    let mut known = initial.known().map(|balances| Known {
+    let mut known = initial.known().map(|balances| Baseline {
         by: None,
         total: total(balances),
         accounts: accounts(balances),
@@ -35,13 +35,13 @@ pub(super) fn decided<S: Spec>(
             (Ok(balances), Some(known)) => known.contradicts(&balances),
             (Ok(balances), None) => {
                 let Operation { id, client, returned, .. } = operation;
-                let by = Some((*id, format!("{client} had been told at {}", clock(*returned))));
-                known = Some(Known { by, total: total(&balances), accounts: accounts(&balances) });
+                let by = Some((*id, format!("{client} had been told at {}", format_time(*returned))));
+                known = Some(Baseline { by, total: total(&balances), accounts: accounts(&balances) });
                 None
             }
         };
         if let Some(((kind, because), named)) = wrong {
-            let sentence = format!("{}, but {because}", told(&operation.shown()));
+            let sentence = format!("{}, but {because}", describe(&operation.shown()));
             let reason = Reason { kind: kind.to_owned(), sentence, named: named.into_iter().collect() };
             return Some(Decided::Refuted { failing, placed: Vec::new(), reason: Some(reason) });
         }
@@ -49,10 +49,10 @@ pub(super) fn decided<S: Spec>(
     None
 }
 
-type Wrong = (&'static str, String);
+type Discrepancy = (&'static str, String);
 
 /// The balances, if every account has one that is not below zero.
-fn whole(seen: &[(Datum, Option<i64>)]) -> Result<Vec<(Datum, i64)>, Wrong> {
+fn whole(seen: &[(Datum, Option<i64>)]) -> Result<Vec<(Datum, i64)>, Discrepancy> {
     let balance = |(account, balance): &(Datum, Option<i64>)| match balance {
         None => Err(("no-balance", format!("account {account} must have a balance"))),
         Some(balance) if *balance < 0 => {
@@ -74,8 +74,8 @@ fn total(balances: &[(Datum, i64)]) -> i128 {
     balances.iter().map(|(_, balance)| i128::from(*balance)).sum()
 }
 
-impl Known {
-    fn contradicts(&self, balances: &[(Datum, i64)]) -> Option<(Wrong, Option<OpId>)> {
+impl Baseline {
+    fn contradicts(&self, balances: &[(Datum, i64)]) -> Option<(Discrepancy, Option<OpId>)> {
         let (named, since) = match &self.by {
             Some((id, since)) => (Some(*id), since.as_str()),
             None => (None, "there were at the start"),

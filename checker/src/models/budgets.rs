@@ -5,7 +5,7 @@ use std::cell::Cell;
 
 use serde_json::{Value, json};
 
-use super::{MODELS, Objects};
+use super::{MODELS, ObjectKind};
 use crate::formats::{Kind, Record, Recorder, Recording};
 use crate::weak::{Consistency, judge_weak};
 use crate::{Budget, Verdict};
@@ -20,10 +20,10 @@ pub(super) fn count() {
 }
 
 /// An operation's name, argument and answer. Without an answer, the outcome is unknown.
-type Asked = (&'static str, Value, Option<Value>);
+type Request = (&'static str, Value, Option<Value>);
 
 /// Records the `at_once` operations concurrently, and the `then` operations one after the other.
-fn recording(at_once: Vec<Asked>, then: Vec<Asked>) -> Recording {
+fn recording(at_once: Vec<Request>, then: Vec<Request>) -> Recording {
     let mut recorder = Recorder::default();
     let mut line = 0;
     let mut add = |kind, process, f: &str, value| {
@@ -50,7 +50,7 @@ fn recording(at_once: Vec<Asked>, then: Vec<Asked>) -> Recording {
 fn hard(model: &str, count: i64) -> Recording {
     let (done, no) = (|| Some(Value::Null), || Some(json!(false)));
     // Every third operation has an unknown outcome.
-    let ask = |f: &'static str, value: &dyn Fn(i64) -> Value| -> Vec<Asked> {
+    let ask = |f: &'static str, value: &dyn Fn(i64) -> Value| -> Vec<Request> {
         let answer = |number: i64| if number % 3 == 0 { None } else { Some(Value::Null) };
         (0..count).map(|number| (f, value(number), answer(number))).collect()
     };
@@ -117,7 +117,7 @@ fn allowed(operations: u64, steps: u64) -> u64 {
 fn budget_bounds_the_work_of_every_model() {
     let mut unknown = 0;
     for model in MODELS {
-        let Objects::Hidden(reader) = model.objects else { continue };
+        let ObjectKind::Erased(reader) = model.objects else { continue };
         for (size, steps) in [(30, 0), (30, 10_000), (300, 10_000), (300, 100_000), (3_000, 100_000)] {
             for promise in [Consistency::Linearizable, Consistency::Sequential] {
                 let recording = hard(model.name, size);

@@ -5,30 +5,30 @@ use std::sync::Arc;
 
 /// The sequence.
 #[derive(Debug)]
-pub(super) struct Chain<T>(Option<Arc<Link<T>>>);
+pub(super) struct SharedList<T>(Option<Arc<Link<T>>>);
 
 #[derive(Debug)]
 struct Link<T> {
     item: T,
     hash: u64,
     len: u32,
-    before: Chain<T>,
+    before: SharedList<T>,
 }
 
 // Deriving `Clone` would require `T: Clone`.
-impl<T> Clone for Chain<T> {
+impl<T> Clone for SharedList<T> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
     }
 }
 
-impl<T> Default for Chain<T> {
+impl<T> Default for SharedList<T> {
     fn default() -> Self {
         Self(None)
     }
 }
 
-impl<T> Chain<T> {
+impl<T> SharedList<T> {
     /// This sequence with one item more, and the hash of the whole.
     pub(super) fn with(&self, item: T, hash: u64) -> Self {
         Self(Some(Arc::new(Link { item, hash, len: self.len() + 1, before: self.clone() })))
@@ -71,9 +71,9 @@ impl<T> Chain<T> {
     }
 }
 
-impl<T: PartialEq> Chain<T> {
+impl<T: PartialEq> SharedList<T> {
     /// Whether the last `count` items of both are the same.
-    pub(super) fn ends_alike(&self, other: &Self, count: u32) -> bool {
+    pub(super) fn has_equal_suffix(&self, other: &Self, count: u32) -> bool {
         let (mut own, mut others) = (self, other);
         for _ in 0..count {
             if own.is_shared_with(others) {
@@ -91,7 +91,7 @@ impl<T: PartialEq> Chain<T> {
     }
 }
 
-impl<T> Drop for Chain<T> {
+impl<T> Drop for SharedList<T> {
     /// Drops iteratively, because recursion would overflow the stack on a long chain.
     fn drop(&mut self) {
         let mut next = self.0.take();
@@ -107,13 +107,13 @@ mod tests {
 
     #[test]
     fn long_shared_list_compares_and_drops_without_overflow() {
-        let mut chain = Chain::default();
+        let mut chain = SharedList::default();
         for item in 0..1_000_000 {
             chain = chain.with(item, 0);
         }
         let (a, b) = (chain.with(7, 0), chain.with(7, 0));
-        assert!(!a.is_shared_with(&b) && a.ends_alike(&b, 500_000));
-        assert!(!a.ends_alike(&chain.with(8, 0), 1));
+        assert!(!a.is_shared_with(&b) && a.has_equal_suffix(&b, 500_000));
+        assert!(!a.has_equal_suffix(&chain.with(8, 0), 1));
         assert_eq!(a.backwards().take(3).copied().collect::<Vec<_>>(), [7, 999_999, 999_998]);
     }
 }

@@ -15,7 +15,7 @@ use super::bank_snapshots::Snapshots;
 use super::keyed::{self, Keyed};
 use super::log::Log;
 use super::queue::Queue;
-use super::reader::Reader;
+use super::reader::RecordParser;
 use super::set::Set;
 use super::{
     Expected, Recorded, bank_sums, log_order, queue_order, register_helpers, register_reason, set_order,
@@ -25,12 +25,12 @@ use crate::spec::{Content, Decided, Helpers, Keys, Reason, RegisterOp, Spec, Who
 
 /// A state of some model.
 #[derive(Clone)]
-pub(crate) struct Object(Rc<dyn State>);
+pub(crate) struct Object(Rc<dyn DynState>);
 
 /// An operation of some model.
-pub(crate) struct Op(Box<Question<dyn Asked>>);
+pub(crate) struct Op(Box<OpParts<dyn DynOp>>);
 
-struct Question<A: ?Sized> {
+struct OpParts<A: ?Sized> {
     keys: Keys<Key>,
     /// Whether it leaves the state unchanged for any answer.
     is_read: bool,
@@ -38,12 +38,12 @@ struct Question<A: ?Sized> {
 }
 
 /// An answer of some model.
-pub(crate) struct Ret(Box<Answer<dyn Told>>);
+pub(crate) struct Ret(Box<RetParts<dyn DynRet>>);
 
-struct Answer<T: ?Sized> {
+struct RetParts<T: ?Sized> {
     /// Whether the operation leaves the state unchanged with this answer.
     is_read: bool,
-    told: T,
+    recorded: T,
 }
 
 /// A key of some model.
@@ -53,7 +53,7 @@ pub(crate) enum Key {
     Of(Datum),
 }
 
-trait State: Any + Display {
+trait DynState: Any + Display {
     fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Object>;
     fn register(&self, key: &Key) -> Option<Content<'_>>;
     fn bytes_beyond(&self, before: &Object) -> usize;
@@ -63,34 +63,37 @@ trait State: Any + Display {
     fn hash(&self, hasher: &mut dyn Hasher);
 }
 
-trait Asked: Any + Display {
+trait DynOp: Any + Display {
     fn ret(&self, value: &Value) -> Result<Ret, Expected>;
     fn register_op<'a>(&'a self, ret: Option<&'a Ret>) -> Option<RegisterOp<'a>>;
     fn is(&self, other: &Op) -> bool;
     fn hash(&self, hasher: &mut dyn Hasher);
 }
 
-trait Told: Any + Display {}
+trait DynRet: Any + Display {}
 
-impl<R: Any + Display> Told for R {}
+impl<R: Any + Display> DynRet for R {}
 
 /// Downcasts a state, operation or answer. A model only ever receives its own.
-fn own<T: 'static>(any: &dyn Any) -> &T {
+fn downcast<T: 'static>(any: &dyn Any) -> &T {
     any.downcast_ref().expect("a history must not mix values of different models")
 }
 
 /// A model that an [`Object`] can wrap.
-pub(crate) trait Hidden: Recorded<Op: 'static, Ret: 'static, Key: Named> + 'static {}
+pub(crate) trait ErasableModel:
+    Recorded<Op: 'static, Ret: 'static, Key: ErasableKey> + 'static
+{
+}
 
-impl<S: Recorded<Op: 'static, Ret: 'static, Key: Named> + 'static> Hidden for S {}
+impl<S: Recorded<Op: 'static, Ret: 'static, Key: ErasableKey> + 'static> ErasableModel for S {}
 
 /// A key that a [`Key`] can wrap.
-pub(crate) trait Named {
+pub(crate) trait ErasableKey {
     fn key(&self) -> Key;
     fn seen(key: &Key) -> Option<&Self>;
 }
 
-impl Named for Whole {
+impl ErasableKey for Whole {
     fn key(&self) -> Key {
         Key::Whole
     }
@@ -100,7 +103,7 @@ impl Named for Whole {
     }
 }
 
-impl Named for Datum {
+impl ErasableKey for Datum {
     fn key(&self) -> Key {
         Key::Of(self.clone())
     }
@@ -110,9 +113,9 @@ impl Named for Datum {
     }
 }
 
-impl Reader<Object> {
+impl RecordParser<Object> {
     /// A reader for one object of a model.
-    pub(crate) fn of_one<S: Hidden>() -> Self {
+    pub(crate) fn of_one<S: ErasableModel>() -> Self {
         Self {
             initial: |value| S::initial(value).map(Object::of),
             op: |f, key, value| S::op(f, key, value).map(Op::of::<S>),
@@ -121,7 +124,7 @@ impl Reader<Object> {
     }
 
     /// A reader for one object per key.
-    pub(crate) fn of_many<S: Hidden>() -> Self {
+    pub(crate) fn of_many<S: ErasableModel>() -> Self {
         Self {
             initial: |value| S::initial(value).map(|initial| Object::by_key(Object::of(initial))),
             op: |f, key, value| {
@@ -134,7 +137,7 @@ impl Reader<Object> {
 }
 
 impl Object {
-    pub(super) fn of<S: Hidden>(state: S) -> Self {
+    pub(super) fn of<S: ErasableModel>(state: S) -> Self {
         Self(Rc::new(state))
     }
 
@@ -154,18 +157,18 @@ impl Object {
     }
 }
 
-impl<S: Hidden> State for S {
+impl<S: ErasableModel> DynState for S {
     fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Object> {
-        let Typed::<S>(op) = own(&op.0.asked);
+        let TypedOp::<S>(op) = downcast(&op.0.asked);
         Spec::step(self, op, answer::<S>(ret)).map(Object::of)
     }
 
     fn register(&self, key: &Key) -> Option<Content<'_>> {
-        Spec::register(self, Named::seen(key)?)
+        Spec::register(self, ErasableKey::seen(key)?)
     }
 
     fn bytes_beyond(&self, before: &Object) -> usize {
-        Spec::bytes_beyond(self, own(&*before.0))
+        Spec::bytes_beyond(self, downcast(&*before.0))
     }
 
     fn is_plain(&self) -> bool {
@@ -173,12 +176,12 @@ impl<S: Hidden> State for S {
     }
 
     fn effort(&self, op: &Op, ret: Option<&Ret>) -> usize {
-        let Typed::<S>(op) = own(&op.0.asked);
+        let TypedOp::<S>(op) = downcast(&op.0.asked);
         Spec::effort(self, op, answer::<S>(ret))
     }
 
     fn is(&self, other: &Object) -> bool {
-        self == own::<S>(&*other.0)
+        self == downcast::<S>(&*other.0)
     }
 
     fn hash(&self, mut hasher: &mut dyn Hasher) {
@@ -186,14 +189,14 @@ impl<S: Hidden> State for S {
     }
 }
 
-impl State for Keyed<Object> {
+impl DynState for Keyed<Object> {
     fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Object> {
-        let keyed::Op { key, op } = own::<keyed::Op<Op>>(&op.0.asked);
+        let keyed::Op { key, op } = downcast::<keyed::Op<Op>>(&op.0.asked);
         self.after(key, op, ret).map(|after| Object(Rc::new(after)))
     }
 
     fn register(&self, key: &Key) -> Option<Content<'_>> {
-        Spec::register(self.object(Named::seen(key)?), &Key::Whole)
+        Spec::register(self.object(ErasableKey::seen(key)?), &Key::Whole)
     }
 
     fn bytes_beyond(&self, _before: &Object) -> usize {
@@ -205,12 +208,12 @@ impl State for Keyed<Object> {
     }
 
     fn effort(&self, op: &Op, ret: Option<&Ret>) -> usize {
-        let keyed::Op { key, op } = own::<keyed::Op<Op>>(&op.0.asked);
+        let keyed::Op { key, op } = downcast::<keyed::Op<Op>>(&op.0.asked);
         self.effort_of(key, op, ret)
     }
 
     fn is(&self, other: &Object) -> bool {
-        self == own::<Self>(&*other.0)
+        self == downcast::<Self>(&*other.0)
     }
 
     fn hash(&self, mut hasher: &mut dyn Hasher) {
@@ -219,47 +222,47 @@ impl State for Keyed<Object> {
 }
 
 /// An operation that knows its model.
-struct Typed<S: Spec>(S::Op);
+struct TypedOp<S: Spec>(S::Op);
 
 impl Op {
-    pub(super) fn of<S: Hidden>(op: S::Op) -> Self {
+    pub(super) fn of<S: ErasableModel>(op: S::Op) -> Self {
         let keys = match S::keys(&op) {
             Keys::One(key) => Keys::One(key.key()),
             Keys::Range { from, to } => Keys::Range { from: from.key(), to: to.key() },
             Keys::All => Keys::All,
         };
-        Self(Box::new(Question { keys, is_read: S::is_read(&op, None), asked: Typed::<S>(op) }))
+        Self(Box::new(OpParts { keys, is_read: S::is_read(&op, None), asked: TypedOp::<S>(op) }))
     }
 
     /// An operation on the object of a key.
     pub(super) fn of_key(key: Datum, op: Self) -> Self {
         let (keys, is_read) = (Keys::One(key.key()), op.0.is_read);
-        Self(Box::new(Question { keys, is_read, asked: keyed::Op { key, op } }))
+        Self(Box::new(OpParts { keys, is_read, asked: keyed::Op { key, op } }))
     }
 }
 
 impl Op {
     /// The concrete operation, without its key.
-    fn asked<S: Hidden>(&self) -> &S::Op {
+    fn asked<S: ErasableModel>(&self) -> &S::Op {
         let asked: &dyn Any = &self.0.asked;
         match asked.downcast_ref::<keyed::Op<Self>>() {
             Some(of_key) => of_key.op.asked::<S>(),
-            None => &own::<Typed<S>>(asked).0,
+            None => &downcast::<TypedOp<S>>(asked).0,
         }
     }
 }
 
 impl Ret {
-    pub(super) fn of<S: Hidden>(op: &S::Op, ret: S::Ret) -> Self {
-        Self(Box::new(Answer { is_read: S::is_read(op, Some(&ret)), told: ret }))
+    pub(super) fn of<S: ErasableModel>(op: &S::Op, ret: S::Ret) -> Self {
+        Self(Box::new(RetParts { is_read: S::is_read(op, Some(&ret)), recorded: ret }))
     }
 }
 
-fn answer<S: Hidden>(ret: Option<&Ret>) -> Option<&S::Ret> {
-    ret.map(|ret| own(&ret.0.told))
+fn answer<S: ErasableModel>(ret: Option<&Ret>) -> Option<&S::Ret> {
+    ret.map(|ret| downcast(&ret.0.recorded))
 }
 
-impl<S: Hidden> Asked for Typed<S> {
+impl<S: ErasableModel> DynOp for TypedOp<S> {
     fn ret(&self, value: &Value) -> Result<Ret, Expected> {
         S::ret(&self.0, value).map(|ret| Ret::of::<S>(&self.0, ret))
     }
@@ -269,7 +272,7 @@ impl<S: Hidden> Asked for Typed<S> {
     }
 
     fn is(&self, other: &Op) -> bool {
-        self.0 == own::<Self>(&other.0.asked).0
+        self.0 == downcast::<Self>(&other.0.asked).0
     }
 
     fn hash(&self, mut hasher: &mut dyn Hasher) {
@@ -277,13 +280,13 @@ impl<S: Hidden> Asked for Typed<S> {
     }
 }
 
-impl<S: Spec> Display for Typed<S> {
+impl<S: Spec> Display for TypedOp<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-impl Asked for keyed::Op<Op> {
+impl DynOp for keyed::Op<Op> {
     fn ret(&self, value: &Value) -> Result<Ret, Expected> {
         self.op.0.asked.ret(value)
     }
@@ -293,7 +296,7 @@ impl Asked for keyed::Op<Op> {
     }
 
     fn is(&self, other: &Op) -> bool {
-        self == own::<Self>(&other.0.asked)
+        self == downcast::<Self>(&other.0.asked)
     }
 
     fn hash(&self, mut hasher: &mut dyn Hasher) {
@@ -348,7 +351,7 @@ impl Spec for Object {
             return log_order::decided(part, log, |op, ret| (op.asked::<Log>(), answer::<Log>(ret)));
         }
         let snapshots = state.downcast_ref::<Snapshots>().map(|Snapshots(bank)| bank);
-        bank_sums::decided(part, snapshots.or_else(|| state.downcast_ref())?, |ret| own(&ret.0.told))
+        bank_sums::decided(part, snapshots.or_else(|| state.downcast_ref())?, |ret| downcast(&ret.0.recorded))
     }
 
     fn register_op<'a>(op: &'a Op, ret: Option<&'a Ret>) -> Option<RegisterOp<'a>> {
@@ -417,7 +420,7 @@ impl Display for Op {
 
 impl Display for Ret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.told.fmt(f)
+        self.0.recorded.fmt(f)
     }
 }
 

@@ -32,12 +32,12 @@ impl<S> Keyed<S> {
         Self { initial: Arc::new(initial), objects: Vec::new() }
     }
 
-    fn place(&self, key: &Datum) -> Result<usize, usize> {
+    fn position(&self, key: &Datum) -> Result<usize, usize> {
         self.objects.binary_search_by(|(known, _)| known.cmp(key))
     }
 
     pub(super) fn object(&self, key: &Datum) -> &S {
-        self.place(key).map_or(&*self.initial, |at| &self.objects[at].1)
+        self.position(key).map_or(&*self.initial, |at| &self.objects[at].1)
     }
 }
 
@@ -47,7 +47,7 @@ impl<S: Spec> Keyed<S> {
         let object = self.object(key).step(op, ret)?;
         let mut after = self.clone();
         // Store only objects that differ from the initial state, so that equal states compare equal.
-        match (self.place(key), object == *self.initial) {
+        match (self.position(key), object == *self.initial) {
             (Ok(at), true) => drop(after.objects.remove(at)),
             (Err(_), true) => {}
             (Ok(at), false) => after.objects[at].1 = object,
@@ -127,8 +127,8 @@ pub(super) fn read(key: &Value) -> Result<Datum, Expected> {
 
 impl<S: fmt::Display> fmt::Display for Keyed<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (key, object)) in self.objects.iter().enumerate() {
-            write!(f, "{}{key}: {object}", if place > 0 { ", " } else { "" })?;
+        for (index, (key, object)) in self.objects.iter().enumerate() {
+            write!(f, "{}{key}: {object}", if index > 0 { ", " } else { "" })?;
         }
         Ok(())
     }

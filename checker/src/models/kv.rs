@@ -8,8 +8,8 @@ use contract::kv::{Op, Ret};
 use stateright::semantics::SequentialSpec;
 
 use super::{kv_helpers, kv_reason};
+use crate::collections::hash_table::WordHasher;
 use crate::parts::Part;
-use crate::search::visited::Words;
 use crate::spec::{self, Content, Goals, Helpers, Keys, Reason, RegisterOp, Spec};
 
 /// The keys that are present and their values. A copy shares them until one of the two changes.
@@ -26,7 +26,7 @@ pub struct Kv {
 impl Kv {
     /// The value of a key.
     pub fn get(&self, key: &Bytes) -> Option<&Bytes> {
-        self.place(key).ok().map(|at| &self.values[at])
+        self.position(key).ok().map(|at| &self.values[at])
     }
 
     /// All keys with their values, in key order.
@@ -34,13 +34,13 @@ impl Kv {
         self.keys.iter().zip(self.values.iter())
     }
 
-    fn place(&self, key: &Bytes) -> Result<usize, usize> {
+    fn position(&self, key: &Bytes) -> Result<usize, usize> {
         self.keys.binary_search(key)
     }
 
     pub(super) fn put(&mut self, key: &Bytes, value: Bytes) {
         self.hash = self.hash.wrapping_add(mixed(key, &value));
-        match self.place(key) {
+        match self.position(key) {
             Ok(at) => {
                 let before = std::mem::replace(&mut Arc::make_mut(&mut self.values)[at], value);
                 self.hash = self.hash.wrapping_sub(mixed(key, &before));
@@ -53,7 +53,7 @@ impl Kv {
     }
 
     fn delete(&mut self, key: &Bytes) {
-        if let Ok(at) = self.place(key) {
+        if let Ok(at) = self.position(key) {
             Arc::make_mut(&mut self.keys).remove(at);
             let before = Arc::make_mut(&mut self.values).remove(at);
             self.hash = self.hash.wrapping_sub(mixed(key, &before));
@@ -69,7 +69,7 @@ impl Kv {
 
 /// A hash of a key and its value.
 fn mixed(key: &Bytes, value: &Bytes) -> u64 {
-    let mut hasher = Words::default();
+    let mut hasher = WordHasher::default();
     key.hash(&mut hasher);
     value.hash(&mut hasher);
     hasher.finish()

@@ -7,8 +7,8 @@ use contract::Bytes;
 use contract::kv::{Op, Ret};
 
 use super::kv::Kv;
-use super::latest::Latest;
-use crate::explain::{clock, failure, short, told};
+use super::latest::LatestReturns;
+use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{Operation, Part};
 use crate::spec::Reason;
 
@@ -23,22 +23,22 @@ const SEARCHED_OPERATIONS_MAX: usize = 1 << 22;
 
 pub(super) fn reason(part: &Part<'_, Kv>, initial: &Kv, failing: usize) -> Option<Reason> {
     let reader = &part.operations[failing];
-    let told_reader = told(&reader.shown());
+    let reader_description = describe(&reader.shown());
     match (reader.op, reader.ret?) {
         (Op::Get { key }, Ret::Value(value)) => {
-            Claim { part, initial, reader, key, value: value.as_ref() }.disproof(&told_reader)
+            Claim { part, initial, reader, key, value: value.as_ref() }.disproof(&reader_description)
         }
         (Op::Decide { key, value: own }, Ret::Value(decided)) if decided.as_ref() != Some(own) => {
-            Claim { part, initial, reader, key, value: decided.as_ref() }.disproof(&told_reader)
+            Claim { part, initial, reader, key, value: decided.as_ref() }.disproof(&reader_description)
         }
         (Op::Cas { key, expected, .. }, Ret::Swapped(true)) => {
-            Claim { part, initial, reader, key, value: expected.as_ref() }.disproof(&told_reader)
+            Claim { part, initial, reader, key, value: expected.as_ref() }.disproof(&reader_description)
         }
         (Op::Cas { key, expected, .. }, Ret::Swapped(false)) => {
             let claim = Claim { part, initial, reader, key, value: expected.as_ref() };
             claim.proof().map(|(because, named)| Reason {
                 kind: "refused".to_owned(),
-                sentence: format!("{told_reader}, but {because}"),
+                sentence: format!("{reader_description}, but {because}"),
                 named,
             })
         }
@@ -55,8 +55,8 @@ pub(super) fn reason(part: &Part<'_, Kv>, initial: &Kv, failing: usize) -> Optio
                     None => format!("no {key}"),
                 };
                 let Operation { op, client, returned, .. } = reader;
-                let told = format!("{op} by {client} returned {what} at {}", clock(*returned));
-                Claim { part, initial, reader, key, value }.disproof(&told)
+                let description = format!("{op} by {client} returned {what} at {}", format_time(*returned));
+                Claim { part, initial, reader, key, value }.disproof(&description)
             })
         }
         _ => None,
@@ -74,11 +74,15 @@ struct Claim<'c, 'h> {
 
 impl<'c, 'h> Claim<'c, 'h> {
     /// Why the claim is wrong.
-    fn disproof(&self, told_reader: &str) -> Option<Reason> {
+    fn disproof(&self, reader_description: &str) -> Option<Reason> {
         let found = self.no_source().or_else(|| self.overwritten()).or_else(|| self.lost_append());
         let found = found.or_else(|| self.appended_twice());
         let (kind, because, named) = found?;
-        Some(Reason { kind: kind.to_owned(), sentence: format!("{told_reader}, but {because}"), named })
+        Some(Reason {
+            kind: kind.to_owned(),
+            sentence: format!("{reader_description}, but {because}"),
+            named,
+        })
     }
 
     /// No operation invoked before the return can have written the value.
@@ -88,7 +92,8 @@ impl<'c, 'h> Claim<'c, 'h> {
         }
         match self.sources().min_by_key(|source| source.call) {
             Some(Operation { id, op, client, invoked, .. }) => {
-                let because = format!("{} by {client} was invoked only at {}", short(op), clock(*invoked));
+                let because =
+                    format!("{} by {client} was invoked only at {}", short(op), format_time(*invoked));
                 Some(("from-the-future", because, vec![*id]))
             }
             None => {
@@ -119,14 +124,14 @@ impl<'c, 'h> Claim<'c, 'h> {
             _ => format!("{} had returned", short(op)),
         };
         let kind = if self.value.is_some() { "stale" } else { "missing" };
-        let because = format!("{what} at {} and nothing {} after it", clock(*returned), self.wrote());
+        let because = format!("{what} at {} and nothing {} after it", format_time(*returned), self.wrote());
         Some((kind, because, vec![*id]))
     }
 
     /// The value lacks an earlier append that nothing can have overwritten.
     fn lost_append(&self) -> Option<(&'static str, String, Vec<contract::OpId>)> {
         let overwrites = |m: &&KvOperation<'h>| !matches!(m.op, Op::Append { .. });
-        let overwriting = Latest::of(self.before_the_return().filter(overwrites));
+        let overwriting = LatestReturns::of(self.before_the_return().filter(overwrites));
         let mut appends = self.answered_before().filter(|o| overwriting.precedes(o));
         let mut bytes = 0;
         let lost = appends.find(|o| match o.op {
@@ -140,7 +145,7 @@ impl<'c, 'h> Claim<'c, 'h> {
         let because = format!(
             "{} had returned at {} and nothing overwrote {} after it",
             short(lost.op),
-            clock(lost.returned),
+            format_time(lost.returned),
             self.key
         );
         Some(("lost-append", because, vec![lost.id]))
@@ -170,14 +175,15 @@ impl<'c, 'h> Claim<'c, 'h> {
     /// Why the key certainly had the value all the time.
     fn proof(&self) -> Option<(String, Vec<contract::OpId>)> {
         let key = self.key;
-        let mutations = Latest::of(self.before_the_return());
+        let mutations = LatestReturns::of(self.before_the_return());
         let evidence = self.answered_before().filter(|o| mutations.precedes(o) && self.shows_it(o));
         if let Some(shown) = evidence.max_by_key(|o| (is_write(o), o.end)) {
             let what = match (is_write(shown), shown.ret) {
                 (false, Some(ret)) => format!("{} had returned {}", short(shown.op), short(ret)),
                 _ => format!("{} had returned", short(shown.op)),
             };
-            let because = format!("{what} at {} and nothing changed {key} after it", clock(shown.returned));
+            let because =
+                format!("{what} at {} and nothing changed {key} after it", format_time(shown.returned));
             return Some((because, vec![shown.id]));
         }
         let is_untouched = self.mutations().all(|m| m.call > self.reader.end);
@@ -261,8 +267,8 @@ impl<'c, 'h> Claim<'c, 'h> {
 
 /// Whether a value holds two copies of a piece that do not overlap.
 fn is_twice(value: &[u8], piece: &[u8]) -> bool {
-    let mut places = value.windows(piece.len()).enumerate().filter(|(_, window)| *window == piece);
-    places.next().is_some_and(|(first, _)| places.any(|(other, _)| other >= first + piece.len()))
+    let mut indices = value.windows(piece.len()).enumerate().filter(|(_, window)| *window == piece);
+    indices.next().is_some_and(|(first, _)| indices.any(|(other, _)| other >= first + piece.len()))
 }
 
 /// Whether two adjacent pieces can form `end` followed by `start` across their boundary.

@@ -6,7 +6,7 @@ use contract::Bytes;
 use contract::kv::{Op, Ret};
 use serde_json::{Map, Value, json};
 
-use super::answer::Listed;
+use super::answer::DisplayList;
 use super::kv::Kv;
 use super::{Expected, Recorded};
 
@@ -130,6 +130,6 @@ impl FromIterator<(Bytes, Bytes)> for Kv {
 
 impl fmt::Display for Kv {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Listed(self.pairs().map(|(key, value)| format!("{key}=\"{value}\""))).fmt(f)
+        DisplayList(self.pairs().map(|(key, value)| format!("{key}=\"{value}\""))).fmt(f)
     }
 }

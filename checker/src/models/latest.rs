@@ -6,12 +6,12 @@ use crate::parts::Operation;
 
 /// The last two returns of the set, counted from 1.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Latest {
+pub(super) struct LatestReturns {
     last: (u64, Option<OpId>),
     second: u64,
 }
 
-impl Latest {
+impl LatestReturns {
     pub(super) fn of<'o, 'h: 'o, O: 'h, R: 'h>(
         operations: impl Iterator<Item = &'o Operation<'h, O, R>>,
     ) -> Self {

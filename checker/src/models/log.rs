@@ -6,15 +6,15 @@ use std::hash::{Hash, Hasher};
 use serde_json::Value;
 use stateright::semantics::SequentialSpec;
 
-use super::answer::{Answer, Datum, Listed, initial_items};
-use super::chain::Chain;
+use super::answer::{Answer, Datum, DisplayList, initial_items};
+use super::chain::SharedList;
 use super::{Expected, Recorded, log_order};
 use crate::parts::Part;
 use crate::spec::{self, Decided, Keys, Reason, Spec, Whole};
 
 /// The elements.
 #[derive(Clone, Debug, Default)]
-pub struct Log(Chain<Datum>);
+pub struct Log(SharedList<Datum>);
 
 /// An operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -47,7 +47,7 @@ impl Log {
 impl PartialEq for Log {
     fn eq(&self, other: &Self) -> bool {
         let (own, others) = (&self.0, &other.0);
-        own.len() == others.len() && own.hash() == others.hash() && own.ends_alike(others, own.len())
+        own.len() == others.len() && own.hash() == others.hash() && own.has_equal_suffix(others, own.len())
     }
 }
 
@@ -150,7 +150,7 @@ impl Recorded for Log {
 
 impl fmt::Display for Log {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Listed(self.items().iter()).fmt(f)
+        DisplayList(self.items().iter()).fmt(f)
     }
 }
 

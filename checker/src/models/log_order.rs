@@ -2,11 +2,11 @@
 
 use super::answer::{Answer, Datum};
 use super::log::{Log, Op};
-use super::log_reason::{self, Logged};
-use crate::collections::interner::Values;
+use super::log_reason::{self, LogView};
+use crate::collections::interner::ContentInterner;
 use crate::parts::{Operation, Part};
-use crate::polynomial::append_only_log::{Appended, Sequence};
-use crate::polynomial::bisection::Found;
+use crate::polynomial::append_only_log::{LogHistory, LogOp};
+use crate::polynomial::bisection::OrderResult;
 use crate::spec::{Decided, Reason, Spec};
 
 /// [`Spec::decided`] for a log. `seen` converts operations and answers to the log's types.
@@ -16,34 +16,36 @@ pub(super) fn decided<S: Spec>(
     seen: impl for<'a> Fn(&'a S::Op, Option<&'a S::Ret>) -> (&'a Op, Option<&'a Answer>),
 ) -> Option<Decided> {
     let start = initial.items();
-    let mut values = Values::new();
-    if (0..).zip(&start).any(|(place, item)| values.number(item.content()) != place) {
+    let mut values = ContentInterner::new();
+    if (0..).zip(&start).any(|(index, item)| values.number(item.content()) != index) {
         return None;
     }
     let mut operations = Vec::with_capacity(part.operations.len());
     for operation in &part.operations {
         operations.push(match seen(operation.op, operation.ret) {
             (Op::Append(element), None | Some(Answer::Done)) => {
-                Appended::Append(values.number(element.content()), None)
+                LogOp::Append(values.number(element.content()), None)
             }
             (Op::Append(element), Some(Answer::Value(Some(Datum::Int(offset))))) => {
                 // An invalid offset maps to one that no element can have.
                 let offset = u32::try_from(*offset).unwrap_or(u32::MAX);
-                Appended::Append(values.number(element.content()), Some(offset))
+                LogOp::Append(values.number(element.content()), Some(offset))
             }
             (Op::Read, Some(Answer::Items(items))) => {
-                Appended::Read(items.iter().map(|item| values.number(item.content())).collect())
+                LogOp::Read(items.iter().map(|item| values.number(item.content())).collect())
             }
             (Op::ReadAt(offset), Some(Answer::Value(element))) => {
-                Appended::ReadAt(*offset, element.as_ref().map(|element| values.number(element.content())))
+                LogOp::ReadAt(*offset, element.as_ref().map(|element| values.number(element.content())))
             }
             _ => return None,
         });
     }
     let (intervals, initial) = (part.intervals(), start.len() as u32);
-    Some(match Sequence::new(&intervals, part.answered, &operations, initial, values.len())?.decide()? {
-        Found::Ordered(order) => Decided::Ordered(order),
-        Found::Refuted { failing, placed, why: () } => Decided::Refuted { failing, placed, reason: None },
+    Some(match LogHistory::new(&intervals, part.answered, &operations, initial, values.len())?.decide()? {
+        OrderResult::Ordered(order) => Decided::Ordered(order),
+        OrderResult::Refuted { failing, placed, why: () } => {
+            Decided::Refuted { failing, placed, reason: None }
+        }
     })
 }
 
@@ -61,6 +63,6 @@ pub(super) fn reason<'h, S: Spec>(
     };
     let operations: Vec<Operation<'h, Op, Answer>> = part.operations.iter().map(&logged).collect();
     let failed = || part.failed().iter().map(&logged).collect();
-    let logged = Logged { operations: &operations, initial: &initial.items(), failed: &failed };
+    let logged = LogView { operations: &operations, initial: &initial.items(), failed: &failed };
     log_reason::reason(&logged, failing)
 }

@@ -6,15 +6,15 @@ use contract::OpId;
 
 use super::answer::{Answer, Datum};
 use super::log::Op;
-use crate::explain::{clock, failure, short, told};
+use crate::explain::{describe, failure, format_time, short};
 use crate::parts::Operation;
 use crate::spec::Reason;
 
 type LogOperation<'h> = Operation<'h, Op, Answer>;
-type Because = (&'static str, String, Option<OpId>);
+type Explanation = (&'static str, String, Option<OpId>);
 
 /// The history of a log, with the answered operations first.
-pub(super) struct Logged<'l, 'h> {
+pub(super) struct LogView<'l, 'h> {
     pub(super) operations: &'l [LogOperation<'h>],
     pub(super) initial: &'l [Datum],
     /// Returns the failed operations.
@@ -22,7 +22,7 @@ pub(super) struct Logged<'l, 'h> {
 }
 
 /// [`Spec::reason`](crate::Spec::reason) for an object that is a log.
-pub(super) fn reason(logged: &Logged<'_, '_>, failing: usize) -> Option<Reason> {
+pub(super) fn reason(logged: &LogView<'_, '_>, failing: usize) -> Option<Reason> {
     let operation = &logged.operations[failing];
     let found = match (operation.op, operation.ret?) {
         (Op::Append(_), Answer::Value(Some(Datum::Int(offset)))) => logged.offset(operation, *offset),
@@ -36,11 +36,11 @@ pub(super) fn reason(logged: &Logged<'_, '_>, failing: usize) -> Option<Reason> 
         _ => None,
     };
     let (kind, because, named) = found?;
-    let sentence = format!("{}, but {because}", told(&operation.shown()));
+    let sentence = format!("{}, but {because}", describe(&operation.shown()));
     Some(Reason { kind: kind.to_owned(), sentence, named: named.into_iter().collect() })
 }
 
-impl<'l, 'h> Logged<'l, 'h> {
+impl<'l, 'h> LogView<'l, 'h> {
     /// The other appends that were invoked before `until` returned.
     fn appends(
         &self,
@@ -54,14 +54,14 @@ impl<'l, 'h> Logged<'l, 'h> {
     }
 
     /// An append was given another's offset, or one that cannot have been its own.
-    fn offset(&self, append: &'l LogOperation<'h>, offset: i64) -> Option<Because> {
+    fn offset(&self, append: &'l LogOperation<'h>, offset: i64) -> Option<Explanation> {
         let Op::Append(element) = append.op else { return None };
         let other = || self.other(append, element, u32::try_from(offset).ok()?);
         other().or_else(|| self.end(append, offset)).or_else(|| self.beyond(append, offset))
     }
 
     /// An earlier answer showed another element at this offset.
-    fn other(&self, operation: &'l LogOperation<'h>, element: &Datum, offset: u32) -> Option<Because> {
+    fn other(&self, operation: &'l LogOperation<'h>, element: &Datum, offset: u32) -> Option<Explanation> {
         let before = self.operations.iter().filter(|o| o.end < operation.end);
         let mut shown = before.filter_map(|o| Some((o, shown_at(o, offset)?)));
         let (o, other) = shown.find(|(_, other)| *other != element)?;
@@ -69,14 +69,14 @@ impl<'l, 'h> Logged<'l, 'h> {
     }
 
     /// The log was longer than `length` when the operation was invoked.
-    fn end(&self, operation: &'l LogOperation<'h>, length: i64) -> Option<Because> {
+    fn end(&self, operation: &'l LogOperation<'h>, length: i64) -> Option<Explanation> {
         let before = self.appends(operation).filter(|(append, _)| append.precedes(operation));
         let (mut count, mut last) = (self.initial.len() as i64, None);
         for (append, _) in before {
             (count, last) = (count + 1, Some(append));
         }
         let since = match last {
-            Some(Operation { returned, .. }) => format!("since {}", clock(*returned)),
+            Some(Operation { returned, .. }) => format!("since {}", format_time(*returned)),
             None => "from the start".to_owned(),
         };
         let because = format!("the log had {} {since}", elements(count));
@@ -84,20 +84,20 @@ impl<'l, 'h> Logged<'l, 'h> {
     }
 
     /// The log was shorter than `length` until the operation returned.
-    fn beyond(&self, operation: &'l LogOperation<'h>, length: i64) -> Option<Because> {
+    fn beyond(&self, operation: &'l LogOperation<'h>, length: i64) -> Option<Explanation> {
         let most = self.initial.len() + self.appends(operation).count();
         let because = format!("no more than {} can have been there", elements(most as i64));
         (length > most as i64).then_some(("beyond-the-end", because, None))
     }
 
     /// No operation can have appended the element before the reader returned.
-    fn source(&self, reader: &'l LogOperation<'h>, element: &Datum) -> Option<Because> {
+    fn source(&self, reader: &'l LogOperation<'h>, element: &Datum) -> Option<Explanation> {
         if self.initial.contains(element) || self.appends(reader).any(|(_, appended)| appended == element) {
             return None;
         }
         let appends = |o: &&LogOperation<'h>| matches!(o.op, Op::Append(appended) if appended == element);
         if let Some(Operation { id, op, client, invoked, .. }) = self.operations.iter().find(appends) {
-            let because = format!("{} by {client} was invoked only at {}", short(op), clock(*invoked));
+            let because = format!("{} by {client} was invoked only at {}", short(op), format_time(*invoked));
             return Some(("from-the-future", because, Some(*id)));
         }
         Some(match (self.failed)().iter().find(appends) {
@@ -110,7 +110,7 @@ impl<'l, 'h> Logged<'l, 'h> {
     }
 
     /// A read shows too much, too little, or not what another read shows.
-    fn elements(&self, reader: &'l LogOperation<'h>, items: &'h [Datum]) -> Option<Because> {
+    fn elements(&self, reader: &'l LogOperation<'h>, items: &'h [Datum]) -> Option<Explanation> {
         let mut shown: Vec<&Datum> = items.iter().collect();
         // The elements that may have been present, each with its append.
         let mut there: Vec<(&Datum, Option<&LogOperation<'h>>)> =
@@ -142,7 +142,7 @@ impl<'l, 'h> Logged<'l, 'h> {
                 let (element, append) = same[same.len() - 1];
                 let since = match append {
                     Some(o) => {
-                        format!("{} by {} had returned at {}", short(o.op), o.client, clock(o.returned))
+                        format!("{} by {} had returned at {}", short(o.op), o.client, format_time(o.returned))
                     }
                     None => format!("{element} was there at the start"),
                 };
@@ -164,10 +164,10 @@ impl<'l, 'h> Logged<'l, 'h> {
         let reads = self.operations.iter().filter(|o| matches!(o.op, Op::Read) && o.end < reader.end);
         let longest = reads.max_by_key(length)?;
         let Some(Answer::Items(others)) = longest.ret else { return None };
-        let place = items.iter().zip(others).position(|(own, other)| own != other)?;
+        let index = items.iter().zip(others).position(|(own, other)| own != other)?;
         let because = format!(
-            "{} was shown {} at offset {place}, where this shows {}",
-            longest.client, others[place], items[place]
+            "{} was shown {} at offset {index}, where this shows {}",
+            longest.client, others[index], items[index]
         );
         Some(("reordered", because, Some(longest.id)))
     }

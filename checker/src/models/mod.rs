@@ -65,12 +65,12 @@ use bank::Bank;
 use bank_snapshots::Snapshots;
 use consensus::Consensus;
 use counter::Counter;
-use erased::{Hidden, Object};
+use erased::{ErasableModel, Object};
 pub use kv::Kv;
 use lock::Lock;
 use log::Log;
 use queue::Queue;
-use reader::Reader;
+use reader::RecordParser;
 use register::Register;
 use set::Set;
 pub use transactions::{AnyModel, TRANSACTION_MODELS, TransactionModel};
@@ -82,7 +82,7 @@ pub const MODELS: &[Model] = &[
     Model {
         name: "kv",
         about: "keys with values: get, put, append, delete, cas, scan",
-        objects: Objects::Store,
+        objects: ObjectKind::Store,
     },
     Model::single::<Register>("register", "one value: read, write"),
     Model::single::<Register>("cas-register", "one value: read, write, cas"),
@@ -150,16 +150,16 @@ pub struct Model {
     pub name: &'static str,
     /// One line about it, with its operations.
     pub about: &'static str,
-    objects: Objects,
+    objects: ObjectKind,
 }
 
 /// The type of object that judges a model's histories.
 #[derive(Clone, Copy, Debug)]
-enum Objects {
+enum ObjectKind {
     /// The key-value store itself, which simulations use too.
     Store,
     /// The type-erased object, for all other models.
-    Hidden(fn(&Recording) -> Reader<Object>),
+    Erased(fn(&Recording) -> RecordParser<Object>),
 }
 
 impl Model {
@@ -169,8 +169,8 @@ impl Model {
     }
 
     /// One object, or one per key where the history has keys.
-    const fn single<S: Hidden>(name: &'static str, about: &'static str) -> Self {
-        Self { name, about, objects: Objects::Hidden(reader::<S>) }
+    const fn single<S: ErasableModel>(name: &'static str, about: &'static str) -> Self {
+        Self { name, about, objects: ObjectKind::Erased(reader::<S>) }
     }
 
     /// Judges whether a recorded history is linearizable.
@@ -192,8 +192,8 @@ impl Model {
         budget: Budget,
     ) -> Result<Judged, FormatError> {
         match self.objects {
-            Objects::Store => recording.judge_as::<Kv>(promise, budget),
-            Objects::Hidden(reader) => recording.judge_by(&reader(recording), promise, budget),
+            ObjectKind::Store => recording.judge_as::<Kv>(promise, budget),
+            ObjectKind::Erased(reader) => recording.judge_by(&reader(recording), promise, budget),
         }
     }
 
@@ -203,12 +203,12 @@ impl Model {
     /// [`FormatError`] if a record is not an operation or answer of this model.
     pub fn porcupine(&self, recording: &Recording, budget: Budget) -> Result<Value, FormatError> {
         match self.objects {
-            Objects::Store => porcupine::export::<Kv>(recording, budget),
-            Objects::Hidden(reader) => porcupine::export_by(recording, &reader(recording), budget),
+            ObjectKind::Store => porcupine::export::<Kv>(recording, budget),
+            ObjectKind::Erased(reader) => porcupine::export_by(recording, &reader(recording), budget),
         }
     }
 }
 
-fn reader<S: Hidden>(recording: &Recording) -> Reader<Object> {
-    if recording.has_keys() { Reader::of_many::<S>() } else { Reader::of_one::<S>() }
+fn reader<S: ErasableModel>(recording: &Recording) -> RecordParser<Object> {
+    if recording.has_keys() { RecordParser::of_many::<S>() } else { RecordParser::of_one::<S>() }
 }

@@ -6,8 +6,8 @@ use std::hash::{Hash, Hasher};
 use serde_json::Value;
 use stateright::semantics::SequentialSpec;
 
-use super::answer::{Answer, Datum, Listed, initial_items};
-use super::chain::Chain;
+use super::answer::{Answer, Datum, DisplayList, initial_items};
+use super::chain::SharedList;
 use super::{Expected, Recorded, queue_order};
 use crate::parts::Part;
 use crate::spec::{self, Decided, Keys, Spec, Whole};
@@ -15,7 +15,7 @@ use crate::spec::{self, Decided, Keys, Spec, Whole};
 /// A queue, stored as all elements ever enqueued and the number dequeued.
 #[derive(Clone, Debug, Default)]
 pub struct Queue {
-    came: Chain<Datum>,
+    came: SharedList<Datum>,
     went: u32,
     /// The rolling hash of the dequeued elements. `came` holds that of the enqueued ones.
     went_hash: u64,
@@ -75,7 +75,7 @@ impl PartialEq for Queue {
     fn eq(&self, other: &Self) -> bool {
         self.len() == other.len()
             && self.hash() == other.hash()
-            && self.came.ends_alike(&other.came, self.len())
+            && self.came.has_equal_suffix(&other.came, self.len())
     }
 }
 
@@ -151,7 +151,7 @@ impl Recorded for Queue {
 
 impl fmt::Display for Queue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Listed(self.items().iter()).fmt(f)
+        DisplayList(self.items().iter()).fmt(f)
     }
 }
 

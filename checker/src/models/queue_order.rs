@@ -4,11 +4,11 @@ use contract::OpId;
 
 use super::answer::Answer;
 use super::queue::{Op, Queue};
-use crate::collections::interner::Values;
-use crate::explain::{clock, failure, short, told};
-use crate::parts::{Operation, Part, Shown};
-use crate::polynomial::bisection::Found;
-use crate::polynomial::fifo_queue::{Fifo, Queued, Why};
+use crate::collections::interner::ContentInterner;
+use crate::explain::{describe, failure, format_time, short};
+use crate::parts::{DisplayOperation, Operation, Part};
+use crate::polynomial::bisection::OrderResult;
+use crate::polynomial::fifo_queue::{QueueHistory, QueueOp, Refutation};
 use crate::spec::{Decided, Reason, Spec};
 
 /// [`Spec::decided`] for a queue. `seen` converts operations and answers to the queue's types.
@@ -17,37 +17,37 @@ pub(super) fn decided<S: Spec>(
     initial: &Queue,
     seen: impl for<'a> Fn(&'a S::Op, Option<&'a S::Ret>) -> (&'a Op, Option<&'a Answer>),
 ) -> Option<Decided> {
-    let mut values = Values::new();
+    let mut values = ContentInterner::new();
     let start: Vec<u32> = initial.items().into_iter().map(|item| values.number(item.content())).collect();
     let mut operations = Vec::with_capacity(part.operations.len());
     for operation in &part.operations {
         operations.push(match seen(operation.op, operation.ret) {
             (Op::Enqueue(value), None | Some(Answer::Done)) => {
-                Queued::Enqueue(values.number(value.content()))
+                QueueOp::Enqueue(values.number(value.content()))
             }
             (Op::Dequeue, Some(Answer::Value(Some(value)))) => {
-                Queued::Dequeue(values.number(value.content()))
+                QueueOp::Dequeue(values.number(value.content()))
             }
-            (Op::Dequeue, Some(Answer::Value(None))) => Queued::Empty,
-            (Op::Dequeue, None) => Queued::Unseen,
+            (Op::Dequeue, Some(Answer::Value(None))) => QueueOp::Empty,
+            (Op::Dequeue, None) => QueueOp::Unseen,
             // The answer has the wrong type for its operation, so leave the part to the search.
             _ => return None,
         });
     }
     let intervals = part.intervals();
-    match Fifo::new(&intervals, part.answered, &operations, &start, values.len()).decide()? {
-        Found::Ordered(order) => Some(Decided::Ordered(order)),
-        Found::Refuted { failing, placed, why } => {
+    match QueueHistory::new(&intervals, part.answered, &operations, &start, values.len()).decide()? {
+        OrderResult::Ordered(order) => Some(Decided::Ordered(order)),
+        OrderResult::Refuted { failing, placed, why } => {
             let failed = || {
                 let is_it = |o: &&Operation<'_, S::Op, S::Ret>| match seen(o.op, None) {
                     (Op::Enqueue(value), _) => {
-                        values.find(value.content()).map(Queued::Dequeue) == Some(operations[failing])
+                        values.find(value.content()).map(QueueOp::Dequeue) == Some(operations[failing])
                     }
                     (Op::Dequeue, _) => false,
                 };
                 part.failed().iter().find(is_it).map(Operation::shown)
             };
-            let shown = |place: u32| part.operations[place as usize].shown();
+            let shown = |index: u32| part.operations[index as usize].shown();
             Some(Decided::Refuted {
                 failing,
                 placed,
@@ -60,17 +60,17 @@ pub(super) fn decided<S: Spec>(
 /// Why the operation at index `failing` cannot be ordered. `failed` finds a failed enqueue of its element.
 fn reason<'h>(
     failing: u32,
-    why: Why,
-    shown: &dyn Fn(u32) -> Shown<'h>,
-    failed: &dyn Fn() -> Option<Shown<'h>>,
+    why: Refutation,
+    shown: &dyn Fn(u32) -> DisplayOperation<'h>,
+    failed: &dyn Fn() -> Option<DisplayOperation<'h>>,
 ) -> Reason {
     let mut named: Vec<OpId> = Vec::new();
-    let mut name = |operation: Shown<'h>| {
+    let mut name = |operation: DisplayOperation<'h>| {
         named.push(operation.id);
         operation
     };
     let (kind, because) = match why {
-        Why::NeverIn => match failed() {
+        Refutation::NeverIn => match failed() {
             Some(operation) => {
                 let because =
                     format!("{}, and nothing that took effect enqueued that", failure(&name(operation)));
@@ -78,22 +78,25 @@ fn reason<'h>(
             }
             None => ("never-enqueued", "nothing ever enqueued that".to_owned()),
         },
-        Why::Twice(other) => {
+        Refutation::Twice(other) => {
             let Operation { client, returned, .. } = name(shown(other));
             let because = format!(
                 "{client} had been given that at {}, and it was not enqueued once more",
-                clock(returned)
+                format_time(returned)
             );
             ("twice", because)
         }
-        Why::TooLate(enqueue) => {
+        Refutation::TooLate(enqueue) => {
             let Operation { op, client, invoked, .. } = name(shown(enqueue));
-            ("from-the-future", format!("{} by {client} was invoked only at {}", short(op), clock(invoked)))
+            (
+                "from-the-future",
+                format!("{} by {client} was invoked only at {}", short(op), format_time(invoked)),
+            )
         }
-        Why::Overtaken { first, second, unseen, takers } => {
+        Refutation::Overtaken { first, second, unseen, takers } => {
             let front = match first.map(|first| name(shown(first))) {
                 Some(Operation { op, returned, .. }) => {
-                    format!("{} had returned at {}", short(op), clock(returned))
+                    format!("{} had returned at {}", short(op), format_time(returned))
                 }
                 None => "another element had been there from the start".to_owned(),
             };
@@ -109,16 +112,16 @@ fn reason<'h>(
             };
             ("overtaken", format!("{front}{behind}, and {rest}"))
         }
-        Why::NeverEmpty(first) => {
+        Refutation::NeverEmpty(first) => {
             let since = match first.map(|first| name(shown(first))) {
                 Some(Operation { op, returned, .. }) => {
-                    format!("{} had returned at {}", short(op), clock(returned))
+                    format!("{} had returned at {}", short(op), format_time(returned))
                 }
                 None => "there was an element at the start".to_owned(),
             };
             ("not-empty", format!("{since}, and since then the queue cannot have been empty"))
         }
     };
-    let sentence = format!("{}, but {because}", told(&shown(failing)));
+    let sentence = format!("{}, but {because}", describe(&shown(failing)));
     Reason { kind: kind.to_owned(), sentence, named }
 }

@@ -6,13 +6,13 @@ use super::{Expected, Recorded};
 use crate::spec::Spec;
 
 /// The parsers of [`Recorded`] as values, so that objects without that trait can have them too.
-pub(crate) struct Reader<S: Spec> {
+pub(crate) struct RecordParser<S: Spec> {
     pub(crate) initial: fn(&Value) -> Result<S, Expected>,
     pub(crate) op: fn(&str, &Value, &Value) -> Result<S::Op, Expected>,
     pub(crate) ret: fn(&S::Op, &Value) -> Result<S::Ret, Expected>,
 }
 
-impl<S: Recorded> Reader<S> {
+impl<S: Recorded> RecordParser<S> {
     pub(crate) fn of_model() -> Self {
         Self { initial: S::initial, op: S::op, ret: S::ret }
     }

@@ -27,14 +27,14 @@ fn towards<S: Spec>(part: &Part<'_, S>, goal: Content<'_>) -> Vec<usize> {
     let mut next = 0;
     while let Some(goal) = goals.get(next).copied() {
         next += 1;
-        for place in part.answered..part.operations.len() {
-            let (left, old) = match S::register_op(part.operations[place].op, None) {
+        for index in part.answered..part.operations.len() {
+            let (left, old) = match S::register_op(part.operations[index].op, None) {
                 Some(RegisterOp::Write(left)) => (left, None),
                 Some(RegisterOp::Swap { old, new }) => (new, Some(old)),
                 _ => continue,
             };
-            if left == goal && !found.contains(&place) {
-                found.push(place);
+            if left == goal && !found.contains(&index) {
+                found.push(index);
                 goals.extend(old.filter(|old| !goals.contains(old)));
             }
         }

@@ -7,8 +7,8 @@ use std::fmt;
 
 use contract::OpId;
 
-use super::latest::Latest;
-use crate::explain::{clock, failure, short, told};
+use super::latest::LatestReturns;
+use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{Operation, Part};
 use crate::spec::{Content, Reason, RegisterOp, Spec};
 
@@ -22,14 +22,14 @@ pub(super) fn reason<S: Spec>(part: &Part<'_, S>, initial: Content<'_>, failing:
             let (kind, because, named) = claim.no_source().or_else(|| claim.overwritten())?;
             Some(Reason {
                 kind: kind.to_owned(),
-                sentence: format!("{}, but {because}", told(&reader.shown())),
+                sentence: format!("{}, but {because}", describe(&reader.shown())),
                 named,
             })
         }
         RegisterOp::Refused { old } => {
             let claim = Claim { part, initial, reader, seen: old };
             let (because, named) = claim.proof()?;
-            let sentence = format!("{}, but {because}", told(&reader.shown()));
+            let sentence = format!("{}, but {because}", describe(&reader.shown()));
             Some(Reason { kind: "refused".to_owned(), sentence, named })
         }
         RegisterOp::Write(_) | RegisterOp::Append(_) => None,
@@ -44,48 +44,50 @@ struct Claim<'c, 'h, S: Spec> {
     seen: Content<'c>,
 }
 
-type Because = (&'static str, String, Vec<OpId>);
+type Explanation = (&'static str, String, Vec<OpId>);
 
 impl<'c, 'h, S: Spec> Claim<'c, 'h, S> {
     /// No operation invoked before the return can have written the content.
-    fn no_source(&self) -> Option<Because> {
+    fn no_source(&self) -> Option<Explanation> {
         if self.initial == self.seen || self.sources().any(|source| source.call < self.reader.end) {
             return None;
         }
         match self.sources().min_by_key(|source| source.call) {
             Some(Operation { id, op, client, invoked, .. }) => {
-                let because = format!("{} by {client} was invoked only at {}", short(op), clock(*invoked));
+                let because =
+                    format!("{} by {client} was invoked only at {}", short(op), format_time(*invoked));
                 Some(("from-the-future", because, vec![*id]))
             }
             None => Some(self.failed().unwrap_or_else(|| {
-                ("never-written", format!("nothing ever wrote {}", Shown(self.seen)), Vec::new())
+                ("never-written", format!("nothing ever wrote {}", DisplayContent(self.seen)), Vec::new())
             })),
         }
     }
 
     /// Only a failed operation wrote the content.
-    fn failed(&self) -> Option<Because> {
+    fn failed(&self) -> Option<Explanation> {
         let left = |o: &Operation<'h, S::Op, S::Ret>| self.left(o) == Some(self.seen);
         let write = self.part.failed().into_iter().find(left)?;
-        let rest = format!("nothing that took effect wrote {}", Shown(self.seen));
+        let rest = format!("nothing that took effect wrote {}", DisplayContent(self.seen));
         Some(("failed-write", format!("{}, and {rest}", failure(&write.shown())), vec![write.id]))
     }
 
     /// An operation that shows another content follows all possible writers and precedes the reader.
-    fn overwritten(&self) -> Option<Because> {
+    fn overwritten(&self) -> Option<Explanation> {
         let sources = self.sources().filter(|source| source.call < self.reader.end);
         let last_end = sources.map(|source| source.end).max();
         let before = self.answered_before().filter(|o| last_end.is_none_or(|end| end < o.call));
         let other =
             before.filter(|o| self.shows_another(o)).max_by_key(|o| (self.left(o).is_some(), o.end))?;
         let kind = if self.seen == Content::Nothing { "missing" } else { "stale" };
-        let because = format!("{} and nothing wrote {} after it", self.shown(other), Shown(self.seen));
+        let because =
+            format!("{} and nothing wrote {} after it", self.shown(other), DisplayContent(self.seen));
         Some((kind, because, vec![other.id]))
     }
 
     /// Why the register certainly held the content all the time.
     fn proof(&self) -> Option<(String, Vec<OpId>)> {
-        let writers = Latest::of(self.writers().filter(|writer| !self.reader.precedes(writer)));
+        let writers = LatestReturns::of(self.writers().filter(|writer| !self.reader.precedes(writer)));
         let holds = |o: &&Operation<'h, S::Op, S::Ret>| writers.precedes(o) && self.shows_it(o);
         let evidence = self.answered_before().filter(holds);
         if let Some(shown) = evidence.max_by_key(|o| (self.left(o).is_some(), o.end)) {
@@ -101,9 +103,9 @@ impl<'c, 'h, S: Spec> Claim<'c, 'h, S> {
         let Operation { op, client, ret, returned, .. } = o;
         match (self.left(o), ret) {
             (None, Some(ret)) => {
-                format!("{} by {client} had returned {} at {}", short(op), short(ret), clock(*returned))
+                format!("{} by {client} had returned {} at {}", short(op), short(ret), format_time(*returned))
             }
-            _ => format!("{} had returned at {}", short(op), clock(*returned)),
+            _ => format!("{} had returned at {}", short(op), format_time(*returned)),
         }
     }
 
@@ -154,9 +156,9 @@ impl<'c, 'h, S: Spec> Claim<'c, 'h, S> {
 }
 
 /// Displays a content.
-struct Shown<'c>(Content<'c>);
+struct DisplayContent<'c>(Content<'c>);
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for DisplayContent<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Content::Nothing => f.write_str("nothing"),

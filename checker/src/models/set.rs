@@ -8,8 +8,8 @@ use std::hash::{Hash, Hasher};
 use serde_json::Value;
 use stateright::semantics::SequentialSpec;
 
-use super::answer::{Answer, Datum, Listed, initial_items};
-use super::chain::Chain;
+use super::answer::{Answer, Datum, DisplayList, initial_items};
+use super::chain::SharedList;
 use super::{Expected, Recorded, set_order};
 use crate::parts::Part;
 use crate::spec::{self, Decided, Keys, Spec};
@@ -17,7 +17,7 @@ use crate::spec::{self, Decided, Keys, Spec};
 /// A set, stored as the log of its changes.
 #[derive(Clone, Debug, Default)]
 pub struct Set {
-    changes: Chain<(Datum, Change)>,
+    changes: SharedList<(Datum, Change)>,
     len: usize,
 }
 
@@ -201,7 +201,7 @@ impl Recorded for Set {
 
 impl fmt::Display for Set {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Listed(self.items().iter()).fmt(f)
+        DisplayList(self.items().iter()).fmt(f)
     }
 }
 

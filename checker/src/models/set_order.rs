@@ -6,11 +6,11 @@ use contract::OpId;
 
 use super::answer::{Answer, Datum};
 use super::set::{Op, Set};
-use crate::collections::interner::Values;
-use crate::explain::{clock, failure, short, told};
-use crate::parts::{Operation, Part, Shown};
-use crate::polynomial::bisection::Found;
-use crate::polynomial::grow_only_set::{Grown, Growth, Why};
+use crate::collections::interner::ContentInterner;
+use crate::explain::{describe, failure, format_time, short};
+use crate::parts::{DisplayOperation, Operation, Part};
+use crate::polynomial::bisection::OrderResult;
+use crate::polynomial::grow_only_set::{Refutation, SetHistory, SetOp};
 use crate::spec::{Decided, Reason, Spec};
 
 /// [`Spec::decided`] for a set. `seen` converts operations and answers to the set's types.
@@ -19,7 +19,7 @@ pub(super) fn decided<S: Spec>(
     initial: &Set,
     seen: impl for<'a> Fn(&'a S::Op, Option<&'a S::Ret>) -> (&'a Op, Option<&'a Answer>),
 ) -> Option<Decided> {
-    let mut values = Values::new();
+    let mut values = ContentInterner::new();
     let mut elements: Vec<&Datum> = initial.items();
     for element in &elements {
         values.number(element.content());
@@ -28,7 +28,7 @@ pub(super) fn decided<S: Spec>(
     // The first read that shows an element twice. No set can give that answer.
     let mut twice: Option<(usize, &Datum)> = None;
     let mut operations = Vec::with_capacity(part.operations.len());
-    for (place, operation) in part.operations.iter().enumerate() {
+    for (index, operation) in part.operations.iter().enumerate() {
         let mut number = |item| {
             let number = values.number(Datum::content(item));
             if number as usize == elements.len() {
@@ -37,42 +37,42 @@ pub(super) fn decided<S: Spec>(
             number
         };
         operations.push(match seen(operation.op, operation.ret) {
-            (Op::Add(element), None | Some(Answer::Done)) => Grown::Add(number(element)),
+            (Op::Add(element), None | Some(Answer::Done)) => SetOp::Add(number(element)),
             (Op::Read, Some(Answer::Items(items))) => {
                 // The items are sorted, so duplicates are adjacent.
                 if let Some(pair) = items.windows(2).find(|pair| pair[0] == pair[1]) {
-                    twice = twice.or(Some((place, &pair[0])));
+                    twice = twice.or(Some((index, &pair[0])));
                 }
                 let mut items: Vec<u32> = items.iter().map(number).collect();
                 items.dedup();
-                Grown::Read(items)
+                SetOp::Read(items)
             }
             _ => return None,
         });
     }
-    let growth = Growth {
+    let growth = SetHistory {
         intervals: &part.intervals(),
-        answered: twice.map_or(part.answered, |(place, _)| place),
+        answered: twice.map_or(part.answered, |(index, _)| index),
         operations: &operations,
         initial: start,
         elements: elements.len(),
     };
     match growth.decide()? {
-        Found::Ordered(placed) => Some(match twice {
+        OrderResult::Ordered(placed) => Some(match twice {
             None => Decided::Ordered(placed),
             Some((failing, element)) => {
                 let sentence =
-                    format!("{}, but {element} is there twice", told(&part.operations[failing].shown()));
+                    format!("{}, but {element} is there twice", describe(&part.operations[failing].shown()));
                 let reason = Reason { kind: "twice".to_owned(), sentence, named: Vec::new() };
                 Decided::Refuted { failing, placed, reason: Some(reason) }
             }
         }),
-        Found::Refuted { failing, placed, why } => {
+        OrderResult::Refuted { failing, placed, why } => {
             let failed = |element: &Datum| {
                 let is_it = |o: &&Operation<'_, S::Op, S::Ret>| matches!(seen(o.op, None), (Op::Add(added), _) if added == element);
                 part.failed().iter().find(is_it).map(Operation::shown)
             };
-            let shown = |place: u32| part.operations[place as usize].shown();
+            let shown = |index: u32| part.operations[index as usize].shown();
             let reason = reason(&shown(failing as u32), &why, &elements, &shown, &failed);
             Some(Decided::Refuted { failing, placed, reason: Some(reason) })
         }
@@ -81,19 +81,19 @@ pub(super) fn decided<S: Spec>(
 
 /// Why a read cannot be ordered. `failed` finds a failed add of an element.
 fn reason<'h>(
-    read: &Shown<'h>,
-    why: &Why,
+    read: &DisplayOperation<'h>,
+    why: &Refutation,
     elements: &[&Datum],
-    shown: &dyn Fn(u32) -> Shown<'h>,
-    failed: &dyn Fn(&Datum) -> Option<Shown<'h>>,
+    shown: &dyn Fn(u32) -> DisplayOperation<'h>,
+    failed: &dyn Fn(&Datum) -> Option<DisplayOperation<'h>>,
 ) -> Reason {
     let element = |number: &u32| elements[*number as usize];
-    let had_returned = |place: u32| {
-        let Operation { op, client, returned, .. } = shown(place);
-        format!("{} by {client} had returned at {}", short(op), clock(returned))
+    let had_returned = |index: u32| {
+        let Operation { op, client, returned, .. } = shown(index);
+        format!("{} by {client} had returned at {}", short(op), format_time(returned))
     };
     let (kind, because, named): (_, _, Vec<OpId>) = match why {
-        Why::Never(number) => {
+        Refutation::Never(number) => {
             let element = element(number);
             match failed(element) {
                 Some(add) => {
@@ -103,12 +103,12 @@ fn reason<'h>(
                 None => ("never-added", format!("nothing ever added {element}"), Vec::new()),
             }
         }
-        Why::TooLate(_, add) => {
+        Refutation::TooLate(_, add) => {
             let Operation { id, op, client, invoked, .. } = shown(*add);
-            let because = format!("{} by {client} was invoked only at {}", short(op), clock(invoked));
+            let because = format!("{} by {client} was invoked only at {}", short(op), format_time(invoked));
             ("from-the-future", because, vec![id])
         }
-        Why::Missing { element: number, by, comes_back } => {
+        Refutation::Missing { element: number, by, comes_back } => {
             let (kind, later) = match comes_back {
                 true => ("stale", "a later read shows it"),
                 false => ("lost", "no later read shows it"),
@@ -116,10 +116,10 @@ fn reason<'h>(
             let because = format!("it lacks {}, though {}; {later}", element(number), had_returned(*by));
             (kind, because, vec![shown(*by).id])
         }
-        Why::Gone(number) => {
+        Refutation::Gone(number) => {
             ("lost", format!("it lacks {}, which was there at the start", element(number)), Vec::new())
         }
-        Why::Opposite(hidden, other, read) => {
+        Refutation::Opposite(hidden, other, read) => {
             let because = format!(
                 "it has {} and lacks {}, and what {} was shown is the other way round",
                 element(other),
@@ -128,7 +128,7 @@ fn reason<'h>(
             );
             ("opposite", because, vec![shown(*read).id])
         }
-        Why::Reordered(first, second) => {
+        Refutation::Reordered(first, second) => {
             let second = shown(*second);
             let because = format!(
                 "{} before {} was invoked, and only that is there",
@@ -138,5 +138,5 @@ fn reason<'h>(
             ("reordered", because, vec![shown(*first).id, second.id])
         }
     };
-    Reason { kind: kind.to_owned(), sentence: format!("{}, but {because}", told(read)), named }
+    Reason { kind: kind.to_owned(), sentence: format!("{}, but {because}", describe(read)), named }
 }

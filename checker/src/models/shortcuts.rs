@@ -3,7 +3,7 @@
 
 use contract::{EventKind, History, Outcome};
 
-use super::agreement::{Size, has_order, history, mutated};
+use super::agreement::{HistorySize, has_order, history, mutated};
 use super::answer::{Answer, Datum};
 use super::log::{self, Log};
 use super::queue::{self, Queue};
@@ -32,7 +32,7 @@ where
     let (mut broken, mut left) = (0, 0);
     for seed in 0..count() {
         let mut draw = Draw(seed ^ 0x0f1f0);
-        let size = Size { clients: 2 + draw.below(3), operations: 5 + draw.below(4) as usize };
+        let size = HistorySize { clients: 2 + draw.below(3), operations: 5 + draw.below(4) as usize };
         let initial = initial(&mut draw);
         let sound = history(&mut draw, size, initial.clone(), &ask, &serve);
         let history = if seed % 2 == 0 { sound } else { mutated(&sound, &mut draw) };
@@ -218,7 +218,7 @@ fn long_queue_histories_need_no_search() {
     };
     for seed in 0..20 {
         let mut draw = Draw(seed);
-        let size = Size { clients: 5, operations: 2_000 };
+        let size = HistorySize { clients: 5, operations: 2_000 };
         let sound = history(&mut draw, size, Queue::default(), ask, served);
         assert!(matches!(judge(&sound), Decided::Ordered(_)), "seed {seed}");
         let broken = mutated(&sound, &mut draw);

@@ -208,7 +208,8 @@ impl RecordedAction for registers::Action {
         knows_start: bool,
         budget: Budget,
     ) -> Result<Decision, Malformed> {
-        let start = if knows_start { registers::Start::Empty } else { registers::Start::Unknown };
+        let start =
+            if knows_start { registers::InitialState::Empty } else { registers::InitialState::Unknown };
         registers::decide_from(transactions, start, budget)
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::Expected;
 use super::Recorded;
-use super::answer::{Answer, Datum, Listed, initial_items};
+use super::answer::{Answer, Datum, DisplayList, initial_items};
 use super::any_of::Choices;
 use super::queue::{Op, Queue};
 
@@ -21,9 +21,9 @@ impl UnorderedQueue {
         Self(items)
     }
 
-    fn without(&self, place: usize) -> Self {
+    fn without(&self, index: usize) -> Self {
         let mut items = self.0.clone();
-        items.remove(place);
+        items.remove(index);
         Self(items)
     }
 }
@@ -36,10 +36,10 @@ impl Choices for UnorderedQueue {
         match (op, ret) {
             (Op::Enqueue(value), None | Some(Answer::Done)) => vec![self.with(value)],
             (Op::Dequeue, Some(Answer::Value(Some(value)))) => {
-                self.0.binary_search(value).map(|place| self.without(place)).into_iter().collect()
+                self.0.binary_search(value).map(|index| self.without(index)).into_iter().collect()
             }
             (Op::Dequeue, None) if !self.0.is_empty() => {
-                (0..self.0.len()).map(|place| self.without(place)).collect()
+                (0..self.0.len()).map(|index| self.without(index)).collect()
             }
             (Op::Dequeue, None | Some(Answer::Value(None))) if self.0.is_empty() => vec![self.clone()],
             _ => Vec::new(),
@@ -71,6 +71,6 @@ impl Choices for UnorderedQueue {
 
 impl fmt::Display for UnorderedQueue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Listed(self.0.iter()).fmt(f)
+        DisplayList(self.0.iter()).fmt(f)
     }
 }

@@ -170,9 +170,9 @@ fn maybe(value: &Value) -> Result<Option<Datum>, Expected> {
 }
 
 /// Displays an optional value.
-struct Maybe<'m, T>(&'m Option<T>);
+struct DisplayOption<'m, T>(&'m Option<T>);
 
-impl<T: fmt::Display> fmt::Display for Maybe<'_, T> {
+impl<T: fmt::Display> fmt::Display for DisplayOption<'_, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(something) => something.fmt(f),
@@ -183,7 +183,7 @@ impl<T: fmt::Display> fmt::Display for Maybe<'_, T> {
 
 impl fmt::Display for Versioned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} in version {}", Maybe(&self.value), self.version)
+        write!(f, "{} in version {}", DisplayOption(&self.value), self.version)
     }
 }
 
@@ -196,7 +196,7 @@ impl fmt::Display for Op {
                 version
             }
             Self::Cas { version, old, new } => {
-                write!(f, "cas({}, {new}", Maybe(old))?;
+                write!(f, "cas({}, {new}", DisplayOption(old))?;
                 version
             }
         };
@@ -213,9 +213,9 @@ impl fmt::Display for Ret {
             Self::Seen { version: Some(0), .. } => f.write_str("nothing"),
             Self::Seen { version: Some(version), value: None } => write!(f, "version {version}"),
             Self::Seen { version: Some(version), value } => {
-                write!(f, "{} in version {version}", Maybe(value))
+                write!(f, "{} in version {version}", DisplayOption(value))
             }
-            Self::Seen { version: None, value } => Maybe(value).fmt(f),
+            Self::Seen { version: None, value } => DisplayOption(value).fmt(f),
             Self::Done(Some(version)) => write!(f, "version {version}"),
             Self::Done(None) => f.write_str("done"),
             Self::Refused => f.write_str("refused"),

@@ -12,11 +12,11 @@
 //! A gap before an observed element may hold any unobserved one, so it needs a search.
 
 use crate::parts::Interval;
-use crate::polynomial::bisection::{Found, first_without_place};
+use crate::polynomial::bisection::{OrderResult, first_unorderable};
 
 /// A sequence operation with interned elements.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Appended {
+pub(crate) enum LogOp {
     /// An append, with its offset if one was returned.
     Append(u32, Option<u32>),
     /// A read of the whole sequence.
@@ -26,21 +26,21 @@ pub(crate) enum Appended {
 }
 
 /// The history of a sequence.
-pub(crate) struct Sequence<'r> {
+pub(crate) struct LogHistory<'r> {
     intervals: &'r [Interval],
-    operations: &'r [Appended],
+    operations: &'r [LogOp],
     /// The number of initial elements. They have the lowest numbers, in order.
     initial: u32,
     /// The known element at each position.
     elements: Vec<u32>,
     /// The known position of each element.
-    places: Vec<u32>,
+    positions: Vec<u32>,
     /// Per element, the operation that appends it.
     appends: Vec<u32>,
     answered: usize,
 }
 
-enum Judged {
+enum PrefixResult {
     Ordered(Vec<u32>),
     Refuted,
     /// There is a gap before an observed element.
@@ -49,51 +49,49 @@ enum Judged {
 
 const NONE: u32 = u32::MAX;
 
-impl<'r> Sequence<'r> {
+impl<'r> LogHistory<'r> {
     /// Numbers of elements are below `values`. `None` if some are equal.
     pub(crate) fn new(
         intervals: &'r [Interval],
         answered: usize,
-        operations: &'r [Appended],
+        operations: &'r [LogOp],
         initial: u32,
         values: usize,
     ) -> Option<Self> {
         let mut appends = vec![NONE; values];
-        for (place, operation) in (0..).zip(operations) {
-            if let Appended::Append(element, _) = *operation {
+        for (index, operation) in (0..).zip(operations) {
+            if let LogOp::Append(element, _) = *operation {
                 if element < initial || appends[element as usize] != NONE {
                     return None;
                 }
-                appends[element as usize] = place;
+                appends[element as usize] = index;
             }
         }
-        let (elements, places) = (Vec::new(), vec![NONE; values]);
-        Some(Self { intervals, operations, initial, elements, places, appends, answered })
+        let (elements, positions) = (Vec::new(), vec![NONE; values]);
+        Some(Self { intervals, operations, initial, elements, positions, appends, answered })
     }
 
     /// Derives the elements' positions from the first `certain` operations. Returns whether they are consistent.
     fn learn(&mut self, certain: usize) -> bool {
         self.elements = (0..self.initial).collect();
-        self.places.fill(NONE);
-        self.places[..self.initial as usize].copy_from_slice(&self.elements);
+        self.positions.fill(NONE);
+        self.positions[..self.initial as usize].copy_from_slice(&self.elements);
         let operations = self.operations;
         operations[..certain].iter().all(|operation| self.learns(operation))
     }
 
     /// Records the positions that an operation shows, and returns whether they fit the known ones.
-    fn learns(&mut self, operation: &Appended) -> bool {
+    fn learns(&mut self, operation: &LogOp) -> bool {
         match operation {
-            Appended::Append(element, Some(at)) | Appended::ReadAt(at, Some(element)) => {
-                self.is_at(*element, *at)
-            }
-            Appended::Append(_, None) | Appended::ReadAt(_, None) => true,
-            Appended::Read(shown) => (0..).zip(shown).all(|(at, element)| self.is_at(*element, at)),
+            LogOp::Append(element, Some(at)) | LogOp::ReadAt(at, Some(element)) => self.is_at(*element, *at),
+            LogOp::Append(_, None) | LogOp::ReadAt(_, None) => true,
+            LogOp::Read(shown) => (0..).zip(shown).all(|(at, element)| self.is_at(*element, at)),
         }
     }
 
     fn is_at(&mut self, element: u32, at: u32) -> bool {
         // A position cannot exceed the total number of elements.
-        if at as usize >= self.places.len()
+        if at as usize >= self.positions.len()
             || element >= self.initial && self.appends[element as usize] == NONE
         {
             return false;
@@ -101,39 +99,39 @@ impl<'r> Sequence<'r> {
         if self.elements.len() <= at as usize {
             self.elements.resize(at as usize + 1, NONE);
         }
-        let (known, place) = (&mut self.elements[at as usize], &mut self.places[element as usize]);
-        let fits = (*known == NONE || *known == element) && (*place == NONE || *place == at);
+        let (known, position) = (&mut self.elements[at as usize], &mut self.positions[element as usize]);
+        let fits = (*known == NONE || *known == element) && (*position == NONE || *position == at);
         if fits {
-            (*known, *place) = (element, at);
+            (*known, *position) = (element, at);
         }
         fits
     }
 
     /// `None` if it takes a search.
-    pub(crate) fn decide(mut self) -> Option<Found> {
+    pub(crate) fn decide(mut self) -> Option<OrderResult> {
         match self.judge(self.answered) {
-            Judged::Ordered(order) => return Some(Found::Ordered(order)),
-            Judged::Unclear => return None,
-            Judged::Refuted => {}
+            PrefixResult::Ordered(order) => return Some(OrderResult::Ordered(order)),
+            PrefixResult::Unclear => return None,
+            PrefixResult::Refuted => {}
         }
-        first_without_place(self.answered, (), |count| {
+        first_unorderable(self.answered, (), |count| {
             Some(match self.judge(count) {
-                Judged::Ordered(order) => Ok(order),
-                Judged::Unclear => Ok(Vec::new()),
-                Judged::Refuted => Err(()),
+                PrefixResult::Ordered(order) => Ok(order),
+                PrefixResult::Unclear => Ok(Vec::new()),
+                PrefixResult::Refuted => Err(()),
             })
         })
     }
 
     /// Judges the first `certain` operations.
-    fn judge(&mut self, certain: usize) -> Judged {
+    fn judge(&mut self, certain: usize) -> PrefixResult {
         if !self.learn(certain) {
-            return Judged::Refuted;
+            return PrefixResult::Refuted;
         }
         if self.elements.contains(&NONE) {
-            return if self.is_too_long(certain) { Judged::Refuted } else { Judged::Unclear };
+            return if self.is_too_long(certain) { PrefixResult::Refuted } else { PrefixResult::Unclear };
         }
-        self.ordered(certain).map_or(Judged::Refuted, Judged::Ordered)
+        self.ordered(certain).map_or(PrefixResult::Refuted, PrefixResult::Ordered)
     }
 
     /// Whether one of the first `certain` operations implies more elements than can have been present.
@@ -143,9 +141,9 @@ impl<'r> Sequence<'r> {
         calls.sort_unstable();
         self.operations[..certain].iter().zip(self.intervals).any(|(operation, interval)| {
             let length = match operation {
-                Appended::Append(_, Some(at)) | Appended::ReadAt(at, Some(_)) => *at as usize + 1,
-                Appended::Read(shown) => shown.len(),
-                Appended::Append(_, None) | Appended::ReadAt(_, None) => 0,
+                LogOp::Append(_, Some(at)) | LogOp::ReadAt(at, Some(_)) => *at as usize + 1,
+                LogOp::Read(shown) => shown.len(),
+                LogOp::Append(_, None) | LogOp::ReadAt(_, None) => 0,
             };
             length > self.initial as usize + calls.partition_point(|call| *call < interval.end)
         })
@@ -155,21 +153,21 @@ impl<'r> Sequence<'r> {
     fn ordered(&self, certain: usize) -> Option<Vec<u32>> {
         // The length up to the last observed element.
         let seen = self.operations[..certain].iter().map(|operation| match operation {
-            Appended::Append(_, Some(at)) | Appended::ReadAt(at, Some(_)) => *at as usize + 1,
-            Appended::Read(shown) => shown.len(),
-            Appended::Append(_, None) | Appended::ReadAt(_, None) => 0,
+            LogOp::Append(_, Some(at)) | LogOp::ReadAt(at, Some(_)) => *at as usize + 1,
+            LogOp::Read(shown) => shown.len(),
+            LogOp::Append(_, None) | LogOp::ReadAt(_, None) => 0,
         });
         let seen = seen.max().unwrap_or(0).max(self.initial as usize);
         let mut elements: Vec<u32> = self.elements[..seen].to_vec();
-        let is_unseen = |(_, operation): &(u32, &Appended)| match operation {
-            Appended::Append(element, _) => self.places[*element as usize] as usize >= seen,
-            Appended::Read(_) | Appended::ReadAt(..) => false,
+        let is_unseen = |(_, operation): &(u32, &LogOp)| match operation {
+            LogOp::Append(element, _) => self.positions[*element as usize] as usize >= seen,
+            LogOp::Read(_) | LogOp::ReadAt(..) => false,
         };
         // Answered operations are sorted by return, which is the order that unobserved elements need.
         let unseen = (0..).zip(&self.operations[..certain]).filter(is_unseen);
         elements.extend(unseen.filter_map(|(_, operation)| match operation {
-            Appended::Append(element, _) => Some(*element),
-            Appended::Read(_) | Appended::ReadAt(..) => None,
+            LogOp::Append(element, _) => Some(*element),
+            LogOp::Read(_) | LogOp::ReadAt(..) => None,
         }));
 
         // Each element must enter between the events `from` and `until`, counted from 1. An extra entry stands for the
@@ -185,10 +183,10 @@ impl<'r> Sequence<'r> {
         for (operation, interval) in self.operations[..certain].iter().zip(self.intervals) {
             let (call, end) = (interval.call + 1, interval.end + 1);
             let (there, missing) = match operation {
-                Appended::Append(..) => continue,
-                Appended::Read(shown) => (shown.len(), Some(shown.len())),
-                Appended::ReadAt(at, Some(_)) => (*at as usize + 1, None),
-                Appended::ReadAt(at, None) => (0, Some(*at as usize)),
+                LogOp::Append(..) => continue,
+                LogOp::Read(shown) => (shown.len(), Some(shown.len())),
+                LogOp::ReadAt(at, Some(_)) => (*at as usize + 1, None),
+                LogOp::ReadAt(at, None) => (0, Some(*at as usize)),
             };
             if let Some(last) = there.checked_sub(1) {
                 until[last] = until[last].min(end);
@@ -213,17 +211,17 @@ impl<'r> Sequence<'r> {
         for (at, element) in elements.iter().enumerate().skip(initial) {
             order.push((from[at], 2 * at + 1, self.appends[*element as usize]));
         }
-        for (place, operation) in (0..).zip(&self.operations[..certain]) {
+        for (index, operation) in (0..).zip(&self.operations[..certain]) {
             let length = match operation {
-                Appended::Append(..) => continue,
-                Appended::Read(shown) => shown.len(),
-                Appended::ReadAt(at, Some(_)) => *at as usize + 1,
-                Appended::ReadAt(_, None) => 0,
+                LogOp::Append(..) => continue,
+                LogOp::Read(shown) => shown.len(),
+                LogOp::ReadAt(at, Some(_)) => *at as usize + 1,
+                LogOp::ReadAt(_, None) => 0,
             };
             let moment = if length > initial { from[length - 1] } else { 0 };
-            order.push((moment.max(self.intervals[place as usize].call + 1), 2 * length, place));
+            order.push((moment.max(self.intervals[index as usize].call + 1), 2 * length, index));
         }
         order.sort_unstable();
-        Some(order.into_iter().map(|(.., place)| place).collect())
+        Some(order.into_iter().map(|(.., index)| index).collect())
     }
 }

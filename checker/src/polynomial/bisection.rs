@@ -2,7 +2,7 @@
 
 /// Whether the operations have an order. `W` is the reason if not.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Found<W = ()> {
+pub(crate) enum OrderResult<W = ()> {
     /// A valid order.
     Ordered(Vec<u32>),
     /// The answered operation at index `failing` cannot be ordered with all that returned before it. `placed` is an
@@ -12,11 +12,11 @@ pub(crate) enum Found<W = ()> {
 
 /// Bisects for the first operation that cannot be ordered, given that `why` refutes the first `count`. For a prefix
 /// length, `judge` returns an order (empty if unknown), a refutation, or `None` if it cannot decide.
-pub(crate) fn first_without_place<W>(
+pub(crate) fn first_unorderable<W>(
     count: usize,
     why: W,
     mut judge: impl FnMut(usize) -> Option<Result<Vec<u32>, W>>,
-) -> Option<Found<W>> {
+) -> Option<OrderResult<W>> {
     // Every extension of a refuted prefix is refuted too.
     let (mut low, mut high) = ((0, Vec::new()), (count, why));
     while high.0 - low.0 > 1 {
@@ -26,5 +26,5 @@ pub(crate) fn first_without_place<W>(
             Err(why) => high = (middle, why),
         }
     }
-    Some(Found::Refuted { failing: low.0, placed: low.1, why: high.1 })
+    Some(OrderResult::Refuted { failing: low.0, placed: low.1, why: high.1 })
 }

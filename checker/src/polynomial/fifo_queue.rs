@@ -23,11 +23,11 @@ use std::collections::{BinaryHeap, VecDeque};
 
 use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
-use crate::polynomial::bisection::{Found, first_without_place};
+use crate::polynomial::bisection::{OrderResult, first_unorderable};
 
 /// A queue operation with interned elements. Equal elements have the same number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Queued {
+pub(crate) enum QueueOp {
     Enqueue(u32),
     Dequeue(u32),
     /// A dequeue that found the queue empty.
@@ -38,7 +38,7 @@ pub(crate) enum Queued {
 
 /// Why there is no order. Operations are given by index. An initial element has no enqueue.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Why {
+pub(crate) enum Refutation {
     /// The element was never enqueued.
     NeverIn,
     /// The element was already dequeued as often as it was enqueued, last by this dequeue.
@@ -58,16 +58,16 @@ type Moment = u64;
 const FAR: Moment = Moment::MAX;
 
 /// The history of a queue.
-pub(crate) struct Fifo<'r> {
+pub(crate) struct QueueHistory<'r> {
     intervals: &'r [Interval],
     answered: usize,
-    operations: &'r [Queued],
+    operations: &'r [QueueOp],
     /// The initial elements.
     initial: &'r [u32],
     elements: Vec<Element>,
     /// The first dequeue whose element was never enqueued or already dequeued.
-    unmatched: Option<(usize, Why)>,
-    has_twins: bool,
+    unmatched: Option<(usize, Refutation)>,
+    has_duplicates: bool,
 }
 
 /// The enqueue and dequeue of an element.
@@ -79,7 +79,7 @@ struct Element {
 
 /// An element's time in the queue: enqueued between `call` and `end`, dequeued between `from` and `to`.
 #[derive(Clone, Copy)]
-struct Stay {
+struct ElementLifetime {
     element: u32,
     call: Moment,
     end: Moment,
@@ -90,18 +90,18 @@ struct Stay {
     taker: Option<u32>,
 }
 
-impl<'r> Fifo<'r> {
+impl<'r> QueueHistory<'r> {
     /// Numbers of elements are below `values`.
     pub(crate) fn new(
         intervals: &'r [Interval],
         answered: usize,
-        operations: &'r [Queued],
+        operations: &'r [QueueOp],
         initial: &'r [u32],
         values: usize,
     ) -> Self {
         let start = (0..).zip(initial).map(|(at, value)| (*value, Err(at)));
-        let came = (0..).zip(operations).filter_map(|(place, operation)| match operation {
-            Queued::Enqueue(value) => Some((*value, Ok(place))),
+        let came = (0..).zip(operations).filter_map(|(index, operation)| match operation {
+            QueueOp::Enqueue(value) => Some((*value, Ok(index))),
             _ => None,
         });
         let mut elements: Vec<Element> = Vec::new();
@@ -112,80 +112,85 @@ impl<'r> Fifo<'r> {
             there[value as usize].push_back(elements.len() as u32);
             elements.push(Element { enqueue, dequeue: None });
         }
-        let has_twins = there.iter().any(|those| those.len() > 1);
+        let has_duplicates = there.iter().any(|those| those.len() > 1);
         let mut unmatched = None;
-        for (place, operation) in operations[..answered].iter().enumerate() {
-            let Queued::Dequeue(value) = *operation else { continue };
+        for (index, operation) in operations[..answered].iter().enumerate() {
+            let QueueOp::Dequeue(value) = *operation else { continue };
             match there[value as usize].pop_front() {
-                Some(element) => elements[element as usize].dequeue = Some(place as u32),
+                Some(element) => elements[element as usize].dequeue = Some(index as u32),
                 None => {
-                    unmatched = Some((place, taken[value as usize].map_or(Why::NeverIn, Why::Twice)));
+                    unmatched =
+                        Some((index, taken[value as usize].map_or(Refutation::NeverIn, Refutation::Twice)));
                     break;
                 }
             }
-            taken[value as usize] = Some(place as u32);
+            taken[value as usize] = Some(index as u32);
         }
-        Self { intervals, answered, operations, initial, elements, unmatched, has_twins }
+        Self { intervals, answered, operations, initial, elements, unmatched, has_duplicates }
     }
 
     /// Returns `None` if a search is needed.
-    pub(crate) fn decide(mut self) -> Option<Found<Why>> {
+    pub(crate) fn decide(mut self) -> Option<OrderResult<Refutation>> {
         let unmatched = self.unmatched.take();
-        let certain = unmatched.as_ref().map_or(self.answered, |(place, _)| *place);
+        let certain = unmatched.as_ref().map_or(self.answered, |(index, _)| *index);
         let why = match self.ordered(certain) {
             Ok(order) => {
                 let placed = order?;
                 return Some(match unmatched {
-                    Some((failing, why)) => Found::Refuted { failing, placed, why },
-                    None => Found::Ordered(placed),
+                    Some((failing, why)) => OrderResult::Refuted { failing, placed, why },
+                    None => OrderResult::Ordered(placed),
                 });
             }
             // With equal elements the matching of dequeues to enqueues is a guess, so its failure proves nothing.
-            Err(_) if self.has_twins => {
-                return unmatched.map(|(failing, why)| Found::Refuted { failing, placed: Vec::new(), why });
+            Err(_) if self.has_duplicates => {
+                return unmatched.map(|(failing, why)| OrderResult::Refuted {
+                    failing,
+                    placed: Vec::new(),
+                    why,
+                });
             }
             Err(why) => why,
         };
-        first_without_place(certain, why, |count| self.ordered(count).transpose())
+        first_unorderable(certain, why, |count| self.ordered(count).transpose())
     }
 
     /// When an operation took effect, if only the first `certain` are known to have returned.
-    fn interval(&self, place: u32, certain: usize) -> (Moment, Moment) {
-        let Interval { call, end } = self.intervals[place as usize];
+    fn interval(&self, index: u32, certain: usize) -> (Moment, Moment) {
+        let Interval { call, end } = self.intervals[index as usize];
         let moment = |event: u32| 2 * self.initial.len() as Moment + 1 + Moment::from(event);
-        let has_returned = (place as usize) < certain && end != NEVER;
+        let has_returned = (index as usize) < certain && end != NEVER;
         (moment(call), if has_returned { moment(end) } else { FAR })
     }
 
     /// An order of the first `certain` operations, possibly with other invoked ones. `None` if neither an order nor a
     /// refutation is found.
-    fn ordered(&self, certain: usize) -> Result<Option<Vec<u32>>, Why> {
-        let stays = self.stays(certain)?;
-        self.assert_none_is_overtaken(&stays, certain)?;
-        let empty = self.empty_moments(certain, &stays)?;
-        let order = self.order(&stays, &empty);
+    fn ordered(&self, certain: usize) -> Result<Option<Vec<u32>>, Refutation> {
+        let lifetimes = self.lifetimes(certain)?;
+        self.check_overtaking(&lifetimes, certain)?;
+        let empty = self.empty_moments(certain, &lifetimes)?;
+        let order = self.order(&lifetimes, &empty);
         Ok(Some(order).filter(|order| self.is_explained(order, certain)))
     }
 
     /// The stay of each element, sorted by the time it was certainly enqueued.
-    fn stays(&self, certain: usize) -> Result<Vec<Stay>, Why> {
-        let is_certain = |place: u32| (place as usize) < certain;
-        let mut stays = Vec::with_capacity(self.elements.len());
+    fn lifetimes(&self, certain: usize) -> Result<Vec<ElementLifetime>, Refutation> {
+        let is_certain = |index: u32| (index as usize) < certain;
+        let mut lifetimes = Vec::with_capacity(self.elements.len());
         for (element, Element { enqueue, dequeue }) in (0..).zip(&self.elements) {
-            let dequeue = dequeue.filter(|place| is_certain(*place));
+            let dequeue = dequeue.filter(|index| is_certain(*index));
             // An element that was not seen to leave need not have been enqueued.
-            if enqueue.is_ok_and(|place| !is_certain(place)) && dequeue.is_none() {
+            if enqueue.is_ok_and(|index| !is_certain(index)) && dequeue.is_none() {
                 continue;
             }
             let (call, end) = match *enqueue {
-                Ok(place) => self.interval(place, certain),
+                Ok(index) => self.interval(index, certain),
                 Err(at) => (2 * Moment::from(at), 2 * Moment::from(at) + 1),
             };
-            let (from, to) = dequeue.map_or((FAR, FAR), |place| self.interval(place, certain));
+            let (from, to) = dequeue.map_or((FAR, FAR), |index| self.interval(index, certain));
             if let (true, &Ok(enqueue)) = (to < call, enqueue) {
-                return Err(Why::TooLate(enqueue));
+                return Err(Refutation::TooLate(enqueue));
             }
-            stays.push(Stay {
+            lifetimes.push(ElementLifetime {
                 element,
                 call,
                 end: end.min(to),
@@ -195,128 +200,139 @@ impl<'r> Fifo<'r> {
                 taker: dequeue,
             });
         }
-        stays.sort_unstable_by_key(|stay| (stay.end, stay.call));
+        lifetimes.sort_unstable_by_key(|lifetime| (lifetime.end, lifetime.call));
         // Dequeues of unknown outcome take the elements that no answer shows, oldest first.
         let mut takers = self.takers(certain).into_iter();
-        for stay in stays.iter_mut().filter(|stay| stay.taker.is_none()) {
+        for lifetime in lifetimes.iter_mut().filter(|lifetime| lifetime.taker.is_none()) {
             let Some(taker) = takers.next() else { break };
-            (stay.from, stay.taker) = (self.interval(taker, certain).0.max(stay.call), Some(taker));
+            (lifetime.from, lifetime.taker) =
+                (self.interval(taker, certain).0.max(lifetime.call), Some(taker));
         }
-        Ok(stays)
+        Ok(lifetimes)
     }
 
     /// The dequeues whose outcome is not yet known, in invocation order.
     fn takers(&self, certain: usize) -> Vec<u32> {
         let open = (certain as u32..).zip(&self.operations[certain..]);
-        let takers = open.filter(|(_, operation)| !matches!(operation, Queued::Enqueue(_)));
-        let mut takers: Vec<u32> = takers.map(|(place, _)| place).collect();
-        sorting::sort_by(&mut takers, |place| self.intervals[*place as usize].call);
+        let takers = open.filter(|(_, operation)| !matches!(operation, QueueOp::Enqueue(_)));
+        let mut takers: Vec<u32> = takers.map(|(index, _)| index).collect();
+        sorting::sort_by(&mut takers, |index| self.intervals[*index as usize].call);
         takers
     }
 
-    fn assert_none_is_overtaken(&self, stays: &[Stay], certain: usize) -> Result<(), Why> {
-        let mut by_call: Vec<&Stay> = stays.iter().filter(|stay| stay.to != FAR).collect();
-        by_call.sort_unstable_by_key(|stay| stay.call);
-        let mut came = stays.iter().peekable();
-        let mut last: Option<&Stay> = None;
+    fn check_overtaking(&self, lifetimes: &[ElementLifetime], certain: usize) -> Result<(), Refutation> {
+        let mut by_call: Vec<&ElementLifetime> =
+            lifetimes.iter().filter(|lifetime| lifetime.to != FAR).collect();
+        by_call.sort_unstable_by_key(|lifetime| lifetime.call);
+        let mut came = lifetimes.iter().peekable();
+        let mut last: Option<&ElementLifetime> = None;
         for second in by_call {
-            while let Some(stay) = came.next_if(|stay| stay.end < second.call) {
-                if last.is_none_or(|last| last.from < stay.from) {
-                    last = Some(stay);
+            while let Some(lifetime) = came.next_if(|lifetime| lifetime.end < second.call) {
+                if last.is_none_or(|last| last.from < lifetime.from) {
+                    last = Some(lifetime);
                 }
             }
             if let Some(first) = last.filter(|first| first.from > second.to) {
                 let (mut unseen, mut takers) = (0, 0);
                 if !first.is_seen {
-                    unseen = stays.iter().filter(|stay| stay.end <= first.end && !stay.is_seen).count();
+                    unseen = lifetimes
+                        .iter()
+                        .filter(|lifetime| lifetime.end <= first.end && !lifetime.is_seen)
+                        .count();
                     let all = self.takers(certain).into_iter();
                     takers = all.filter(|taker| self.interval(*taker, 0).0 < second.to).count();
                 }
                 let [first, second] =
-                    [first, second].map(|stay| self.elements[stay.element as usize].enqueue.ok());
-                return Err(Why::Overtaken { first, second, unseen, takers });
+                    [first, second].map(|lifetime| self.elements[lifetime.element as usize].enqueue.ok());
+                return Err(Refutation::Overtaken { first, second, unseen, takers });
             }
         }
         Ok(())
     }
 
     /// For each empty dequeue, the earliest event after which the queue can have been empty.
-    fn empty_moments(&self, certain: usize, stays: &[Stay]) -> Result<Vec<(Moment, u32)>, Why> {
+    fn empty_moments(
+        &self,
+        certain: usize,
+        lifetimes: &[ElementLifetime],
+    ) -> Result<Vec<(Moment, u32)>, Refutation> {
         // The intervals in which the queue certainly held an element.
         let mut held: Vec<(Moment, Moment)> = Vec::new();
-        for Stay { end, from, .. } in stays.iter().filter(|stay| stay.end < stay.from) {
+        for ElementLifetime { end, from, .. } in
+            lifetimes.iter().filter(|lifetime| lifetime.end < lifetime.from)
+        {
             match held.last_mut() {
                 Some((_, until)) if end <= until => *until = (*until).max(*from),
                 _ => held.push((*end, *from)),
             }
         }
         let mut empty = Vec::new();
-        for (place, operation) in (0..).zip(&self.operations[..certain]) {
-            if *operation != Queued::Empty {
+        for (index, operation) in (0..).zip(&self.operations[..certain]) {
+            if *operation != QueueOp::Empty {
                 continue;
             }
-            let (call, end) = self.interval(place, certain);
+            let (call, end) = self.interval(index, certain);
             let next = held.partition_point(|(from, _)| *from <= call);
             let moment = next.checked_sub(1).map_or(call, |at| held[at].1.max(call));
             if moment >= end {
-                let holds = stays.iter().filter(|stay| stay.end <= call && call < stay.from);
+                let holds = lifetimes.iter().filter(|lifetime| lifetime.end <= call && call < lifetime.from);
                 let first = holds
-                    .max_by_key(|stay| stay.from)
+                    .max_by_key(|lifetime| lifetime.from)
                     .expect("a non-empty interval is covered by some element");
-                return Err(Why::NeverEmpty(self.elements[first.element as usize].enqueue.ok()));
+                return Err(Refutation::NeverEmpty(self.elements[first.element as usize].enqueue.ok()));
             }
-            empty.push((moment, place));
+            empty.push((moment, index));
         }
         empty.sort_unstable();
         Ok(empty)
     }
 
     /// Enqueues and dequeues the elements in the same order, each as early as possible.
-    fn order(&self, stays: &[Stay], empty: &[(Moment, u32)]) -> Vec<u32> {
+    fn order(&self, lifetimes: &[ElementLifetime], empty: &[(Moment, u32)]) -> Vec<u32> {
         let mut order: Vec<(Moment, u32, u32, u32)> = Vec::with_capacity(self.operations.len());
         let (mut came, mut went, mut is_stuck) = (0, 0, false);
         let mut rank = 0;
         let mut next_empty = empty.iter().peekable();
-        for stay in queue(stays) {
+        for lifetime in queue(lifetimes) {
             // An element that leaves after an empty dequeue must also enter after it.
-            while let Some((moment, place)) = next_empty.next_if(|(moment, _)| *moment < stay.from) {
-                order.push((*moment, rank, 0, *place));
+            while let Some((moment, index)) = next_empty.next_if(|(moment, _)| *moment < lifetime.from) {
+                order.push((*moment, rank, 0, *index));
                 (came, went) = (came.max(*moment), went.max(*moment));
             }
-            came = came.max(stay.call);
-            if let Ok(place) = self.elements[stay.element as usize].enqueue {
-                order.push((came, rank, 1, place));
+            came = came.max(lifetime.call);
+            if let Ok(index) = self.elements[lifetime.element as usize].enqueue {
+                order.push((came, rank, 1, index));
             }
             // An element that is never dequeued blocks all later ones.
-            is_stuck |= stay.taker.is_none();
-            if let (false, Some(taker)) = (is_stuck, stay.taker) {
-                went = went.max(came).max(stay.from);
+            is_stuck |= lifetime.taker.is_none();
+            if let (false, Some(taker)) = (is_stuck, lifetime.taker) {
+                went = went.max(came).max(lifetime.from);
                 order.push((went, rank, 2, taker));
             }
             rank += 1;
         }
-        order.extend(next_empty.map(|(moment, place)| (*moment, rank, 0, *place)));
+        order.extend(next_empty.map(|(moment, index)| (*moment, rank, 0, *index)));
         order.sort_unstable();
-        order.into_iter().map(|(.., place)| place).collect()
+        order.into_iter().map(|(.., index)| index).collect()
     }
 
     /// Whether an order explains the first `certain` answers and keeps to the intervals.
     fn is_explained(&self, order: &[u32], certain: usize) -> bool {
         let mut queue: VecDeque<u32> = self.initial.iter().copied().collect();
         let (mut latest_call, mut placed) = (0, 0);
-        for place in order {
-            let (call, end) = self.interval(*place, certain);
+        for index in order {
+            let (call, end) = self.interval(*index, certain);
             latest_call = latest_call.max(call);
-            placed += usize::from((*place as usize) < certain);
-            let is_known = (*place as usize) < certain;
-            let fits = match self.operations[*place as usize] {
-                Queued::Enqueue(value) => {
+            placed += usize::from((*index as usize) < certain);
+            let is_known = (*index as usize) < certain;
+            let fits = match self.operations[*index as usize] {
+                QueueOp::Enqueue(value) => {
                     queue.push_back(value);
                     true
                 }
-                Queued::Dequeue(value) if is_known => queue.pop_front() == Some(value),
-                Queued::Empty if is_known => queue.is_empty(),
-                Queued::Dequeue(_) | Queued::Empty | Queued::Unseen => queue.pop_front().is_some(),
+                QueueOp::Dequeue(value) if is_known => queue.pop_front() == Some(value),
+                QueueOp::Empty if is_known => queue.is_empty(),
+                QueueOp::Dequeue(_) | QueueOp::Empty | QueueOp::Unseen => queue.pop_front().is_some(),
             };
             if !fits || end < latest_call {
                 return false;
@@ -330,24 +346,24 @@ impl<'r> Fifo<'r> {
 ///
 /// A candidate for the next element is one that no other was certainly enqueued before. The candidate that can leave
 /// earliest is chosen.
-fn queue(stays: &[Stay]) -> Vec<Stay> {
-    let mut by_call: Vec<u32> = (0..stays.len() as u32).collect();
-    by_call.sort_unstable_by_key(|at| stays[*at as usize].call);
+fn queue(lifetimes: &[ElementLifetime]) -> Vec<ElementLifetime> {
+    let mut by_call: Vec<u32> = (0..lifetimes.len() as u32).collect();
+    by_call.sort_unstable_by_key(|at| lifetimes[*at as usize].call);
     let mut by_call = by_call.into_iter().peekable();
-    let mut is_out = vec![false; stays.len()];
+    let mut is_out = vec![false; lifetimes.len()];
     let mut first = 0;
     let mut possible = BinaryHeap::new();
-    let mut queue = Vec::with_capacity(stays.len());
-    while queue.len() < stays.len() {
+    let mut queue = Vec::with_capacity(lifetimes.len());
+    while queue.len() < lifetimes.len() {
         while is_out[first] {
             first += 1;
         }
-        while let Some(at) = by_call.next_if(|at| stays[*at as usize].call < stays[first].end) {
-            possible.push(Reverse((stays[at as usize].from, at)));
+        while let Some(at) = by_call.next_if(|at| lifetimes[*at as usize].call < lifetimes[first].end) {
+            possible.push(Reverse((lifetimes[at as usize].from, at)));
         }
         let Reverse((_, at)) = possible.pop().expect("the earliest remaining element is always a candidate");
         is_out[at as usize] = true;
-        queue.push(stays[at as usize]);
+        queue.push(lifetimes[at as usize]);
     }
     queue
 }

@@ -6,21 +6,21 @@
 //! element it lacks has. Otherwise the result is a valid order.
 
 use crate::parts::Interval;
-use crate::polynomial::bisection::{Found, first_without_place};
+use crate::polynomial::bisection::{OrderResult, first_unorderable};
 
 /// A set operation with interned elements.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Grown {
+pub(crate) enum SetOp {
     Add(u32),
     /// A read of the whole set, with its distinct elements.
     Read(Vec<u32>),
 }
 
 /// The history of a set.
-pub(crate) struct Growth<'r> {
+pub(crate) struct SetHistory<'r> {
     pub(crate) intervals: &'r [Interval],
     pub(crate) answered: usize,
-    pub(crate) operations: &'r [Grown],
+    pub(crate) operations: &'r [SetOp],
     /// The number of initial elements. They have the lowest numbers.
     pub(crate) initial: usize,
     /// How many elements have numbers.
@@ -29,7 +29,7 @@ pub(crate) struct Growth<'r> {
 
 /// Why a read cannot be ordered. Operations are given by index.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Why {
+pub(crate) enum Refutation {
     /// It shows an element that was never added.
     Never(u32),
     /// It shows an element that this operation added only later.
@@ -46,47 +46,47 @@ pub(crate) enum Why {
 
 const NOBODY: u32 = u32::MAX;
 
-impl Growth<'_> {
-    pub(crate) fn decide(&self) -> Option<Found<Why>> {
+impl SetHistory<'_> {
+    pub(crate) fn decide(&self) -> Option<OrderResult<Refutation>> {
         if let Some(order) = self.ordered(self.answered) {
-            return Some(Found::Ordered(order));
+            return Some(OrderResult::Ordered(order));
         }
-        match first_without_place(self.answered, (), |count| Some(self.ordered(count).ok_or(())))? {
-            Found::Refuted { failing, placed, .. } => {
-                Some(Found::Refuted { failing, placed, why: self.why(failing)? })
+        match first_unorderable(self.answered, (), |count| Some(self.ordered(count).ok_or(())))? {
+            OrderResult::Refuted { failing, placed, .. } => {
+                Some(OrderResult::Refuted { failing, placed, why: self.why(failing)? })
             }
-            Found::Ordered(order) => Some(Found::Ordered(order)),
+            OrderResult::Ordered(order) => Some(OrderResult::Ordered(order)),
         }
     }
 
     /// Per element, the add that was invoked first.
     fn first_adds(&self) -> Vec<u32> {
         let mut first = vec![NOBODY; self.elements];
-        for (place, operation) in (0..).zip(self.operations) {
-            if let Grown::Add(element) = operation {
+        for (index, operation) in (0..).zip(self.operations) {
+            if let SetOp::Add(element) = operation {
                 let first = &mut first[*element as usize];
-                if *first == NOBODY || self.call(place) < self.call(*first) {
-                    *first = place;
+                if *first == NOBODY || self.call(index) < self.call(*first) {
+                    *first = index;
                 }
             }
         }
         first
     }
 
-    fn call(&self, place: u32) -> u32 {
-        self.intervals[place as usize].call
+    fn call(&self, index: u32) -> u32 {
+        self.intervals[index as usize].call
     }
 
-    fn end(&self, place: u32) -> u32 {
-        self.intervals[place as usize].end
+    fn end(&self, index: u32) -> u32 {
+        self.intervals[index as usize].end
     }
 
     /// An order that holds the first `certain` operations. Others that were invoked may be in it.
     fn ordered(&self, certain: usize) -> Option<Vec<u32>> {
         let first_adds = self.first_adds();
-        let reads = (0..).zip(&self.operations[..certain]).filter_map(|(place, operation)| match operation {
-            Grown::Read(shown) => Some((shown.len(), self.call(place), place, shown)),
-            Grown::Add(_) => None,
+        let reads = (0..).zip(&self.operations[..certain]).filter_map(|(index, operation)| match operation {
+            SetOp::Read(shown) => Some((shown.len(), self.call(index), index, shown)),
+            SetOp::Add(_) => None,
         });
         let mut reads: Vec<_> = reads.collect();
         reads.sort_unstable();
@@ -95,7 +95,7 @@ impl Growth<'_> {
         since[..self.initial].fill(0);
         let (mut now, mut shown_before) = (0, self.initial);
         let mut moments = vec![0];
-        for (rank, (count, call, place, shown)) in (1..).zip(&reads) {
+        for (rank, (count, call, index, shown)) in (1..).zip(&reads) {
             now = now.max(*call);
             let mut again = 0;
             for element in *shown {
@@ -111,7 +111,7 @@ impl Growth<'_> {
                 now = now.max(self.call(add));
             }
             // No order exists if the read lacks an element of a smaller read, or returns before it can take effect.
-            if again != shown_before || now >= self.end(*place) {
+            if again != shown_before || now >= self.end(*index) {
                 return None;
             }
             shown_before = *count;
@@ -119,29 +119,29 @@ impl Growth<'_> {
         }
         // An add takes effect after the last read that lacks its element.
         let mut order: Vec<(u32, u32, bool, u32)> = Vec::with_capacity(self.operations.len());
-        for (place, operation) in (0..).zip(self.operations) {
-            let Grown::Add(element) = *operation else { continue };
-            let (is_certain, since) = ((place as usize) < certain, since[element as usize]);
+        for (index, operation) in (0..).zip(self.operations) {
+            let SetOp::Add(element) = *operation else { continue };
+            let (is_certain, since) = ((index as usize) < certain, since[element as usize]);
             let rank = since.min(reads.len() as u32 + 1);
             let from = moments[rank.saturating_sub(1) as usize];
-            if is_certain && self.end(place) <= from {
+            if is_certain && self.end(index) <= from {
                 return None;
             }
             if is_certain || since != NOBODY {
-                order.push((from.max(self.call(place)), rank, false, place));
+                order.push((from.max(self.call(index)), rank, false, index));
             }
         }
-        let read = |(rank, (_, _, place, _)): (u32, &(usize, u32, u32, &Vec<u32>))| {
-            (moments[rank as usize], rank, true, *place)
+        let read = |(rank, (_, _, index, _)): (u32, &(usize, u32, u32, &Vec<u32>))| {
+            (moments[rank as usize], rank, true, *index)
         };
         order.extend((1..).zip(&reads).map(read));
         order.sort_unstable();
-        Some(order.into_iter().map(|(.., place)| place).collect())
+        Some(order.into_iter().map(|(.., index)| index).collect())
     }
 
     /// Why the read at index `failing` contradicts earlier returns. `None` if no reason is found.
-    fn why(&self, failing: usize) -> Option<Why> {
-        let Grown::Read(shown) = &self.operations[failing] else { return None };
+    fn why(&self, failing: usize) -> Option<Refutation> {
+        let SetOp::Read(shown) = &self.operations[failing] else { return None };
         let Interval { call, end } = self.intervals[failing];
         let first_adds = self.first_adds();
         let mut is_shown = vec![false; self.elements];
@@ -149,43 +149,46 @@ impl Growth<'_> {
             is_shown[*element as usize] = true;
             match first_adds[*element as usize] {
                 _ if (*element as usize) < self.initial => {}
-                NOBODY => return Some(Why::Never(*element)),
-                add if self.call(add) > end => return Some(Why::TooLate(*element, add)),
+                NOBODY => return Some(Refutation::Never(*element)),
+                add if self.call(add) > end => return Some(Refutation::TooLate(*element, add)),
                 _ => {}
             }
         }
         let missing = |element: u32, by: u32| {
-            let shows_it = |(place, operation): (u32, &Grown)| match operation {
-                Grown::Read(shown) => self.call(place) > end && shown.contains(&element),
-                Grown::Add(_) => false,
+            let shows_it = |(index, operation): (u32, &SetOp)| match operation {
+                SetOp::Read(shown) => self.call(index) > end && shown.contains(&element),
+                SetOp::Add(_) => false,
             };
             let comes_back = (0..).zip(&self.operations[..self.answered]).any(shows_it);
-            Some(Why::Missing { element, by, comes_back })
+            Some(Refutation::Missing { element, by, comes_back })
         };
         // The read must show every add that precedes the last add it shows.
         let last_add = shown.iter().map(|element| first_adds[*element as usize]).filter(|add| *add != NOBODY);
         let last_add = last_add.max_by_key(|add| self.call(*add));
         let mut opposite = None;
-        for (place, operation) in (0..).zip(&self.operations[..failing]) {
+        for (index, operation) in (0..).zip(&self.operations[..failing]) {
             let hidden = match operation {
-                Grown::Add(element) => Some(*element).filter(|element| !is_shown[*element as usize]),
-                Grown::Read(shown) => shown.iter().copied().find(|element| !is_shown[*element as usize]),
+                SetOp::Add(element) => Some(*element).filter(|element| !is_shown[*element as usize]),
+                SetOp::Read(shown) => shown.iter().copied().find(|element| !is_shown[*element as usize]),
             };
             let Some(hidden) = hidden else { continue };
-            if self.end(place) < call {
-                return missing(hidden, place);
+            if self.end(index) < call {
+                return missing(hidden, index);
             }
             opposite = opposite.or_else(|| match operation {
-                Grown::Add(_) => {
-                    let later = last_add.filter(|add| self.end(place) < self.call(*add))?;
-                    Some(Why::Reordered(place, later))
+                SetOp::Add(_) => {
+                    let later = last_add.filter(|add| self.end(index) < self.call(*add))?;
+                    Some(Refutation::Reordered(index, later))
                 }
-                Grown::Read(others) => {
+                SetOp::Read(others) => {
                     let other = shown.iter().find(|element| !others.contains(element))?;
-                    Some(Why::Opposite(hidden, *other, place))
+                    Some(Refutation::Opposite(hidden, *other, index))
                 }
             });
         }
-        (0..self.initial as u32).find(|element| !is_shown[*element as usize]).map(Why::Gone).or(opposite)
+        (0..self.initial as u32)
+            .find(|element| !is_shown[*element as usize])
+            .map(Refutation::Gone)
+            .or(opposite)
     }
 }

@@ -4,90 +4,92 @@ use std::fmt;
 
 use contract::{ClientId, OpId, Time};
 
-use crate::division::Outline;
+use crate::division::PartOutline;
 use crate::parts::{Interval, NEVER, Operation, Part};
-use crate::register::reads_from::{INITIAL, Numbered};
+use crate::register::reads_from::{INITIAL, InternedOp};
 use crate::spec::{Content, Helpers, Keys, RegisterOp, Spec, Whole};
 
 /// The number of the content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Cell(pub(crate) u32);
+pub(crate) struct InternedRegister(pub(crate) u32);
 
 /// Marks an operation as answered. The operation itself holds the answer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Answered;
+pub(crate) struct AnswerMarker;
 
-impl fmt::Display for Answered {
+impl fmt::Display for AnswerMarker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("answered")
     }
 }
 
-impl fmt::Display for Numbered {
+impl fmt::Display for InternedOp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
 }
 
-impl Cell {
+impl InternedRegister {
     pub(crate) const START: Self = Self(INITIAL);
 
     /// Converts a part to register operations, if possible.
-    pub(crate) fn outlined<'o, S: Spec>(outline: &'o Outline<'_, S>) -> Option<Part<'o, Self>> {
+    pub(crate) fn outlined<'o, S: Spec>(outline: &'o PartOutline<'_, S>) -> Option<Part<'o, Self>> {
         let register = outline.register.as_ref().filter(|register| register.is_closed())?;
         Some(Self::part(outline.intervals.iter().zip(&register.operations)))
     }
 
     /// Builds a part from operations. The answered ones must come first.
-    pub(crate) fn part<'o>(operations: impl Iterator<Item = (&'o Interval, &'o Numbered)>) -> Part<'o, Self> {
-        let operation = |(interval, op): (&Interval, &'o Numbered)| Operation {
+    pub(crate) fn part<'o>(
+        operations: impl Iterator<Item = (&'o Interval, &'o InternedOp)>,
+    ) -> Part<'o, Self> {
+        let operation = |(interval, op): (&Interval, &'o InternedOp)| Operation {
             id: OpId(0),
             client: ClientId(0),
             op,
-            ret: (interval.end != NEVER).then_some(&Answered),
+            ret: (interval.end != NEVER).then_some(&AnswerMarker),
             invoked: Time::ZERO,
             returned: Time::ZERO,
             call: interval.call,
             end: interval.end,
         };
-        let operations: Vec<Operation<'_, Numbered, Answered>> = operations.map(operation).collect();
+        let operations: Vec<Operation<'_, InternedOp, AnswerMarker>> = operations.map(operation).collect();
         let answered = operations.partition_point(Operation::is_answered);
         Part::new(vec![Whole], operations, answered)
     }
 }
 
-impl Spec for Cell {
-    type Op = Numbered;
-    type Ret = Answered;
+impl Spec for InternedRegister {
+    type Op = InternedOp;
+    type Ret = AnswerMarker;
     type Key = Whole;
 
-    fn step(&self, op: &Numbered, ret: Option<&Answered>) -> Option<Self> {
+    fn step(&self, op: &InternedOp, ret: Option<&AnswerMarker>) -> Option<Self> {
         match *op {
-            Numbered::Read(value) => (self.0 == value).then_some(*self),
-            Numbered::Write(value) => Some(Self(value)),
-            Numbered::Swap { old, new } if self.0 == old => Some(Self(new)),
-            Numbered::Swap { .. } => ret.is_none().then_some(*self),
-            Numbered::Refused(old) => (self.0 != old).then_some(*self),
-            Numbered::Append(_) => unreachable!("registers with appends are never interned"),
+            InternedOp::Read(value) => (self.0 == value).then_some(*self),
+            InternedOp::Write(value) => Some(Self(value)),
+            InternedOp::Swap { old, new } if self.0 == old => Some(Self(new)),
+            InternedOp::Swap { .. } => ret.is_none().then_some(*self),
+            InternedOp::Refused(old) => (self.0 != old).then_some(*self),
+            InternedOp::Append(_) => unreachable!("registers with appends are never interned"),
         }
     }
 
-    fn keys(_op: &Numbered) -> Keys<&Whole> {
+    fn keys(_op: &InternedOp) -> Keys<&Whole> {
         Keys::One(&Whole)
     }
 
-    fn is_read(op: &Numbered, _ret: Option<&Answered>) -> bool {
-        matches!(op, Numbered::Read(_) | Numbered::Refused(_))
+    fn is_read(op: &InternedOp, _ret: Option<&AnswerMarker>) -> bool {
+        matches!(op, InternedOp::Read(_) | InternedOp::Refused(_))
     }
 
-    fn register_op<'a>(op: &'a Numbered, _ret: Option<&'a Answered>) -> Option<RegisterOp<'a>> {
+    fn register_op<'a>(op: &'a InternedOp, _ret: Option<&'a AnswerMarker>) -> Option<RegisterOp<'a>> {
         let content = |value: u32| Content::Number(i64::from(value));
         Some(match *op {
-            Numbered::Read(value) => RegisterOp::Read(content(value)),
-            Numbered::Write(value) => RegisterOp::Write(content(value)),
-            Numbered::Swap { old, new } => RegisterOp::Swap { old: content(old), new: content(new) },
-            Numbered::Refused(old) => RegisterOp::Refused { old: content(old) },
-            Numbered::Append(_) => return None,
+            InternedOp::Read(value) => RegisterOp::Read(content(value)),
+            InternedOp::Write(value) => RegisterOp::Write(content(value)),
+            InternedOp::Swap { old, new } => RegisterOp::Swap { old: content(old), new: content(new) },
+            InternedOp::Refused(old) => RegisterOp::Refused { old: content(old) },
+            InternedOp::Append(_) => return None,
         })
     }
 
@@ -103,27 +105,29 @@ impl Spec for Cell {
     fn helpers(part: &Part<'_, Self>, target: usize) -> Helpers {
         let mut helpers = Helpers::default();
         match *part.operations[target].op {
-            Numbered::Read(value) | Numbered::Swap { old: value, .. } => helpers.each = towards(part, value),
-            Numbered::Refused(_) => {
+            InternedOp::Read(value) | InternedOp::Swap { old: value, .. } => {
+                helpers.each = towards(part, value)
+            }
+            InternedOp::Refused(_) => {
                 let unknown = part.answered..part.operations.len();
                 (helpers.alike, helpers.each) = unknown.partition(|write| part.is_blind(*write));
             }
-            Numbered::Write(_) | Numbered::Append(_) => {}
+            InternedOp::Write(_) | InternedOp::Append(_) => {}
         }
         helpers
     }
 
     fn blind(part: &Part<'_, Self>) -> Vec<bool> {
-        let observed = |operation: &Operation<'_, Numbered, Answered>| match *operation.op {
-            Numbered::Read(value) | Numbered::Refused(value) | Numbered::Swap { old: value, .. } => {
+        let observed = |operation: &Operation<'_, InternedOp, AnswerMarker>| match *operation.op {
+            InternedOp::Read(value) | InternedOp::Refused(value) | InternedOp::Swap { old: value, .. } => {
                 Some(value)
             }
-            Numbered::Write(_) | Numbered::Append(_) => None,
+            InternedOp::Write(_) | InternedOp::Append(_) => None,
         };
         let mut observed: Vec<u32> = part.operations.iter().filter_map(observed).collect();
         observed.sort_unstable();
-        let is_blind = |operation: &Operation<'_, Numbered, Answered>| match *operation.op {
-            Numbered::Write(value) => observed.binary_search(&value).is_err(),
+        let is_blind = |operation: &Operation<'_, InternedOp, AnswerMarker>| match *operation.op {
+            InternedOp::Write(value) => observed.binary_search(&value).is_err(),
             _ => false,
         };
         part.operations[part.answered..].iter().map(is_blind).collect()
@@ -132,7 +136,7 @@ impl Spec for Cell {
 
 /// The operations of unknown outcome that can be part of a run after which the register has the content
 /// `goal`.
-fn towards(part: &Part<'_, Cell>, goal: u32) -> Vec<usize> {
+fn towards(part: &Part<'_, InternedRegister>, goal: u32) -> Vec<usize> {
     let mut goals = vec![goal];
     let mut rest: Vec<usize> = (part.answered..part.operations.len()).collect();
     let mut found = Vec::new();
@@ -140,7 +144,7 @@ fn towards(part: &Part<'_, Cell>, goal: u32) -> Vec<usize> {
         let before = found.len();
         rest.retain(|write| {
             let leads = match part.operations[*write].op {
-                Numbered::Write(value) | Numbered::Swap { new: value, .. } => goals.contains(value),
+                InternedOp::Write(value) | InternedOp::Swap { new: value, .. } => goals.contains(value),
                 _ => false,
             };
             if leads {
@@ -152,7 +156,7 @@ fn towards(part: &Part<'_, Cell>, goal: u32) -> Vec<usize> {
             return found;
         }
         for write in &found[before..] {
-            if let Numbered::Swap { old, .. } = part.operations[*write].op {
+            if let InternedOp::Swap { old, .. } = part.operations[*write].op {
                 goals.push(*old);
             }
         }
@@ -164,10 +168,10 @@ mod tests {
     use contract::kv::{Op, Ret};
     use contract::{ClientId, History, Outcome, Time};
 
-    use super::Cell;
+    use super::InternedRegister;
     use crate::division::outlines;
     use crate::models::kv::Kv;
-    use crate::register::reads_from::Numbered;
+    use crate::register::reads_from::InternedOp;
     use crate::spec::{Content, Spec, Whole};
 
     fn history(is_appended: bool) -> History<Op, Ret> {
@@ -191,15 +195,17 @@ mod tests {
     fn register_is_interned_unless_it_has_appends() {
         let (initial, history, appended) = (Kv::default(), history(false), history(true));
         let all = outlines(&history, &initial).expect("the history should be well formed");
-        let part = Cell::outlined(&all[0]).expect("a key without appends should convert to a register");
+        let part =
+            InternedRegister::outlined(&all[0]).expect("a key without appends should convert to a register");
         assert_eq!((part.operations.len(), part.answered), (3, 1));
-        assert_eq!((1..3).map(|place| part.is_blind(place)).collect::<Vec<bool>>(), [true, false]);
-        assert_eq!(Cell(7).register(&Whole), Some(Content::Number(7)));
+        assert_eq!((1..3).map(|index| part.is_blind(index)).collect::<Vec<bool>>(), [true, false]);
+        assert_eq!(InternedRegister(7).register(&Whole), Some(Content::Number(7)));
         assert_eq!(
-            [Numbered::Read(1), Numbered::Refused(1), Numbered::Write(1)].map(|op| Cell::is_read(&op, None)),
+            [InternedOp::Read(1), InternedOp::Refused(1), InternedOp::Write(1)]
+                .map(|op| InternedRegister::is_read(&op, None)),
             [true, true, false]
         );
         let all = outlines(&appended, &initial).expect("the history should be well formed");
-        assert!(Cell::outlined(&all[0]).is_none(), "a key with appends must not be interned");
+        assert!(InternedRegister::outlined(&all[0]).is_none(), "a key with appends must not be interned");
     }
 }

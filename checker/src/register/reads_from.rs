@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::cell::{RefCell, RefMut};
 
-use crate::collections::interner::Values;
+use crate::collections::interner::ContentInterner;
 use crate::collections::sorting;
 use crate::parts::Part;
 use crate::spec::{Content, RegisterOp, Spec};
@@ -17,7 +17,7 @@ const NONE: u32 = u32::MAX;
 
 /// A register operation with interned contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Numbered {
+pub(crate) enum InternedOp {
     Read(u32),
     Write(u32),
     Swap { old: u32, new: u32 },
@@ -26,17 +26,17 @@ pub(crate) enum Numbered {
 }
 
 /// The operations on one register, with interned contents.
-pub(crate) struct Register<'a> {
-    pub(crate) operations: Vec<Numbered>,
-    values: RefCell<Values<'a>>,
-    usage: Vec<Usage>,
+pub(crate) struct RegisterHistory<'a> {
+    pub(crate) operations: Vec<InternedOp>,
+    values: RefCell<ContentInterner<'a>>,
+    usage: Vec<ContentUsage>,
     has_swaps: bool,
     has_appends: bool,
 }
 
 /// How operations use a content.
 #[derive(Clone, Copy)]
-pub(crate) struct Usage {
+pub(crate) struct ContentUsage {
     /// The last write or swap that produces it.
     maker: u32,
     /// How many operations produce it. The initial state counts as one.
@@ -45,13 +45,13 @@ pub(crate) struct Usage {
     pub(crate) is_observed: bool,
 }
 
-const UNUSED: Usage = Usage { maker: NONE, makers: 0, is_observed: false };
-const START: Usage = Usage { maker: NONE, makers: 1, is_observed: false };
+const UNUSED: ContentUsage = ContentUsage { maker: NONE, makers: 0, is_observed: false };
+const START: ContentUsage = ContentUsage { maker: NONE, makers: 1, is_observed: false };
 
-impl<'a> Register<'a> {
+impl<'a> RegisterHistory<'a> {
     /// A register with an initial content.
     pub(crate) fn new(initial: Content<'a>) -> Self {
-        let mut values = Values::new();
+        let mut values = ContentInterner::new();
         assert_eq!(values.number(initial), INITIAL, "the initial content must be interned first");
         let values = RefCell::new(values);
         Self { operations: Vec::new(), values, usage: vec![START], has_swaps: false, has_appends: false }
@@ -70,20 +70,20 @@ impl<'a> Register<'a> {
     pub(crate) fn add(&mut self, op: RegisterOp<'a>) {
         let values = self.values.get_mut();
         let numbered = match op {
-            RegisterOp::Read(content) => Numbered::Read(values.number(content)),
-            RegisterOp::Write(content) => Numbered::Write(values.number(content)),
+            RegisterOp::Read(content) => InternedOp::Read(values.number(content)),
+            RegisterOp::Write(content) => InternedOp::Write(values.number(content)),
             RegisterOp::Swap { old, new } => {
                 self.has_swaps = true;
-                Numbered::Swap { old: values.number(old), new: values.number(new) }
+                InternedOp::Swap { old: values.number(old), new: values.number(new) }
             }
-            RegisterOp::Refused { old } => Numbered::Refused(values.number(old)),
+            RegisterOp::Refused { old } => InternedOp::Refused(values.number(old)),
             RegisterOp::Append(bytes) => {
                 self.has_appends = true;
-                Numbered::Append(values.number(Content::Bytes(bytes)))
+                InternedOp::Append(values.number(Content::Bytes(bytes)))
             }
         };
         self.usage.resize(values.len(), UNUSED);
-        numbered.is_used(self.operations.len(), &mut self.usage);
+        numbered.record_usage(self.operations.len(), &mut self.usage);
         self.operations.push(numbered);
     }
 
@@ -99,22 +99,22 @@ impl<'a> Register<'a> {
 
     /// Up to `count` writes and swaps that produce a content. Those with the lowest `key` are chosen.
     pub(crate) fn makers(&self, content: u32, count: usize, key: impl Fn(usize) -> u32) -> Vec<u32> {
-        let Usage { maker, makers, .. } = self.usage[content as usize];
+        let ContentUsage { maker, makers, .. } = self.usage[content as usize];
         if makers <= 1 {
             return if maker == NONE { Vec::new() } else { vec![maker] };
         }
-        let is_one = |place: &u32| self.operations[*place as usize].made() == Some(content);
+        let is_one = |index: &u32| self.operations[*index as usize].made() == Some(content);
         let mut all: Vec<u32> = (0..self.operations.len() as u32).filter(is_one).collect();
         if all.len() > count {
-            sorting::sort_by(&mut all, |place| key(*place as usize));
+            sorting::sort_by(&mut all, |index| key(*index as usize));
             all.truncate(count);
         }
         all
     }
 
     /// The effects of the operations, as recorded.
-    pub(crate) fn claims(&self) -> Claims<'_, 'a> {
-        Claims {
+    pub(crate) fn claims(&self) -> RegisterClaims<'_, 'a> {
+        RegisterClaims {
             operations: Cow::Borrowed(&self.operations),
             usage: Cow::Borrowed(&self.usage),
             values: self.values.borrow_mut(),
@@ -124,7 +124,7 @@ impl<'a> Register<'a> {
     }
 }
 
-impl Numbered {
+impl InternedOp {
     /// The content that the operation found, if it depends on one.
     pub(crate) fn observed(self) -> Option<u32> {
         match self {
@@ -141,7 +141,7 @@ impl Numbered {
         }
     }
 
-    fn is_used(self, at: usize, usage: &mut [Usage]) {
+    fn record_usage(self, at: usize, usage: &mut [ContentUsage]) {
         if let Some(content) = self.observed() {
             usage[content as usize].is_observed = true;
         }
@@ -153,23 +153,23 @@ impl Numbered {
 }
 
 /// The claimed effects of operations on a register: as recorded, or relaxed.
-pub(crate) struct Claims<'r, 'a> {
-    pub(crate) operations: Cow<'r, [Numbered]>,
+pub(crate) struct RegisterClaims<'r, 'a> {
+    pub(crate) operations: Cow<'r, [InternedOp]>,
     /// Per content.
-    pub(crate) usage: Cow<'r, [Usage]>,
+    pub(crate) usage: Cow<'r, [ContentUsage]>,
     /// Mutable, because splitting observed contents adds new ones.
-    values: RefMut<'r, Values<'a>>,
+    values: RefMut<'r, ContentInterner<'a>>,
     pub(crate) has_swaps: bool,
     pub(crate) has_appends: bool,
 }
 
-impl Claims<'_, '_> {
+impl RegisterClaims<'_, '_> {
     /// Recomputes `usage` after the operations changed. Content numbers are below `numbers`.
     pub(crate) fn recount(&mut self, numbers: usize) {
         let mut usage = vec![UNUSED; numbers];
         usage[INITIAL as usize] = START;
         for (at, operation) in self.operations.iter().enumerate() {
-            operation.is_used(at, &mut usage);
+            operation.record_usage(at, &mut usage);
         }
         self.usage = Cow::Owned(usage);
     }
@@ -186,20 +186,20 @@ pub(crate) struct Writer {
 
 /// The writer of each content that was observed, directly or through a content derived from it. `None` if any of them
 /// is ambiguous.
-pub(crate) fn reads_from(claims: &mut Claims<'_, '_>) -> Option<Vec<Option<Writer>>> {
+pub(crate) fn reads_from(claims: &mut RegisterClaims<'_, '_>) -> Option<Vec<Option<Writer>>> {
     if !claims.has_appends {
-        let writer = |usage: &Usage| match usage {
-            Usage { is_observed: false, .. } => Some(None),
-            Usage { makers: 0 | 1, maker, .. } => Some(Some(claims.made_by(*maker))),
+        let writer = |usage: &ContentUsage| match usage {
+            ContentUsage { is_observed: false, .. } => Some(None),
+            ContentUsage { makers: 0 | 1, maker, .. } => Some(Some(claims.made_by(*maker))),
             _ => None,
         };
         return claims.usage.iter().map(writer).collect();
     }
-    let mut makers = Makers::new(claims)?;
+    let mut makers = WriterFinder::new(claims)?;
     let mut writers: Vec<Option<Writer>> = vec![None; claims.values.len()];
     for at in 0..claims.operations.len() {
         let mut observed = match claims.operations[at] {
-            Numbered::Read(value) | Numbered::Swap { old: value, .. } => value,
+            InternedOp::Read(value) | InternedOp::Swap { old: value, .. } => value,
             _ => continue,
         };
         while writers.get(observed as usize).is_none_or(Option::is_none) {
@@ -230,12 +230,12 @@ pub(crate) enum Source {
 }
 
 /// Like [`reads_from`], but an ambiguous content does not affect the others.
-pub(crate) fn sources(claims: &mut Claims<'_, '_>) -> Vec<Option<Source>> {
-    let mut makers = Makers::new(claims);
+pub(crate) fn sources(claims: &mut RegisterClaims<'_, '_>) -> Vec<Option<Source>> {
+    let mut makers = WriterFinder::new(claims);
     let mut sources: Vec<Option<Source>> = vec![None; claims.values.len()];
     for at in 0..claims.operations.len() {
         let mut observed = match claims.operations[at] {
-            Numbered::Read(value) | Numbered::Swap { old: value, .. } => value,
+            InternedOp::Read(value) | InternedOp::Swap { old: value, .. } => value,
             _ => continue,
         };
         while sources.get(observed as usize).is_none_or(Option::is_none) {
@@ -260,74 +260,74 @@ pub(crate) fn sources(claims: &mut Claims<'_, '_>) -> Vec<Option<Source>> {
 }
 
 /// Finds the possible writers of contents.
-struct Makers {
+struct WriterFinder {
     /// Per content the append that adds it, and how many there are.
     appends: Vec<(u32, u32)>,
     /// The distinct lengths of the appended values, sorted.
     lengths: Vec<usize>,
     /// Per content, the number of ways to produce it (two means two or more), computed on demand.
-    ways: Vec<Option<Ways>>,
+    ways: Vec<Option<WriterCount>>,
     /// How many bytes of contents were examined.
-    looked_at: u64,
+    examined: u64,
 }
 
 /// The limit on bytes examined. Longer contents are left to another algorithm.
 const BYTES_MAX: u64 = 1 << 32;
 
 #[derive(Clone, Copy)]
-struct Ways {
+struct WriterCount {
     count: u32,
     writer: Writer,
 }
 
-impl Claims<'_, '_> {
+impl RegisterClaims<'_, '_> {
     /// The writer for this write or swap, or for the initial state.
     fn made_by(&self, maker: u32) -> Writer {
         let before = match self.operations.get(maker as usize) {
-            Some(Numbered::Swap { old, .. }) => Some(*old),
+            Some(InternedOp::Swap { old, .. }) => Some(*old),
             _ => None,
         };
         Writer { operation: (maker != NONE).then_some(maker), before }
     }
 
     /// In how many ways a content can have been written.
-    fn direct(&self, value: u32) -> Ways {
-        let Usage { maker, makers, .. } = self.usage.get(value as usize).copied().unwrap_or(UNUSED);
-        Ways { count: makers, writer: self.made_by(maker) }
+    fn direct(&self, value: u32) -> WriterCount {
+        let ContentUsage { maker, makers, .. } = self.usage.get(value as usize).copied().unwrap_or(UNUSED);
+        WriterCount { count: makers, writer: self.made_by(maker) }
     }
 }
 
-impl Makers {
+impl WriterFinder {
     /// `None` if an append is empty, because it may leave the content unchanged.
-    fn new(claims: &Claims<'_, '_>) -> Option<Self> {
+    fn new(claims: &RegisterClaims<'_, '_>) -> Option<Self> {
         let values = claims.values.len();
         let mut makers = Self {
             appends: vec![(NONE, 0); values],
             lengths: Vec::new(),
             ways: vec![None; values],
-            looked_at: 0,
+            examined: 0,
         };
         for (at, operation) in claims.operations.iter().enumerate() {
-            let Numbered::Append(value) = operation else { continue };
+            let InternedOp::Append(value) = operation else { continue };
             let maker = &mut makers.appends[*value as usize];
             *maker = (at as u32, maker.1 + 1);
             if let Content::Bytes(added) = claims.values.get(*value)
-                && let Err(place) = makers.lengths.binary_search(&added.len())
+                && let Err(index) = makers.lengths.binary_search(&added.len())
             {
-                makers.lengths.insert(place, added.len());
+                makers.lengths.insert(index, added.len());
             }
         }
         (makers.lengths.first() != Some(&0)).then_some(makers)
     }
 
     /// `None` if there are several possibilities, or if that takes too long to find out.
-    fn writer(&mut self, value: u32, claims: &mut Claims<'_, '_>) -> Option<Writer> {
+    fn writer(&mut self, value: u32, claims: &mut RegisterClaims<'_, '_>) -> Option<Writer> {
         let ways = self.ways(value, claims)?;
         (ways.count <= 1).then_some(ways.writer)
     }
 
     /// Explores each decomposition of the content once, from its end to its start.
-    fn ways(&mut self, value: u32, claims: &mut Claims<'_, '_>) -> Option<Ways> {
+    fn ways(&mut self, value: u32, claims: &mut RegisterClaims<'_, '_>) -> Option<WriterCount> {
         let mut open = vec![value];
         while let Some(&value) = open.last() {
             self.ways.resize(claims.values.len(), None);
@@ -335,7 +335,7 @@ impl Makers {
                 open.pop();
                 continue;
             }
-            if self.looked_at > BYTES_MAX {
+            if self.examined > BYTES_MAX {
                 return None;
             }
             let candidates = self.candidates(value, claims);
@@ -351,7 +351,7 @@ impl Makers {
                 if self.ways[before as usize].is_some_and(|ways| ways.count > 0) {
                     let (operation, count) = self.appends[append as usize];
                     let writer = Writer { operation: Some(operation), before: Some(before) };
-                    ways = Ways { count: ways.count + count, writer };
+                    ways = WriterCount { count: ways.count + count, writer };
                 }
             }
             self.ways[value as usize] = Some(ways);
@@ -361,17 +361,17 @@ impl Makers {
     }
 
     /// The possible last appends, each with the content before it.
-    fn candidates(&mut self, value: u32, claims: &mut Claims<'_, '_>) -> Vec<(u32, u32)> {
+    fn candidates(&mut self, value: u32, claims: &mut RegisterClaims<'_, '_>) -> Vec<(u32, u32)> {
         let Content::Bytes(bytes) = claims.values.get(value) else { return Vec::new() };
         let mut candidates = Vec::new();
         for length in self.lengths.iter().take_while(|length| **length <= bytes.len()) {
             let (rest, added) = bytes.split_at(bytes.len() - length);
-            self.looked_at += added.len() as u64;
+            self.examined += added.len() as u64;
             let Some(append) = claims.values.find(Content::Bytes(added)) else { continue };
             if self.appends.get(append as usize).is_none_or(|(_, count)| *count == 0) {
                 continue;
             }
-            self.looked_at += rest.len() as u64;
+            self.examined += rest.len() as u64;
             candidates.push((append, claims.values.number(Content::Bytes(rest))));
             if rest.is_empty() {
                 candidates.push((append, claims.values.number(Content::Nothing)));

@@ -13,16 +13,16 @@ use std::cell::Cell;
 
 use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
-use crate::register::reads_from::{Claims, INITIAL, Numbered};
+use crate::register::reads_from::{INITIAL, InternedOp, RegisterClaims};
 
 /// The numbering of the versions of equal contents.
 #[derive(Debug, Default)]
-pub(crate) struct Twins {
+pub(crate) struct VersionNumbering {
     /// The original content number of each new number, starting at `first`.
     content: Vec<u32>,
     first: u32,
     /// Per guess, the operation's index and its claim if the guess is dropped.
-    guesses: Vec<(u32, Numbered)>,
+    guesses: Vec<(u32, InternedOp)>,
 }
 
 /// How many versions are examined for a guess.
@@ -33,7 +33,7 @@ const VERSIONS_MAX: usize = 64;
 
 /// A possible writer of a content.
 #[derive(Clone, Copy)]
-struct Maker {
+struct CandidateWrite {
     call: u32,
     end: u32,
     number: u32,
@@ -42,7 +42,7 @@ struct Maker {
 }
 
 /// The latest invocations that rule out older versions, indexed by the number of returns.
-struct Evidence {
+struct OverwriteEvidence {
     /// The last call of a returned operation that changed the register.
     changed: Vec<u32>,
     /// The last call of a returned operation that showed a content, and which; and the last that showed
@@ -50,95 +50,102 @@ struct Evidence {
     shown: Vec<[(u32, u32); 2]>,
 }
 
-impl Twins {
+impl VersionNumbering {
     /// Numbers the versions of contents with several writers, unless there are appends. `None` if that takes too much
     /// work or too many guesses.
-    pub(crate) fn told_apart(
+    pub(crate) fn distinguished(
         intervals: &[Interval],
         answered: usize,
-        claims: &mut Claims<'_, '_>,
+        claims: &mut RegisterClaims<'_, '_>,
     ) -> Option<Self> {
-        let mut twins = Self { first: claims.usage.len() as u32, ..Self::default() };
+        let mut numbering = Self { first: claims.usage.len() as u32, ..Self::default() };
         if claims.has_appends {
-            return Some(twins);
+            return Some(numbering);
         }
         if claims.usage.iter().all(|usage| usage.makers <= 1 || !usage.is_observed) {
-            return Some(twins);
+            return Some(numbering);
         }
         let counts: Vec<u32> = claims.usage.iter().map(|usage| usage.makers).collect();
-        let has_twins = |content: u32| counts[content as usize] > 1;
-        let evidence = Evidence::new(&intervals[..answered], &claims.operations);
-        let (versions, made) = twins.versions(intervals, &claims.operations, has_twins);
+        let has_several_writers = |content: u32| counts[content as usize] > 1;
+        let evidence = OverwriteEvidence::new(&intervals[..answered], &claims.operations);
+        let (versions, made) = numbering.versions(intervals, &claims.operations, has_several_writers);
         let mut asked = 0;
-        let looked_at = Cell::new(0);
+        let examined = Cell::new(0);
         for (at, made) in made.into_iter().enumerate() {
             let (old, new) = match claims.operations[at] {
-                Numbered::Read(content) => (content, None),
-                Numbered::Swap { old, .. } => (old, Some(made)),
-                Numbered::Write(_) => {
-                    claims.operations.to_mut()[at] = Numbered::Write(made);
+                InternedOp::Read(content) => (content, None),
+                InternedOp::Swap { old, .. } => (old, Some(made)),
+                InternedOp::Write(_) => {
+                    claims.operations.to_mut()[at] = InternedOp::Write(made);
                     continue;
                 }
-                Numbered::Refused(_) | Numbered::Append(_) => continue,
+                InternedOp::Refused(_) | InternedOp::Append(_) => continue,
             };
             let mut seen = old;
-            if has_twins(old) {
+            if has_several_writers(old) {
                 asked += 1;
                 let (call, end) = (intervals[at].call, moment(intervals[at].end));
-                let returned = sorting::low(intervals, at.min(answered), |o| o.end < call);
+                let returned = sorting::partition_point_near(intervals, at.min(answered), |o| o.end < call);
                 let since = evidence.against(returned, old);
                 let versions = &versions[old as usize];
                 let from = versions.partition_point(|maker| maker.end < since);
                 let mut possible = versions[from..]
                     .iter()
                     .take_while(|maker| maker.next_call < end)
-                    .inspect(|_| looked_at.set(looked_at.get() + 1))
+                    .inspect(|_| examined.set(examined.get() + 1))
                     .filter(|maker| maker.call < end && maker.number != made);
                 let first = possible.next();
                 // Without a candidate, use a fresh number that has no writer.
-                seen = first.map_or_else(|| twins.another(old), |maker| maker.number);
+                seen = first.map_or_else(|| numbering.another(old), |maker| maker.number);
                 if let (Some(first), Some(second)) = (first, possible.next()) {
                     // Guess the latest writer that had returned, or else one that was open.
                     let others = [*second].into_iter().chain(possible.copied().take(GUESSES));
                     let closed = others.filter(|maker| maker.end <= call).max_by_key(|maker| maker.call);
                     seen = closed.unwrap_or(*first).number;
-                    twins.guesses.push((at as u32, new.map_or(Numbered::Refused(old), Numbered::Write)));
+                    numbering
+                        .guesses
+                        .push((at as u32, new.map_or(InternedOp::Refused(old), InternedOp::Write)));
                 }
             }
-            if looked_at.get() > VERSIONS_MAX * intervals.len() {
+            if examined.get() > VERSIONS_MAX * intervals.len() {
                 return None;
             }
             claims.operations.to_mut()[at] =
-                new.map_or(Numbered::Read(seen), |new| Numbered::Swap { old: seen, new });
+                new.map_or(InternedOp::Read(seen), |new| InternedOp::Swap { old: seen, new });
         }
         // If over half of the reads are guesses, an order is unlikely. Leave the part to the search.
-        if 2 * twins.guesses.len() > asked {
+        if 2 * numbering.guesses.len() > asked {
             return None;
         }
-        claims.recount(twins.first as usize + twins.content.len());
-        Some(twins)
+        claims.recount(numbering.first as usize + numbering.content.len());
+        Some(numbering)
     }
 
     /// The versions of each content that has several, in return order, and the number that each operation writes.
     fn versions(
         &mut self,
         intervals: &[Interval],
-        operations: &[Numbered],
-        has_twins: impl Fn(u32) -> bool,
-    ) -> (Vec<Vec<Maker>>, Vec<u32>) {
-        let mut versions: Vec<Vec<Maker>> = vec![Vec::new(); self.first as usize];
+        operations: &[InternedOp],
+        has_several_writers: impl Fn(u32) -> bool,
+    ) -> (Vec<Vec<CandidateWrite>>, Vec<u32>) {
+        let mut versions: Vec<Vec<CandidateWrite>> = vec![Vec::new(); self.first as usize];
         // The initial content keeps its number.
-        versions[INITIAL as usize].push(Maker { call: 0, end: 0, number: INITIAL, next_call: 0 });
+        versions[INITIAL as usize].push(CandidateWrite { call: 0, end: 0, number: INITIAL, next_call: 0 });
         let mut made = vec![u32::MAX; operations.len()];
         for (at, operation) in operations.iter().enumerate() {
-            let (Numbered::Write(content) | Numbered::Swap { new: content, .. }) = *operation else {
+            let (InternedOp::Write(content) | InternedOp::Swap { new: content, .. }) = *operation else {
                 continue;
             };
             made[at] = content;
-            if has_twins(content) {
+            if has_several_writers(content) {
                 made[at] = self.another(content);
                 let (call, end) = (intervals[at].call + 1, moment(intervals[at].end));
-                versions[content as usize].push(Maker { call, end, number: made[at], next_call: call });
+                versions[content as usize].push(CandidateWrite {
+                    call,
+                    end,
+                    number: made[at],
+                    next_call: call,
+                });
             }
         }
         for versions in &mut versions {
@@ -155,7 +162,7 @@ impl Twins {
     }
 
     /// Drops the guesses.
-    pub(crate) fn leave_guesses(&mut self, claims: &mut Claims<'_, '_>) {
+    pub(crate) fn drop_guesses(&mut self, claims: &mut RegisterClaims<'_, '_>) {
         for (at, aside) in self.guesses.drain(..) {
             claims.operations.to_mut()[at as usize] = aside;
         }
@@ -163,7 +170,7 @@ impl Twins {
     }
 
     /// Whether two numbers are of equal contents.
-    pub(crate) fn is_one(&self, a: u32, b: u32) -> bool {
+    pub(crate) fn have_equal_content(&self, a: u32, b: u32) -> bool {
         self.content(a) == self.content(b)
     }
 
@@ -184,20 +191,20 @@ fn moment(event: u32) -> u32 {
     if event == NEVER { NEVER } else { event + 1 }
 }
 
-impl Evidence {
-    fn new(answered: &[Interval], operations: &[Numbered]) -> Self {
+impl OverwriteEvidence {
+    fn new(answered: &[Interval], operations: &[InternedOp]) -> Self {
         let nothing = (0, u32::MAX);
         let mut this = Self { changed: vec![0], shown: vec![[nothing; 2]] };
         let (mut changed, mut shown) = (0, [nothing; 2]);
         for (interval, numbered) in answered.iter().zip(operations) {
             let call = interval.call + 1;
             let content = match *numbered {
-                Numbered::Read(content) => Some(content),
-                Numbered::Write(_) | Numbered::Swap { .. } => {
+                InternedOp::Read(content) => Some(content),
+                InternedOp::Write(_) | InternedOp::Swap { .. } => {
                     changed = changed.max(call);
                     None
                 }
-                Numbered::Refused(_) | Numbered::Append(_) => None,
+                InternedOp::Refused(_) | InternedOp::Append(_) => None,
             };
             if let Some(content) = content {
                 shown = match shown {

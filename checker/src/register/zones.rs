@@ -19,8 +19,8 @@
 
 use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
-use crate::register::reads_from::{Claims, INITIAL, Numbered, Writer, reads_from};
-use crate::register::version_numbering::Twins;
+use crate::register::reads_from::{INITIAL, InternedOp, RegisterClaims, Writer, reads_from};
+use crate::register::version_numbering::VersionNumbering;
 
 /// A logical time. Events are counted from 1, and the initial content is written at 0.
 type Moment = u32;
@@ -28,21 +28,21 @@ type Moment = u32;
 const NONE: u32 = u32::MAX;
 
 /// The result for a part.
-pub(crate) enum Decision<'r, 'a> {
+pub(crate) enum ZoneDecision<'r, 'a> {
     /// There is an order.
     Linearizable,
     /// A candidate order, still to be verified against the object.
     Proposed(Vec<u32>),
     /// There is none.
-    Refuted(Refuted),
+    Refuted(Refutation),
     /// No order agrees with the guesses.
-    Misguessed(Zones<'r, 'a>),
+    Misguessed(ZoneChecker<'r, 'a>),
     /// There may be one, but the blocks do not show it.
     Unsure,
 }
 
 /// The evidence that a part has no order.
-pub(crate) struct Refuted {
+pub(crate) struct Refutation {
     /// An answered operation that cannot be ordered with all that returned before it. It is the first such, unless
     /// guesses were dropped.
     pub(crate) failing: usize,
@@ -51,35 +51,35 @@ pub(crate) struct Refuted {
 }
 
 /// A part prepared for building blocks. A *node* is a content that one operation produced.
-pub(crate) struct Zones<'r, 'a> {
+pub(crate) struct ZoneChecker<'r, 'a> {
     intervals: &'r [Interval],
     answered: usize,
-    claims: Claims<'r, 'a>,
+    claims: RegisterClaims<'r, 'a>,
     nodes: Vec<Writer>,
     /// The node of each swap and observed write. Empty if there are no swaps or appends, because a write's node is then
     /// its content.
     made: Vec<u32>,
-    twins: Twins,
+    numbering: VersionNumbering,
 }
 
 /// What the blocks say about the answered operations up to some return.
-enum Finding {
+enum PrefixResult {
     /// They have an order.
-    Ordered(Blocks),
+    Ordered(BlockOrder),
     /// They have no order. The prefix up to this moment probably has none either.
     Refuted(Moment),
 }
 
 /// Blocks in order.
-struct Blocks {
-    order: Vec<Root>,
+struct BlockOrder {
+    order: Vec<BlockRoot>,
     /// Per node the one that was made from it.
     next: Vec<u32>,
 }
 
 /// The start of a block.
 #[derive(Clone, Copy)]
-enum Root {
+enum BlockRoot {
     Node(u32),
     /// An operation that nobody observed.
     Alone(u32),
@@ -88,7 +88,7 @@ enum Root {
 /// A block's zone.
 #[derive(Clone, Copy)]
 struct Block {
-    root: Root,
+    root: BlockRoot,
     first_return: Moment,
     last_call: Moment,
     /// The moment by which the last invoked operation certainly took effect.
@@ -97,7 +97,7 @@ struct Block {
 
 /// The time bounds of a node's reads.
 #[derive(Clone, Copy)]
-struct Reads {
+struct ReadBounds {
     first_return: Moment,
     last_call: Moment,
     /// The return of the one that was called last.
@@ -107,25 +107,25 @@ struct Reads {
     is_kept: bool,
 }
 
-const NO_READS: Reads =
-    Reads { first_return: NEVER, last_call: 0, until: 0, evidence: NEVER, is_kept: false };
+const NO_READS: ReadBounds =
+    ReadBounds { first_return: NEVER, last_call: 0, until: 0, evidence: NEVER, is_kept: false };
 
-impl<'r, 'a> Zones<'r, 'a> {
+impl<'r, 'a> ZoneChecker<'r, 'a> {
     /// The first `answered` operations were answered. `None` if it is not certain what the reads observed.
     pub(crate) fn new(
         intervals: &'r [Interval],
         answered: usize,
-        mut claims: Claims<'r, 'a>,
+        mut claims: RegisterClaims<'r, 'a>,
     ) -> Option<Self> {
-        let twins = Twins::told_apart(intervals, answered, &mut claims)?;
-        Self::of(intervals, answered, claims, twins)
+        let numbering = VersionNumbering::distinguished(intervals, answered, &mut claims)?;
+        Self::of(intervals, answered, claims, numbering)
     }
 
     fn of(
         intervals: &'r [Interval],
         answered: usize,
-        mut claims: Claims<'r, 'a>,
-        twins: Twins,
+        mut claims: RegisterClaims<'r, 'a>,
+        numbering: VersionNumbering,
     ) -> Option<Self> {
         let nobody = Writer { operation: None, before: None };
         let writers = reads_from(&mut claims)?;
@@ -139,51 +139,51 @@ impl<'r, 'a> Zones<'r, 'a> {
                 }
             }
             for (at, operation) in claims.operations.iter().enumerate() {
-                if let (Numbered::Swap { old, .. }, NONE) = (operation, made[at]) {
+                if let (InternedOp::Swap { old, .. }, NONE) = (operation, made[at]) {
                     made[at] = nodes.len() as u32;
                     nodes.push(Writer { operation: Some(at as u32), before: Some(*old) });
                 }
             }
         }
-        Some(Self { intervals, answered, claims, nodes, made, twins })
+        Some(Self { intervals, answered, claims, nodes, made, numbering })
     }
 
     /// Judges the part.
-    pub(crate) fn decide(self) -> Decision<'r, 'a> {
+    pub(crate) fn decide(self) -> ZoneDecision<'r, 'a> {
         match self.blocks(self.answered) {
-            Finding::Ordered(blocks) if self.is_any_refused() => {
+            PrefixResult::Ordered(blocks) if self.is_any_refused() => {
                 let order = self.linearization(self.answered, &blocks);
-                self.with_refused(&order).map_or(Decision::Unsure, Decision::Proposed)
+                self.with_refused(&order).map_or(ZoneDecision::Unsure, ZoneDecision::Proposed)
             }
-            Finding::Ordered(_) => Decision::Linearizable,
-            Finding::Refuted(_) if self.twins.has_guesses() => Decision::Misguessed(self),
-            Finding::Refuted(until) => Decision::Refuted(self.refuted(until)),
+            PrefixResult::Ordered(_) => ZoneDecision::Linearizable,
+            PrefixResult::Refuted(_) if self.numbering.has_guesses() => ZoneDecision::Misguessed(self),
+            PrefixResult::Refuted(until) => ZoneDecision::Refuted(self.refuted(until)),
         }
     }
 
     /// Tries to refute the part without the guesses.
-    pub(crate) fn refuted_anyway(self) -> Option<Refuted> {
-        let Self { intervals, answered, mut claims, mut twins, .. } = self;
-        twins.leave_guesses(&mut claims);
-        let this = Self::of(intervals, answered, claims, twins)?;
+    pub(crate) fn refute_without_guesses(self) -> Option<Refutation> {
+        let Self { intervals, answered, mut claims, mut numbering, .. } = self;
+        numbering.drop_guesses(&mut claims);
+        let this = Self::of(intervals, answered, claims, numbering)?;
         match this.blocks(answered) {
-            Finding::Ordered(_) => None,
-            Finding::Refuted(until) => Some(this.refuted(until)),
+            PrefixResult::Ordered(_) => None,
+            PrefixResult::Refuted(until) => Some(this.refuted(until)),
         }
     }
 
     /// Locates the failing operation, which is probably before `until`.
-    fn refuted(&self, until: Moment) -> Refuted {
+    fn refuted(&self, until: Moment) -> Refutation {
         let (failing, blocks) = self.last_ordered(until);
-        Refuted { failing, placed: self.linearization(failing, &blocks) }
+        Refutation { failing, placed: self.linearization(failing, &blocks) }
     }
 
     /// The length and blocks of the longest prefix of answered operations that has an order. The whole has none, and
     /// `until` is a guess at where it fails.
-    fn last_ordered(&self, until: Moment) -> (usize, Blocks) {
+    fn last_ordered(&self, until: Moment) -> (usize, BlockOrder) {
         let count = |until: Moment| self.intervals[..self.answered].partition_point(|o| o.end < until);
         let (mut low, mut high, mut guess) = (0, self.answered, count(until));
-        let mut ordered = Blocks { order: Vec::new(), next: vec![NONE; self.nodes.len()] };
+        let mut ordered = BlockOrder { order: Vec::new(), next: vec![NONE; self.nodes.len()] };
         // The guess is nearly always right, so it is tried before the middle.
         for is_guess in [true, true, true, false].into_iter().chain(std::iter::repeat(false)) {
             if high - low <= 1 {
@@ -197,8 +197,8 @@ impl<'r, 'a> Zones<'r, 'a> {
                 low.midpoint(high)
             };
             match self.blocks(at) {
-                Finding::Ordered(blocks) => (low, ordered) = (at, blocks),
-                Finding::Refuted(until) => (high, guess) = (at, count(until)),
+                PrefixResult::Ordered(blocks) => (low, ordered) = (at, blocks),
+                PrefixResult::Refuted(until) => (high, guess) = (at, count(until)),
             }
         }
         (low, ordered)
@@ -207,7 +207,7 @@ impl<'r, 'a> Zones<'r, 'a> {
     /// The node of a swap, and of a write if it was observed.
     fn made(&self, at: usize) -> Option<u32> {
         match self.claims.operations[at] {
-            Numbered::Write(value) if self.made.is_empty() => {
+            InternedOp::Write(value) if self.made.is_empty() => {
                 self.claims.usage[value as usize].is_observed.then_some(value)
             }
             _ => Some(self.made[at]).filter(|node| *node != NONE),
@@ -215,18 +215,18 @@ impl<'r, 'a> Zones<'r, 'a> {
     }
 
     fn is_any_refused(&self) -> bool {
-        self.claims.operations.iter().any(|operation| matches!(operation, Numbered::Refused(_)))
+        self.claims.operations.iter().any(|operation| matches!(operation, InternedOp::Refused(_)))
     }
 
     /// The blocks of the operations that were invoked before the `answered`th return. Those that
     /// returned later count as unanswered.
-    fn blocks(&self, answered: usize) -> Finding {
+    fn blocks(&self, answered: usize) -> PrefixResult {
         let mut reads = vec![NO_READS; self.nodes.len()];
         let mut blocks = Vec::with_capacity(answered);
         for (at, operation) in self.intervals[..answered].iter().enumerate() {
             let (call, end) = (operation.call + 1, operation.end + 1);
             let node = match self.claims.operations[at] {
-                Numbered::Read(value) => {
+                InternedOp::Read(value) => {
                     let reads = &mut reads[value as usize];
                     reads.first_return = reads.first_return.min(end);
                     if call > reads.last_call {
@@ -234,14 +234,14 @@ impl<'r, 'a> Zones<'r, 'a> {
                     }
                     value
                 }
-                Numbered::Write(_) | Numbered::Swap { .. } => match self.made(at) {
+                InternedOp::Write(_) | InternedOp::Swap { .. } => match self.made(at) {
                     Some(node) => node,
                     None => {
                         blocks.push(alone(at, call, end));
                         continue;
                     }
                 },
-                Numbered::Append(_) | Numbered::Refused(_) => continue,
+                InternedOp::Append(_) | InternedOp::Refused(_) => continue,
             };
             let reads = &mut reads[node as usize];
             reads.evidence = reads.evidence.min(end);
@@ -262,13 +262,18 @@ impl<'r, 'a> Zones<'r, 'a> {
         }
         match self.chains(answered, &reads, &mut blocks) {
             Ok(next) => in_order(&blocks, next),
-            Err(until) => Finding::Refuted(until),
+            Err(until) => PrefixResult::Refuted(until),
         }
     }
 
     /// Adds the blocks with several operations, and the unobserved appends. Returns each node's successor, or as an
     /// error the moment at which ordering fails.
-    fn chains(&self, answered: usize, reads: &[Reads], blocks: &mut Vec<Block>) -> Result<Vec<u32>, Moment> {
+    fn chains(
+        &self,
+        answered: usize,
+        reads: &[ReadBounds],
+        blocks: &mut Vec<Block>,
+    ) -> Result<Vec<u32>, Moment> {
         let limit = match answered {
             0 => 0,
             _ if answered == self.answered => NEVER,
@@ -312,7 +317,7 @@ impl<'r, 'a> Zones<'r, 'a> {
         }
         if self.claims.has_appends {
             for (at, operation) in self.intervals[..answered].iter().enumerate() {
-                if !is_used[at] && matches!(self.claims.operations[at], Numbered::Append(_)) {
+                if !is_used[at] && matches!(self.claims.operations[at], InternedOp::Append(_)) {
                     blocks.push(alone(at, operation.call + 1, operation.end + 1));
                 }
             }
@@ -325,11 +330,11 @@ impl<'r, 'a> Zones<'r, 'a> {
         &self,
         root: u32,
         answered: usize,
-        reads: &[Reads],
+        reads: &[ReadBounds],
         next: &[u32],
         left: &mut usize,
     ) -> Result<Block, Moment> {
-        let mut block = Block { root: Root::Node(root), first_return: NEVER, last_call: 0, until: 0 };
+        let mut block = Block { root: BlockRoot::Node(root), first_return: NEVER, last_call: 0, until: 0 };
         let mut node = root;
         while node != NONE {
             *left -= 1;
@@ -356,10 +361,10 @@ impl<'r, 'a> Zones<'r, 'a> {
     }
 
     /// The operations in the order of their blocks.
-    fn linearization(&self, answered: usize, blocks: &Blocks) -> Vec<u32> {
+    fn linearization(&self, answered: usize, blocks: &BlockOrder) -> Vec<u32> {
         let mut starts = vec![0_u32; self.nodes.len() + 1];
         let read = |at: usize| match self.claims.operations[at] {
-            Numbered::Read(value) => Some(value as usize),
+            InternedOp::Read(value) => Some(value as usize),
             _ => None,
         };
         for value in (0..answered).filter_map(read) {
@@ -379,8 +384,8 @@ impl<'r, 'a> Zones<'r, 'a> {
         let mut order = Vec::with_capacity(answered);
         for root in &blocks.order {
             let mut node = match *root {
-                Root::Node(node) => node,
-                Root::Alone(operation) => {
+                BlockRoot::Node(node) => node,
+                BlockRoot::Alone(operation) => {
                     order.push(operation);
                     continue;
                 }
@@ -401,44 +406,47 @@ impl<'r, 'a> Zones<'r, 'a> {
         // The content before each position in the order. An unobserved append is assumed to match no numbered content.
         // The replay catches a wrong assumption.
         let mut contents = vec![INITIAL];
-        let mut place_of = vec![NONE; self.intervals.len()];
-        for (place, at) in order.iter().enumerate() {
-            place_of[*at as usize] = place as u32;
+        let mut position_of = vec![NONE; self.intervals.len()];
+        for (position, at) in order.iter().enumerate() {
+            position_of[*at as usize] = position as u32;
             contents.push(match self.claims.operations[*at as usize] {
-                Numbered::Write(value) | Numbered::Swap { new: value, .. } => value,
-                Numbered::Append(_) => self.made[*at as usize],
-                Numbered::Read(_) | Numbered::Refused(_) => contents[place],
+                InternedOp::Write(value) | InternedOp::Swap { new: value, .. } => value,
+                InternedOp::Append(_) => self.made[*at as usize],
+                InternedOp::Read(_) | InternedOp::Refused(_) => contents[position],
             });
         }
         // Per number of returns, the position after all operations that had returned.
         let mut behind = vec![0];
         let mut inserted: Vec<(u32, u32)> = Vec::new();
         for (at, operation) in known.iter().enumerate() {
-            let mut place = behind[at];
-            if let Numbered::Refused(old) = self.claims.operations[at] {
-                let returned = sorting::low(known, at, |o| o.end < operation.call);
+            let mut position = behind[at];
+            if let InternedOp::Refused(old) = self.claims.operations[at] {
+                let returned = sorting::partition_point_near(known, at, |o| o.end < operation.call);
                 let mut own = behind[returned];
-                while contents.get(own as usize).is_some_and(|content| self.twins.is_one(*content, old)) {
+                while contents
+                    .get(own as usize)
+                    .is_some_and(|content| self.numbering.have_equal_content(*content, old))
+                {
                     own += 1;
                 }
                 if own as usize >= contents.len() {
                     return None;
                 }
                 inserted.push((own, at as u32));
-                place = place.max(own);
+                position = position.max(own);
             } else {
-                place = place.max(place_of[at] + 1);
+                position = position.max(position_of[at] + 1);
             }
-            behind.push(place);
+            behind.push(position);
         }
         inserted.sort_unstable();
         let mut inserted = inserted.into_iter().peekable();
         let mut whole = Vec::with_capacity(self.intervals.len());
-        for place in 0..=order.len() {
-            while let Some((_, at)) = inserted.next_if(|(own, _)| *own as usize == place) {
+        for position in 0..=order.len() {
+            while let Some((_, at)) = inserted.next_if(|(own, _)| *own as usize == position) {
                 whole.push(at);
             }
-            whole.extend(order.get(place));
+            whole.extend(order.get(position));
         }
         Some(whole)
     }
@@ -459,24 +467,24 @@ impl Block {
 }
 
 fn alone(at: usize, call: Moment, end: Moment) -> Block {
-    Block { root: Root::Alone(at as u32), first_return: end, last_call: call, until: end }
+    Block { root: BlockRoot::Alone(at as u32), first_return: end, last_call: call, until: end }
 }
 
 /// Orders the blocks, unless two must precede each other.
-fn in_order(blocks: &[Block], next: Vec<u32>) -> Finding {
+fn in_order(blocks: &[Block], next: Vec<u32>) -> PrefixResult {
     let moments: Vec<Moment> = blocks.iter().map(|block| block.first_return.min(block.last_call)).collect();
-    let places = sorting::sorted(&moments);
+    let sorted = sorting::sorted(&moments);
     let (mut last_call, mut until) = (0, 0);
     let mut order = Vec::with_capacity(blocks.len());
-    for place in places {
-        let block = &blocks[place as usize];
+    for position in sorted {
+        let block = &blocks[position as usize];
         if block.first_return < last_call {
-            return Finding::Refuted(until.max(block.until));
+            return PrefixResult::Refuted(until.max(block.until));
         }
         if block.last_call > last_call {
             (last_call, until) = (block.last_call, block.until);
         }
         order.push(block.root);
     }
-    Finding::Ordered(Blocks { order, next })
+    PrefixResult::Ordered(BlockOrder { order, next })
 }

@@ -6,10 +6,10 @@
 //! simultaneous configurations, not on the length of the history. The set at a front summarises the whole history
 //! before it.
 
-use crate::linearizability::{Attempt, Status};
+use crate::linearizability::{ResumableSearch, Status};
 use crate::parts::Part;
-use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, States};
-use crate::search::windows::Windows;
+use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, StateStore};
+use crate::search::windows::FrontWindows;
 use crate::spec::{Helpers, Spec};
 
 /// This few states are not worth discarding.
@@ -17,7 +17,7 @@ const STATES_MIN: usize = 256;
 
 /// A configuration: the effect of a linearized prefix on the rest of the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reached<S> {
+pub(crate) struct PrefixConfiguration<S> {
     pub(crate) state: S,
     /// The answered operations at or after the front that are already placed, sorted.
     pub(crate) placed: Vec<u32>,
@@ -28,16 +28,16 @@ pub(crate) struct Reached<S> {
 }
 
 /// The sets of configurations of a part, front by front.
-pub(crate) struct JustInTime<'p, 'h, S: Spec> {
+pub(crate) struct JustInTimeSearch<'p, 'h, S: Spec> {
     part: &'p Part<'h, S>,
-    windows: Windows,
+    windows: FrontWindows,
     is_read: Vec<bool>,
     helpers: Vec<Option<Box<Helpers>>>,
-    states: States<S>,
+    states: StateStore<S>,
     /// How many states survived the last clean-up.
     states_kept: usize,
     /// The configurations found so far at each front, the first front last.
-    layers: Vec<Layer>,
+    layers: Vec<FrontLayer>,
     front: u32,
     width: usize,
     words: Vec<u64>,
@@ -45,7 +45,7 @@ pub(crate) struct JustInTime<'p, 'h, S: Spec> {
 }
 
 /// The configurations at one front.
-struct Layer {
+struct FrontLayer {
     front: u32,
     visited: Configurations,
     /// The words and the set of each configuration, stored contiguously.
@@ -55,7 +55,7 @@ struct Layer {
 }
 
 /// A decoded configuration.
-struct Open {
+struct DecodedConfiguration {
     front: u32,
     state: u32,
     target: Option<u32>,
@@ -64,23 +64,29 @@ struct Open {
     is_merged: bool,
 }
 
-impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
+impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
     /// Starts with the object in state `initial`.
     pub(crate) fn from_start(part: &'p Part<'h, S>, initial: &S) -> Self {
         let used = vec![0; (part.operations.len() - part.answered).div_ceil(64)];
-        Self::new(part, [Reached { state: initial.clone(), placed: Vec::new(), used, is_merged: false }])
+        Self::new(
+            part,
+            [PrefixConfiguration { state: initial.clone(), placed: Vec::new(), used, is_merged: false }],
+        )
     }
 
     /// Starts in all these configurations.
-    pub(crate) fn new(part: &'p Part<'h, S>, starts: impl IntoIterator<Item = Reached<S>>) -> Self {
-        let windows = Windows::new(part);
+    pub(crate) fn new(
+        part: &'p Part<'h, S>,
+        starts: impl IntoIterator<Item = PrefixConfiguration<S>>,
+    ) -> Self {
+        let windows = FrontWindows::new(part);
         let width = 2 + windows.widest().saturating_sub(1).div_ceil(64);
         let mut layers = Self {
             part,
             windows,
             is_read: part.reads(),
             helpers: vec![None; part.answered],
-            states: States::new(),
+            states: StateStore::new(),
             states_kept: 0,
             layers: Vec::new(),
             front: 0,
@@ -88,9 +94,9 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
             words: Vec::with_capacity(width),
             steps: 0,
         };
-        for Reached { state, placed, used, is_merged } in starts {
+        for PrefixConfiguration { state, placed, used, is_merged } in starts {
             let state = layers.states.start(state, 0);
-            let mut open = Open { front: 0, state, target: None, placed, used, is_merged };
+            let mut open = DecodedConfiguration { front: 0, state, target: None, placed, used, is_merged };
             open.skip_placed();
             layers.found(open);
         }
@@ -132,7 +138,7 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
         if self.states.len() < self.states_kept.max(STATES_MIN) * 4 {
             return;
         }
-        let states = std::mem::replace(&mut self.states, States::new());
+        let states = std::mem::replace(&mut self.states, StateStore::new());
         let bytes = states.bytes() / states.len() as u64;
         for layer in std::mem::take(&mut self.layers).into_iter().rev() {
             for words in layer.found.chunks(self.width + self.used_width()) {
@@ -146,17 +152,22 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
 
     /// All configurations that place every operation before `front`. Earlier fronts must be expanded already.
     /// Configurations that await a target are skipped, because their variants without the helper are included.
-    pub(crate) fn reached(&self, front: usize) -> Vec<Reached<S>> {
+    pub(crate) fn reached(&self, front: usize) -> Vec<PrefixConfiguration<S>> {
         let mut reached = Vec::new();
         for layer in self.layers.iter().rev().filter(|layer| layer.front as usize >= front) {
             for words in layer.found.chunks(self.width + self.used_width()) {
-                let Open { state, target: None, placed, used, is_merged, .. } =
+                let DecodedConfiguration { state, target: None, placed, used, is_merged, .. } =
                     self.decoded(layer.front, words)
                 else {
                     continue;
                 };
                 let placed = (front as u32..layer.front).chain(placed).collect();
-                reached.push(Reached { state: self.states.get(state).clone(), placed, used, is_merged });
+                reached.push(PrefixConfiguration {
+                    state: self.states.get(state).clone(),
+                    placed,
+                    used,
+                    is_merged,
+                });
             }
         }
         reached
@@ -166,14 +177,14 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
         (self.part.operations.len() - self.part.answered).div_ceil(64)
     }
 
-    fn decoded(&self, front: u32, words: &[u64]) -> Open {
+    fn decoded(&self, front: u32, words: &[u64]) -> DecodedConfiguration {
         let mut placed = Vec::new();
         if (front as usize) < self.part.answered {
             for (word, others) in words[2..].iter().zip(self.windows.open(front as usize)[1..].chunks(64)) {
                 placed.extend((0..others.len()).filter(|bit| word >> bit & 1 == 1).map(|bit| others[bit]));
             }
         }
-        Open {
+        DecodedConfiguration {
             front,
             state: words[0] as u32,
             target: (words[1] as u32).checked_sub(1),
@@ -184,7 +195,7 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
     }
 
     /// Finds all successors of a configuration.
-    fn advance(&mut self, open: &Open) {
+    fn advance(&mut self, open: &DecodedConfiguration) {
         let front = open.front as usize;
         if let Some(target) = open.target {
             // If a read fits, further helpers can just as well follow it.
@@ -214,21 +225,21 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
     }
 
     /// Places each operation of unknown outcome that may help `target`.
-    fn help(&mut self, open: &Open, target: u32) {
+    fn help(&mut self, open: &DecodedConfiguration, target: u32) {
         let part = self.part;
         let invoked = part.answered + self.windows.optional(open.front as usize);
         let windows = &self.windows;
         let is_used = |optional: usize| open.used[optional / 64] >> (optional % 64) & 1 == 1;
         let is_possible = |helper: &usize| {
             let optional = helper - part.answered;
-            *helper < invoked && !is_used(optional) && windows.twin(optional).is_none_or(is_used)
+            *helper < invoked && !is_used(optional) && windows.previous_equal(optional).is_none_or(is_used)
         };
         self.steps += (part.operations.len() - part.answered) as u64 / ELEMENTS_PER_STEP;
         let helpers =
             self.helpers[target as usize].get_or_insert_with(|| Box::new(S::helpers(part, target as usize)));
         let each = helpers.each.iter().copied().filter(is_possible);
         // Later operations may distinguish helpers that look alike so far.
-        let enough = if part.has_a_future() { usize::MAX } else { 1 };
+        let enough = if part.has_continuation() { usize::MAX } else { 1 };
         let alike = helpers.alike.iter().copied().filter(is_possible).take(enough);
         for helper in each.chain(alike).collect::<Vec<_>>() {
             self.place(open, helper, Some(target));
@@ -236,7 +247,7 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
     }
 
     /// Tries to place the operation, and returns whether it fits.
-    fn place(&mut self, open: &Open, operation: usize, target: Option<u32>) -> bool {
+    fn place(&mut self, open: &DecodedConfiguration, operation: usize, target: Option<u32>) -> bool {
         self.steps += 1;
         let after = self.states.after(open.state, operation as u32, &self.part.operations[operation]);
         self.steps += self.states.extra_steps();
@@ -248,7 +259,14 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
             return false;
         }
         let (placed, used) = (open.placed.clone(), open.used.clone());
-        let mut next = Open { front: open.front, state, target, placed, used, is_merged: open.is_merged };
+        let mut next = DecodedConfiguration {
+            front: open.front,
+            state,
+            target,
+            placed,
+            used,
+            is_merged: open.is_merged,
+        };
         match operation.checked_sub(self.part.answered) {
             Some(optional) => next.used[optional / 64] |= 1 << (optional % 64),
             None if operation == open.front as usize => {
@@ -264,8 +282,8 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
         true
     }
 
-    fn found(&mut self, open: Open) {
-        let Open { front, state, target, placed, used, is_merged } = open;
+    fn found(&mut self, open: DecodedConfiguration) {
+        let DecodedConfiguration { front, state, target, placed, used, is_merged } = open;
         self.words.clear();
         let target = target.map_or(0, |target| u64::from(target) + 1);
         self.words.extend([u64::from(state), u64::from(is_merged) << 32 | target]);
@@ -277,12 +295,12 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
             }
         }
         self.words.resize(self.width, 0);
-        let place = self.layers.partition_point(|layer| layer.front > front);
-        if self.layers.get(place).is_none_or(|layer| layer.front != front) {
+        let index = self.layers.partition_point(|layer| layer.front > front);
+        if self.layers.get(index).is_none_or(|layer| layer.front != front) {
             let visited = Configurations::new(self.width, used.len());
-            self.layers.insert(place, Layer { front, visited, found: Vec::new(), done: 0 });
+            self.layers.insert(index, FrontLayer { front, visited, found: Vec::new(), done: 0 });
         }
-        let layer = &mut self.layers[place];
+        let layer = &mut self.layers[index];
         let visit = layer.visited.visit(&self.words, &used);
         self.steps += visit.steps();
         if visit.is_new {
@@ -292,7 +310,7 @@ impl<'p, 'h, S: Spec> JustInTime<'p, 'h, S> {
     }
 }
 
-impl Open {
+impl DecodedConfiguration {
     /// Moves the front to the first unplaced operation.
     fn skip_placed(&mut self) {
         let skipped = self.placed.iter().zip(self.front..).take_while(|(placed, front)| **placed == *front);
@@ -302,7 +320,7 @@ impl Open {
     }
 }
 
-impl<S: Spec> Attempt for JustInTime<'_, '_, S> {
+impl<S: Spec> ResumableSearch for JustInTimeSearch<'_, '_, S> {
     fn run(&mut self, steps: u64) -> Status {
         self.run_to(self.part.answered, steps)
     }
@@ -328,10 +346,10 @@ impl<S: Spec> Attempt for JustInTime<'_, '_, S> {
 
 #[cfg(test)]
 mod tests {
-    use super::{JustInTime, STATES_MIN};
+    use super::{JustInTimeSearch, STATES_MIN};
     use crate::division::split;
     use crate::generate::{self, Flaw, Mix, Values, Workload};
-    use crate::linearizability::{Attempt, Search, Status};
+    use crate::linearizability::{ResumableSearch, Search, Status};
     use crate::models::kv::Kv;
 
     /// The histories are long enough that old states are discarded many times.
@@ -351,8 +369,8 @@ mod tests {
             let history = generate::kv(&workload, seed);
             for part in &split(&history, &Kv::default()).expect("the history should be well formed") {
                 let (mut search, mut jit) =
-                    (Search::new(part, &Kv::default()), JustInTime::from_start(part, &Kv::default()));
-                let expected = Attempt::run(&mut search, 3_000_000);
+                    (Search::new(part, &Kv::default()), JustInTimeSearch::from_start(part, &Kv::default()));
+                let expected = ResumableSearch::run(&mut search, 3_000_000);
                 while jit.run(100) == Status::Paused && jit.steps() < 3_000_000 {
                     let count = jit.states.len();
                     assert!(

@@ -27,8 +27,8 @@
 //! explains, given the later answers of the operations open at that time.
 
 use crate::parts::{Operation, Part};
-use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, States};
-use crate::search::windows::Windows;
+use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, StateStore};
+use crate::search::windows::FrontWindows;
 use crate::spec::{Helpers, RegisterOp, Spec};
 
 /// How far a search has come.
@@ -43,7 +43,7 @@ pub enum Status {
 }
 
 /// A resumable algorithm that looks for a linearization of one part.
-pub(crate) trait Attempt {
+pub(crate) trait ResumableSearch {
     /// Runs for about `steps` steps.
     fn run(&mut self, steps: u64) -> Status;
     /// The steps taken so far.
@@ -56,7 +56,7 @@ pub(crate) trait Attempt {
     fn longest(&self) -> Vec<u32>;
 }
 
-impl<S: Spec> Attempt for Search<'_, '_, S> {
+impl<S: Spec> ResumableSearch for Search<'_, '_, S> {
     fn run(&mut self, steps: u64) -> Status {
         self.run(steps)
     }
@@ -74,29 +74,29 @@ impl<S: Spec> Attempt for Search<'_, '_, S> {
     }
 
     fn longest(&self) -> Vec<u32> {
-        self.longest_places()
+        self.longest_indices()
     }
 }
 
 /// A resumable search for a linearization of one part.
 pub struct Search<'p, 'h, S: Spec> {
     part: &'p Part<'h, S>,
-    windows: Windows,
+    windows: FrontWindows,
     /// Per answered operation, whether it never changes the state.
     is_read: Vec<bool>,
     /// Per answered operation, its helpers, computed on demand.
     helpers: Vec<Option<Box<Helpers>>>,
-    states: States<S>,
+    states: StateStore<S>,
     visited: Configurations,
     /// Per operation, whether it is placed.
     placed: Vec<bool>,
     /// The placed operations of unknown outcome, one bit each.
     used: Vec<u64>,
     /// The configurations in which a target was helped. Set only if operations of unknown outcome may repeat.
-    lavish: Option<Configurations>,
+    with_repeats: Option<Configurations>,
     path: Vec<Placement>,
     at: Configuration,
-    longest: Longest,
+    longest: LongestPath,
     words: Vec<u64>,
     steps: u64,
 }
@@ -138,11 +138,11 @@ struct Placement {
 impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     /// A search that starts with the object in state `initial`.
     pub fn new(part: &'p Part<'h, S>, initial: &S) -> Self {
-        let windows = Windows::new(part);
+        let windows = FrontWindows::new(part);
         let optional = part.operations.len() - part.answered;
         // The words hold the front and the state, then the target if helpers exist, then one bit per open operation.
         let width = 1 + windows.widest().saturating_sub(1).div_ceil(64) + usize::from(optional > 0);
-        let mut states = States::new();
+        let mut states = StateStore::new();
         let state = states.start(initial.clone(), 0);
         Self {
             part,
@@ -153,10 +153,10 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
             visited: Configurations::new(width, optional.div_ceil(64)),
             placed: vec![false; part.operations.len()],
             used: vec![0; optional.div_ceil(64)],
-            lavish: None,
+            with_repeats: None,
             path: Vec::with_capacity(part.operations.len()),
             at: Configuration { front: 0, state, target: None, next: Choice::Read(0) },
-            longest: Longest::default(),
+            longest: LongestPath::default(),
             words: Vec::with_capacity(width),
             steps: 0,
         }
@@ -164,9 +164,9 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
 
     /// A search in which operations of unknown outcome may repeat. It is short, because it need not track which were
     /// used. If it finds no order, none exists.
-    pub(crate) fn lavish(part: &'p Part<'h, S>, initial: &S) -> Self {
+    pub(crate) fn with_repeats(part: &'p Part<'h, S>, initial: &S) -> Self {
         let search = Self::new(part, initial);
-        Self { lavish: Some(Configurations::new(search.visited.width(), 0)), ..search }
+        Self { with_repeats: Some(Configurations::new(search.visited.width(), 0)), ..search }
     }
 
     /// Runs for about `steps` steps.
@@ -179,7 +179,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
             match self.candidate() {
                 Some((operation, target)) => self.place(operation, target),
                 None if self.path.is_empty() => return Status::Refuted,
-                None => self.take_back(),
+                None => self.undo(),
             }
         }
         Status::Linearizable
@@ -199,10 +199,10 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
 
     /// An order that contains all operations that returned before [`Search::front`], as indices into the part.
     pub fn longest(&self) -> Vec<usize> {
-        self.longest_places().into_iter().map(|place| place as usize).collect()
+        self.longest_indices().into_iter().map(|index| index as usize).collect()
     }
 
-    fn longest_places(&self) -> Vec<u32> {
+    fn longest_indices(&self) -> Vec<u32> {
         if self.at.front >= self.longest.front {
             return self.path.iter().map(|placement| placement.operation).collect();
         }
@@ -276,8 +276,10 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         let (part, windows, placed) = (self.part, &self.windows, &self.placed);
         // Among equal helpers, take the first that is unplaced or may repeat.
         let is_possible = |helper: usize| {
-            let is_next = |twin: usize| placed[part.answered + twin];
-            helper < invoked && !placed[helper] && windows.twin(helper - part.answered).is_none_or(is_next)
+            let is_next = |previous_equal: usize| placed[part.answered + previous_equal];
+            helper < invoked
+                && !placed[helper]
+                && windows.previous_equal(helper - part.answered).is_none_or(is_next)
         };
         let helpers = &mut self.helpers[target as usize];
         if helpers.is_none() {
@@ -303,7 +305,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     /// would end in the same state.
     fn is_helped(&mut self, target: u32) -> bool {
         self.describe(u64::from(self.at.front), Some(target));
-        self.lavish.as_ref().is_some_and(|helped| helped.contains(&self.words))
+        self.with_repeats.as_ref().is_some_and(|helped| helped.contains(&self.words))
     }
 
     /// Notes that helpers led to their target, if the target alone determines the resulting state.
@@ -313,7 +315,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
             matches!(S::register_op(op, ret), Some(RegisterOp::Read(_) | RegisterOp::Swap { .. }));
         if determines && self.part.keys.len() == 1 {
             self.describe(u64::from(self.at.front), Some(target));
-            if let Some(helped) = &mut self.lavish {
+            if let Some(helped) = &mut self.with_repeats {
                 helped.visit(&self.words, &[]);
             }
         }
@@ -335,7 +337,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         if target.is_none() && self.is_read[operation] {
             self.at.next = Choice::Nothing;
         }
-        if self.lavish.is_some() && self.at.target == Some(operation as u32) {
+        if self.with_repeats.is_some() && self.at.target == Some(operation as u32) {
             self.note_helped(operation as u32);
         }
         self.mark(operation, true);
@@ -377,7 +379,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         self.words.resize(self.visited.width(), 0);
     }
 
-    fn take_back(&mut self) {
+    fn undo(&mut self) {
         self.longest.note(self.at.front, &self.path);
         let last = self.path.pop().expect("backtracking needs a non-empty path");
         self.longest.shared = self.longest.shared.min(self.path.len());
@@ -387,7 +389,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
 
     fn mark(&mut self, operation: usize, placed: bool) {
         let optional = operation.checked_sub(self.part.answered);
-        if self.lavish.is_some() && optional.is_some() {
+        if self.with_repeats.is_some() && optional.is_some() {
             return;
         }
         assert!(
@@ -403,14 +405,14 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
 
 /// The path that came furthest.
 #[derive(Default)]
-struct Longest {
+struct LongestPath {
     front: u32,
     order: Vec<u32>,
     /// The length of the prefix that `order` shares with the current path, so that an update copies only the rest.
     shared: usize,
 }
 
-impl Longest {
+impl LongestPath {
     /// Keeps the path before backtracking, if it is the longest so far.
     fn note(&mut self, front: u32, path: &[Placement]) {
         if front > self.front || (front == self.front && path.len() > self.order.len()) {

@@ -2,33 +2,33 @@
 
 use std::hash::{Hash, Hasher};
 
+use crate::collections::hash_table::{IndexTable, WordHasher};
 use crate::collections::sorting;
 use crate::parts::{Interval, NEVER, Operation, Part};
-use crate::search::visited::{Table, Words};
 use crate::spec::Spec;
 
 /// Per front, the operations around it.
-pub(crate) struct Windows {
+pub(crate) struct FrontWindows {
     /// The answered operations that were open at each front's return, itself first, in the order of
     /// their returns.
-    open: Lists,
+    open: FlatLists,
     /// The open operations that share keys with the front, directly or through others, in the same order. `None` if
     /// there is only one key, so that all do.
-    focus: Option<Lists>,
+    focus: Option<FlatLists>,
     /// How many operations of unknown outcome were invoked before the front returned.
     optional: Vec<u32>,
     /// Per operation of unknown outcome, the index of the previous equal one.
-    twin: Vec<Option<u32>>,
+    previous_equal: Vec<Option<u32>>,
     widest: usize,
 }
 
 /// Lists stored contiguously.
-struct Lists {
+struct FlatLists {
     items: Vec<u32>,
     starts: Vec<u32>,
 }
 
-impl Lists {
+impl FlatLists {
     fn new() -> Self {
         Self { items: Vec::new(), starts: vec![0] }
     }
@@ -43,14 +43,14 @@ impl Lists {
     }
 }
 
-impl Windows {
+impl FrontWindows {
     pub(crate) fn new<S: Spec>(part: &Part<'_, S>) -> Self {
         let range = |o: &Operation<'_, S::Op, S::Ret>| {
-            let places = S::keys(o.op).places(&part.keys);
-            (places.start as u32, places.end as u32)
+            let indices = S::keys(o.op).indices(&part.keys);
+            (indices.start as u32, indices.end as u32)
         };
         let ranges = (part.keys.len() != 1).then(|| part.operations.iter().map(range).collect());
-        Self::of(&part.intervals(), part.answered, ranges, twins(part))
+        Self::of(&part.intervals(), part.answered, ranges, equal_predecessors(part))
     }
 
     /// `ranges` are the keys that each operation touches, if there are several.
@@ -58,16 +58,16 @@ impl Windows {
         intervals: &[Interval],
         answered: usize,
         ranges: Option<Vec<(u32, u32)>>,
-        twin: Vec<Option<u32>>,
+        previous_equal: Vec<Option<u32>>,
     ) -> Self {
         let (known, unknown) = intervals.split_at(answered);
         let by_call = sorting::sorted(&known.iter().map(|o| o.call).collect::<Vec<u32>>());
         let mut calls = by_call.into_iter().peekable();
         let mut windows = Self {
-            open: Lists::new(),
-            focus: ranges.is_some().then(Lists::new),
+            open: FlatLists::new(),
+            focus: ranges.is_some().then(FlatLists::new),
             optional: Vec::with_capacity(known.len()),
-            twin,
+            previous_equal,
             widest: 0,
         };
         // Operations of unknown outcome stay open, and may tie keys together.
@@ -85,7 +85,7 @@ impl Windows {
             );
             let optional = unknown.partition_point(|o| o.call < operation.end);
             if let (Some(focus), Some(ranges)) = (&mut windows.focus, &ranges) {
-                let ties = &ties[..ties.partition_point(|(place, _)| *place < optional)];
+                let ties = &ties[..ties.partition_point(|(index, _)| *index < optional)];
                 let open_ranges = now_open.iter().map(|o| ranges[*o as usize]);
                 let (low, high) =
                     reach(ranges[front], open_ranges.chain(ties.iter().map(|(_, range)| *range)));
@@ -119,8 +119,8 @@ impl Windows {
 
     /// The operation of unknown outcome to use before this one. An operation can replace an equal one invoked later, so
     /// equal ones are used in invocation order.
-    pub(crate) fn twin(&self, optional: usize) -> Option<usize> {
-        self.twin[optional].map(|twin| twin as usize)
+    pub(crate) fn previous_equal(&self, optional: usize) -> Option<usize> {
+        self.previous_equal[optional].map(|previous_equal| previous_equal as usize)
     }
 
     /// The length of the longest list of open operations.
@@ -130,28 +130,28 @@ impl Windows {
 }
 
 /// Per operation of unknown outcome, the previous equal one. Indices start at the first such operation.
-pub(crate) fn twins<S: Spec>(part: &Part<'_, S>) -> Vec<Option<u32>> {
+pub(crate) fn equal_predecessors<S: Spec>(part: &Part<'_, S>) -> Vec<Option<u32>> {
     let unknown = &part.operations[part.answered..];
     let hash = |operation: &Operation<'_, S::Op, S::Ret>| {
-        let mut hasher = Words::default();
+        let mut hasher = WordHasher::default();
         operation.op.hash(&mut hasher);
         hasher.finish()
     };
     let hashes: Vec<u64> = unknown.iter().map(hash).collect();
     // Each class of equal operations is represented by its latest member.
-    let mut kinds = Table::new();
+    let mut kinds = IndexTable::new();
     let mut last: Vec<u32> = Vec::new();
-    let mut twins = Vec::with_capacity(unknown.len());
-    for (place, operation) in unknown.iter().enumerate() {
+    let mut equal_predecessors = Vec::with_capacity(unknown.len());
+    for (index, operation) in unknown.iter().enumerate() {
         let is_it = |kind: u32| unknown[last[kind as usize] as usize].op == operation.op;
-        let kind = kinds.find(hashes[place], is_it);
-        twins.push(kind.map(|kind| std::mem::replace(&mut last[kind as usize], place as u32)));
+        let kind = kinds.find(hashes[index], is_it);
+        equal_predecessors.push(kind.map(|kind| std::mem::replace(&mut last[kind as usize], index as u32)));
         if kind.is_none() {
-            kinds.add(hashes[place], last.len() as u32, |kind| hashes[last[kind as usize] as usize]);
-            last.push(place as u32);
+            kinds.add(hashes[index], last.len() as u32, |kind| hashes[last[kind as usize] as usize]);
+            last.push(index as u32);
         }
     }
-    twins
+    equal_predecessors
 }
 
 /// Counts the pairs of concurrent answered operations, including each with itself. Stops once the count exceeds `max`.
@@ -191,7 +191,7 @@ mod tests {
     use contract::kv::{Op, Ret};
     use contract::{ClientId, History, Time};
 
-    use super::{Windows, pairs, reach, twins};
+    use super::{FrontWindows, equal_predecessors, pairs, reach};
     use crate::generate::Draw;
     use crate::models::kv::Kv;
     use crate::parts::{Interval, NEVER, Part, operations};
@@ -234,11 +234,11 @@ mod tests {
             0,
         );
         let expected = [None, None, Some(0), Some(2), Some(1), None];
-        assert_eq!(twins(&part), expected);
-        let windows = Windows::new(&part);
+        assert_eq!(equal_predecessors(&part), expected);
+        let windows = FrontWindows::new(&part);
         assert_eq!(
-            [0, 1, 2, 3, 4, 5].map(|place| windows.twin(place)),
-            expected.map(|twin| twin.map(|at| at as usize))
+            [0, 1, 2, 3, 4, 5].map(|index| windows.previous_equal(index)),
+            expected.map(|previous_equal| previous_equal.map(|at| at as usize))
         );
     }
 }

@@ -24,8 +24,8 @@ pub fn witness<S: Spec>(
     let mut left: Vec<Option<Operation<'_, S::Op, S::Ret>>> =
         (0..history.operations()).map(|_| None).collect();
     for operation in operations(history)? {
-        let place = operation.id.0 as usize;
-        left[place] = Some(operation);
+        let index = operation.id.0 as usize;
+        left[index] = Some(operation);
     }
     let mut state = initial.clone();
     let mut latest_call = 0;

@@ -167,7 +167,7 @@ pub enum Keys<K> {
 
 impl<K: Ord> Keys<&K> {
     /// The index range of these keys in a sorted list.
-    pub(crate) fn places(&self, list: &[impl Borrow<K>]) -> Range<usize> {
+    pub(crate) fn indices(&self, list: &[impl Borrow<K>]) -> Range<usize> {
         let first = |key: &K| list.partition_point(|other| other.borrow() < key);
         match self {
             Self::One(key) => {

@@ -8,20 +8,25 @@
 //! An order exists while an unmerged configuration remains. No order exists once no configuration remains. If only
 //! merged ones remain, the verdict is unknown.
 
-use crate::search::just_in_time::Reached;
+use crate::search::just_in_time::PrefixConfiguration;
 use crate::spec::Spec;
 
 /// Merges `reached` so that at most `most` unmerged configurations share a state and placed operations.
-pub(crate) fn carried<S: Spec>(mut reached: Vec<Reached<S>>, most: usize) -> Vec<Reached<S>> {
+pub(crate) fn merge_configurations<S: Spec>(
+    mut reached: Vec<PrefixConfiguration<S>>,
+    most: usize,
+) -> Vec<PrefixConfiguration<S>> {
     // Compare sets as numbers, newest operation first, so that subsets precede their supersets. This also favours
     // configurations that use old operations, which are the least likely to be observed later.
     reached.sort_by(|a, b| {
         let newest_first = || a.used.iter().rev().cmp(b.used.iter().rev());
         a.is_merged.cmp(&b.is_merged).then_with(newest_first)
     });
-    let (mut kept, mut merged): (Vec<Reached<S>>, Vec<Reached<S>>) = (Vec::new(), Vec::new());
+    let (mut kept, mut merged): (Vec<PrefixConfiguration<S>>, Vec<PrefixConfiguration<S>>) =
+        (Vec::new(), Vec::new());
     for one in reached {
-        let is_alike = |other: &Reached<S>| other.state == one.state && other.placed == one.placed;
+        let is_alike =
+            |other: &PrefixConfiguration<S>| other.state == one.state && other.placed == one.placed;
         if kept.iter().any(|other| is_alike(other) && is_subset(&other.used, &one.used)) {
             continue;
         }
@@ -30,7 +35,7 @@ pub(crate) fn carried<S: Spec>(mut reached: Vec<Reached<S>>, most: usize) -> Vec
         } else if let Some(other) = merged.iter_mut().find(|other| is_alike(other)) {
             other.used.iter_mut().zip(&one.used).for_each(|(word, other)| *word &= other);
         } else {
-            merged.push(Reached { is_merged: true, ..one });
+            merged.push(PrefixConfiguration { is_merged: true, ..one });
         }
     }
     kept.append(&mut merged);
@@ -45,9 +50,9 @@ fn is_subset(set: &[u64], of: &[u64]) -> bool {
 mod tests {
     use contract::kv::Op;
 
-    use super::carried;
+    use super::merge_configurations;
     use crate::models::kv::Kv;
-    use crate::search::just_in_time::Reached;
+    use crate::search::just_in_time::PrefixConfiguration;
     use crate::spec::Spec;
 
     fn store(value: &str) -> Kv {
@@ -56,29 +61,29 @@ mod tests {
             .expect("a put is valid in every state")
     }
 
-    fn reached(value: &str, used: u64, is_merged: bool) -> Reached<Kv> {
-        Reached { state: store(value), placed: vec![3], used: vec![used, 0], is_merged }
+    fn reached(value: &str, used: u64, is_merged: bool) -> PrefixConfiguration<Kv> {
+        PrefixConfiguration { state: store(value), placed: vec![3], used: vec![used, 0], is_merged }
     }
 
     #[test]
     fn excess_configurations_merge_per_state() {
         let all = [("a", 0b110), ("a", 0b010), ("a", 0b001), ("a", 0b111), ("a", 0b1100), ("b", 0b100)];
         let all = all.map(|(value, used)| reached(value, used, false));
-        let kept = carried(all.to_vec(), 1);
+        let kept = merge_configurations(all.to_vec(), 1);
         let expected = [("a", 0b001, false), ("b", 0b100, false), ("a", 0b000, true)];
         assert_eq!(kept, expected.map(|(value, used, is_merged)| reached(value, used, is_merged)));
         // With a limit of three, no merge is needed. Supersets are still dropped.
-        let kept = carried(all.to_vec(), 3);
+        let kept = merge_configurations(all.to_vec(), 3);
         let expected = [("a", 0b001), ("a", 0b010), ("b", 0b100), ("a", 0b1100)];
         assert_eq!(kept, expected.map(|(value, used)| reached(value, used, false)));
     }
 
     #[test]
     fn merged_configurations_stay_merged() {
-        let kept = carried(vec![reached("a", 0b11, true), reached("a", 0b110, true)], 16);
+        let kept = merge_configurations(vec![reached("a", 0b11, true), reached("a", 0b110, true)], 16);
         assert_eq!(kept, [reached("a", 0b10, true)]);
         // An unmerged configuration that dominates a merged one replaces it.
-        let kept = carried(vec![reached("a", 0b11, true), reached("a", 0b10, false)], 16);
+        let kept = merge_configurations(vec![reached("a", 0b11, true), reached("a", 0b10, false)], 16);
         assert_eq!(kept, [reached("a", 0b10, false)]);
     }
 }

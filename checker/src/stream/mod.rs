@@ -58,12 +58,12 @@ use std::collections::BTreeMap;
 
 use contract::{ClientId, Event, EventKind, OpId, Outcome, Time};
 
-use self::merge::carried;
+use self::merge::merge_configurations;
 use crate::explain::Violation;
 use crate::judge::{Budget, Exhausted, Resource, Verdict};
-use crate::linearizability::{Attempt, Status};
-use crate::parts::{Future, Malformed, NEVER, Operation, Part, single_keys};
-use crate::search::just_in_time::{JustInTime, Reached};
+use crate::linearizability::{ResumableSearch, Status};
+use crate::parts::{Continuation, Malformed, NEVER, Operation, Part, single_keys};
+use crate::search::just_in_time::{JustInTimeSearch, PrefixConfiguration};
 use crate::spec::{Keys, RegisterOp, Spec};
 
 /// How many answered operations on a key are gathered before they are judged.
@@ -94,18 +94,18 @@ pub struct Stream<S: Spec> {
 /// The stream's state for one key.
 struct Channel<S: Spec> {
     /// In order of return.
-    answered: Vec<Recorded<S>>,
+    answered: Vec<BufferedOperation<S>>,
     /// The operations of unknown outcome, in invocation order.
-    optional: Vec<Recorded<S>>,
+    optional: Vec<BufferedOperation<S>>,
     /// Those that did not return yet.
-    open: BTreeMap<OpId, Recorded<S>>,
-    reached: Vec<Reached<S>>,
+    open: BTreeMap<OpId, BufferedOperation<S>>,
+    reached: Vec<PrefixConfiguration<S>>,
     /// At how many answered operations the next stretch is judged.
     due: usize,
-    is_lost: bool,
+    is_exhausted: bool,
 }
 
-struct Recorded<S: Spec> {
+struct BufferedOperation<S: Spec> {
     id: OpId,
     client: ClientId,
     op: S::Op,
@@ -174,20 +174,20 @@ where
     pub fn event(&mut self, event: &Event<S::Op, S::Ret>) -> Result<Option<Violation>, Malformed> {
         let at = self.events;
         self.events += 1;
-        let place = usize::try_from(at).unwrap_or(usize::MAX);
+        let index = usize::try_from(at).unwrap_or(usize::MAX);
         let (op, client) = (event.op, event.client);
         if event.time < self.now {
-            return Err(Malformed::Backwards { event: place });
+            return Err(Malformed::Backwards { event: index });
         }
         self.now = event.time;
         match &event.kind {
             EventKind::Invoke(asked) => {
                 if op.0 < self.operations {
-                    return Err(Malformed::InvokedTwice { event: place, op });
+                    return Err(Malformed::InvokedTwice { event: index, op });
                 }
                 self.operations = op.0 + 1;
                 if let Some((open, _)) = self.awaited.get(&client) {
-                    return Err(Malformed::Busy { event: place, client, op, open: *open });
+                    return Err(Malformed::Busy { event: index, client, op, open: *open });
                 }
                 let key = match S::keys(asked) {
                     _ if self.is_whole => None,
@@ -196,7 +196,7 @@ where
                         panic!("{asked} touches several keys, which Stream::by_key does not support")
                     }
                 };
-                let recorded = Recorded {
+                let recorded = BufferedOperation {
                     id: op,
                     client,
                     op: asked.clone(),
@@ -214,7 +214,7 @@ where
             }
             EventKind::Return(outcome) => {
                 let Some((_, key)) = self.awaited.get(&client).filter(|(open, _)| *open == op) else {
-                    return Err(Malformed::NotAwaited { event: place, client, op });
+                    return Err(Malformed::NotAwaited { event: index, client, op });
                 };
                 let channel = self.channels.get_mut(key).expect("the invocation created its key's channel");
                 channel.complete(op, event.time, at, outcome);
@@ -253,35 +253,36 @@ where
     fn judge(&mut self, key: &Option<S::Key>, goes_on: bool) -> Option<Violation> {
         let channel = self.channels.get_mut(key).expect("a key is judged only after its channel is created");
         // A stretch of this key ran out of steps, so its configurations are unknown and no later stretch can be judged.
-        if channel.is_lost {
+        if channel.is_exhausted {
             channel.answered.clear();
             return None;
         }
         let first_open = channel.open.values().map(|recorded| recorded.call).min().unwrap_or(u64::MAX);
         let complete = channel.answered.partition_point(|recorded| recorded.end < first_open);
-        let (cut, future) = match (goes_on, key) {
-            (false, _) => (complete, Future::None),
+        let (cut, continuation) = match (goes_on, key) {
+            (false, _) => (complete, Continuation::None),
             (true, Some(_)) if !channel.optional.is_empty() => channel.cut(complete),
-            (true, _) => (complete, Future::Open),
+            (true, _) => (complete, Continuation::Open),
         };
         let operations = self.operations as usize;
         let mut left = cut;
-        while left > 0 && !channel.is_lost {
+        while left > 0 && !channel.is_exhausted {
             let piece = if channel.optional.is_empty() { left } else { left.min(PIECE_OPERATIONS) };
             let exhausted =
-                match channel.judge(key.iter().cloned().collect(), piece, future, self.budget.steps) {
+                match channel.judge(key.iter().cloned().collect(), piece, continuation, self.budget.steps) {
                     Ok(steps) => {
                         left -= piece;
                         self.judged += piece;
-                        channel.reached = carried(std::mem::take(&mut channel.reached), self.configurations);
+                        channel.reached =
+                            merge_configurations(std::mem::take(&mut channel.reached), self.configurations);
                         channel.forget_used();
                         let is_certain = channel.reached.iter().any(|reached| !reached.is_merged);
                         let (what, linearized) = (Resource::Configurations, self.judged);
                         (!is_certain).then_some(Exhausted { what, steps, linearized, operations })
                     }
-                    Err(Stop::Violation(violation)) => return Some(*violation),
-                    Err(Stop::Exhausted { steps, linearized }) => {
-                        channel.is_lost = true;
+                    Err(StopReason::Violation(violation)) => return Some(*violation),
+                    Err(StopReason::Exhausted { steps, linearized }) => {
+                        channel.is_exhausted = true;
                         let (what, linearized) = (Resource::Steps, self.judged + linearized);
                         Some(Exhausted { what, steps, linearized, operations })
                     }
@@ -295,7 +296,7 @@ where
 }
 
 /// Why judging a stretch stopped early.
-enum Stop {
+enum StopReason {
     Violation(Box<Violation>),
     Exhausted { steps: u64, linearized: usize },
 }
@@ -306,15 +307,19 @@ where
     S::Ret: Clone,
 {
     fn new(initial: &S, due: usize) -> Self {
-        let start =
-            Reached { state: initial.clone(), placed: Vec::new(), used: Vec::new(), is_merged: false };
+        let start = PrefixConfiguration {
+            state: initial.clone(),
+            placed: Vec::new(),
+            used: Vec::new(),
+            is_merged: false,
+        };
         Self {
             answered: Vec::new(),
             optional: Vec::new(),
             open: BTreeMap::new(),
             reached: vec![start],
             due,
-            is_lost: false,
+            is_exhausted: false,
         }
     }
 
@@ -330,14 +335,14 @@ where
         }
     }
 
-    fn add_optional(&mut self, recorded: Recorded<S>) {
+    fn add_optional(&mut self, recorded: BufferedOperation<S>) {
         if S::is_read(&recorded.op, None) {
             return;
         }
-        let place = self.optional.partition_point(|other| other.call < recorded.call);
-        self.optional.insert(place, recorded);
+        let index = self.optional.partition_point(|other| other.call < recorded.call);
+        self.optional.insert(index, recorded);
         for reached in &mut self.reached {
-            reached.used = with_gap(&reached.used, place, self.optional.len());
+            reached.used = with_gap(&reached.used, index, self.optional.len());
         }
     }
 
@@ -346,8 +351,8 @@ where
     ///
     /// It prefers to cut before the last complete operation that reads or replaces the key's whole content. No later
     /// operation can be the first to observe a write before that cut.
-    fn cut(&self, complete: usize) -> (usize, Future) {
-        let shows_or_replaces = |recorded: &&Recorded<S>| {
+    fn cut(&self, complete: usize) -> (usize, Continuation) {
+        let shows_or_replaces = |recorded: &&BufferedOperation<S>| {
             let known = S::register_op(&recorded.op, recorded.ret.as_ref());
             matches!(known, Some(RegisterOp::Read(_) | RegisterOp::Write(_) | RegisterOp::Swap { .. }))
         };
@@ -355,40 +360,51 @@ where
             self.answered[..complete].iter().filter(shows_or_replaces).map(|recorded| recorded.call).max();
         let settled = last.map_or(0, |call| self.answered.partition_point(|recorded| recorded.end < call));
         // If no such operation is recent, judge everything with an open future.
-        if settled * 2 < complete { (complete, Future::Open) } else { (settled, Future::Settled) }
+        if settled * 2 < complete { (complete, Continuation::Open) } else { (settled, Continuation::Settled) }
     }
 
     /// Judges the first `cut` operations and forgets them.
-    fn judge(&mut self, keys: Vec<S::Key>, cut: usize, future: Future, budget: u64) -> Result<u64, Stop> {
+    fn judge(
+        &mut self,
+        keys: Vec<S::Key>,
+        cut: usize,
+        continuation: Continuation,
+        budget: u64,
+    ) -> Result<u64, StopReason> {
         let starts = std::mem::take(&mut self.reached);
-        let is_plain =
-            |start: &Reached<S>| start.placed.is_empty() && start.used.iter().all(|word| *word == 0);
+        let is_plain = |start: &PrefixConfiguration<S>| {
+            start.placed.is_empty() && start.used.iter().all(|word| *word == 0)
+        };
         let only = match &starts[..] {
             [start] if is_plain(start) => Some(start.state.clone()),
             _ => None,
         };
-        let part = self.part(keys, future);
-        let mut search = JustInTime::new(&part, starts);
+        let part = self.part(keys, continuation);
+        let mut search = JustInTimeSearch::new(&part, starts);
         match search.run_to(cut, budget) {
             Status::Linearizable => {}
             Status::Refuted => {
                 let failing = search.front();
-                return Err(Stop::Violation(Box::new(Violation::of_part(&part, only.as_ref(), failing))));
+                return Err(StopReason::Violation(Box::new(Violation::of_part(
+                    &part,
+                    only.as_ref(),
+                    failing,
+                ))));
             }
             Status::Paused => {
-                return Err(Stop::Exhausted { steps: search.steps(), linearized: search.front() });
+                return Err(StopReason::Exhausted { steps: search.steps(), linearized: search.front() });
             }
         }
         let steps = search.steps();
         self.reached = search.reached(cut);
         for reached in &mut self.reached {
-            reached.placed.iter_mut().for_each(|place| *place -= cut as u32);
+            reached.placed.iter_mut().for_each(|index| *index -= cut as u32);
         }
         self.answered.drain(..cut);
         Ok(steps)
     }
 
-    fn part(&self, keys: Vec<S::Key>, future: Future) -> Part<'_, S> {
+    fn part(&self, keys: Vec<S::Key>, continuation: Continuation) -> Part<'_, S> {
         let base = self.answered.iter().map(|recorded| recorded.call).min().unwrap_or(0);
         let near = |moment: u64| match moment {
             u64::MAX => NEVER,
@@ -396,7 +412,7 @@ where
             _ => u32::try_from((moment + 1).saturating_sub(base))
                 .expect("a stretch spans fewer than 2^32 events"),
         };
-        let operation = |recorded: &'_ Recorded<S>| (near(recorded.call), near(recorded.end));
+        let operation = |recorded: &'_ BufferedOperation<S>| (near(recorded.call), near(recorded.end));
         let mut operations = Vec::with_capacity(self.answered.len() + self.optional.len());
         for recorded in self.answered.iter().chain(&self.optional) {
             let (call, end) = operation(recorded);
@@ -412,42 +428,42 @@ where
             });
         }
         let keys = if keys.is_empty() { single_keys::<S>(&operations) } else { keys };
-        Part::new(keys, operations, self.answered.len()).with_future(future)
+        Part::new(keys, operations, self.answered.len()).with_continuation(continuation)
     }
 
     /// Forgets the operations of unknown outcome that are used up in every configuration.
     fn forget_used(&mut self) {
-        for place in (0..self.optional.len()).rev() {
-            if self.reached.iter().all(|reached| reached.used[place / 64] >> (place % 64) & 1 == 1) {
-                self.optional.remove(place);
+        for index in (0..self.optional.len()).rev() {
+            if self.reached.iter().all(|reached| reached.used[index / 64] >> (index % 64) & 1 == 1) {
+                self.optional.remove(index);
                 for reached in &mut self.reached {
-                    reached.used = without(&reached.used, place, self.optional.len());
+                    reached.used = without(&reached.used, index, self.optional.len());
                 }
             }
         }
     }
 }
 
-fn is_in(set: &[u64], place: usize) -> bool {
-    set.get(place / 64).is_some_and(|word| word >> (place % 64) & 1 == 1)
+fn is_in(set: &[u64], index: usize) -> bool {
+    set.get(index / 64).is_some_and(|word| word >> (index % 64) & 1 == 1)
 }
 
 fn set_of(length: usize, is_member: impl Fn(usize) -> bool) -> Vec<u64> {
     let mut set = vec![0; length.div_ceil(64)];
-    for place in (0..length).filter(|place| is_member(*place)) {
-        set[place / 64] |= 1 << (place % 64);
+    for index in (0..length).filter(|index| is_member(*index)) {
+        set[index / 64] |= 1 << (index % 64);
     }
     set
 }
 
 /// Inserts a zero bit at `gap`. The result has `length` bits.
 fn with_gap(set: &[u64], gap: usize, length: usize) -> Vec<u64> {
-    set_of(length, |place| place != gap && is_in(set, if place < gap { place } else { place - 1 }))
+    set_of(length, |index| index != gap && is_in(set, if index < gap { index } else { index - 1 }))
 }
 
 /// Removes the bit at `gone`. The result has `length` bits.
 fn without(set: &[u64], gone: usize, length: usize) -> Vec<u64> {
-    set_of(length, |place| is_in(set, if place < gone { place } else { place + 1 }))
+    set_of(length, |index| is_in(set, if index < gone { index } else { index + 1 }))
 }
 
 #[cfg(test)]
@@ -457,12 +473,12 @@ mod tests {
     #[test]
     fn inserting_and_removing_a_bit_shifts_the_set() {
         let members = [0, 3, 62, 63, 64, 65, 127, 128, 130];
-        let places = |set: &[u64]| (0..300).filter(|place| is_in(set, *place)).collect::<Vec<usize>>();
-        let set = set_of(131, |place| members.contains(&place));
-        assert_eq!((places(&set), set.len()), (members.to_vec(), 3));
+        let indices = |set: &[u64]| (0..300).filter(|index| is_in(set, *index)).collect::<Vec<usize>>();
+        let set = set_of(131, |index| members.contains(&index));
+        assert_eq!((indices(&set), set.len()), (members.to_vec(), 3));
         for at in [0, 1, 62, 63, 64, 100, 130, 131] {
             let moved = with_gap(&set, at, 132);
-            assert_eq!(places(&moved), members.map(|place| place + usize::from(place >= at)));
+            assert_eq!(indices(&moved), members.map(|index| index + usize::from(index >= at)));
             assert_eq!(without(&moved, at, 131), set, "removing bit {at} should undo its insertion");
         }
     }

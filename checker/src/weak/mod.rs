@@ -46,7 +46,7 @@ use std::time::Duration;
 use contract::History;
 use serde::{Deserialize, Serialize};
 
-use crate::explain::clock;
+use crate::explain::format_time;
 use crate::judge::{Budget, Verdict, judge};
 use crate::parts::Malformed;
 use crate::spec::Spec;
@@ -97,7 +97,7 @@ impl fmt::Display for Consistency {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::StaleBounded(bound) => {
-                write!(f, "{}={}", self.name(), clock(contract::Time::ZERO + *bound))
+                write!(f, "{}={}", self.name(), format_time(contract::Time::ZERO + *bound))
             }
             _ => f.write_str(self.name()),
         }

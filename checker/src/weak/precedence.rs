@@ -8,23 +8,23 @@
 //! Each operation has a vector clock, which counts the operations of each *line* that come no later. A client's
 //! answered operations form one line. Each operation of unknown outcome is a line of its own.
 
-use super::versions::{Accesses, Order, START};
+use super::versions::{KeyAccesses, PrecedenceGraph, START};
 use crate::collections::sorting;
-use crate::parts::Shown;
+use crate::parts::DisplayOperation;
 
 /// How many numbers the clocks may take together.
 const CLOCKS_MAX: usize = 1 << 25;
 
 /// An operation's line and its position in that line, counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct LinePosition {
     pub(super) line: u32,
     pub(super) nth: u32,
 }
 
 /// The operations in their lines.
-pub(super) struct Lines {
-    pub(super) places: Vec<Place>,
+pub(super) struct ProgramOrder {
+    pub(super) positions: Vec<LinePosition>,
     /// Per operation, its direct predecessor in its client's order.
     pub(super) own_before: Vec<Option<u32>>,
     /// One line per client with answered operations, then one per operation of unknown outcome.
@@ -33,12 +33,12 @@ pub(super) struct Lines {
     pub(super) clients: usize,
 }
 
-impl Lines {
-    pub(super) fn new(operations: &[Shown<'_>]) -> Self {
+impl ProgramOrder {
+    pub(super) fn new(operations: &[DisplayOperation<'_>]) -> Self {
         let by_call = sorting::sorted(&operations.iter().map(|o| o.call).collect::<Vec<u32>>());
         let mut line_of = vec![None; 1 + operations.iter().map(|o| o.client.0 as usize).max().unwrap_or(0)];
         let mut this = Self {
-            places: vec![Place { line: 0, nth: 0 }; operations.len()],
+            positions: vec![LinePosition { line: 0, nth: 0 }; operations.len()],
             own_before: vec![None; operations.len()],
             lines: Vec::new(),
             clients: 0,
@@ -69,13 +69,13 @@ impl Lines {
 
     fn add(&mut self, at: u32, line: usize) {
         self.lines[line].push(at);
-        self.places[at as usize] = Place { line: line as u32, nth: self.lines[line].len() as u32 };
+        self.positions[at as usize] = LinePosition { line: line as u32, nth: self.lines[line].len() as u32 };
     }
 }
 
 /// Why an operation comes before another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Why {
+pub(super) enum EdgeCause {
     /// Its client's order.
     Own,
     /// It was seen.
@@ -85,11 +85,11 @@ pub(super) enum Why {
 }
 
 /// The result of the derivation.
-pub(super) enum Found {
+pub(super) enum Derivation {
     /// There is no contradiction.
     Clocks(Clocks),
     /// There is no order. Holds one edge of a cycle.
-    Cycle(Why, u32, u32),
+    Cycle(EdgeCause, u32, u32),
 }
 
 /// Per operation and line, how many operations of the line come no later.
@@ -103,33 +103,33 @@ impl Clocks {
         &self.numbers[at as usize * self.width..][..self.width]
     }
 
-    fn is_before(&self, lines: &Lines, a: u32, b: u32) -> bool {
-        let Place { line, nth } = lines.places[a as usize];
+    fn is_before(&self, lines: &ProgramOrder, a: u32, b: u32) -> bool {
+        let LinePosition { line, nth } = lines.positions[a as usize];
         self.of(b)[line as usize] >= nth
     }
 }
 
 /// The version that one read saw of one key.
-struct Sight {
+struct Observation {
     key: usize,
     reader: u32,
     source: Option<u32>,
 }
 
 /// Derives all constraints, or as many as about `steps` steps allow. `None` if that takes too much memory.
-pub(super) fn found(lines: &Lines, keys: &[Accesses], steps: &mut u64) -> Option<Found> {
-    let (count, width) = (lines.places.len(), lines.lines.len());
+pub(super) fn derive(lines: &ProgramOrder, keys: &[KeyAccesses], steps: &mut u64) -> Option<Derivation> {
+    let (count, width) = (lines.positions.len(), lines.lines.len());
     if count.saturating_mul(width) > CLOCKS_MAX {
         return None;
     }
-    let (sights, writes, is_certain) = facts(lines, keys);
+    let (observations, writes, is_certain) = facts(lines, keys);
     // Per operation, its direct predecessors.
-    let mut before: Vec<Vec<(u32, Why)>> = vec![Vec::new(); count];
+    let mut before: Vec<Vec<(u32, EdgeCause)>> = vec![Vec::new(); count];
     for at in 0..count as u32 {
-        before[at as usize].extend(lines.own_before[at as usize].map(|own| (own, Why::Own)));
+        before[at as usize].extend(lines.own_before[at as usize].map(|own| (own, EdgeCause::Own)));
     }
-    for Sight { reader, source, .. } in &sights {
-        before[*reader as usize].extend(source.map(|source| (source, Why::Seen)));
+    for Observation { reader, source, .. } in &observations {
+        before[*reader as usize].extend(source.map(|source| (source, EdgeCause::Seen)));
     }
     loop {
         let Some(clocks) = clocks(lines, &before, &is_certain) else { return Some(cycle(&before)) };
@@ -137,74 +137,74 @@ pub(super) fn found(lines: &Lines, keys: &[Accesses], steps: &mut u64) -> Option
         let mut is_new = false;
         if *steps >= cost {
             *steps -= cost;
-            for sight in &sights {
-                for line in &writes[sight.key] {
-                    is_new |= follow(lines, &clocks, sight, line, &mut before);
+            for observation in &observations {
+                for line in &writes[observation.key] {
+                    is_new |= follow(lines, &clocks, observation, line, &mut before);
                 }
             }
         }
         if !is_new {
-            return Some(Found::Clocks(clocks));
+            return Some(Derivation::Clocks(clocks));
         }
     }
 }
 
 /// Returns the reads' observations, the writes that certainly happened (per key and line, in order), and whether each
 /// operation certainly happened.
-fn facts(lines: &Lines, keys: &[Accesses]) -> (Vec<Sight>, Vec<Vec<Vec<u32>>>, Vec<bool>) {
-    let is_answered = |at: usize| (lines.places[at].line as usize) < lines.clients;
-    let mut is_certain: Vec<bool> = (0..lines.places.len()).map(is_answered).collect();
+fn facts(lines: &ProgramOrder, keys: &[KeyAccesses]) -> (Vec<Observation>, Vec<Vec<Vec<u32>>>, Vec<bool>) {
+    let is_answered = |at: usize| (lines.positions[at].line as usize) < lines.clients;
+    let mut is_certain: Vec<bool> = (0..lines.positions.len()).map(is_answered).collect();
     let source =
-        |accesses: &Accesses, saw: u32| (saw != START).then(|| accesses.list[saw as usize - 1].at as u32);
+        |accesses: &KeyAccesses, saw: u32| (saw != START).then(|| accesses.list[saw as usize - 1].at as u32);
     // An operation of unknown outcome certainly happened if a certain operation observed its write. Follow such chains.
     for accesses in keys {
         let mut open: Vec<usize> =
-            (0..accesses.list.len()).filter(|place| is_answered(accesses.list[*place].at)).collect();
-        while let Some(place) = open.pop() {
-            let Some(saw) = accesses.list[place].saw.filter(|saw| *saw != START) else { continue };
+            (0..accesses.list.len()).filter(|index| is_answered(accesses.list[*index].at)).collect();
+        while let Some(index) = open.pop() {
+            let Some(saw) = accesses.list[index].saw.filter(|saw| *saw != START) else { continue };
             let seen = saw as usize - 1;
             if !std::mem::replace(&mut is_certain[accesses.list[seen].at], true) {
                 open.push(seen);
             }
         }
     }
-    let mut sights = Vec::new();
+    let mut observations = Vec::new();
     let mut writes = Vec::with_capacity(keys.len());
     for (key, accesses) in keys.iter().enumerate() {
         let mut by_line: Vec<Vec<u32>> = vec![Vec::new(); lines.lines.len()];
         for access in accesses.list.iter().filter(|access| is_certain[access.at]) {
             let at = access.at as u32;
             if access.writes {
-                by_line[lines.places[access.at].line as usize].push(at);
+                by_line[lines.positions[access.at].line as usize].push(at);
             }
             if let Some(saw) = access.saw {
-                sights.push(Sight { key, reader: at, source: source(accesses, saw) });
+                observations.push(Observation { key, reader: at, source: source(accesses, saw) });
             }
         }
         by_line.retain(|line| !line.is_empty());
         writes.push(by_line);
     }
-    (sights, writes, is_certain)
+    (observations, writes, is_certain)
 }
 
 /// Adds the constraints that one read implies for the writes of one line. Returns whether any is new.
 fn follow(
-    lines: &Lines,
+    lines: &ProgramOrder,
     clocks: &Clocks,
-    sight: &Sight,
+    observation: &Observation,
     writes: &[u32],
-    before: &mut [Vec<(u32, Why)>],
+    before: &mut [Vec<(u32, EdgeCause)>],
 ) -> bool {
-    let Sight { reader, source, .. } = *sight;
+    let Observation { reader, source, .. } = *observation;
     let mut is_new = false;
     let mut add = |older: u32, newer: u32, other: u32| {
         if older != newer && !clocks.is_before(lines, older, newer) {
-            before[newer as usize].push((older, Why::Between { reader, source, other }));
+            before[newer as usize].push((older, EdgeCause::Between { reader, source, other }));
             is_new = true;
         }
     };
-    let passed = clocks.of(reader)[lines.places[writes[0] as usize].line as usize];
-    let earlier = writes.partition_point(|write| lines.places[*write as usize].nth <= passed);
+    let passed = clocks.of(reader)[lines.positions[writes[0] as usize].line as usize];
+    let earlier = writes.partition_point(|write| lines.positions[*write as usize].nth <= passed);
     let other = writes[..earlier].iter().rev().find(|write| **write != reader).copied();
     if let (Some(other), Some(source)) = (other, source) {
         add(other, source, other);
@@ -219,7 +219,7 @@ fn follow(
 }
 
 /// The clocks, unless the operations that certainly happened have no order.
-fn clocks(lines: &Lines, before: &[Vec<(u32, Why)>], is_certain: &[bool]) -> Option<Clocks> {
+fn clocks(lines: &ProgramOrder, before: &[Vec<(u32, EdgeCause)>], is_certain: &[bool]) -> Option<Clocks> {
     let (count, width) = (before.len(), lines.lines.len());
     let mut waits: Vec<u32> = before.iter().map(|before| before.len() as u32).collect();
     let mut after: Vec<Vec<u32>> = vec![Vec::new(); count];
@@ -239,7 +239,7 @@ fn clocks(lines: &Lines, before: &[Vec<(u32, Why)>], is_certain: &[bool]) -> Opt
             }
         }
         if is_certain[at as usize] {
-            let Place { line, nth } = lines.places[at as usize];
+            let LinePosition { line, nth } = lines.positions[at as usize];
             assert!(
                 numbers[own + line as usize] < nth,
                 "an operation's predecessors must not include a later operation of its line"
@@ -257,18 +257,18 @@ fn clocks(lines: &Lines, before: &[Vec<(u32, Why)>], is_certain: &[bool]) -> Opt
 }
 
 /// The most informative edge on a cycle.
-fn cycle(before: &[Vec<(u32, Why)>]) -> Found {
-    let mut order = Order::new(before.len());
+fn cycle(before: &[Vec<(u32, EdgeCause)>]) -> Derivation {
+    let mut order = PrecedenceGraph::new(before.len());
     for (newer, before) in before.iter().enumerate() {
         before.iter().for_each(|(older, why)| order.claim(*older, newer as u32, *why));
     }
-    let says = |(_, newer, why): &(u32, u32, Why)| match why {
-        Why::Between { reader, .. } => (0, *reader),
-        Why::Seen => (1, *newer),
-        Why::Own => (2, *newer),
+    let says = |(_, newer, why): &(u32, u32, EdgeCause)| match why {
+        EdgeCause::Between { reader, .. } => (0, *reader),
+        EdgeCause::Seen => (1, *newer),
+        EdgeCause::Own => (2, *newer),
     };
     let contradicted = order.contradicted();
     let (older, newer, why) =
         contradicted.into_iter().min_by_key(says).expect("a graph without a topological order has a cycle");
-    Found::Cycle(why, older, newer)
+    Derivation::Cycle(why, older, newer)
 }

@@ -16,12 +16,12 @@
 use contract::{History, OpId};
 
 use super::Consistency;
-use super::precedence::{self, Clocks, Found, Lines, Why};
-use super::versions::{Accesses, by_key};
-use crate::explain::{Violation, short, told};
+use super::precedence::{self, Clocks, Derivation, EdgeCause, ProgramOrder};
+use super::versions::{KeyAccesses, by_key};
+use crate::explain::{Violation, describe, short};
 use crate::judge::{self, Budget, Exhausted, Resource, STATE_BYTES_MAX, Verdict};
-use crate::parts::{Malformed, Operation, Part, Shown, operations, single_keys};
-use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, States};
+use crate::parts::{DisplayOperation, Malformed, Operation, Part, operations, single_keys};
+use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, StateStore};
 use crate::spec::{Helpers, Reason, Spec};
 
 pub(super) fn judge<S: Spec>(
@@ -36,42 +36,42 @@ pub(super) fn judge<S: Spec>(
     let mut steps = budget.steps - budget.steps / 4;
     let mut all = operations(history)?;
     all.retain(|operation| operation.is_answered() || !S::is_read(operation.op, None));
-    let shown: Vec<Shown<'_>> = all.iter().map(Operation::shown).collect();
-    let lines = Lines::new(&shown);
+    let shown: Vec<DisplayOperation<'_>> = all.iter().map(Operation::shown).collect();
+    let lines = ProgramOrder::new(&shown);
     let mut clocks = None;
     if let Some(keys) = accesses(&all, initial) {
-        let key_of = |accesses: &Accesses| Some(accesses.list[accesses.from_nowhere?].at);
+        let key_of = |accesses: &KeyAccesses| Some(accesses.list[accesses.from_nowhere?].at);
         if let Some(at) = keys.iter().filter_map(key_of).min() {
-            let sentence = format!("{}, but nothing can have left that behind", told(&shown[at]));
+            let sentence = format!("{}, but nothing can have left that behind", describe(&shown[at]));
             let reason = Reason { kind: "never-written".to_owned(), sentence, named: Vec::new() };
             return Ok(violation::<S>(&all, at, reason));
         }
-        match precedence::found(&lines, &keys, &mut steps) {
-            Some(Found::Cycle(why, older, newer)) => {
+        match precedence::derive(&lines, &keys, &mut steps) {
+            Some(Derivation::Cycle(why, older, newer)) => {
                 let (failing, reason) = reason(&shown, why, older as usize, newer as usize);
                 return Ok(violation::<S>(&all, failing, reason));
             }
-            Some(Found::Clocks(found)) => clocks = Some(found),
+            Some(Derivation::Clocks(found)) => clocks = Some(found),
             None => {}
         }
     }
     let part = whole::<S>(&all);
     let mut search = Search::new(&part, initial, &lines, clocks);
     Ok(match search.run(steps) {
-        Outcome::Ordered => Verdict::Ok,
-        Outcome::None => {
+        SearchResult::Ordered => Verdict::Ok,
+        SearchResult::None => {
             let (failing, before) = search.stuck();
             let sentence = format!(
                 "no order of the {} operations that keeps each client's own explains every answer: \
                  the longest ends before {}{}",
                 part.operations.len(),
-                told(&shown[failing]),
-                before.map_or_else(String::new, |at| format!(", after {}", told(&shown[at])))
+                describe(&shown[failing]),
+                before.map_or_else(String::new, |at| format!(", after {}", describe(&shown[at])))
             );
             let named: Vec<OpId> = before.iter().map(|at| part.operations[*at].id).collect();
             violation::<S>(&all, failing, Reason { kind: "no-order".to_owned(), sentence, named })
         }
-        Outcome::Exhausted(what) => Verdict::Unknown(Exhausted {
+        SearchResult::Exhausted(what) => Verdict::Unknown(Exhausted {
             what,
             steps: budget.steps - steps + search.steps,
             linearized: search.longest,
@@ -81,9 +81,9 @@ pub(super) fn judge<S: Spec>(
 }
 
 /// The accesses to each key. `None` unless all operations act on registers.
-fn accesses<S: Spec>(all: &[Operation<'_, S::Op, S::Ret>], initial: &S) -> Option<Vec<Accesses>> {
+fn accesses<S: Spec>(all: &[Operation<'_, S::Op, S::Ret>], initial: &S) -> Option<Vec<KeyAccesses>> {
     let keys = by_key::<S>(all)?;
-    keys.iter().map(|(key, touches)| Some(Accesses::new(touches, initial.register(key)?))).collect()
+    keys.iter().map(|(key, touches)| Some(KeyAccesses::new(touches, initial.register(key)?))).collect()
 }
 
 /// All operations as one part.
@@ -102,26 +102,28 @@ fn violation<S: Spec>(all: &[Operation<'_, S::Op, S::Ret>], failing: usize, reas
 }
 
 /// The operation that exposes a contradiction, and the reason.
-fn reason(all: &[Shown<'_>], why: Why, older: usize, newer: usize) -> (usize, Reason) {
+fn reason(all: &[DisplayOperation<'_>], why: EdgeCause, older: usize, newer: usize) -> (usize, Reason) {
     let by = |at: usize| format!("{} by {}", short(all[at].op), all[at].client);
     let rule = "in every order that keeps each client's own";
     let (reader, named, because) = match why {
-        Why::Between { reader, source: Some(source), other } => {
+        EdgeCause::Between { reader, source: Some(source), other } => {
             let (source, other) = (source as usize, other as usize);
             let because = format!("{} comes between {} and it {rule}", by(other), by(source));
             (reader as usize, vec![other, source], because)
         }
-        Why::Between { reader, source: None, other } => {
+        EdgeCause::Between { reader, source: None, other } => {
             (reader as usize, vec![other as usize], format!("{} comes before it {rule}", by(other as usize)))
         }
-        Why::Seen | Why::Own => (newer, vec![older], format!("{} comes after it {rule}", by(older))),
+        EdgeCause::Seen | EdgeCause::Own => {
+            (newer, vec![older], format!("{} comes after it {rule}", by(older)))
+        }
     };
-    let sentence = format!("{}, but {because}", told(&all[reader]));
+    let sentence = format!("{}, but {because}", describe(&all[reader]));
     let named = named.into_iter().filter(|at| *at != reader).map(|at| all[at].id).collect();
     (reader, Reason { kind: "contradiction".to_owned(), sentence, named })
 }
 
-enum Outcome {
+enum SearchResult {
     Ordered,
     None,
     Exhausted(Resource),
@@ -129,17 +131,17 @@ enum Outcome {
 
 struct Search<'p, 'h, S: Spec> {
     part: &'p Part<'h, S>,
-    lines: &'p Lines,
+    lines: &'p ProgramOrder,
     clocks: Option<Clocks>,
     helpers: Vec<Option<Box<Helpers>>>,
-    states: States<S>,
+    states: StateStore<S>,
     bytes: u64,
     visited: Configurations,
     /// Per line, how many of its operations are placed.
     placed: Vec<u32>,
     used: Vec<u64>,
     path: Vec<Placement>,
-    at: At,
+    at: SearchPosition,
     answered: usize,
     longest: usize,
     /// The end of the longest path: the unplaced operation that returned first, and the last placed one.
@@ -149,7 +151,7 @@ struct Search<'p, 'h, S: Spec> {
 }
 
 #[derive(Clone, Copy)]
-struct At {
+struct SearchPosition {
     state: u32,
     target: Option<u32>,
     next: Choice,
@@ -169,14 +171,14 @@ enum Choice {
 #[derive(Clone, Copy)]
 struct Placement {
     operation: u32,
-    before: At,
+    before: SearchPosition,
 }
 
 impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
-    fn new(part: &'p Part<'h, S>, initial: &S, lines: &'p Lines, clocks: Option<Clocks>) -> Self {
+    fn new(part: &'p Part<'h, S>, initial: &S, lines: &'p ProgramOrder, clocks: Option<Clocks>) -> Self {
         let optional = part.operations.len() - part.answered;
         let width = 1 + lines.clients.div_ceil(2);
-        let mut states = States::new();
+        let mut states = StateStore::new();
         let state = states.start(initial.clone(), 0);
         Self {
             part,
@@ -189,7 +191,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
             placed: vec![0; lines.lines.len()],
             used: vec![0; optional.div_ceil(64)],
             path: Vec::with_capacity(part.operations.len()),
-            at: At { state, target: None, next: Choice::Read(0) },
+            at: SearchPosition { state, target: None, next: Choice::Read(0) },
             answered: 0,
             longest: 0,
             stuck: (0, None),
@@ -198,21 +200,21 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         }
     }
 
-    fn run(&mut self, steps: u64) -> Outcome {
+    fn run(&mut self, steps: u64) -> SearchResult {
         while self.answered < self.part.answered {
             if self.steps >= steps {
-                return Outcome::Exhausted(Resource::Steps);
+                return SearchResult::Exhausted(Resource::Steps);
             }
             if self.states.bytes() + self.bytes > STATE_BYTES_MAX {
-                return Outcome::Exhausted(Resource::Memory);
+                return SearchResult::Exhausted(Resource::Memory);
             }
             match self.candidate() {
                 Some((operation, target)) => self.place(operation, target),
-                None if self.path.is_empty() => return Outcome::None,
-                None => self.take_back(),
+                None if self.path.is_empty() => return SearchResult::None,
+                None => self.undo(),
             }
         }
-        Outcome::Ordered
+        SearchResult::Ordered
     }
 
     fn stuck(&self) -> (usize, Option<usize>) {
@@ -276,7 +278,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
                 Choice::Target => {
                     let target = self.at.target.expect("a helper was placed without a target");
                     self.at.next = Choice::More(0);
-                    if self.head(self.lines.places[target as usize].line as usize) == Some(target) {
+                    if self.head(self.lines.positions[target as usize].line as usize) == Some(target) {
                         return Some((target, None));
                     }
                 }
@@ -296,10 +298,10 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         let (part, lines, placed) = (self.part, self.lines, &self.placed);
         let is_possible = |helper: usize| {
             let own = lines.own_before[helper].is_none_or(|before| {
-                let before = lines.places[before as usize];
+                let before = lines.positions[before as usize];
                 placed[before.line as usize] >= before.nth
             });
-            own && placed[lines.places[helper].line as usize] == 0
+            own && placed[lines.positions[helper].line as usize] == 0
         };
         let helpers = &mut self.helpers[target as usize];
         self.steps += (part.operations.len() - part.answered) as u64 / ELEMENTS_PER_STEP;
@@ -333,7 +335,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         self.path.push(Placement { operation, before: self.at });
         self.mark(operation as usize, true);
         let next = if target.is_some() { Choice::Target } else { Choice::Read(0) };
-        self.at = At { state: after, target, next };
+        self.at = SearchPosition { state: after, target, next };
         if self.answered < self.part.answered && !self.visit() {
             self.at.next = Choice::Nothing;
         }
@@ -358,7 +360,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         visit.is_new
     }
 
-    fn take_back(&mut self) {
+    fn undo(&mut self) {
         let last = self.path.last().copied().expect("backtracking needs a non-empty path");
         if self.answered > self.longest || self.path.len() == 1 && self.longest == 0 {
             self.longest = self.answered;
@@ -377,7 +379,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     }
 
     fn mark(&mut self, operation: usize, is_placed: bool) {
-        let line = self.lines.places[operation].line as usize;
+        let line = self.lines.positions[operation].line as usize;
         if is_placed {
             self.placed[line] += 1
         } else {

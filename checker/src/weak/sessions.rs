@@ -6,24 +6,24 @@
 
 use contract::{ClientId, History};
 
-use super::versions::{Access, Accesses, Order, START, Version, by_key};
+use super::versions::{Access, KeyAccesses, PrecedenceGraph, START, Version, by_key};
 use super::{Consistency, WeakError};
-use crate::collections::sorted_map::Few;
-use crate::explain::{Violation, clock, short, told};
+use crate::collections::sorted_map::SortedMap;
+use crate::explain::{Violation, describe, format_time, short};
 use crate::judge::{Exhausted, Resource, Verdict};
-use crate::parts::{NEVER, Operation, Part, Shown, operations};
+use crate::parts::{DisplayOperation, NEVER, Operation, Part, operations};
 use crate::spec::{Reason, Spec};
 
 /// Why one version precedes another. `earlier` and `later` index the two accesses that imply it.
 #[derive(Clone, Copy)]
 struct Claim {
-    kind: Kind,
+    kind: ClaimKind,
     earlier: usize,
     later: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum ClaimKind {
     /// The initial version precedes every write.
     Start,
     /// The later operation found the version that the earlier one wrote.
@@ -40,17 +40,17 @@ pub(super) fn judge<S: Spec>(
     guarantee: Consistency,
 ) -> Result<Verdict, WeakError> {
     let operations = operations(history)?;
-    let shown: Vec<Shown<'_>> = operations.iter().map(Operation::shown).collect();
+    let shown: Vec<DisplayOperation<'_>> = operations.iter().map(Operation::shown).collect();
     let keys = by_key::<S>(&operations).ok_or(WeakError::NoRegister(guarantee))?;
-    let (mut reads, mut told_apart) = (0, 0);
+    let (mut reads, mut distinguished) = (0, 0);
     // Across all keys, keep the violation whose failing operation returns first.
     let mut first: Option<(u32, Violation)> = None;
     for (key, touches) in &keys {
         let start = initial.register(key).ok_or(WeakError::NoRegister(guarantee))?;
-        let accesses = Accesses::new(touches, start);
+        let accesses = KeyAccesses::new(touches, start);
         reads += accesses.list.iter().filter(|access| access.reads).count();
-        told_apart += accesses.list.iter().filter(|access| access.reads && access.saw.is_some()).count();
-        let session = Session { operations: &shown, accesses: &accesses.list, guarantee, until: NEVER };
+        distinguished += accesses.list.iter().filter(|access| access.reads && access.saw.is_some()).count();
+        let session = SessionCheck { operations: &shown, accesses: &accesses.list, guarantee, until: NEVER };
         let Some((failing, reason)) = session.broken(accesses.from_nowhere) else { continue };
         let end = operations[accesses.list[failing].at].end;
         if first.as_ref().is_none_or(|(known, _)| end < *known) {
@@ -65,17 +65,17 @@ pub(super) fn judge<S: Spec>(
     }
     Ok(match first {
         Some((_, violation)) => Verdict::Violation(violation),
-        None if told_apart == reads => Verdict::Ok,
+        None if distinguished == reads => Verdict::Ok,
         None => {
             let what = Resource::Origins;
-            Verdict::Unknown(Exhausted { what, steps: 0, linearized: told_apart, operations: reads })
+            Verdict::Unknown(Exhausted { what, steps: 0, linearized: distinguished, operations: reads })
         }
     })
 }
 
 /// One key under one guarantee.
-struct Session<'s, 'h> {
-    operations: &'s [Shown<'h>],
+struct SessionCheck<'s, 'h> {
+    operations: &'s [DisplayOperation<'h>],
     accesses: &'s [Access],
     guarantee: Consistency,
     /// Operations that returned after this event are ignored, as are unanswered ones invoked after it.
@@ -85,25 +85,30 @@ struct Session<'s, 'h> {
 /// The group of all versions, so that all of a client's reads are compared.
 const ALL: Option<ClientId> = Some(ClientId(0));
 
-impl<'h> Session<'_, 'h> {
+impl<'h> SessionCheck<'_, 'h> {
     /// The access that breaks the guarantee, and why.
     fn broken(&self, from_nowhere: Option<usize>) -> Option<(usize, Reason)> {
-        if let Some(place) = from_nowhere {
-            let sentence = format!("{}, but nothing can have left that behind", told(self.operation(place)));
-            return Some((place, Reason { kind: "never-written".to_owned(), sentence, named: Vec::new() }));
+        if let Some(index) = from_nowhere {
+            let sentence =
+                format!("{}, but nothing can have left that behind", describe(self.operation(index)));
+            return Some((index, Reason { kind: "never-written".to_owned(), sentence, named: Vec::new() }));
         }
         if self.order().contradicted().is_empty() {
             return None;
         }
         // Bisect for the first return that completes a contradiction. Later returns cannot remove it.
-        let mut ends: Vec<u32> = (0..self.accesses.len()).map(|place| self.operation(place).end).collect();
+        let mut ends: Vec<u32> = (0..self.accesses.len()).map(|index| self.operation(index).end).collect();
         ends.sort_unstable();
-        let is_fine = |end: &u32| Session { until: *end, ..*self }.order().contradicted().is_empty();
+        let is_fine = |end: &u32| SessionCheck { until: *end, ..*self }.order().contradicted().is_empty();
         let until = ends.get(ends.partition_point(is_fine)).copied().unwrap_or(NEVER);
-        let order = Session { until, ..*self }.order();
+        let order = SessionCheck { until, ..*self }.order();
         let contradicted = order.contradicted();
         let worth = |(_, _, claim): &&(Version, Version, Claim)| {
-            (claim.kind == Kind::Promised, claim.kind == Kind::Issued, self.operation(claim.later).end)
+            (
+                claim.kind == ClaimKind::Promised,
+                claim.kind == ClaimKind::Issued,
+                self.operation(claim.later).end,
+            )
         };
         let (older, newer, claim) = contradicted.iter().max_by_key(worth)?;
         let chain = order.chain(*newer, *older);
@@ -111,8 +116,8 @@ impl<'h> Session<'_, 'h> {
     }
 
     /// All claims about the order of the versions.
-    fn order(&self) -> Order<Claim> {
-        let mut order = Order::new(self.accesses.len() + 1);
+    fn order(&self) -> PrecedenceGraph<Claim> {
+        let mut order = PrecedenceGraph::new(self.accesses.len() + 1);
         self.claim_what_always_holds(&mut order);
         match self.guarantee {
             Consistency::MonotonicReads => self.claim_reads(&mut order, |_| ALL),
@@ -128,110 +133,114 @@ impl<'h> Session<'_, 'h> {
 
     /// The accesses up to the event `until`.
     fn accesses(&self) -> impl Iterator<Item = (usize, &Access)> {
-        let is_seen = |(place, _): &(usize, &Access)| {
-            let operation = self.operation(*place);
+        let is_seen = |(index, _): &(usize, &Access)| {
+            let operation = self.operation(*index);
             if operation.is_answered() { operation.end <= self.until } else { operation.call < self.until }
         };
         self.accesses.iter().enumerate().filter(is_seen)
     }
 
-    fn operation(&self, place: usize) -> &Shown<'h> {
-        &self.operations[self.accesses[place].at]
+    fn operation(&self, index: usize) -> &DisplayOperation<'h> {
+        &self.operations[self.accesses[index].at]
     }
 
-    fn writer(&self, version: Version) -> Option<&Shown<'h>> {
+    fn writer(&self, version: Version) -> Option<&DisplayOperation<'h>> {
         (version != START).then(|| self.operation(version as usize - 1))
     }
 
-    fn claim_what_always_holds(&self, order: &mut Order<Claim>) {
-        let mut last_write: Few<ClientId, Option<usize>> = Few::default();
-        for (place, access) in self.accesses().filter(|(_, access)| access.writes) {
-            let own = place as Version + 1;
-            order.claim(START, own, Claim { kind: Kind::Start, earlier: place, later: place });
+    fn claim_what_always_holds(&self, order: &mut PrecedenceGraph<Claim>) {
+        let mut last_write: SortedMap<ClientId, Option<usize>> = SortedMap::default();
+        for (index, access) in self.accesses().filter(|(_, access)| access.writes) {
+            let own = index as Version + 1;
+            order.claim(START, own, Claim { kind: ClaimKind::Start, earlier: index, later: index });
             if let Some(found) = access.saw {
                 let earlier = found.saturating_sub(1) as usize;
-                order.claim(found, own, Claim { kind: Kind::Built, earlier, later: place });
+                order.claim(found, own, Claim { kind: ClaimKind::Built, earlier, later: index });
             }
-            let operation = self.operation(place);
-            let last_write = last_write.of(operation.client);
+            let operation = self.operation(index);
+            let last_write = last_write.get_or_default(operation.client);
             if let Some(earlier) = *last_write {
-                order.claim(earlier as Version + 1, own, Claim { kind: Kind::Issued, earlier, later: place });
+                order.claim(
+                    earlier as Version + 1,
+                    own,
+                    Claim { kind: ClaimKind::Issued, earlier, later: index },
+                );
             }
             if operation.is_answered() {
-                *last_write = Some(place);
+                *last_write = Some(index);
             }
         }
     }
 
     /// Claims that a client's later reads are no older, within each `group` of versions.
-    fn claim_reads(&self, order: &mut Order<Claim>, group: impl Fn(Version) -> Option<ClientId>) {
-        let mut last = Few::<_, Option<(Version, usize)>>::default();
-        for (place, saw) in self.reads() {
+    fn claim_reads(&self, order: &mut PrecedenceGraph<Claim>, group: impl Fn(Version) -> Option<ClientId>) {
+        let mut last = SortedMap::<_, Option<(Version, usize)>>::default();
+        for (index, saw) in self.reads() {
             let Some((older, earlier)) =
-                last.of((self.operation(place).client, group(saw))).replace((saw, place))
+                last.get_or_default((self.operation(index).client, group(saw))).replace((saw, index))
             else {
                 continue;
             };
-            order.claim(older, saw, Claim { kind: Kind::Promised, earlier, later: place });
+            order.claim(older, saw, Claim { kind: ClaimKind::Promised, earlier, later: index });
         }
     }
 
-    fn claim_own_writes(&self, order: &mut Order<Claim>) {
-        let mut last_write: Few<ClientId, Option<usize>> = Few::default();
-        for (place, access) in self.accesses() {
-            let last_write = last_write.of(self.operation(place).client);
+    fn claim_own_writes(&self, order: &mut PrecedenceGraph<Claim>) {
+        let mut last_write: SortedMap<ClientId, Option<usize>> = SortedMap::default();
+        for (index, access) in self.accesses() {
+            let last_write = last_write.get_or_default(self.operation(index).client);
             if let (true, Some(saw), Some(earlier)) = (access.reads, access.saw, *last_write) {
                 order.claim(
                     earlier as Version + 1,
                     saw,
-                    Claim { kind: Kind::Promised, earlier, later: place },
+                    Claim { kind: ClaimKind::Promised, earlier, later: index },
                 );
             }
-            if access.writes && self.operation(place).is_answered() {
-                *last_write = Some(place);
+            if access.writes && self.operation(index).is_answered() {
+                *last_write = Some(index);
             }
         }
     }
 
-    fn claim_writes_after_reads(&self, order: &mut Order<Claim>) {
+    fn claim_writes_after_reads(&self, order: &mut PrecedenceGraph<Claim>) {
         // Per client, the versions that it has read since its last answered write.
-        let mut had_read: Few<ClientId, Vec<(Version, usize)>> = Few::default();
+        let mut had_read: SortedMap<ClientId, Vec<(Version, usize)>> = SortedMap::default();
         // Per version and client, the index of the client's first read of that version.
-        let mut first_read: Vec<Few<ClientId, Option<usize>>> = Vec::new();
-        first_read.resize_with(self.accesses.len() + 1, Few::default);
-        for (place, access) in self.accesses() {
-            let client = self.operation(place).client;
-            let had_read = had_read.of(client);
+        let mut first_read: Vec<SortedMap<ClientId, Option<usize>>> = Vec::new();
+        first_read.resize_with(self.accesses.len() + 1, SortedMap::default);
+        for (index, access) in self.accesses() {
+            let client = self.operation(index).client;
+            let had_read = had_read.get_or_default(client);
             if access.writes {
                 for (saw, earlier) in had_read.iter().copied() {
-                    let claim = Claim { kind: Kind::Promised, earlier, later: place };
-                    order.claim(saw, place as Version + 1, claim);
+                    let claim = Claim { kind: ClaimKind::Promised, earlier, later: index };
+                    order.claim(saw, index as Version + 1, claim);
                 }
-                if self.operation(place).is_answered() {
+                if self.operation(index).is_answered() {
                     had_read.clear();
                 }
             }
             if let (true, Some(saw)) = (access.reads, access.saw) {
-                had_read.push((saw, place));
-                first_read[saw as usize].of(client).get_or_insert(place);
+                had_read.push((saw, index));
+                first_read[saw as usize].get_or_default(client).get_or_insert(index);
             }
         }
         // Per reader and writer, the writer's latest write that the reader saw, and the index of that read.
-        let mut seen: Few<ClientId, Few<ClientId, Option<(usize, usize)>>> = Few::default();
-        for (place, saw) in self.reads() {
-            let seen = seen.of(self.operation(place).client);
+        let mut seen: SortedMap<ClientId, SortedMap<ClientId, Option<(usize, usize)>>> = SortedMap::default();
+        for (index, saw) in self.reads() {
+            let seen = seen.get_or_default(self.operation(index).client);
             for (writer, first) in first_read[saw as usize].iter() {
-                if let Some((write, earlier)) = *seen.of(*writer)
+                if let Some((write, earlier)) = *seen.get_or_default(*writer)
                     && first.is_some_and(|first| first < write)
                 {
-                    let claim = Claim { kind: Kind::Promised, earlier, later: place };
+                    let claim = Claim { kind: ClaimKind::Promised, earlier, later: index };
                     order.claim(write as Version + 1, saw, claim);
                 }
             }
             if let Some(writer) = self.writer(saw) {
-                let latest = seen.of(writer.client).get_or_insert((saw as usize - 1, place));
+                let latest = seen.get_or_default(writer.client).get_or_insert((saw as usize - 1, index));
                 if latest.0 < saw as usize - 1 {
-                    *latest = (saw as usize - 1, place);
+                    *latest = (saw as usize - 1, index);
                 }
             }
         }
@@ -239,16 +248,16 @@ impl<'h> Session<'_, 'h> {
 
     /// The answered reads, with the versions that they saw.
     fn reads(&self) -> impl Iterator<Item = (usize, Version)> {
-        let seen = |(place, access): (usize, &Access)| access.reads.then(|| Some((place, access.saw?)))?;
+        let seen = |(index, access): (usize, &Access)| access.reads.then(|| Some((index, access.saw?)))?;
         self.accesses().filter_map(seen)
     }
 
     fn reason(&self, claim: &Claim, chain: &[(Version, Version, Claim)]) -> Reason {
         let (earlier, later) = (self.operation(claim.earlier), self.operation(claim.later));
         let kind = match (claim.kind, self.guarantee) {
-            (Kind::Promised, Consistency::ReadYourWrites) => "own-write-missed",
-            (Kind::Promised, Consistency::WritesFollowReads) => "overtaken",
-            (Kind::Promised, _) => "went-back",
+            (ClaimKind::Promised, Consistency::ReadYourWrites) => "own-write-missed",
+            (ClaimKind::Promised, Consistency::WritesFollowReads) => "overtaken",
+            (ClaimKind::Promised, _) => "went-back",
             _ => "reordered",
         };
         let shows = match earlier.ret {
@@ -260,13 +269,13 @@ impl<'h> Session<'_, 'h> {
         let because: Vec<String> = chain.iter().map(|(_, _, claim)| self.because(claim)).collect();
         let sentence = format!(
             "{}, but {shows} at {}, which is newer: {}",
-            told(later),
-            clock(earlier.returned),
+            describe(later),
+            format_time(earlier.returned),
             because.join(", and ")
         );
         let evidence = chain.iter().flat_map(|(_, _, claim)| [claim.earlier, claim.later]);
         let mut named: Vec<_> =
-            [claim.earlier].into_iter().chain(evidence).map(|place| self.operation(place).id).collect();
+            [claim.earlier].into_iter().chain(evidence).map(|index| self.operation(index).id).collect();
         let mut known = vec![later.id];
         named.retain(|id| {
             !known.contains(id) && {
@@ -282,10 +291,12 @@ impl<'h> Session<'_, 'h> {
         let (earlier, later) = (self.operation(claim.earlier), self.operation(claim.later));
         let client = later.client;
         match claim.kind {
-            Kind::Start => "nothing is older than what was there at the start".to_owned(),
-            Kind::Built => format!("{} by {client} replaced the older one", short(later.op)),
-            Kind::Issued => format!("{client} invoked {} before {}", short(earlier.op), short(later.op)),
-            Kind::Promised => format!("{client} had seen them in that order by {}", clock(later.returned)),
+            ClaimKind::Start => "nothing is older than what was there at the start".to_owned(),
+            ClaimKind::Built => format!("{} by {client} replaced the older one", short(later.op)),
+            ClaimKind::Issued => format!("{client} invoked {} before {}", short(earlier.op), short(later.op)),
+            ClaimKind::Promised => {
+                format!("{client} had seen them in that order by {}", format_time(later.returned))
+            }
         }
     }
 }

@@ -11,7 +11,7 @@ use contract::{History, Time};
 
 use super::Consistency;
 use crate::division::outlines;
-use crate::explain::clock;
+use crate::explain::format_time;
 use crate::judge::{Budget, Verdict, judge_parts};
 use crate::parts::{Interval, Malformed, NEVER, Operation};
 use crate::spec::Spec;
@@ -34,7 +34,7 @@ pub(super) fn judge<S: Spec>(
     let mut verdict = judge_parts(outlines.collect(), initial, budget);
     if let Verdict::Violation(violation) = &mut verdict {
         violation.check = Consistency::STALE_BOUNDED.to_owned();
-        let allowed = clock(Time::ZERO + bound);
+        let allowed = format_time(Time::ZERO + bound);
         violation.reason.sentence += &format!("; a read may be stale for {allowed} at most");
     }
     Ok(verdict)

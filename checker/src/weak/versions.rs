@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use crate::collections::sorting;
 use crate::parts::Operation;
-use crate::register::reads_from::{Numbered, Register, Source, sources};
+use crate::register::reads_from::{InternedOp, RegisterHistory, Source, sources};
 use crate::spec::{Content, Keys, RegisterOp, Spec};
 
 /// A version: 0 is the initial one, and `n + 1` is the result of the key's operation at index `n`.
@@ -29,7 +29,7 @@ pub(super) struct Access {
 }
 
 /// The accesses to a key, in invocation order.
-pub(super) struct Accesses {
+pub(super) struct KeyAccesses {
     pub(super) list: Vec<Access>,
     /// The index of the first read of a value that no operation wrote.
     pub(super) from_nowhere: Option<usize>,
@@ -39,7 +39,7 @@ pub(super) struct Accesses {
 
 /// The effect of one operation on one key.
 #[derive(Clone, Copy)]
-pub(super) struct Touch<'h> {
+pub(super) struct KeyEffect<'h> {
     pub(super) at: usize,
     call: u32,
     is_answered: bool,
@@ -49,7 +49,7 @@ pub(super) struct Touch<'h> {
 /// The sorted keys, each with its operations in invocation order. `None` if any is not a register operation.
 pub(super) fn by_key<'h, S: Spec>(
     operations: &[Operation<'h, S::Op, S::Ret>],
-) -> Option<Vec<(S::Key, Vec<Touch<'h>>)>> {
+) -> Option<Vec<(S::Key, Vec<KeyEffect<'h>>)>> {
     let (mut keys, mut single, mut several) = (Vec::new(), Vec::new(), Vec::new());
     for (at, operation) in operations.iter().enumerate() {
         let Operation { op, ret, call, .. } = *operation;
@@ -58,7 +58,7 @@ pub(super) fn by_key<'h, S: Spec>(
             _ if ret.is_none() && S::is_read(op, None) => {}
             Keys::One(key) => {
                 keys.push(key.clone());
-                single.push((key, Touch { at, call, is_answered, op: S::register_op(op, ret)? }));
+                single.push((key, KeyEffect { at, call, is_answered, op: S::register_op(op, ret)? }));
             }
             touched => {
                 let mut shown = S::shown(op, ret?)?;
@@ -70,30 +70,30 @@ pub(super) fn by_key<'h, S: Spec>(
     }
     keys.sort_unstable();
     keys.dedup();
-    let mut touches: Vec<Vec<Touch<'h>>> = vec![Vec::new(); keys.len()];
+    let mut touches: Vec<Vec<KeyEffect<'h>>> = vec![Vec::new(); keys.len()];
     for (key, touch) in single {
         touches[keys.binary_search(key).expect("the sorted keys include every single-key operation's key")]
             .push(touch);
     }
     for (at, call, touched, shown) in several {
-        for place in touched.places(&keys) {
-            let pair = shown.binary_search_by(|(known, _)| known.cmp(&keys[place]));
+        for index in touched.indices(&keys) {
+            let pair = shown.binary_search_by(|(known, _)| known.cmp(&keys[index]));
             let content = pair.map_or(Content::Nothing, |at| shown[at].1);
-            touches[place].push(Touch { at, call, is_answered: true, op: RegisterOp::Read(content) });
+            touches[index].push(KeyEffect { at, call, is_answered: true, op: RegisterOp::Read(content) });
         }
     }
     touches.iter_mut().for_each(in_order);
     Some(keys.into_iter().zip(touches).collect())
 }
 
-fn in_order(touches: &mut Vec<Touch<'_>>) {
+fn in_order(touches: &mut Vec<KeyEffect<'_>>) {
     sorting::sort_by(touches, |touch| touch.call);
 }
 
-impl Accesses {
+impl KeyAccesses {
     /// Works out which version each operation on a key saw, given the content `initial`.
-    pub(super) fn new<'h>(touches: &[Touch<'h>], initial: Content<'h>) -> Self {
-        let mut register = Register::new(initial);
+    pub(super) fn new<'h>(touches: &[KeyEffect<'h>], initial: Content<'h>) -> Self {
+        let mut register = RegisterHistory::new(initial);
         touches.iter().for_each(|touch| register.add(touch.op));
         let sources = sources(&mut register.claims());
         let mut accesses =
@@ -103,17 +103,13 @@ impl Accesses {
             Some(Source::Operation { before, .. }) => sources[before? as usize],
             _ => None,
         };
-        for (place, touch) in touches.iter().enumerate() {
-            let seen = match register.operations[place] {
-                Numbered::Read(value) | Numbered::Swap { old: value, .. } => {
-                    if is_possible[value as usize] {
-                        sources[value as usize]
-                    } else {
-                        Some(Source::Nowhere)
-                    }
+        for (index, touch) in touches.iter().enumerate() {
+            let seen = match register.operations[index] {
+                InternedOp::Read(value) | InternedOp::Swap { old: value, .. } => {
+                    if is_possible[value as usize] { sources[value as usize] } else { Some(Source::Nowhere) }
                 }
-                Numbered::Append(_) => made[place].and_then(found),
-                Numbered::Write(_) | Numbered::Refused(_) => None,
+                InternedOp::Append(_) => made[index].and_then(found),
+                InternedOp::Write(_) | InternedOp::Refused(_) => None,
             };
             let saw = match seen {
                 Some(Source::Start) => Some(START),
@@ -121,7 +117,7 @@ impl Accesses {
                 Some(Source::Nowhere) => {
                     // An unanswered swap may not have happened, so its expected value needs no writer.
                     if touch.is_answered {
-                        accesses.from_nowhere.get_or_insert(place);
+                        accesses.from_nowhere.get_or_insert(index);
                     }
                     None
                 }
@@ -143,14 +139,14 @@ impl Accesses {
 /// Returns the content that each operation produced, according to the answered reads, and whether each content is
 /// possible. An operation produces only one content, so a single append cannot appear twice.
 fn made(
-    touches: &[Touch<'_>],
-    operations: &[Numbered],
+    touches: &[KeyEffect<'_>],
+    operations: &[InternedOp],
     sources: &[Option<Source>],
 ) -> (Vec<Option<u32>>, Vec<bool>) {
     let mut made = vec![None; touches.len()];
     let (mut is_asked, mut is_possible) = (vec![false; sources.len()], vec![true; sources.len()]);
     for (_, operation) in touches.iter().zip(operations).filter(|(touch, _)| touch.is_answered) {
-        let (Numbered::Read(seen) | Numbered::Swap { old: seen, .. }) = *operation else { continue };
+        let (InternedOp::Read(seen) | InternedOp::Swap { old: seen, .. }) = *operation else { continue };
         // Walk back to the initial content, or to one already visited.
         let (mut contents, mut next) = (Vec::new(), Some(seen));
         while let Some(content) = next.filter(|content| !is_asked[*content as usize]) {
@@ -177,12 +173,12 @@ fn made(
 }
 
 /// Claims about the order of versions.
-pub(super) struct Order<W> {
+pub(super) struct PrecedenceGraph<W> {
     /// Per version, the versions that must come after it, and why.
     after: Vec<Vec<(Version, W)>>,
 }
 
-impl<W: Copy> Order<W> {
+impl<W: Copy> PrecedenceGraph<W> {
     pub(super) fn new(versions: usize) -> Self {
         Self { after: vec![Vec::new(); versions] }
     }
@@ -284,7 +280,7 @@ mod tests {
 
     #[test]
     fn only_claims_on_a_cycle_are_contradicted() {
-        let mut order = Order::new(6);
+        let mut order = PrecedenceGraph::new(6);
         for (older, newer) in [(0, 1), (1, 2), (2, 3), (3, 1), (3, 4), (5, 0), (2, 3)] {
             order.claim(older, newer, ());
         }

@@ -33,24 +33,24 @@ pub struct Blame {
 impl Blame {
     /// The blame for a violation in a history. An operation's id is its index.
     pub fn of_violation(violation: &Violation) -> Self {
-        let place = |id: &OpId| id.0 as usize;
+        let index = |id: &OpId| id.0 as usize;
         let witnesses =
             violation.core.iter().chain(&violation.reason.named).filter(|id| **id != violation.failing);
-        let mut witnesses: Vec<usize> = witnesses.map(place).collect();
+        let mut witnesses: Vec<usize> = witnesses.map(index).collect();
         witnesses.sort_unstable();
         witnesses.dedup();
         Self {
             law: violation.check.clone(),
             message: violation.to_string(),
-            culprits: vec![(place(&violation.failing), String::new())],
+            culprits: vec![(index(&violation.failing), String::new())],
             witnesses,
-            order: violation.placed.iter().map(place).collect(),
+            order: violation.placed.iter().map(index).collect(),
             ..Self::default()
         }
     }
 
     /// The blame for an isolation anomaly. `index` maps a transaction's number to its index.
-    pub fn of_anomaly(level: &str, anomaly: &Anomaly, place: impl Fn(u32) -> usize) -> Self {
+    pub fn of_anomaly(level: &str, anomaly: &Anomaly, index: impl Fn(u32) -> usize) -> Self {
         let cycle_name = match anomaly.kind {
             AnomalyKind::G0 => Some("A write cycle"),
             AnomalyKind::G1c => Some("Circular information flow"),
@@ -66,7 +66,7 @@ impl Blame {
             culprits: anomaly
                 .transactions
                 .iter()
-                .map(|number| (place(*number), format!("T{number}")))
+                .map(|number| (index(*number), format!("T{number}")))
                 .collect(),
             cycle: anomaly.sentence.split("; ").filter(|_| cycle_name.is_some()).map(str::to_owned).collect(),
             ..Self::default()
@@ -80,7 +80,7 @@ impl Blame {
 
     /// The culprits, then the witnesses.
     pub fn operations(&self) -> impl Iterator<Item = usize> {
-        self.culprits.iter().map(|(place, _)| *place).chain(self.witnesses.iter().copied())
+        self.culprits.iter().map(|(index, _)| *index).chain(self.witnesses.iter().copied())
     }
 }
 
@@ -98,7 +98,7 @@ impl Timeline {
             return seen + self.events.range(seen..end).take_while(follows).count();
         }
         let is_culprit = |event: &Event| match event.what {
-            What::Return(place) => culprits.iter().any(|(culprit, _)| *culprit == place),
+            What::Return(index) => culprits.iter().any(|(culprit, _)| *culprit == index),
             _ => false,
         };
         end - self
@@ -113,7 +113,7 @@ impl Timeline {
     /// Records the failure, unless there is one already. Its time is the end of the last culprit, or now if there is
     /// none.
     pub fn blame(&mut self, blame: Blame) {
-        let culprits = blame.culprits.iter().map(|(place, _)| &self.operations[*place]);
+        let culprits = blame.culprits.iter().map(|(index, _)| &self.operations[*index]);
         let at = culprits.map(|culprit| culprit.returned.map_or(culprit.invoked, |(at, _)| at)).max();
         self.blame.get_or_insert(Blame {
             at: at.unwrap_or(self.end),

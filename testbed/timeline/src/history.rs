@@ -16,7 +16,7 @@ const OWN_LANES_MAX: usize = 12;
 impl Timeline {
     /// Builds the timeline of a history. The blame identifies operations by their indices among all invocations.
     pub fn of_history(records: &[Record], blame: Option<Blame>) -> Self {
-        let (kept, places) = near_failure(records, blame.as_ref());
+        let (kept, indices) = near_failure(records, blame.as_ref());
         let mut timeline = Self { left_out: records.len() - kept.len(), ..Self::default() };
         let mut with_value = BTreeSet::new();
         for (record, client) in kept.iter().zip(lanes(&kept)) {
@@ -40,9 +40,9 @@ impl Timeline {
             let has_answer = !with_value.remove(&client) || !value.is_null();
             timeline.complete(*time, client, outcome, has_answer.then(|| Rc::new(value.to_string()) as Text));
         }
-        let renumber = |place: &mut usize| places.binary_search(place).map(|new| *place = new).is_ok();
+        let renumber = |index: &mut usize| indices.binary_search(index).map(|new| *index = new).is_ok();
         if let Some(mut blame) = blame {
-            blame.culprits.retain_mut(|(place, _)| renumber(place));
+            blame.culprits.retain_mut(|(index, _)| renumber(index));
             blame.witnesses.retain_mut(renumber);
             blame.order.retain_mut(renumber);
             timeline.blame(blame);
@@ -57,39 +57,39 @@ fn near_failure<'a>(records: &'a [Record], blame: Option<&Blame>) -> (Vec<&'a Re
     let all = records.iter().filter(|record| record.kind == Kind::Invoke).count();
     let end = named.last().map_or(all, |last| last + OPERATIONS_MAX / 10).max(OPERATIONS_MAX).min(all);
     let window = end.saturating_sub(OPERATIONS_MAX)..end;
-    let (mut kept, mut places, mut open, mut place) = (Vec::new(), Vec::new(), BTreeSet::new(), 0);
+    let (mut kept, mut indices, mut open, mut index) = (Vec::new(), Vec::new(), BTreeSet::new(), 0);
     for record in records {
         if record.kind != Kind::Invoke {
             kept.extend(open.remove(&record.process).then_some(record));
             continue;
         }
-        if window.contains(&place) || named.contains(&place) {
+        if window.contains(&index) || named.contains(&index) {
             open.insert(record.process);
             kept.push(record);
-            places.push(place);
+            indices.push(index);
         }
-        place += 1;
+        index += 1;
     }
-    (kept, places)
+    (kept, indices)
 }
 
 /// Returns the lane of each event. With many processes, the lanes of finished ones are reused.
 fn lanes(records: &[&Record]) -> Vec<ClientId> {
     let last: BTreeMap<u64, usize> =
-        records.iter().enumerate().map(|(place, record)| (record.process, place)).collect();
+        records.iter().enumerate().map(|(index, record)| (record.process, index)).collect();
     let mut lanes: BTreeMap<u64, u16> = BTreeMap::new();
     if last.len() <= OWN_LANES_MAX {
         lanes.extend(last.keys().copied().zip(1..));
     }
     let (mut free, mut used) = (BTreeSet::new(), 0_u16);
-    let lane = |(place, record): (usize, &&Record)| {
+    let lane = |(index, record): (usize, &&Record)| {
         let lane = *lanes.entry(record.process).or_insert_with(|| {
             free.pop_first().unwrap_or_else(|| {
                 used = used.saturating_add(1);
                 used
             })
         });
-        if last[&record.process] == place && record.kind != Kind::Invoke {
+        if last[&record.process] == index && record.kind != Kind::Invoke {
             free.insert(lane);
         }
         ClientId(lane)
@@ -120,7 +120,7 @@ mod tests {
         let timeline = Timeline::of_history(&records, Some(blame));
         let blame = timeline.blame.expect("the timeline should keep its blame");
         let named: Vec<_> =
-            blame.operations().map(|place| timeline.operations[place].text.to_string()).collect();
+            blame.operations().map(|index| timeline.operations[index].text.to_string()).collect();
         assert_eq!(named, ["read(150000)", "read(3)"]);
         assert_eq!((timeline.operations.len(), blame.at), (OPERATIONS_MAX + 1, Time(300_001)));
         assert!(

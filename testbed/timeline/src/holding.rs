@@ -129,7 +129,7 @@ mod tests {
     fn run_length_terms_match_a_plain_list() {
         for case in 0..15_u64.pow(4) {
             let (mut terms, mut list) = (Terms::default(), Vec::new());
-            for step in (0..4).map(|place| case / 15_u64.pow(place) % 15) {
+            for step in (0..4).map(|digit| case / 15_u64.pow(digit) % 15) {
                 let (index, epoch) = (step % 5 + 1, step / 5);
                 if epoch == 0 {
                     list.truncate(index as usize - 1);

@@ -23,7 +23,7 @@ use contract::{Address, ClientId, GroupId, NodeId, Time};
 pub use crate::blame::Blame;
 pub use crate::event::{Band, Event, Operation, Outcome, Text, What};
 pub use crate::holding::{Holding, Lasting, Terms};
-use crate::replicas::Followed;
+use crate::replicas::ReplicaTracker;
 pub use crate::stage::Stage;
 
 /// The initial capacity of a timeline, in events.
@@ -78,7 +78,7 @@ pub struct Timeline {
     /// How many events came before those that it has kept.
     forgotten: usize,
     /// By group, then by node.
-    replicas: Vec<Vec<Followed>>,
+    replicas: Vec<Vec<ReplicaTracker>>,
     /// The latest operation of each client.
     latest: BTreeMap<ClientId, usize>,
 }
@@ -125,10 +125,10 @@ impl Timeline {
     }
 
     /// Keeps only the events in this range of indices.
-    pub fn narrow(&mut self, places: Range<usize>) {
-        self.left_out += self.events.len() - places.end;
-        self.events.truncate(places.end);
-        (0..places.start).for_each(|_| self.forget_first());
+    pub fn narrow(&mut self, indices: Range<usize>) {
+        self.left_out += self.events.len() - indices.end;
+        self.events.truncate(indices.end);
+        (0..indices.start).for_each(|_| self.forget_first());
     }
 
     /// The times of the first and the last kept event.
@@ -139,19 +139,19 @@ impl Timeline {
 
     /// A client begins an operation.
     pub fn invoke(&mut self, at: Time, client: ClientId, text: Text) {
-        let place = self.operations.len();
+        let index = self.operations.len();
         let process = client.0.into();
         self.operations.push(Operation { client, process, invoked: at, text, returned: None, answer: None });
-        self.latest.insert(client, place);
-        self.push(at, Some(client.into()), What::Invoke(place));
+        self.latest.insert(client, index);
+        self.push(at, Some(client.into()), What::Invoke(index));
     }
 
     /// A client's operation ends. A client has one at a time.
     pub fn complete(&mut self, at: Time, client: ClientId, outcome: Outcome, answer: Option<Text>) {
-        let Some(place) = self.latest.remove(&client) else { return };
-        let operation = &mut self.operations[place];
+        let Some(index) = self.latest.remove(&client) else { return };
+        let operation = &mut self.operations[index];
         (operation.returned, operation.answer) = (Some((at, outcome)), answer);
-        self.push(at, Some(client.into()), What::Return(place));
+        self.push(at, Some(client.into()), What::Return(index));
     }
 
     /// Records a fault on some nodes. Returns the index of its band.
@@ -169,7 +169,7 @@ impl Timeline {
 
     /// A node goes down. `how` follows its name in a sentence.
     pub fn down(&mut self, at: Time, node: NodeId, how: String) {
-        self.replicas.iter_mut().for_each(|group| group[node.slot()] = Followed::default());
+        self.replicas.iter_mut().for_each(|group| group[node.slot()] = ReplicaTracker::default());
         let text = format!("{node} {how}");
         self.bands.push(Band { from: at, until: None, nodes: vec![node], is_down: true, text });
         self.push(at, Some(node.into()), What::Down(Rc::new(how)));

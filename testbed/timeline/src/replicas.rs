@@ -9,21 +9,21 @@ use crate::{Holding, Lasting, Terms, Timeline, What};
 
 /// The tracked state of one replica.
 #[derive(Clone, Default)]
-pub(crate) struct Followed {
+pub(crate) struct ReplicaTracker {
     is_chain: bool,
     terms: Terms,
     /// Where `terms` ends.
     end: Index,
     /// The entry writes in flight, each with its first index.
     writing: VecDeque<(Token, Index)>,
-    told: Option<Holding>,
+    recorded: Option<Holding>,
     /// The last recorded view, if nothing was written or committed since.
-    still: Option<View>,
+    unchanged_view: Option<View>,
 }
 
-impl Followed {
+impl ReplicaTracker {
     fn note(&mut self, mark: Mark) {
-        self.still = None;
+        self.unchanged_view = None;
         self.terms.set(mark, self.end);
         self.end = self.end.max(mark.index);
     }
@@ -53,41 +53,43 @@ impl Followed {
             return;
         }
         if !is_known && mark.index != self.end.next() {
-            self.cut(self.told.as_ref().map_or(Index::ZERO, Holding::commit).min(mark.index.prev()));
+            self.cut(self.recorded.as_ref().map_or(Index::ZERO, Holding::commit).min(mark.index.prev()));
         }
         self.note(mark);
     }
 
     /// Returns the replica's state as an event, if it has changed.
-    fn look(&mut self, group: GroupId, view: &View) -> Option<What> {
-        if self.still.as_ref() == Some(view) {
+    fn record_state(&mut self, group: GroupId, view: &View) -> Option<What> {
+        if self.unchanged_view.as_ref() == Some(view) {
             return None;
         }
         let View { role, epoch, last, commit, .. } = *view;
         self.cut(last.index);
         self.skip_to(last);
-        self.still = Some(*view);
+        self.unchanged_view = Some(*view);
         let written = self.writing.iter().map(|(_, first)| first.prev()).fold(last.index, Index::min);
         let writing = u32::try_from(last.index.0 - written.0).unwrap_or(u32::MAX);
-        let lasting = match &self.told {
-            Some(told) if (told.role, told.epoch) == (role, epoch) && told.terms == self.terms => {
-                Rc::clone(&told.lasting)
+        let lasting = match &self.recorded {
+            Some(recorded)
+                if (recorded.role, recorded.epoch) == (role, epoch) && recorded.terms == self.terms =>
+            {
+                Rc::clone(&recorded.lasting)
             }
             _ => Rc::new(Lasting { group, role, epoch, terms: self.terms.clone() }),
         };
         let uncommitted =
             i32::try_from(last.index.0.wrapping_sub(commit.0).cast_signed()).unwrap_or(i32::MAX);
         let now = Holding { last: last.index, uncommitted, writing, lasting };
-        (self.told.as_ref() != Some(&now)).then(|| What::Holds(self.told.insert(now).clone()))
+        (self.recorded.as_ref() != Some(&now)).then(|| What::Holds(self.recorded.insert(now).clone()))
     }
 }
 
 impl Timeline {
     #[inline]
-    fn replica(&mut self, (node, group): (NodeId, GroupId)) -> &mut Followed {
+    fn replica(&mut self, (node, group): (NodeId, GroupId)) -> &mut ReplicaTracker {
         let group = group.0 as usize;
         if self.replicas.len() <= group {
-            self.replicas.resize(group + 1, vec![Followed::default(); self.nodes.into()]);
+            self.replicas.resize(group + 1, vec![ReplicaTracker::default(); self.nodes.into()]);
         }
         &mut self.replicas[group][node.slot()]
     }
@@ -95,7 +97,7 @@ impl Timeline {
     /// The state of a node's only replica. `None` if the node has several, or none.
     pub fn holding(&self, node: NodeId) -> Option<&Holding> {
         let [group] = &self.replicas[..] else { return None };
-        group[node.slot()].told.as_ref()
+        group[node.slot()].recorded.as_ref()
     }
 
     /// A replica started from these records.
@@ -107,10 +109,10 @@ impl Timeline {
         records: impl IntoIterator<Item = &'a (impl JournalRecord + 'a)>,
     ) {
         let replica = self.replica(who);
-        *replica = Followed { is_chain: log == LogShape::Chain, ..Followed::default() };
+        *replica = ReplicaTracker { is_chain: log == LogShape::Chain, ..ReplicaTracker::default() };
         records.into_iter().for_each(|record| replica.write(record));
         self.push(at, Some(who.0.into()), What::Recover);
-        self.look(at, who, view);
+        self.record_state(at, who, view);
     }
 
     /// A replica handled an event.
@@ -147,19 +149,19 @@ impl Timeline {
         if let Some((_, message)) = Effect::hurried(effects, after.role) {
             self.push(at, Some(who.0.into()), What::Hurry(Rc::new(message.clone())));
         }
-        self.look(at, who, after);
+        self.record_state(at, who, after);
     }
 
     /// A replica is about to learn that a write is durable.
     pub fn durable(&mut self, at: Time, who: (NodeId, GroupId), token: Token) {
         let replica = self.replica(who);
-        replica.still = None;
+        replica.unchanged_view = None;
         replica.writing.pop_front_if(|(oldest, _)| *oldest == token);
         self.push(at, Some(who.0.into()), What::Durable);
     }
 
-    fn look(&mut self, at: Time, who: (NodeId, GroupId), view: &View) {
-        if let Some(news) = self.replica(who).look(who.1, view) {
+    fn record_state(&mut self, at: Time, who: (NodeId, GroupId), view: &View) {
+        if let Some(news) = self.replica(who).record_state(who.1, view) {
             self.push(at, Some(who.0.into()), news);
         }
     }

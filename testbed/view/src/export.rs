@@ -37,8 +37,8 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
         write!(out, ",\n{event}")
     };
     let messages = Messages::of(timeline);
-    for (place, event) in timeline.events.iter().enumerate() {
-        if let Some(traced) = trace_event(timeline, &messages, place) {
+    for (index, event) in timeline.events.iter().enumerate() {
+        if let Some(traced) = trace_event(timeline, &messages, index) {
             write(event.who, event.at, traced)?;
         }
     }
@@ -60,17 +60,17 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
     out.write_all(b"\n]}\n")
 }
 
-fn trace_event(timeline: &Timeline, messages: &Messages<'_>, place: usize) -> Option<Value> {
-    let slice = || json!({ "ph": "X", "dur": 0, "cat": "event", "name": phrase(timeline, messages, place) });
+fn trace_event(timeline: &Timeline, messages: &Messages<'_>, index: usize) -> Option<Value> {
+    let slice = || json!({ "ph": "X", "dur": 0, "cat": "event", "name": phrase(timeline, messages, index) });
     let flow = |id: u64, direction: &str| {
         let mut slice = slice();
         (slice["bind_id"], slice[direction]) = (format!("{id:#x}").into(), true.into());
         slice
     };
     let arrival = |id: u64| messages.get(id)?.received;
-    Some(match &timeline.events[place].what {
+    Some(match &timeline.events[index].what {
         What::Send { id, .. } if arrival(*id).is_some() => flow(*id, "flow_out"),
-        What::Receive(id) if arrival(*id) == Some(place) => flow(*id, "flow_in"),
+        What::Receive(id) if arrival(*id) == Some(index) => flow(*id, "flow_in"),
         What::Holds(held) => {
             let args = json!({ "term": held.epoch, "last": held.last, "commit": held.commit() });
             json!({ "ph": "C", "name": held.group.to_string(), "args": args })
@@ -94,7 +94,7 @@ pub fn shiviz(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
     type Clock = BTreeMap<Address, u64>;
     let messages = Messages::of(timeline);
     let (mut clocks, mut under_way) = (BTreeMap::<Address, Clock>::new(), BTreeMap::<u64, Clock>::new());
-    for (place, Event { at, who, what }) in timeline.events.iter().enumerate() {
+    for (index, Event { at, who, what }) in timeline.events.iter().enumerate() {
         let Some(who) = who.filter(|_| what.queue().is_none()) else {
             continue;
         };
@@ -113,7 +113,7 @@ pub fn shiviz(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
         }
         let at = if timeline.counts_steps { format!("step {}:", at.0) } else { format!("at {at}") };
         // Remove the line terminators that JavaScript's `.` does not match.
-        let text = phrase(timeline, &messages, place).replace(['\n', '\r', '\u{2028}', '\u{2029}'], " ");
+        let text = phrase(timeline, &messages, index).replace(['\n', '\r', '\u{2028}', '\u{2029}'], " ");
         let times: Vec<String> = clock.iter().map(|(host, time)| format!("\"{host}\":{time}")).collect();
         writeln!(out, "{at} {text}\n{who} {{{}}}", times.join(","))?;
     }
@@ -130,12 +130,12 @@ pub fn csv(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
         "from_s,invoked,answered,failed,unknown,waiting,faults,latency_p50_ms,latency_p99_ms,latency_max_ms"
     )?;
     let length = measures::interval(timeline.end);
-    for (place, interval) in (0..).zip(measures::over_time(timeline, length)) {
+    for (index, interval) in (0..).zip(measures::over_time(timeline, length)) {
         let measures::Interval { invoked, latencies, failed, unknown, waiting, faults } = &interval;
         let milliseconds =
             |percent| interval.percentile(percent).map(|took| (took.as_nanos() as f64 / 1e6).to_string());
         let took = [50, 99, 100].map(|percent| milliseconds(percent).unwrap_or_default()).join(",");
-        let (from, answered) = ((length * place).as_secs_f64(), latencies.len());
+        let (from, answered) = ((length * index).as_secs_f64(), latencies.len());
         writeln!(out, "{from:.1},{invoked},{answered},{failed},{unknown},{waiting},{faults},{took}")?;
     }
     Ok(())

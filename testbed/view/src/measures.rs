@@ -53,20 +53,20 @@ pub fn interval(end: Time) -> Duration {
 pub fn over_time(timeline: &Timeline, interval: Duration) -> Vec<Interval> {
     let nanoseconds = interval.as_nanos() as u64;
     let count = timeline.end.0.div_ceil(nanoseconds).max(1) as usize;
-    let place = |at: Time| ((at.0 / nanoseconds) as usize).min(count - 1);
+    let index = |at: Time| ((at.0 / nanoseconds) as usize).min(count - 1);
     let mut all = vec![Interval::default(); count];
     for operation in &timeline.operations {
-        all[place(operation.invoked)].invoked += 1;
+        all[index(operation.invoked)].invoked += 1;
         match operation.returned {
-            Some((at, Outcome::Answered)) => all[place(at)].latencies.push(at.since(operation.invoked)),
-            Some((at, Outcome::Failed)) => all[place(at)].failed += 1,
-            Some((at, Outcome::Unknown)) => all[place(at)].unknown += 1,
+            Some((at, Outcome::Answered)) => all[index(at)].latencies.push(at.since(operation.invoked)),
+            Some((at, Outcome::Failed)) => all[index(at)].failed += 1,
+            Some((at, Outcome::Unknown)) => all[index(at)].unknown += 1,
             None => {}
         }
     }
     for band in &timeline.bands {
         let last = Time(band.until.unwrap_or(timeline.end).0.saturating_sub(1)).max(band.from);
-        all[place(band.from)..=place(last)].iter_mut().for_each(|interval| interval.faults += 1);
+        all[index(band.from)..=index(last)].iter_mut().for_each(|interval| interval.faults += 1);
     }
     let mut waiting = 0;
     for interval in &mut all {

@@ -22,16 +22,16 @@ pub(crate) struct Messages<'a>(Vec<Message<'a>>);
 impl<'a> Messages<'a> {
     pub(crate) fn of(timeline: &'a Timeline) -> Self {
         let mut messages = Self(Vec::new());
-        for (place, event) in timeline.events.iter().enumerate() {
+        for (index, event) in timeline.events.iter().enumerate() {
             match &event.what {
                 What::Send { id, text, .. } => {
                     let from = event.who.expect("a send event must name its sender");
-                    messages.0.push(Message { id: *id, sent: place, from, text, received: None, lost: None });
+                    messages.0.push(Message { id: *id, sent: index, from, text, received: None, lost: None });
                 }
-                What::Receive(id) if let Some(found) = messages.place(*id) => {
-                    messages.0[found].received.get_or_insert(place);
+                What::Receive(id) if let Some(found) = messages.position(*id) => {
+                    messages.0[found].received.get_or_insert(index);
                 }
-                What::Lose(id, why) if let Some(found) = messages.place(*id) => {
+                What::Lose(id, why) if let Some(found) = messages.position(*id) => {
                     messages.0[found].lost = Some(why)
                 }
                 _ => {}
@@ -40,12 +40,12 @@ impl<'a> Messages<'a> {
         messages
     }
 
-    fn place(&self, id: u64) -> Option<usize> {
+    fn position(&self, id: u64) -> Option<usize> {
         self.0.binary_search_by_key(&id, |message| message.id).ok()
     }
 
     /// `None` if it was sent before the first event that the timeline has kept.
     pub(crate) fn get(&self, id: u64) -> Option<&Message<'a>> {
-        Some(&self.0[self.place(id)?])
+        Some(&self.0[self.position(id)?])
     }
 }

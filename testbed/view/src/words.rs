@@ -10,11 +10,11 @@ use crate::messages::Messages;
 const QUOTED_MAX: usize = 100;
 
 /// Describes the event at an index. The text follows the name of its node or client.
-pub(crate) fn phrase(timeline: &Timeline, messages: &Messages<'_>, place: usize) -> String {
-    match &timeline.events[place].what {
+pub(crate) fn phrase(timeline: &Timeline, messages: &Messages<'_>, index: usize) -> String {
+    match &timeline.events[index].what {
         What::Send { to, text, .. } => format!("sends {} to {to}", quoted(timeline.message(text))),
         What::Receive(id) => messages.get(*id).map_or("receives an earlier message".to_owned(), |message| {
-            let again = if message.received == Some(place) { "" } else { " again" };
+            let again = if message.received == Some(index) { "" } else { " again" };
             format!("receives {} from {}{again}", quoted(timeline.message(message.text)), message.from)
         }),
         What::Lose(_, why) => format!("a message is {why}"),
@@ -33,13 +33,13 @@ pub(crate) fn phrase(timeline: &Timeline, messages: &Messages<'_>, place: usize)
         What::Up => "restarts".to_owned(),
         What::Fault(text) => format!("A fault strikes: {text}"),
         What::Heal(text) => format!("A fault ends: {text}"),
-        What::Invoke(place) => match transaction(timeline, *place) {
+        What::Invoke(index) => match transaction(timeline, *index) {
             Some(name) => format!("begins {name}"),
-            None => format!("calls {}", quoted(&timeline.operations[*place].text)),
+            None => format!("calls {}", quoted(&timeline.operations[*index].text)),
         },
-        What::Return(place) => {
-            let operation = &timeline.operations[*place];
-            match transaction(timeline, *place) {
+        What::Return(index) => {
+            let operation = &timeline.operations[*index];
+            match transaction(timeline, *index) {
                 Some(name) => format!("ends {name} with {}", quoted(operation.result())),
                 None => format!("gets {} for {}", quoted(operation.result()), quoted(&operation.text)),
             }
@@ -48,8 +48,8 @@ pub(crate) fn phrase(timeline: &Timeline, messages: &Messages<'_>, place: usize)
 }
 
 /// The name by which the failure calls an operation, if it is a transaction.
-pub(crate) fn transaction(timeline: &Timeline, place: usize) -> Option<&str> {
-    let (_, name) = timeline.blame.as_ref()?.culprits.iter().find(|(culprit, _)| *culprit == place)?;
+pub(crate) fn transaction(timeline: &Timeline, index: usize) -> Option<&str> {
+    let (_, name) = timeline.blame.as_ref()?.culprits.iter().find(|(culprit, _)| *culprit == index)?;
     (!name.is_empty()).then_some(name)
 }
 

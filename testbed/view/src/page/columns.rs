@@ -22,9 +22,9 @@ const OVERVIEW: usize = 300;
 
 /// Delta-encoded numbers.
 #[derive(Default)]
-struct Rising(Vec<i64>);
+struct DeltaColumn(Vec<i64>);
 
-impl Serialize for Rising {
+impl Serialize for DeltaColumn {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         to.collect_seq(self.0.iter().scan(0, |last, number| Some(number - std::mem::replace(last, *number))))
     }
@@ -33,15 +33,15 @@ impl Serialize for Rising {
 /// Distinct texts, in the order of their first use.
 #[derive(Default, Serialize)]
 #[serde(transparent)]
-struct Texts {
+struct TextTable {
     all: Vec<String>,
     #[serde(skip)]
-    places: BTreeMap<String, i64>,
+    indices: BTreeMap<String, i64>,
 }
 
-impl Texts {
-    fn place(&mut self, text: impl Display) -> i64 {
-        *self.places.entry(shortened(text.to_string(), TEXT_MAX)).or_insert_with_key(|text| {
+impl TextTable {
+    fn intern(&mut self, text: impl Display) -> i64 {
+        *self.indices.entry(shortened(text.to_string(), TEXT_MAX)).or_insert_with_key(|text| {
             self.all.push(text.clone());
             self.all.len() as i64 - 1
         })
@@ -49,8 +49,8 @@ impl Texts {
 }
 
 #[derive(Default, Serialize)]
-struct Events {
-    at: Rising,
+struct EventColumns {
+    at: DeltaColumn,
     lane: Vec<i64>,
     /// One letter per event, as in the script's `KIND`.
     kind: String,
@@ -62,22 +62,22 @@ struct Events {
 
 /// The replica states before the first event, then one for each event that carries a state.
 #[derive(Default, Serialize)]
-struct Holdings {
+struct StateColumns {
     group: Vec<u32>,
     role: Vec<i64>,
     epoch: Vec<i64>,
-    last: Rising,
-    commit: Rising,
-    written: Rising,
+    last: DeltaColumn,
+    commit: DeltaColumn,
+    written: DeltaColumn,
     /// An index into `logs`.
     log: Vec<usize>,
 }
 
 #[derive(Default, Serialize)]
-struct Operations {
+struct OperationColumns {
     lane: Vec<i64>,
     process: Vec<u64>,
-    from: Rising,
+    from: DeltaColumn,
     took: Vec<u64>,
     /// Encoded as in the script's `OUTCOME`.
     outcome: Vec<i8>,
@@ -94,16 +94,16 @@ pub(super) struct Columns {
     origin: u64,
     end: i64,
     left_out: usize,
-    texts: Texts,
-    events: Events,
+    texts: TextTable,
+    events: EventColumns,
     /// The lanes of the states before the first event.
     held_before: Vec<i64>,
-    holdings: Holdings,
+    holdings: StateColumns,
     /// The first index and the term of each run of entries.
     logs: Vec<Vec<(u64, i64)>>,
     #[serde(skip)]
-    log_places: BTreeMap<Terms, usize>,
-    operations: Operations,
+    log_indices: BTreeMap<Terms, usize>,
+    operations: OperationColumns,
     bands: Vec<Value>,
     /// How many operations ended in each part of the whole run.
     overview: Vec<u32>,
@@ -139,10 +139,10 @@ impl Columns {
             columns.bands.push(json!({ "from": from, "until": until, "lanes": lanes, "down": band.is_down, "text": band.text }));
         }
         columns.blame = timeline.blame.as_ref().map(|blame| {
-            let new = |place: &usize| kept.binary_search(place).ok();
+            let new = |index: &usize| kept.binary_search(index).ok();
             json!({
                 "at": columns.time(blame.at),
-                "culprits": Vec::from_iter(blame.culprits.iter().map(|(place, name)| (new(place), name))),
+                "culprits": Vec::from_iter(blame.culprits.iter().map(|(index, name)| (new(index), name))),
                 "witnesses": Vec::from_iter(blame.witnesses.iter().filter_map(new)),
                 "order": Vec::from_iter(blame.order.iter().filter_map(new)),
                 "cycle": blame.cycle,
@@ -167,31 +167,31 @@ impl Columns {
     fn add_operations(&mut self, timeline: &Timeline) -> Vec<usize> {
         let named: BTreeSet<usize> = timeline.blame.iter().flat_map(|blame| blame.operations()).collect();
         let ((first, last), mut kept) = (timeline.span(), Vec::new());
-        for (place, operation) in timeline.operations.iter().enumerate() {
+        for (index, operation) in timeline.operations.iter().enumerate() {
             let until = operation.returned.map_or(timeline.end, |(at, _)| at);
             let part = (self.time(until) as f64 / (self.end + 1) as f64 * OVERVIEW as f64) as usize;
             self.overview[part.min(OVERVIEW - 1)] += u32::from(operation.returned.is_some());
-            if (until < first || operation.invoked > last) && !named.contains(&place) {
+            if (until < first || operation.invoked > last) && !named.contains(&index) {
                 continue;
             }
-            kept.push(place);
+            kept.push(index);
             self.operations.lane.push(self.lane(operation.client.into()));
             self.operations.process.push(operation.process);
             self.operations.from.0.push(self.time(operation.invoked));
             self.operations.took.push(until.0.saturating_sub(operation.invoked.0));
             self.operations.outcome.push(operation.returned.map_or(-1, |(_, outcome)| outcome as i8));
-            self.operations.text.push(self.texts.place(&operation.text));
-            self.operations.result.push(self.texts.place(operation.result()));
+            self.operations.text.push(self.texts.intern(&operation.text));
+            self.operations.result.push(self.texts.intern(operation.result()));
         }
         kept
     }
 
     fn add_events(&mut self, timeline: &Timeline, kept: &[usize]) {
         let messages = Messages::of(timeline);
-        let operation = |place| kept.binary_search(place).map_or(-1, |new| new as i64);
-        for (place, event) in timeline.events.iter().enumerate() {
-            let ago = |id: &u64| messages.get(*id).map_or(-1, |message| (place - message.sent) as i64);
-            let words = || Some(phrase(timeline, &messages, place));
+        let operation = |index| kept.binary_search(index).map_or(-1, |new| new as i64);
+        for (index, event) in timeline.events.iter().enumerate() {
+            let ago = |id: &u64| messages.get(*id).map_or(-1, |message| (index - message.sent) as i64);
+            let words = || Some(phrase(timeline, &messages, index));
             let (kind, text, link) = match &event.what {
                 What::Send { to, text, .. } => ('s', Some(timeline.message(text)), self.lane(*to)),
                 What::Receive(id) => ('r', None, ago(id)),
@@ -203,8 +203,8 @@ impl Columns {
                 What::Disk { queue, .. } => ('d', words(), (*queue).into()),
                 What::Flush { queue, .. } => ('f', words(), (*queue).into()),
                 What::DiskDone(queue) => ('q', None, (*queue).into()),
-                What::Invoke(place) => ('i', None, operation(place)),
-                What::Return(place) => ('o', None, operation(place)),
+                What::Invoke(index) => ('i', None, operation(index)),
+                What::Return(index) => ('o', None, operation(index)),
                 What::Down(_) => ('c', words(), 0),
                 What::Up => ('u', words(), 0),
                 What::Log(_) => ('l', words(), 0),
@@ -214,23 +214,23 @@ impl Columns {
             self.events.at.0.push(self.time(event.at));
             self.events.lane.push(event.who.map_or(-1, |who| self.lane(who)));
             self.events.kind.push(kind);
-            self.events.text.push(text.map_or(-1, |text| self.texts.place(text)));
+            self.events.text.push(text.map_or(-1, |text| self.texts.intern(text)));
             self.events.link.push(link);
         }
     }
 
     fn hold(&mut self, holding: &Holding) {
-        let Self { holdings, texts, logs, log_places, .. } = self;
+        let Self { holdings, texts, logs, log_indices, .. } = self;
         holdings.group.push(holding.group.0);
-        holdings.role.push(texts.place(holding.role));
-        holdings.epoch.push(texts.place(holding.epoch));
+        holdings.role.push(texts.intern(holding.role));
+        holdings.epoch.push(texts.intern(holding.epoch));
         holdings.last.0.push(holding.last.0 as i64);
         holdings.commit.0.push(holding.commit().0 as i64);
         holdings.written.0.push(holding.written().0 as i64);
-        holdings.log.push(*log_places.entry(holding.terms.clone()).or_insert_with(|| {
+        holdings.log.push(*log_indices.entry(holding.terms.clone()).or_insert_with(|| {
             let runs = holding.terms.runs().iter();
             logs.push(
-                runs.map(|(from, epoch)| (from.0, epoch.map_or(-1, |epoch| texts.place(epoch)))).collect(),
+                runs.map(|(from, epoch)| (from.0, epoch.map_or(-1, |epoch| texts.intern(epoch)))).collect(),
             );
             logs.len() - 1
         }));

@@ -6,9 +6,9 @@
 //!
 //! A story explains and never judges: verdicts come from monitors and checkers.
 
-mod beat;
-mod bends;
+mod hints;
 mod rank;
+mod reaction;
 mod sentence;
 
 use std::cmp::Reverse;
@@ -19,15 +19,15 @@ use contract::{Address, GroupId, NodeId, Time};
 use serde::Serialize;
 use timeline::{Holding, Timeline, What};
 
-use self::beat::Beat;
 use self::rank::Rank;
+use self::reaction::Reaction;
 use crate::messages::Messages;
 
 /// How many steps a short story has, if that much happened.
 const STEPS_MIN: usize = 10;
 const STEPS_MAX: usize = 30;
 /// How many steps of context precede the first one that relates to the failure.
-const SCENE: usize = 3;
+const CONTEXT_STEPS: usize = 3;
 
 /// How much of a timeline a story covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,46 +61,47 @@ pub struct Step {
 
 /// The story of a timeline, up to its failure.
 pub fn tell(timeline: &Timeline, length: Length) -> Vec<Step> {
-    tell_chosen(timeline, |beats| {
+    tell_chosen(timeline, |reactions| {
         if length == Length::Short {
-            choose(timeline, beats);
+            choose(timeline, reactions);
         }
     })
 }
 
 /// The steps that matter most within a span of time, `most` of them at most.
 pub fn tell_within(timeline: &Timeline, span: RangeInclusive<Time>, most: usize) -> Vec<Step> {
-    let steps = tell_chosen(timeline, |beats| {
-        beats.retain(|beat| span.contains(&timeline.events[beat.events.start].at));
-        beats.sort_by_key(|beat| Reverse((beat.rank, beat.events.start)));
-        beats.truncate(most);
-        beats.sort_by_key(|beat| beat.events.start);
+    let steps = tell_chosen(timeline, |reactions| {
+        reactions.retain(|reaction| span.contains(&timeline.events[reaction.events.start].at));
+        reactions.sort_by_key(|reaction| Reverse((reaction.rank, reaction.events.start)));
+        reactions.truncate(most);
+        reactions.sort_by_key(|reaction| reaction.events.start);
     });
     steps.into_iter().map(|step| Step { breaks: None, ..step }).collect()
 }
 
-fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Beat<'_>>)) -> Vec<Step> {
+fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>)) -> Vec<Step> {
     let messages = Messages::of(timeline);
-    let mut beats = beat::all(timeline);
-    rank::all(timeline, &messages, &mut beats);
-    bends::all(timeline, &mut beats);
+    let mut reactions = reaction::all(timeline);
+    rank::all(timeline, &messages, &mut reactions);
+    hints::all(timeline, &mut reactions);
     // If no hint marks a suspect, the last fault is the most likely cause.
-    if timeline.blame.is_some() && !beats.iter().any(|beat| beat.is_suspect) {
-        let is_fault = |beat: &&mut Beat<'_>| matches!(beat.cause(timeline), What::Down(_) | What::Fault(_));
-        beats.iter_mut().rfind(is_fault).into_iter().for_each(|beat| beat.is_suspect = true);
+    if timeline.blame.is_some() && !reactions.iter().any(|reaction| reaction.is_suspect) {
+        let is_fault =
+            |reaction: &&mut Reaction<'_>| matches!(reaction.cause(timeline), What::Down(_) | What::Fault(_));
+        reactions.iter_mut().rfind(is_fault).into_iter().for_each(|reaction| reaction.is_suspect = true);
     }
-    choose(&mut beats);
-    let mut cluster = Cluster::before(timeline);
-    let step = |beat: Beat<'_>| Step {
-        at: timeline.events[beat.events.start].at,
-        event: beat.events.end - 1,
-        sentence: sentence::of(timeline, &messages, &beat),
-        holds: cluster.after(timeline, &beat),
-        bends: beat.bends,
-        suspect: beat.is_suspect && timeline.blame.is_some(),
+    choose(&mut reactions);
+    let mut cluster = ClusterState::before(timeline);
+    let step = |reaction: Reaction<'_>| Step {
+        at: timeline.events[reaction.events.start].at,
+        event: reaction.events.end - 1,
+        sentence: sentence::of(timeline, &messages, &reaction),
+        holds: cluster.after(timeline, &reaction),
+        bends: reaction.bends,
+        suspect: reaction.is_suspect && timeline.blame.is_some(),
         breaks: None,
     };
-    let mut steps: Vec<Step> = beats.into_iter().map(step).collect();
+    let mut steps: Vec<Step> = reactions.into_iter().map(step).collect();
     if let (Some(blame), Some(last)) = (&timeline.blame, steps.last_mut()) {
         last.breaks = Some(format!("{}: {}", blame.law, blame.message));
     }
@@ -108,27 +109,29 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Beat<'_>>)) -> 
 }
 
 /// Keeps the highest-ranked reactions. Later reactions win ties.
-fn choose(timeline: &Timeline, beats: &mut Vec<Beat<'_>>) {
+fn choose(timeline: &Timeline, reactions: &mut Vec<Reaction<'_>>) {
     // Before the first reaction that relates to the failure, keep only the last few as context. Demote the others.
-    let first =
-        beats.iter().position(|beat| (Rank::Related..Rank::Failure).contains(&beat.rank)).unwrap_or(0);
-    let earlier = beats[..first].iter_mut().rev().filter(|beat| beat.rank >= Rank::Change);
-    earlier.skip(SCENE).for_each(|beat| beat.rank = Rank::Election);
-    beats.sort_by_key(|beat| Reverse((beat.rank, beat.events.start)));
+    let first = reactions
+        .iter()
+        .position(|reaction| (Rank::Related..Rank::Failure).contains(&reaction.rank))
+        .unwrap_or(0);
+    let earlier = reactions[..first].iter_mut().rev().filter(|reaction| reaction.rank >= Rank::Change);
+    earlier.skip(CONTEXT_STEPS).for_each(|reaction| reaction.rank = Rank::Election);
+    reactions.sort_by_key(|reaction| Reverse((reaction.rank, reaction.events.start)));
     // Every step of a script or a counterexample was chosen deliberately, so all of them matter.
-    let matter = beats.partition_point(|beat| beat.rank >= Rank::Change || timeline.counts_steps);
-    beats.truncate(matter.clamp(STEPS_MIN, STEPS_MAX));
-    beats.sort_by_key(|beat| beat.events.start);
+    let matter = reactions.partition_point(|reaction| reaction.rank >= Rank::Change || timeline.counts_steps);
+    reactions.truncate(matter.clamp(STEPS_MIN, STEPS_MAX));
+    reactions.sort_by_key(|reaction| reaction.events.start);
 }
 
 /// The state of all nodes after a prefix of the events.
-struct Cluster<'a> {
+struct ClusterState<'a> {
     events: usize,
     holdings: BTreeMap<(Address, GroupId), &'a Holding>,
     down: BTreeSet<Address>,
 }
 
-impl<'a> Cluster<'a> {
+impl<'a> ClusterState<'a> {
     fn before(timeline: &'a Timeline) -> Self {
         let (first, _) = timeline.span();
         let down = timeline.bands.iter().filter(|band| band.is_down && band.from < first);
@@ -140,8 +143,8 @@ impl<'a> Cluster<'a> {
     }
 
     /// Advances to the end of a reaction. Returns each node's state in the reaction's group.
-    fn after(&mut self, timeline: &'a Timeline, beat: &Beat<'_>) -> Vec<String> {
-        for event in timeline.events.range(self.events..beat.events.end) {
+    fn after(&mut self, timeline: &'a Timeline, reaction: &Reaction<'_>) -> Vec<String> {
+        for event in timeline.events.range(self.events..reaction.events.end) {
             let Some(who) = event.who else { continue };
             match &event.what {
                 What::Holds(holding) => drop(self.holdings.insert((who, holding.group), holding)),
@@ -153,9 +156,9 @@ impl<'a> Cluster<'a> {
                 _ => {}
             }
         }
-        self.events = beat.events.end;
+        self.events = reaction.events.end;
         let group =
-            beat.after.map(|holding| holding.group).or((timeline.groups() == 1).then_some(GroupId(0)));
+            reaction.after.map(|holding| holding.group).or((timeline.groups() == 1).then_some(GroupId(0)));
         let holds = |node: Address| match self.down.contains(&node) {
             true => Some(format!("{node} down")),
             false => Some(format!("{node} {}", self.holdings.get(&(node, group?))?)),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use contract::{Address, Epoch, Index, Role};
 use timeline::{Holding, Timeline, What};
 
-use super::beat::Beat;
+use super::reaction::Reaction;
 use crate::messages::Messages;
 use crate::words::transaction;
 
@@ -36,14 +36,14 @@ pub(super) enum Rank {
 
 /// The things that a failure's message names. Terms and entries are written as in traces: `e2`, `7@e2`, `index 7`.
 #[derive(Default)]
-struct Named {
+struct FailureMentions {
     operations: BTreeSet<usize>,
     nodes: Vec<Address>,
     epochs: Vec<String>,
     indices: Vec<Index>,
 }
 
-impl Named {
+impl FailureMentions {
     fn of(timeline: &Timeline) -> Self {
         let Some(blame) = &timeline.blame else { return Self::default() };
         let mut named = Self { operations: blame.operations().collect(), ..Self::default() };
@@ -72,45 +72,52 @@ impl Named {
     }
 }
 
-pub(super) fn all<'a>(timeline: &'a Timeline, messages: &Messages<'_>, beats: &mut [Beat<'a>]) {
-    let named = Named::of(timeline);
+pub(super) fn all<'a>(timeline: &'a Timeline, messages: &Messages<'_>, reactions: &mut [Reaction<'a>]) {
+    let named = FailureMentions::of(timeline);
     // The clients that are inside a transaction that the failure names.
     let mut within = BTreeSet::new();
-    for place in 0..beats.len() {
-        let beat = &mut beats[place];
-        let of_events = beat.whats(timeline).map(|what| of_event(what, &named)).max();
-        beat.rank =
-            of_events.max(beat.after.map(|after| of_change(beat, after, &named))).unwrap_or(Rank::Idle);
-        for what in beat.whats(timeline) {
+    for at in 0..reactions.len() {
+        let reaction = &mut reactions[at];
+        let of_events = reaction.event_kinds(timeline).map(|what| of_event(what, &named)).max();
+        reaction.rank = of_events
+            .max(reaction.after.map(|after| of_change(reaction, after, &named)))
+            .unwrap_or(Rank::Idle);
+        for what in reaction.event_kinds(timeline) {
             match what {
-                What::Invoke(place) if transaction(timeline, *place).is_some() => {
-                    within.insert(beat.who);
+                What::Invoke(at) if transaction(timeline, *at).is_some() => {
+                    within.insert(reaction.who);
                 }
-                What::Return(_) => drop(within.remove(&beat.who)),
-                What::Receive(_) if within.contains(&beat.who) => beat.raise(Rank::Change),
+                What::Return(_) => drop(within.remove(&reaction.who)),
+                What::Receive(_) if within.contains(&reaction.who) => reaction.raise(Rank::Change),
                 _ => {}
             }
         }
         // If a received answer or vote is evidence, then the reaction that sent it is evidence too.
-        if let (Rank::Evidence, What::Receive(id)) = (beat.rank, beat.cause(timeline))
+        if let (Rank::Evidence, What::Receive(id)) = (reaction.rank, reaction.cause(timeline))
             && let Some(message) = messages.get(*id)
         {
-            beats[beats.partition_point(|beat| beat.events.end <= message.sent)].raise(Rank::Evidence);
+            reactions[reactions.partition_point(|reaction| reaction.events.end <= message.sent)]
+                .raise(Rank::Evidence);
         }
     }
     for node in named.nodes {
-        let is_its_crash =
-            |beat: &&mut Beat<'a>| beat.who == Some(node) && matches!(beat.cause(timeline), What::Down(_));
-        beats.iter_mut().rfind(is_its_crash).into_iter().for_each(|beat| beat.raise(Rank::Related));
+        let is_its_crash = |reaction: &&mut Reaction<'a>| {
+            reaction.who == Some(node) && matches!(reaction.cause(timeline), What::Down(_))
+        };
+        reactions
+            .iter_mut()
+            .rfind(is_its_crash)
+            .into_iter()
+            .for_each(|reaction| reaction.raise(Rank::Related));
     }
-    if let (Some(_), Some(last)) = (&timeline.blame, beats.last_mut()) {
+    if let (Some(_), Some(last)) = (&timeline.blame, reactions.last_mut()) {
         last.rank = Rank::Failure;
     }
 }
 
-fn of_event(what: &What, named: &Named) -> Rank {
+fn of_event(what: &What, named: &FailureMentions) -> Rank {
     match what {
-        What::Invoke(place) | What::Return(place) if named.operations.contains(place) => Rank::Evidence,
+        What::Invoke(at) | What::Return(at) if named.operations.contains(at) => Rank::Evidence,
         What::Fault(_) | What::Down(_) => Rank::Fault,
         What::Heal(_) | What::Up => Rank::Change,
         What::Write(_) | What::Prompt(_) => Rank::Election,
@@ -119,21 +126,21 @@ fn of_event(what: &What, named: &Named) -> Rank {
     }
 }
 
-fn of_change(beat: &Beat<'_>, after: &Holding, named: &Named) -> Rank {
-    let before = beat.before.unwrap_or(after);
+fn of_change(reaction: &Reaction<'_>, after: &Holding, named: &FailureMentions) -> Rank {
+    let before = reaction.before.unwrap_or(after);
     let commits = after.role == Role::Leader && after.commit() > before.commit();
-    let is_named_term = beat.new_standing().is_some() && named.has_epoch(after.epoch);
+    let is_named_term = reaction.new_standing().is_some() && named.has_epoch(after.epoch);
     let commits_named =
         commits && named.indices.iter().any(|index| before.commit() < *index && *index <= after.commit());
     if commits_named || is_named_term && after.role == Role::Leader {
         Rank::Evidence
     } else if is_named_term || named.indices.iter().any(|index| before.entry(*index) != after.entry(*index)) {
         Rank::Related
-    } else if beat.new_leader().is_some() {
+    } else if reaction.new_leader().is_some() {
         Rank::Leader
     } else if before.first_dropped_by(after).is_some() {
         Rank::Change
-    } else if beat.new_standing().is_some() {
+    } else if reaction.new_standing().is_some() {
         Rank::Election
     } else if commits {
         Rank::Progress

@@ -3,7 +3,7 @@
 use contract::Index;
 use timeline::{Holding, Timeline, What};
 
-use super::beat::Beat;
+use super::reaction::Reaction;
 use crate::messages::Messages;
 use crate::words::{listed, phrase, quoted};
 
@@ -12,44 +12,45 @@ const MESSAGES_MAX: usize = 2;
 /// How many writes and flushes before a crash are listed.
 const REQUESTS_MAX: usize = 6;
 
-pub(super) fn of<'a>(timeline: &'a Timeline, messages: &Messages<'_>, beat: &Beat<'a>) -> String {
-    let mut subject = beat.who.map_or(String::new(), |who| format!("{who} "));
+pub(super) fn of<'a>(timeline: &'a Timeline, messages: &Messages<'_>, reaction: &Reaction<'a>) -> String {
+    let mut subject = reaction.who.map_or(String::new(), |who| format!("{who} "));
     let mut clauses = Vec::new();
     let mut is_call = false;
-    for (place, what) in beat.events.clone().zip(beat.whats(timeline)) {
+    for (index, what) in reaction.events.clone().zip(reaction.event_kinds(timeline)) {
         match what {
             // Describe only the operation: its request and response messages would repeat it.
             What::Invoke(operation) | What::Return(operation) => {
                 subject = format!("c{} ", timeline.operations[*operation].process);
-                clauses = vec![phrase(timeline, messages, place)];
+                clauses = vec![phrase(timeline, messages, index)];
                 is_call = true;
             }
-            What::Write(_) => clauses.push(phrase(timeline, messages, place)),
+            What::Write(_) => clauses.push(phrase(timeline, messages, index)),
             What::Send { .. } | What::Holds(_) | What::Hurry(_) => {}
-            _ if place == beat.events.start => clauses.push(phrase(timeline, messages, place)),
+            _ if index == reaction.events.start => clauses.push(phrase(timeline, messages, index)),
             _ => {}
         }
     }
-    clauses.extend(changes(timeline, beat));
+    clauses.extend(changes(timeline, reaction));
     if !is_call {
-        clauses.extend(sends(timeline, messages, beat));
+        clauses.extend(sends(timeline, messages, reaction));
     }
     if clauses.is_empty() {
-        clauses.push(phrase(timeline, messages, beat.events.start));
+        clauses.push(phrase(timeline, messages, reaction.events.start));
     }
-    let group = beat
+    let group = reaction
         .after
         .filter(|_| timeline.groups() > 1)
         .map_or(String::new(), |after| format!("In {}, ", after.group));
-    format!("{group}{subject}{}.{}", listed(&clauses), last_writes(timeline, beat).unwrap_or_default())
+    format!("{group}{subject}{}.{}", listed(&clauses), last_writes(timeline, reaction).unwrap_or_default())
 }
 
 /// Lists the last disk requests before a suspect crash. Their order reveals a missing flush.
-fn last_writes<'a>(timeline: &'a Timeline, beat: &Beat<'a>) -> Option<String> {
-    if !beat.is_suspect || !matches!(beat.cause(timeline), What::Down(_)) {
+fn last_writes<'a>(timeline: &'a Timeline, reaction: &Reaction<'a>) -> Option<String> {
+    if !reaction.is_suspect || !matches!(reaction.cause(timeline), What::Down(_)) {
         return None;
     }
-    let earlier = timeline.events.range(..beat.events.start).rev().filter(|event| event.who == beat.who);
+    let earlier =
+        timeline.events.range(..reaction.events.start).rev().filter(|event| event.who == reaction.who);
     let requests = earlier.filter_map(|event| match &event.what {
         What::Disk { writes: true, path, .. } => Some(format!("write /{path}")),
         What::Flush { path, .. } => Some(format!("flush /{path}")),
@@ -61,14 +62,14 @@ fn last_writes<'a>(timeline: &'a Timeline, beat: &Beat<'a>) -> Option<String> {
     (!last.is_empty()).then(|| format!(" Its last disk requests were: {}.", last.join(", ")))
 }
 
-fn changes<'a>(timeline: &'a Timeline, beat: &Beat<'a>) -> Vec<String> {
-    let Some(after) = beat.after else { return Vec::new() };
-    if beat.whats(timeline).any(|what| matches!(what, What::Recover)) {
+fn changes<'a>(timeline: &'a Timeline, reaction: &Reaction<'a>) -> Vec<String> {
+    let Some(after) = reaction.after else { return Vec::new() };
+    if reaction.event_kinds(timeline).any(|what| matches!(what, What::Recover)) {
         return vec![format!("is {after}")];
     }
     let mut changes =
-        Vec::from_iter(beat.new_standing().map(|now| format!("becomes {} in {}", now.role, now.epoch)));
-    let Some(before) = beat.before else { return changes };
+        Vec::from_iter(reaction.new_standing().map(|now| format!("becomes {} in {}", now.role, now.epoch)));
+    let Some(before) = reaction.before else { return changes };
     let dropped = before.first_dropped_by(after);
     changes.extend(dropped.map(|first| format!("drops {}", entries(before, first, before.last))));
     let first_new = dropped.unwrap_or(before.last.next());
@@ -88,9 +89,9 @@ pub(super) fn entries(of: &Holding, first: Index, last: Index) -> String {
     }
 }
 
-fn sends<'a>(timeline: &'a Timeline, messages: &Messages<'_>, beat: &Beat<'a>) -> Vec<String> {
+fn sends<'a>(timeline: &'a Timeline, messages: &Messages<'_>, reaction: &Reaction<'a>) -> Vec<String> {
     let mut alike: Vec<(String, Vec<String>)> = Vec::new();
-    for what in beat.whats(timeline) {
+    for what in reaction.event_kinds(timeline) {
         let What::Send { id, to, text } = what else { continue };
         let lost =
             messages.get(*id).filter(|message| message.received.is_none()).and_then(|message| message.lost);
@@ -103,9 +104,9 @@ fn sends<'a>(timeline: &'a Timeline, messages: &Messages<'_>, beat: &Beat<'a>) -
     // List messages to clients first, because they matter more than messages to peers.
     alike.sort_by_key(|(_, receivers)| !receivers[0].starts_with('c'));
     let more: usize = alike.iter().skip(MESSAGES_MAX).map(|(_, receivers)| receivers.len()).sum();
-    let told = alike
+    let quotes = alike
         .iter()
         .take(MESSAGES_MAX)
         .map(|(text, to)| format!("sends {} to {}", quoted(text), to.join(", ")));
-    told.chain((more > 0).then(|| format!("{more} more"))).collect()
+    quotes.chain((more > 0).then(|| format!("{more} more"))).collect()
 }

@@ -7,7 +7,7 @@
 //! - *stateright* 0.31, `LinearizabilityTester`: tries all orders of the threads, and caches none that it
 //!   has tried. A client continues as a new thread after an operation of unknown outcome.
 //! - *todc-utils* 0.1, `WGLChecker`: Wing & Gong's search with Lowe's cache. It has no unknown outcomes.
-//! 
+//!
 //! Neither tool divides a history by key, so this program passes them one key at a time.
 //!
 //! A verdict that differs is printed and makes the exit code 1.
@@ -71,7 +71,8 @@ fn cases() -> Vec<(&'static str, Workload)> {
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if let [checker, case] = &arguments[..] {
-        let (_, workload) = cases().into_iter().find(|(name, _)| name == case).expect("the case should be one of cases()");
+        let (_, workload) =
+            cases().into_iter().find(|(name, _)| name == case).expect("the case should be one of cases()");
         let history = generate::kv(&workload, 1);
         // The kernel counts processor time in whole milliseconds, so repeat short checks.
         let (before, mut runs) = (processor_ms(), 0.0);
@@ -90,9 +91,10 @@ fn main() -> ExitCode {
     println!("|---|{}", "---|".repeat(CHECKERS.len()));
     let mut agree = true;
     for (case, _) in cases().into_iter().filter(|(name, _)| name.contains(chosen)) {
-        let told = CHECKERS.map(|checker| measured(checker, case));
-        let known: Vec<&str> = told.iter().filter_map(|told| told.verdict.as_deref()).collect();
-        let cells: Vec<&str> = told.iter().map(|told| told.figures.as_str()).collect();
+        let measured_by = CHECKERS.map(|checker| measured(checker, case));
+        let known: Vec<&str> =
+            measured_by.iter().filter_map(|measured_by| measured_by.verdict.as_deref()).collect();
+        let cells: Vec<&str> = measured_by.iter().map(|measured_by| measured_by.figures.as_str()).collect();
         println!("| {case}, {} | {} |", known.first().unwrap_or(&"undecided"), cells.join(" | "));
         if known.iter().any(|verdict| *verdict != known[0]) {
             eprintln!("{case}: the verdicts differ: {known:?}");
@@ -103,15 +105,15 @@ fn main() -> ExitCode {
 }
 
 /// The result and cost of one checker on one history.
-struct Told {
+struct Measurement {
     /// `None` if the checker reached no verdict.
     verdict: Option<String>,
     /// The time and memory used, or the limit that stopped the checker.
     figures: String,
 }
 
-fn measured(checker: &str, case: &str) -> Told {
-    let undecided = |figures: String| Told { verdict: None, figures };
+fn measured(checker: &str, case: &str) -> Measurement {
+    let undecided = |figures: String| Measurement { verdict: None, figures };
     if checker == "todc-utils" && case.contains("unknown") {
         return undecided("–".to_owned());
     }
@@ -124,7 +126,7 @@ fn measured(checker: &str, case: &str) -> Told {
     let words: Vec<&str> = text.split_whitespace().collect();
     match (&words[..], output.status.code()) {
         ([verdict, ms, mib], Some(0)) => {
-            Told { verdict: Some((*verdict).to_owned()), figures: format!("{ms} ({mib})") }
+            Measurement { verdict: Some((*verdict).to_owned()), figures: format!("{ms} ({mib})") }
         }
         (_, Some(_)) => undecided(format!("> {LIMIT_MIB} MiB")),
         (_, None) if String::from_utf8_lossy(&output.stderr).contains("memory") => {
@@ -193,9 +195,9 @@ fn stateright(history: &History<Op, Ret>) -> bool {
 }
 
 /// The key-value store as a specification for todc-utils.
-struct Store;
+struct KvSpecification;
 
-impl Specification for Store {
+impl Specification for KvSpecification {
     type State = Kv;
     type Operation = (Op, Option<Ret>);
 
@@ -226,7 +228,7 @@ fn todc(history: &History<Op, Ret>) -> bool {
             EventKind::Return(_) => unreachable!("todc-utils gets only histories without unknown outcomes"),
         }
     }
-    WGLChecker::<Store>::is_linearizable(todc_utils::History::from_actions(actions))
+    WGLChecker::<KvSpecification>::is_linearizable(todc_utils::History::from_actions(actions))
 }
 
 /// The processor time that this process took, in milliseconds.

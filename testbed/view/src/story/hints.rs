@@ -16,14 +16,14 @@ use std::collections::BTreeMap;
 use contract::{Address, Epoch, GroupId, Role};
 use timeline::{Holding, Text, Timeline, What};
 
-use super::beat::Beat;
 use super::rank::Rank;
+use super::reaction::Reaction;
 use super::sentence::entries;
 use crate::words::quoted;
 
 /// State carried over from earlier reactions.
 #[derive(Default)]
-struct Past<'a> {
+struct HintTracker<'a> {
     /// The live nodes that act as leaders, with their terms.
     leading: BTreeMap<(GroupId, Address), Epoch>,
     /// The leader of the highest term.
@@ -34,43 +34,44 @@ struct Past<'a> {
     crashed: BTreeMap<Address, usize>,
 }
 
-pub(super) fn all<'a>(timeline: &'a Timeline, beats: &mut [Beat<'a>]) {
-    let mut past = Past::default();
-    for place in 0..beats.len() {
-        let Some(who) = beats[place].who else { continue };
-        for what in beats[place].whats(timeline) {
-            let beat = &mut beats[place];
+pub(super) fn all<'a>(timeline: &'a Timeline, reactions: &mut [Reaction<'a>]) {
+    let mut tracker = HintTracker::default();
+    for index in 0..reactions.len() {
+        let Some(who) = reactions[index].who else { continue };
+        for what in reactions[index].event_kinds(timeline) {
+            let reaction = &mut reactions[index];
             match what {
-                What::Hurry(text) => drop(past.hurried.insert(who, (place, text))),
+                What::Hurry(text) => drop(tracker.hurried.insert(who, (index, text))),
                 What::Down(_) => {
-                    past.leading.retain(|(_, leader), _| *leader != who);
-                    past.crashed.insert(who, place);
+                    tracker.leading.retain(|(_, leader), _| *leader != who);
+                    tracker.crashed.insert(who, index);
                 }
-                What::Recover => past.recover(who, place, beats),
+                What::Recover => tracker.recover(who, index, reactions),
                 // Flag only answers that the failure names, because a deposed leader may correctly refuse a request.
                 What::Send { to: Address::Client(client), .. }
-                    if beat.rank >= Rank::Evidence && timeline.groups() == 1 =>
+                    if reaction.rank >= Rank::Evidence && timeline.groups() == 1 =>
                 {
-                    if let Some(how) = past.deposed(who) {
-                        beat.bends
+                    if let Some(how) = tracker.deposed(who) {
+                        reaction
+                            .bends
                             .push(format!("“only the newest leader answers”: {who} answers {client} {how}."));
-                        beat.suspect();
+                        reaction.suspect();
                     }
                 }
                 _ => {}
             }
         }
-        past.follow_leaders(who, &mut beats[place]);
+        tracker.follow_leaders(who, &mut reactions[index]);
         if timeline.protocol.contains("raft") {
-            commits_old_term(who, &mut beats[place]);
+            commits_old_term(who, &mut reactions[index]);
         }
     }
 }
 
-impl Past<'_> {
+impl HintTracker<'_> {
     /// Handles a restart. A message sent before its write was durable gets a hint only if the crash lost that write.
-    fn recover(&mut self, who: Address, place: usize, beats: &mut [Beat<'_>]) {
-        let Some((before, now)) = beats[place].before.zip(beats[place].after) else { return };
+    fn recover(&mut self, who: Address, index: usize, reactions: &mut [Reaction<'_>]) {
+        let Some((before, now)) = reactions[index].before.zip(reactions[index].after) else { return };
         // A recovering replica keeps its log in memory and refetches it from its peers, so it has lost nothing durable.
         if now.role == Role::Recovering {
             return;
@@ -78,26 +79,26 @@ impl Past<'_> {
         let mut lost =
             (now.last < before.written()).then(|| entries(before, now.last.next(), before.written()));
         if let Some((hurried, text)) = self.hurried.remove(&who)
-            && let Some(then) = beats[hurried].after.filter(|then| then.group == now.group)
+            && let Some(then) = reactions[hurried].after.filter(|then| then.group == now.group)
             && let Some(what) = forgotten(then, before, now)
         {
             let remark = format!(
                 "“persist before send”: {who} sends {} before its write is durable, and a crash takes that write.",
                 quoted(text)
             );
-            beats[hurried].bends.push(remark);
-            beats[hurried].suspect();
+            reactions[hurried].bends.push(remark);
+            reactions[hurried].suspect();
             lost = Some(what);
         }
         if let Some(lost) = lost {
-            beats[place].bends.push(format!("“a promise survives a crash”: {who} has forgotten {lost}."));
-            beats[place].suspect();
-            self.crashed.get(&who).into_iter().for_each(|crash| beats[*crash].raise(Rank::Related));
+            reactions[index].bends.push(format!("“a promise survives a crash”: {who} has forgotten {lost}."));
+            reactions[index].suspect();
+            self.crashed.get(&who).into_iter().for_each(|crash| reactions[*crash].raise(Rank::Related));
         }
     }
 
-    fn follow_leaders(&mut self, who: Address, beat: &mut Beat<'_>) {
-        let Some((group, role, epoch)) = beat.new_standing().map(|now| (now.group, now.role, now.epoch))
+    fn follow_leaders(&mut self, who: Address, reaction: &mut Reaction<'_>) {
+        let Some((group, role, epoch)) = reaction.new_standing().map(|now| (now.group, now.role, now.epoch))
         else {
             return;
         };
@@ -106,7 +107,7 @@ impl Past<'_> {
             return;
         }
         for ((_, other), term) in self.leading.iter().filter(|((of, _), _)| *of == group) {
-            beat.bends.push(format!(
+            reaction.bends.push(format!(
                 "“one leader at a time”: {other} still takes itself for the leader of {term}."
             ));
         }
@@ -131,17 +132,17 @@ fn forgotten(then: &Holding, before: &Holding, now: &Holding) -> Option<String> 
 }
 
 /// See Raft §5.4.2 and its Figure 8. Other protocols first adopt old entries into their own term.
-fn commits_old_term(who: Address, beat: &mut Beat<'_>) {
-    if let Some((before, after)) = beat.before.zip(beat.after)
+fn commits_old_term(who: Address, reaction: &mut Reaction<'_>) {
+    if let Some((before, after)) = reaction.before.zip(reaction.after)
         && after.role == Role::Leader
         && after.commit() > before.commit()
         && let Some(entry) = after.entry(after.commit()).filter(|entry| entry.epoch < after.epoch)
     {
-        beat.bends.push(format!(
+        reaction.bends.push(format!(
             "“a leader commits by entries of its own term” (Raft §5.4.2): {who} leads {} and commits the older entry {entry}.",
             after.epoch
         ));
-        beat.is_suspect = beat.rank >= Rank::Related;
-        beat.raise(Rank::Change);
+        reaction.is_suspect = reaction.rank >= Rank::Related;
+        reaction.raise(Rank::Change);
     }
 }

@@ -9,7 +9,7 @@ use timeline::{Holding, Timeline, What};
 use super::rank::Rank;
 
 /// What one node or client does at one moment, for one cause.
-pub(super) struct Beat<'a> {
+pub(super) struct Reaction<'a> {
     pub(super) who: Option<Address>,
     /// The indices of its events in the timeline.
     pub(super) events: Range<usize>,
@@ -22,8 +22,8 @@ pub(super) struct Beat<'a> {
     pub(super) is_suspect: bool,
 }
 
-impl<'a> Beat<'a> {
-    pub(super) fn whats(&self, timeline: &'a Timeline) -> impl Iterator<Item = &'a What> + use<'a> {
+impl<'a> Reaction<'a> {
+    pub(super) fn event_kinds(&self, timeline: &'a Timeline) -> impl Iterator<Item = &'a What> + use<'a> {
         timeline.events.range(self.events.clone()).map(|event| &event.what)
     }
 
@@ -54,14 +54,14 @@ impl<'a> Beat<'a> {
 }
 
 /// Returns the reactions up to the failure, without the first start of each replica.
-pub(super) fn all(timeline: &Timeline) -> Vec<Beat<'_>> {
+pub(super) fn all(timeline: &Timeline) -> Vec<Reaction<'_>> {
     let mut holdings: BTreeMap<_, &Holding> =
         timeline.before.iter().map(|(who, holding)| (*who, holding)).collect();
-    let mut beats: Vec<Beat<'_>> = Vec::new();
-    for (place, event) in timeline.events.iter().enumerate().take(timeline.events_to_failure()) {
-        let open = beats
-            .last()
-            .filter(|beat| beat.who == event.who && timeline.events[beat.events.start].at == event.at);
+    let mut reactions: Vec<Reaction<'_>> = Vec::new();
+    for (index, event) in timeline.events.iter().enumerate().take(timeline.events_to_failure()) {
+        let open = reactions.last().filter(|reaction| {
+            reaction.who == event.who && timeline.events[reaction.events.start].at == event.at
+        });
         let goes_on = match &event.what {
             What::Disk { .. } | What::Flush { .. } | What::DiskDone(_) | What::Log(_) | What::Lose(..) => {
                 continue;
@@ -70,16 +70,16 @@ pub(super) fn all(timeline: &Timeline) -> Vec<Beat<'_>> {
                 open.is_some()
             }
             What::Holds(now) => {
-                open.is_some_and(|beat| beat.after.is_none_or(|held| held.group == now.group))
+                open.is_some_and(|reaction| reaction.after.is_none_or(|held| held.group == now.group))
             }
-            What::Recover => open.is_some_and(|beat| matches!(beat.cause(timeline), What::Up)),
+            What::Recover => open.is_some_and(|reaction| matches!(reaction.cause(timeline), What::Up)),
             _ => false,
         };
         if !goes_on {
             let (rank, bends) = (Rank::Idle, Vec::new());
-            beats.push(Beat {
+            reactions.push(Reaction {
                 who: event.who,
-                events: place..place,
+                events: index..index,
                 before: None,
                 after: None,
                 rank,
@@ -87,19 +87,20 @@ pub(super) fn all(timeline: &Timeline) -> Vec<Beat<'_>> {
                 is_suspect: false,
             });
         }
-        let beat = beats.last_mut().expect("the event either continues a reaction or has just started one");
-        beat.events.end = place + 1;
+        let reaction =
+            reactions.last_mut().expect("the event either continues a reaction or has just started one");
+        reaction.events.end = index + 1;
         if let (Some(who), What::Holds(now)) = (event.who, &event.what) {
             let before = holdings.insert((who, now.group), now);
-            if beat.after.replace(now).is_none() {
-                beat.before = before;
+            if reaction.after.replace(now).is_none() {
+                reaction.before = before;
             }
         }
     }
-    beats.retain(|beat| match beat.cause(timeline) {
-        What::Recover => beat.before.is_some(),
-        What::Timer => beat.events.len() > 1 || beat.events.end == timeline.events_to_failure(),
+    reactions.retain(|reaction| match reaction.cause(timeline) {
+        What::Recover => reaction.before.is_some(),
+        What::Timer => reaction.events.len() > 1 || reaction.events.end == timeline.events_to_failure(),
         _ => true,
     });
-    beats
+    reactions
 }
