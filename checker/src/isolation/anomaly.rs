@@ -1,8 +1,10 @@
-//! Anomalies, and the isolation levels that forbid them.
+//! Anomalies, and the report that lists them.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+
+use super::level::IsolationLevel;
 
 /// A kind of anomaly. The names are Adya's and Elle's.
 ///
@@ -94,112 +96,6 @@ impl fmt::Display for Anomaly {
     }
 }
 
-/// An isolation level. Where one level includes another, the weaker comes first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Level {
-    /// Adya's PL-1: writes are ordered.
-    ReadUncommitted,
-    /// PL-2: reads see only committed writes.
-    ReadCommitted,
-    /// PL-SI, generalised: reads are of one snapshot, perhaps an old one, and no update is lost.
-    SnapshotIsolation,
-    /// Snapshot isolation with snapshots no older than the process's last transaction.
-    StrongSessionSnapshotIsolation,
-    /// Snapshot isolation with snapshots no older than the transaction.
-    StrongSnapshotIsolation,
-    /// PL-2.99. Without predicate reads it equals serializability.
-    RepeatableRead,
-    /// PL-3: as if one transaction ran after the other.
-    Serializable,
-    /// Serializable in real-time order. This is the default level, as linearizability is for a register.
-    #[default]
-    StrictSerializable,
-}
-
-impl Level {
-    /// All levels.
-    pub const ALL: [Self; 8] = [
-        Self::ReadUncommitted,
-        Self::ReadCommitted,
-        Self::SnapshotIsolation,
-        Self::StrongSessionSnapshotIsolation,
-        Self::StrongSnapshotIsolation,
-        Self::RepeatableRead,
-        Self::Serializable,
-        Self::StrictSerializable,
-    ];
-
-    /// Its name on command lines and in files.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::ReadUncommitted => "read-uncommitted",
-            Self::ReadCommitted => "read-committed",
-            Self::SnapshotIsolation => "snapshot-isolation",
-            Self::StrongSessionSnapshotIsolation => "strong-session-snapshot-isolation",
-            Self::StrongSnapshotIsolation => "strong-snapshot-isolation",
-            Self::RepeatableRead => "repeatable-read",
-            Self::Serializable => "serializable",
-            Self::StrictSerializable => "strict-serializable",
-        }
-    }
-
-    /// Looks up a level by name.
-    #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|level| level.name() == name)
-    }
-
-    /// Whether it excludes such an anomaly.
-    #[must_use]
-    pub fn forbids(self, kind: AnomalyKind, order: Order) -> bool {
-        self.forbids_in_data(kind) && order <= self.order()
-    }
-
-    /// Whether it forbids every anomaly that `other` forbids.
-    #[must_use]
-    pub fn includes(self, other: Self) -> bool {
-        // A later level forbids at least as much, provided that it covers the same orders.
-        self >= other && self.order() >= other.order()
-    }
-
-    /// The strongest order whose cycles it forbids.
-    fn order(self) -> Order {
-        match self {
-            Self::ReadUncommitted
-            | Self::ReadCommitted
-            | Self::SnapshotIsolation
-            | Self::RepeatableRead
-            | Self::Serializable => Order::Data,
-            Self::StrongSessionSnapshotIsolation => Order::Process,
-            Self::StrongSnapshotIsolation | Self::StrictSerializable => Order::RealTime,
-        }
-    }
-
-    fn forbids_in_data(self, kind: AnomalyKind) -> bool {
-        use AnomalyKind as Kind;
-        match kind {
-            Kind::GarbageRead
-            | Kind::DuplicateElements
-            | Kind::IncompatibleOrder
-            | Kind::DirtyUpdate
-            | Kind::G0 => true,
-            Kind::G1a | Kind::G1b | Kind::G1c => self >= Self::ReadCommitted,
-            Kind::Internal | Kind::LostUpdate | Kind::GSingle | Kind::GNonadjacent => {
-                self >= Self::SnapshotIsolation
-            }
-            Kind::G2Item => self >= Self::RepeatableRead,
-        }
-    }
-}
-
-impl fmt::Display for Level {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.name().replace('-', " "))
-    }
-}
-
 /// The anomalies found in a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
@@ -208,23 +104,15 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether nothing was found that a level forbids.
+    /// Whether the report has no anomaly that a level forbids.
     #[must_use]
-    pub fn holds(&self, level: Level) -> bool {
-        self.first_against(level).is_none()
+    pub fn satisfies(&self, level: IsolationLevel) -> bool {
+        self.first_forbidden_by(level).is_none()
     }
 
-    /// The levels that hold and are not implied by another level that holds.
+    /// The most severe anomaly that a level forbids.
     #[must_use]
-    pub fn strongest(&self) -> Vec<Level> {
-        let holding = Level::ALL.into_iter().filter(|level| self.holds(*level));
-        let is_included = |level: Level| holding.clone().any(|other| other != level && other.includes(level));
-        holding.clone().filter(|level| !is_included(*level)).collect()
-    }
-
-    /// The gravest anomaly that a level forbids.
-    #[must_use]
-    pub fn first_against(&self, level: Level) -> Option<&Anomaly> {
+    pub fn first_forbidden_by(&self, level: IsolationLevel) -> Option<&Anomaly> {
         self.anomalies.iter().find(|anomaly| level.forbids(anomaly.kind, anomaly.order))
     }
 }

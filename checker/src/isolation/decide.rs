@@ -3,8 +3,10 @@
 //! Known dependencies prove some anomalies. A level that they do not refute holds if an order is found
 //! ([`search`](mod@super::search)). If none exists, the report names a minimal set of transactions without an order.
 
-use super::anomaly::{Anomaly, AnomalyKind, Level, Order, Report};
+use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
+use super::compat::Level;
 use super::history::Span;
+use super::level::IsolationLevel;
 use super::reason;
 use super::search::{OrderProblem, OrderRules, SearchResult, search};
 use crate::judge::{Budget, Exhausted, Resource};
@@ -19,23 +21,30 @@ pub struct Decision {
     pub undecided: Vec<Level>,
     /// The progress of an unfinished search, if there was one.
     pub exhausted: Option<Exhausted>,
+    /// The undecided levels that `undecided` cannot name.
+    pub(crate) undecided_beyond: Vec<IsolationLevel>,
 }
 
 impl Decision {
     /// Whether a level holds; `None` if that was not decided.
     #[must_use]
-    pub fn holds(&self, level: Level) -> Option<bool> {
-        (!self.undecided.contains(&level)).then(|| self.report.holds(level))
+    pub fn satisfies(&self, level: IsolationLevel) -> Option<bool> {
+        let is_undecided = lists_level(&self.undecided, level) || self.undecided_beyond.contains(&level);
+        (!is_undecided).then(|| self.report.satisfies(level))
     }
 }
 
+fn lists_level(levels: &[Level], level: IsolationLevel) -> bool {
+    levels.iter().any(|listed| level == (*listed).into())
+}
+
 /// The levels that depend on the version order, weakest first.
-const LEVELS: [(Level, OrderRules); 5] = [
-    (Level::SnapshotIsolation, OrderRules { is_serial: false, order: Order::Data }),
-    (Level::StrongSessionSnapshotIsolation, OrderRules { is_serial: false, order: Order::Process }),
-    (Level::StrongSnapshotIsolation, OrderRules { is_serial: false, order: Order::RealTime }),
-    (Level::Serializable, OrderRules { is_serial: true, order: Order::Data }),
-    (Level::StrictSerializable, OrderRules { is_serial: true, order: Order::RealTime }),
+const LEVELS: [(IsolationLevel, OrderRules); 5] = [
+    (IsolationLevel::SnapshotIsolation, OrderRules { is_serial: false, order: Order::Data }),
+    (IsolationLevel::StrongSessionSnapshotIsolation, OrderRules { is_serial: false, order: Order::Process }),
+    (IsolationLevel::StrongSnapshotIsolation, OrderRules { is_serial: false, order: Order::RealTime }),
+    (IsolationLevel::Serializable, OrderRules { is_serial: true, order: Order::Data }),
+    (IsolationLevel::StrictSerializable, OrderRules { is_serial: true, order: Order::RealTime }),
 ];
 
 /// The levels that the known dependencies leave open.
@@ -73,7 +82,7 @@ pub(super) fn decide(
     let mut known: Vec<(OrderRules, SearchResult)> = Vec::new();
     let (mut undecided, mut exhausted) = (Vec::new(), None);
     for (index, (level, promise)) in order.enumerate() {
-        if !report.holds(level) || holding.iter().any(|other| other.includes(promise)) {
+        if !report.satisfies(level) || holding.iter().any(|other| other.includes(promise)) {
             continue;
         }
         let is_first = index == 0 && level == strictest.0;
@@ -100,12 +109,14 @@ pub(super) fn decide(
     }
     report.anomalies.sort_by_key(|anomaly| (anomaly.order, anomaly.kind));
     // Without predicate reads, repeatable read equals serializability.
-    if undecided.contains(&Level::Serializable) {
-        undecided.push(Level::RepeatableRead);
+    if undecided.contains(&IsolationLevel::Serializable) {
+        undecided.push(IsolationLevel::RepeatableRead);
     }
-    undecided.retain(|level| report.holds(*level));
-    undecided.sort_unstable();
-    Decision { report, exhausted: exhausted.filter(|_| !undecided.is_empty()), undecided }
+    undecided.retain(|level| report.satisfies(*level));
+    let exhausted = exhausted.filter(|_| !undecided.is_empty());
+    let named = Level::among(&undecided);
+    undecided.retain(|level| !lists_level(&named, *level));
+    Decision { report, undecided: named, exhausted, undecided_beyond: undecided }
 }
 
 /// Minimises a history that has no order, as far as `steps` allows.

@@ -9,15 +9,15 @@
 //! - *rw*: one read a version, the other installed the next one;
 //! - *process*, *real-time*: one returned before the other began, in the same process or anywhere.
 //!
-//! A level forbids some kinds of cycle ([`AnomalyKind`]), and some observations that need no cycle. An anomaly among
-//! known dependencies is proven. Where the version order is unknown, a level holds if some order fits. The search for
-//! that order has a budget, and a [`Decision`] lists the levels left undecided.
+//! An [`IsolationLevel`] forbids some kinds of cycle ([`AnomalyKind`]), and some observations that need no cycle. An
+//! anomaly among known dependencies is proven. Where the version order is unknown, a level holds if some order fits. The
+//! search for that order has a budget, and a [`Decision`] lists the levels left undecided.
 //!
 //! Histories are over *lists* that grow by appends ([`lists`]), where each read shows the whole order of versions
 //! up to it; or over *registers* ([`registers`]), where a read shows one version.
 //!
 //! ```
-//! use seedbed_checker::isolation::{AnomalyKind, Level, Outcome, Transaction, lists};
+//! use seedbed_checker::isolation::{AnomalyKind, IsolationLevel, Outcome, Transaction, lists};
 //! use lists::Action::{Append, Read};
 //!
 //! let transaction = |process, actions| Transaction {
@@ -31,7 +31,8 @@
 //! ];
 //! let report = lists::judge(&history)?;
 //! assert_eq!(report.anomalies[0].kind, AnomalyKind::G2Item, "the cycle should be write skew");
-//! assert!(report.holds(Level::SnapshotIsolation) && !report.holds(Level::Serializable));
+//! assert!(report.satisfies(IsolationLevel::SnapshotIsolation));
+//! assert!(!report.satisfies(IsolationLevel::Serializable));
 //! assert_eq!(
 //!     report.anomalies[0].sentence,
 //!     "T0 read 1 before T1 appended 20 to it; T1 read 2 before T0 appended 10 to it"
@@ -69,18 +70,22 @@
 //! ```
 
 mod anomaly;
+mod compat;
 mod cycles;
 mod decide;
 mod fan;
 mod findings;
 mod graph;
 mod history;
+mod level;
 pub mod lists;
 mod order;
 mod reason;
 pub mod registers;
 mod search;
 
-pub use anomaly::{Anomaly, AnomalyKind, Level, Order, Report};
+pub use anomaly::{Anomaly, AnomalyKind, Order, Report};
+pub use compat::Level;
 pub use decide::Decision;
 pub use history::{Malformed, Outcome, Transaction};
+pub use level::IsolationLevel;
