@@ -229,18 +229,18 @@ fn judge_parts_while<S: Spec>(
     if undecided.iter().map(|(outline, _)| pairs(outline)).sum::<u64>() > OPEN_PAIRS_MAX {
         return Some(Verdict::Unknown(Exhausted { what: Resource::Memory, steps, linearized, operations }));
     }
-    let cells: Vec<Option<Part<'_, InternedRegister>>> =
+    let interned_parts: Vec<Option<Part<'_, InternedRegister>>> =
         undecided.iter().map(|(outline, _)| InternedRegister::outlined(outline)).collect();
     let mut running: Vec<PartJudge<'_, '_, S>> = Vec::new();
-    for ((outline, failed_with_guesses), cell) in undecided.iter().zip(&cells) {
-        let attempt: Box<dyn ResumableSearch + '_> = match cell {
-            Some(cell) => Box::new(Search::new(cell, &InternedRegister::START)),
+    for ((outline, failed_with_guesses), interned) in undecided.iter().zip(&interned_parts) {
+        let attempt: Box<dyn ResumableSearch + '_> = match interned {
+            Some(interned) => InternedRegister::search(interned),
             None => Box::new(Search::new(outline.part(), initial)),
         };
         running.push(PartJudge {
             outline,
             initial,
-            cell: cell.as_ref(),
+            interned: interned.as_ref(),
             attempt,
             failed_with_guesses: *failed_with_guesses,
             longest: None,
@@ -291,7 +291,7 @@ struct PartJudge<'p, 'h, S: Spec> {
     outline: &'p PartOutline<'h, S>,
     initial: &'p S,
     /// The part as register operations, if it has that form.
-    cell: Option<&'p Part<'p, InternedRegister>>,
+    interned: Option<&'p Part<'p, InternedRegister>>,
     attempt: Box<dyn ResumableSearch + 'p>,
     /// Whether the blocks might refute the part once the guesses are dropped.
     failed_with_guesses: bool,
@@ -365,8 +365,8 @@ impl<S: Spec> PartJudge<'_, '_, S> {
         }
         self.longest = Some(self.attempt.longest());
         self.front = 0;
-        self.attempt = match self.cell {
-            Some(cell) => Box::new(JustInTimeSearch::from_start(cell, &InternedRegister::START)),
+        self.attempt = match self.interned {
+            Some(interned) => InternedRegister::just_in_time(interned),
             None => Box::new(JustInTimeSearch::from_start(self.outline.part(), self.initial)),
         };
     }

@@ -22,6 +22,7 @@
 use crate::collections::sorting;
 use crate::linearizability::{Search, Status};
 use crate::parts::{NEVER, Operation, Part};
+use crate::register::interned::InternedRegister;
 use crate::register::reads_from::RegisterHistory;
 use crate::register::zones::{ZoneChecker, ZoneDecision};
 use crate::search::windows;
@@ -106,6 +107,17 @@ pub(crate) fn core<S: Spec>(
         }
     }
     None
+}
+
+/// [`core`](fn@core) for an interned register. This function is not generic, so that crates with their own models do
+/// not compile it again.
+pub(crate) fn register_core(
+    part: &Part<'_, InternedRegister>,
+    failing: usize,
+    named: &[usize],
+    near: &[usize],
+) -> Option<ViolationCore> {
+    core(part, &InternedRegister::START, failing, named, near)
 }
 
 /// Relaxes as much as possible, large pieces first.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use self::minimise::ViolationCore;
 use self::neighbourhood::{NEAR_MAX, Neighbourhood};
+use crate::collections::sorting;
 use crate::division::PartOutline;
 use crate::parts::{DisplayOperation, Interval, Operation, Part};
 use crate::register::interned::InternedRegister;
@@ -63,13 +64,13 @@ impl Violation {
             let part = outline.part();
             let reason = reason.or_else(|| S::reason(part, initial, failing));
             let reason = reason.unwrap_or_else(|| general(part, failing, before(intervals, failing)));
-            let core = near_core(part, part, initial, failing, &reason.named);
+            let core = near_core(part, initial, failing, &reason.named);
             return Self { placed: ids(outline, placed), ..Self::with_core(part, core, failing, reason) };
         };
         let part = outline.some(&neighbourhood.indices);
-        let cells = neighbourhood.indices.iter().map(|index| *index as usize);
-        let cells =
-            InternedRegister::part(cells.map(|index| (&intervals[index], &register.operations[index])));
+        let interned = neighbourhood.indices.iter().map(|index| *index as usize);
+        let interned =
+            InternedRegister::part(interned.map(|index| (&intervals[index], &register.operations[index])));
         let failing_here = neighbourhood.indices.partition_point(|index| (*index as usize) < failing);
         // The neighbourhood suffices to rule out other sources of an observed value. Ruling out all other changes needs
         // the whole part.
@@ -79,7 +80,8 @@ impl Violation {
             false => S::reason(outline.part(), initial, failing),
         });
         let reason = reason.unwrap_or_else(|| general(&part, failing_here, before(intervals, failing)));
-        let core = near_core(&part, &cells, &InternedRegister::START, failing_here, &reason.named);
+        let (named, near) = core_candidates(&part, failing_here, &reason.named);
+        let core = minimise::register_core(&interned, failing_here, &named, &near);
         Self { placed: ids(outline, placed), ..Self::with_core(&part, core, failing_here, reason) }
     }
 
@@ -87,7 +89,7 @@ impl Violation {
     pub(crate) fn of_part<S: Spec>(part: &Part<'_, S>, initial: Option<&S>, failing: usize) -> Self {
         let reason = initial.and_then(|initial| S::reason(part, initial, failing));
         let reason = reason.unwrap_or_else(|| general(part, failing, before(&part.intervals(), failing)));
-        let core = initial.and_then(|initial| near_core(part, part, initial, failing, &reason.named));
+        let core = initial.and_then(|initial| near_core(part, initial, failing, &reason.named));
         Self::with_core(part, core, failing, reason)
     }
 
@@ -139,18 +141,22 @@ impl fmt::Display for Violation {
     }
 }
 
-/// The core of a violation among nearby operations. `asked` is the same part, possibly in another model.
-fn near_core<S: Spec, A: Spec>(
+/// The core of a violation among nearby operations.
+fn near_core<S: Spec>(
     part: &Part<'_, S>,
-    asked: &Part<'_, A>,
-    initial: &A,
+    initial: &S,
     failing: usize,
     named: &[OpId],
 ) -> Option<ViolationCore> {
+    let (named, near) = core_candidates(part, failing, named);
+    minimise::core(part, initial, failing, &named, &near)
+}
+
+/// The indices of the named operations, and of all operations near the failing one.
+fn core_candidates<S: Spec>(part: &Part<'_, S>, failing: usize, named: &[OpId]) -> (Vec<usize>, Vec<usize>) {
     let near = by_distance(part, failing, named);
     let is_named = |at: &&usize| named.contains(&part.operations[**at].id);
-    let named: Vec<usize> = near.iter().filter(is_named).copied().collect();
-    minimise::core(asked, initial, failing, &named, &near)
+    (near.iter().filter(is_named).copied().collect(), near)
 }
 
 /// The ids of the operations at `indices`.
@@ -250,7 +256,7 @@ fn window<S: Spec>(
     if !named.iter().all(is_known) {
         operations.extend(part.failed().into_iter().filter(|operation| named.contains(&operation.id)));
     }
-    operations.sort_by_key(|operation| operation.call);
+    sorting::sort_by(&mut operations, |operation| operation.call);
     let failing = part.operations[failing].id;
     let lines = operations.into_iter().map(|operation| line(&operation.shown(), operation.id == failing));
     lines.chain((more > 0).then(|| format!("  and {more} more that it takes"))).collect()

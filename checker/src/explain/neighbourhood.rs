@@ -78,7 +78,7 @@ pub(super) fn closest(mut near: Vec<(Distance, u32)>, most: usize) -> Vec<u32> {
         near.select_nth_unstable(most);
         near.truncate(most);
     }
-    near.sort_unstable();
+    sorting::cold_sort_by(&mut near, Ord::cmp);
     near.into_iter().map(|(_, index)| index).collect()
 }
 

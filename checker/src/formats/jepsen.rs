@@ -204,9 +204,9 @@ impl EventConverter {
         // Link each operation to the next one of its process. The backward pass leaves each process's first operation
         // in the map.
         let mut next = vec![None; completed.len()];
-        let mut behind: SortedMap<u64, Option<usize>> = SortedMap::default();
+        let mut earliest: SortedMap<u64, Option<usize>> = SortedMap::default();
         for (index, record) in completed.iter().enumerate().rev() {
-            next[index] = behind.get_or_default(record.process).replace(index);
+            next[index] = earliest.get_or_default(record.process).replace(index);
         }
         let invocation = |index: usize, time| {
             let record: &Record = &completed[index];
@@ -215,7 +215,7 @@ impl EventConverter {
             let value = if is_read { Value::Null } else { record.value.clone() };
             Record { time, kind: Kind::Invoke, value, ..record.clone() }
         };
-        for (_, index) in behind.iter() {
+        for (_, index) in earliest.iter() {
             let index = index.expect("each process in the map has a first operation");
             self.record(invocation(index, first))?;
         }

@@ -13,13 +13,13 @@
 //!
 //! | Field | Meaning |
 //! |---|---|
-//! | `ClientId` | the row: one per client, and a new one when a client continues after an unknown outcome |
+//! | `ClientId` | the lane: one per client, and a new one when a client continues after an unknown outcome |
 //! | `Start`, `End` | the position in the picture: the rank of the time among all times, multiplied by 100 |
 //! | `OriginalStart`, `OriginalEnd` | the times in nanoseconds, as strings |
 //! | `Description` | the operation and its answer |
 //! | `Metadata` | the client |
 //!
-//! An operation that never returned fills its row to the end of the history. Positions are scaled ranks because
+//! An operation that never returned fills its lane to the end of the history. Positions are scaled ranks because
 //! JavaScript's numbers are inexact beyond 2^53, and the viewer moves touching boxes by up to 16.
 
 use std::collections::BTreeMap;
@@ -29,12 +29,13 @@ use contract::{ClientId, EventKind, History, Outcome, Time};
 use serde_json::{Map, Value, json};
 
 use super::{FormatError, Recording};
+use crate::collections::sorting;
 use crate::division::outlines;
 use crate::judge::Budget;
 use crate::linearizability::Search;
 use crate::models::Recorded;
 use crate::models::reader::RecordParser;
-use crate::parts::Part;
+use crate::parts::{DisplayOperation, Operation, Part};
 use crate::spec::Spec;
 
 /// Builds the document for a history under a model. Searches each part for its longest order within the budget.
@@ -56,7 +57,7 @@ pub(crate) fn export_by<S: Spec + Display>(
     let outlines = outlines(&history, &start)?;
     let mut times: Vec<Time> = history.events().iter().map(|event| event.time).collect();
     times.dedup();
-    let layout = Layout { end, times, rows: rows(&history) };
+    let layout = Layout { end, times, lanes: lanes(&history) };
     let partitions: Vec<Value> =
         outlines.iter().map(|outline| partition(outline.part(), &start, &layout, budget)).collect();
     Ok(json!({ "Partitions": partitions, "Annotations": [] }))
@@ -68,8 +69,8 @@ struct Layout {
     end: Time,
     /// The times of all events, in order.
     times: Vec<Time>,
-    /// The row of each operation.
-    rows: Vec<usize>,
+    /// The lane of each operation.
+    lanes: Vec<usize>,
 }
 
 impl Layout {
@@ -78,8 +79,8 @@ impl Layout {
     }
 }
 
-/// The row of each operation.
-fn rows<O, R>(history: &History<O, R>) -> Vec<usize> {
+/// The lane of each operation.
+fn lanes<O, R>(history: &History<O, R>) -> Vec<usize> {
     // Per client, how many of its operations have ended with an unknown outcome so far.
     let mut unknown: BTreeMap<ClientId, usize> = BTreeMap::new();
     let mut lives = Vec::with_capacity(history.operations());
@@ -92,45 +93,51 @@ fn rows<O, R>(history: &History<O, R>) -> Vec<usize> {
         }
     }
     let mut all = lives.clone();
-    all.sort_unstable();
+    sorting::cold_sort_by(&mut all, Ord::cmp);
     all.dedup();
     lives.iter().map(|life| all.partition_point(|before| before < life)).collect()
 }
 
 fn partition<S: Spec + Display>(part: &Part<'_, S>, start: &S, layout: &Layout, budget: Budget) -> Value {
-    let operations: Vec<Value> = part
-        .operations
-        .iter()
-        .map(|operation| {
-            let answer = operation.ret.map_or_else(|| "unknown".to_owned(), ToString::to_string);
-            let returned = operation.returned.min(layout.end);
-            json!({
-                "ClientId": layout.rows[operation.id.0 as usize],
-                "Start": layout.coordinate(operation.invoked),
-                "OriginalStart": operation.invoked.0.to_string(),
-                "End": layout.coordinate(returned),
-                "OriginalEnd": returned.0.to_string(),
-                "Description": format!("{} -> {answer}", operation.op),
-                "Metadata": operation.client.to_string(),
-            })
-        })
-        .collect();
     let mut search = Search::new(part, start);
     search.run(budget.steps);
     let mut state = start.clone();
     let mut order = Vec::new();
-    let mut largest = Map::new();
     for index in search.longest() {
         let operation = &part.operations[index];
         state = state
             .step(operation.op, operation.ret)
             .expect("replaying the order that the search found cannot fail");
-        order.push(json!({ "Index": index, "StateDescription": escaped(&state.to_string()) }));
-        largest.insert(index.to_string(), json!(0));
+        order.push((index, state.to_string()));
     }
+    let operations: Vec<DisplayOperation<'_>> = part.operations.iter().map(Operation::shown).collect();
+    partition_json(&operations, &order, layout)
+}
+
+/// One entry of `Partitions`. `order` holds the index of each placed operation, and the state after it.
+fn partition_json(operations: &[DisplayOperation<'_>], order: &[(usize, String)], layout: &Layout) -> Value {
+    let entry = |operation: &DisplayOperation<'_>| {
+        let answer = operation.ret.map_or_else(|| "unknown".to_owned(), ToString::to_string);
+        let returned = operation.returned.min(layout.end);
+        json!({
+            "ClientId": layout.lanes[operation.id.0 as usize],
+            "Start": layout.coordinate(operation.invoked),
+            "OriginalStart": operation.invoked.0.to_string(),
+            "End": layout.coordinate(returned),
+            "OriginalEnd": returned.0.to_string(),
+            "Description": format!("{} -> {answer}", operation.op),
+            "Metadata": operation.client.to_string(),
+        })
+    };
+    let history: Vec<Value> = operations.iter().map(entry).collect();
+    let mut largest = Map::new();
+    largest.extend(order.iter().map(|(index, _)| (index.to_string(), json!(0))));
+    let step =
+        |(index, state): &(usize, String)| json!({ "Index": index, "StateDescription": escaped(state) });
+    let order: Vec<Value> = order.iter().map(step).collect();
     // The viewer assumes that an order is not empty.
     let orders = if order.is_empty() { json!([]) } else { json!([order]) };
-    json!({ "History": operations, "PartialLinearizations": orders, "Largest": largest })
+    json!({ "History": history, "PartialLinearizations": orders, "Largest": largest })
 }
 
 /// The viewer puts states into its page as HTML.

@@ -26,6 +26,7 @@ use serde_json::{Value, json};
 use super::names::NameInterner;
 use super::{FormatError, Kind, Record, Recorder, Recording, line_error};
 use crate::collections::sorted_map::SortedMap;
+use crate::collections::sorting;
 use crate::explain::short;
 use crate::isolation::{Decision, Level, Malformed, Outcome, Report, Transaction};
 use crate::judge::{Budget, Exhausted};
@@ -159,18 +160,20 @@ impl Recording {
         }
         // At equal times invocations precede returns, so the transactions are concurrent. The exception is a process
         // that continues immediately: it returns first.
-        events.sort_by_key(|(time, kind, number)| (*time, *number, *kind != Kind::Invoke));
-        let mut behind = vec![true; events.len()];
+        sorting::cold_sort_by_key(&mut events, |(time, kind, number)| {
+            (*time, *number, *kind != Kind::Invoke)
+        });
+        let mut is_late = vec![true; events.len()];
         let mut last: SortedMap<u32, Option<(u64, usize)>> = SortedMap::default();
         for (index, (time, kind, number)) in events.iter().enumerate() {
             let before = last.get_or_default(transactions[*number].process).replace((*time, index));
             if *kind == Kind::Invoke {
-                behind[index] = false;
-                before.filter(|(at, _)| at == time).inspect(|(_, before)| behind[*before] = false);
+                is_late[index] = false;
+                before.filter(|(at, _)| at == time).inspect(|(_, before)| is_late[*before] = false);
             }
         }
-        let mut events: Vec<_> = events.into_iter().zip(behind).collect();
-        events.sort_by_key(|((time, ..), behind)| (*time, *behind));
+        let mut events: Vec<_> = events.into_iter().zip(is_late).collect();
+        sorting::cold_sort_by_key(&mut events, |((time, ..), is_late)| (*time, *is_late));
         let mut recorder = Recorder::new(Some(A::MODEL.to_owned()), Value::Null);
         // Processes whose last transaction has an unknown outcome.
         let mut unknown: BTreeSet<u64> = BTreeSet::new();

@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::level::IsolationLevel;
+use crate::collections::sorting;
 
 /// A kind of anomaly. The names are Adya's and Elle's.
 ///
@@ -104,6 +105,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// Sorts the anomalies, the most severe first.
+    pub(super) fn sort(&mut self) {
+        sorting::cold_sort_by_key(&mut self.anomalies, |anomaly| (anomaly.order, anomaly.kind));
+    }
+
     /// Whether the report has no anomaly that a level forbids.
     #[must_use]
     pub fn satisfies(&self, level: IsolationLevel) -> bool {

@@ -107,7 +107,7 @@ pub(super) fn decide(
             }
         }
     }
-    report.anomalies.sort_by_key(|anomaly| (anomaly.order, anomaly.kind));
+    report.sort();
     // Without predicate reads, repeatable read equals serializability.
     if undecided.contains(&IsolationLevel::Serializable) {
         undecided.push(IsolationLevel::RepeatableRead);

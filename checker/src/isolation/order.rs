@@ -17,8 +17,9 @@ pub(super) fn report(
     edges.all.extend(in_processes(transactions, is_committed));
     edges.all.extend(in_real_time(transactions, is_committed));
     anomalies.extend(cycle_anomalies(&Graph::new(edges.nodes as usize, edges.all), is_certain, wrote));
-    anomalies.sort_by_key(|anomaly| (anomaly.order, anomaly.kind));
-    Report { anomalies }
+    let mut report = Report { anomalies };
+    report.sort();
+    report
 }
 
 /// Edges from each transaction of a process to the next.

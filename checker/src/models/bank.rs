@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::answer::Datum;
 use super::{Expected, Recorded, bank_sums};
+use crate::collections::sorting;
 use crate::parts::Part;
 use crate::spec::{Decided, Keys, Spec, Whole};
 
@@ -171,7 +172,7 @@ fn balances(value: &Value) -> Result<Vec<(Datum, Option<i64>)>, Expected> {
         Value::Array(pairs) => pairs.iter().map(pair).collect::<Result<_, _>>()?,
         _ => return Err(wrong()),
     };
-    balances.sort_unstable();
+    sorting::cold_sort_by(&mut balances, Ord::cmp);
     Ok(balances)
 }
 

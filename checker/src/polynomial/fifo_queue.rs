@@ -283,7 +283,7 @@ impl<'r> QueueHistory<'r> {
             }
             empty.push((moment, index));
         }
-        empty.sort_unstable();
+        sorting::cold_sort_by(&mut empty, Ord::cmp);
         Ok(empty)
     }
 

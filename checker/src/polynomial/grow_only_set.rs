@@ -5,6 +5,7 @@
 //! each element it shows have been invoked. No order exists if the read has returned by then, or if the add of an
 //! element it lacks has. Otherwise the result is a valid order.
 
+use crate::collections::sorting;
 use crate::parts::Interval;
 use crate::polynomial::bisection::{OrderResult, first_unorderable};
 
@@ -89,7 +90,7 @@ impl SetHistory<'_> {
             SetOp::Add(_) => None,
         });
         let mut reads: Vec<_> = reads.collect();
-        reads.sort_unstable();
+        sorting::cold_sort_by_key(&mut reads, |(count, call, index, _)| (*count, *call, *index));
         // Per element, the first read that shows it.
         let mut since: Vec<u32> = vec![NOBODY; self.elements];
         since[..self.initial].fill(0);

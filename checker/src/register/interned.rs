@@ -5,8 +5,10 @@ use std::fmt;
 use contract::{ClientId, OpId, Time};
 
 use crate::division::PartOutline;
+use crate::linearizability::{ResumableSearch, Search};
 use crate::parts::{Interval, NEVER, Operation, Part};
 use crate::register::reads_from::{INITIAL, InternedOp};
+use crate::search::just_in_time::JustInTimeSearch;
 use crate::spec::{Content, Helpers, Keys, RegisterOp, Spec, Whole};
 
 /// The number of the content.
@@ -31,6 +33,17 @@ impl fmt::Display for InternedOp {
 
 impl InternedRegister {
     pub(crate) const START: Self = Self(INITIAL);
+
+    /// A depth-first search of a part. This function is not generic, so that crates with their own models do not
+    /// compile that search again.
+    pub(crate) fn search<'p>(part: &'p Part<'_, Self>) -> Box<dyn ResumableSearch + 'p> {
+        Box::new(Search::new(part, &Self::START))
+    }
+
+    /// Like [`InternedRegister::search`], with just-in-time linearization.
+    pub(crate) fn just_in_time<'p>(part: &'p Part<'_, Self>) -> Box<dyn ResumableSearch + 'p> {
+        Box::new(JustInTimeSearch::from_start(part, &Self::START))
+    }
 
     /// Converts a part to register operations, if possible.
     pub(crate) fn outlined<'o, S: Spec>(outline: &'o PartOutline<'_, S>) -> Option<Part<'o, Self>> {

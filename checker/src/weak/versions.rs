@@ -62,7 +62,7 @@ pub(super) fn by_key<'h, S: Spec>(
             }
             touched => {
                 let mut shown = S::shown(op, ret?)?;
-                shown.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+                sorting::cold_sort_by(&mut shown, |(a, _), (b, _)| a.cmp(b));
                 keys.extend(shown.iter().map(|(key, _)| key.clone()));
                 several.push((at, call, touched, shown));
             }

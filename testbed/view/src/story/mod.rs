@@ -72,9 +72,9 @@ pub fn tell(timeline: &Timeline, length: Length) -> Vec<Step> {
 pub fn tell_within(timeline: &Timeline, span: RangeInclusive<Time>, most: usize) -> Vec<Step> {
     let steps = tell_chosen(timeline, |reactions| {
         reactions.retain(|reaction| span.contains(&timeline.events[reaction.events.start].at));
-        reactions.sort_by_key(|reaction| Reverse((reaction.rank, reaction.events.start)));
+        sort_by_rank(reactions);
         reactions.truncate(most);
-        reactions.sort_by_key(|reaction| reaction.events.start);
+        sort_by_time(reactions);
     });
     steps.into_iter().map(|step| Step { breaks: None, ..step }).collect()
 }
@@ -117,10 +117,19 @@ fn choose(timeline: &Timeline, reactions: &mut Vec<Reaction<'_>>) {
         .unwrap_or(0);
     let earlier = reactions[..first].iter_mut().rev().filter(|reaction| reaction.rank >= Rank::Change);
     earlier.skip(CONTEXT_STEPS).for_each(|reaction| reaction.rank = Rank::Election);
-    reactions.sort_by_key(|reaction| Reverse((reaction.rank, reaction.events.start)));
+    sort_by_rank(reactions);
     // Every step of a script or a counterexample was chosen deliberately, so all of them matter.
     let matter = reactions.partition_point(|reaction| reaction.rank >= Rank::Change || timeline.counts_steps);
     reactions.truncate(matter.clamp(STEPS_MIN, STEPS_MAX));
+    sort_by_time(reactions);
+}
+
+/// Sorts the highest rank first. Among equal ranks, later reactions come first.
+fn sort_by_rank(reactions: &mut [Reaction<'_>]) {
+    reactions.sort_by_key(|reaction| Reverse((reaction.rank, reaction.events.start)));
+}
+
+fn sort_by_time(reactions: &mut [Reaction<'_>]) {
     reactions.sort_by_key(|reaction| reaction.events.start);
 }
 
