@@ -43,6 +43,9 @@
 //!
 //! A verdict is a function of the history and the budget alone, and it is never [`Verdict::Ok`] when the
 //! checker gave up.
+//!
+//! The default feature `stateright` adds `FromSequential` and `spec::step`, and implements stateright's
+//! `SequentialSpec` for the deterministic models.
 
 mod collections;
 pub mod explain;
@@ -64,6 +67,8 @@ pub use judge::{Budget, Exhausted, Options, Resource, Verdict, judge, judge_kv, 
 pub use parts::Malformed;
 pub use search::linearizability;
 pub use search::witness::{self, witness};
-pub use spec::{Content, Decided, FromSequential, Keys, Reason, RegisterOp, Spec};
+#[cfg(feature = "stateright")]
+pub use spec::FromSequential;
+pub use spec::{Content, Decided, Keys, Reason, RegisterOp, Spec};
 pub use stream::Stream;
 pub use weak::{Consistency, WeakError, judge_weak};

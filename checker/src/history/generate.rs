@@ -5,10 +5,10 @@
 
 use contract::kv::{Op, Ret};
 use contract::{Bytes, ClientId, History, OpId, Outcome, Time};
-use stateright::semantics::SequentialSpec;
 
 use crate::collections::sorted_map::SortedMap;
 use crate::models::kv::Kv;
+use crate::spec::Deterministic;
 
 /// What the clients do.
 #[derive(Clone, Copy, Debug)]

@@ -3,11 +3,10 @@
 use std::fmt;
 
 use serde_json::Value;
-use stateright::semantics::SequentialSpec;
 
 use super::answer::{Answer, Datum};
 use super::{Expected, Recorded};
-use crate::spec::{self, Keys, Spec, Whole};
+use crate::spec::{Deterministic, Keys, Spec, Whole};
 
 /// The decided value. `None` before the first proposal or write.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -24,10 +23,7 @@ pub enum Op {
     Read,
 }
 
-impl SequentialSpec for Consensus {
-    type Op = Op;
-    type Ret = Answer;
-
+impl Deterministic for Consensus {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
             Op::Propose(value) => Answer::Value(Some(self.0.get_or_insert_with(|| value.clone()).clone())),
@@ -43,7 +39,7 @@ impl Spec for Consensus {
     type Key = Whole;
 
     fn step(&self, op: &Op, ret: Option<&Answer>) -> Option<Self> {
-        spec::step(self, op, ret)
+        self.step_copy(op, ret)
     }
 
     fn keys(_op: &Op) -> Keys<&Whole> {

@@ -3,11 +3,10 @@
 use std::fmt;
 
 use serde_json::Value;
-use stateright::semantics::SequentialSpec;
 
 use super::answer::{Answer, Datum};
 use super::{Expected, Recorded};
-use crate::spec::{self, Keys, Spec, Whole};
+use crate::spec::{Deterministic, Keys, Spec, Whole};
 
 /// The number; it wraps around at the ends of 64 bits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -24,10 +23,7 @@ pub enum Op {
     Read,
 }
 
-impl SequentialSpec for Counter {
-    type Op = Op;
-    type Ret = Answer;
-
+impl Deterministic for Counter {
     fn invoke(&mut self, op: &Op) -> Answer {
         if let Op::Add(number) | Op::AddAndGet(number) = op {
             self.0 = self.0.wrapping_add(*number);
@@ -45,7 +41,7 @@ impl Spec for Counter {
     type Key = Whole;
 
     fn step(&self, op: &Op, ret: Option<&Answer>) -> Option<Self> {
-        spec::step(self, op, ret)
+        self.step_copy(op, ret)
     }
 
     fn keys(_op: &Op) -> Keys<&Whole> {

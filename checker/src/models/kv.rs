@@ -5,12 +5,11 @@ use std::sync::Arc;
 
 use contract::Bytes;
 use contract::kv::{Op, Ret};
-use stateright::semantics::SequentialSpec;
 
 use super::{kv_helpers, kv_reason};
 use crate::collections::hash_table::WordHasher;
 use crate::parts::Part;
-use crate::spec::{self, Content, Goals, Helpers, Keys, Reason, RegisterOp, Spec};
+use crate::spec::{Content, Deterministic, Goals, Helpers, Keys, Reason, RegisterOp, Spec};
 
 /// The keys that are present and their values. A copy shares them until one of the two changes.
 #[derive(Clone, Debug, Default)]
@@ -89,10 +88,7 @@ impl Hash for Kv {
     }
 }
 
-impl SequentialSpec for Kv {
-    type Op = Op;
-    type Ret = Ret;
-
+impl Deterministic for Kv {
     fn invoke(&mut self, op: &Op) -> Ret {
         match op {
             Op::Get { key } => Ret::Value(self.get(key).cloned()),
@@ -148,7 +144,7 @@ impl Spec for Kv {
     type Key = Bytes;
 
     fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Self> {
-        spec::step(self, op, ret)
+        self.step_copy(op, ret)
     }
 
     fn keys(op: &Op) -> Keys<&Bytes> {

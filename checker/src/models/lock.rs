@@ -3,11 +3,10 @@
 use std::fmt;
 
 use serde_json::Value;
-use stateright::semantics::SequentialSpec;
 
 use super::answer::{Answer, Datum};
 use super::{Expected, Recorded};
-use crate::spec::{self, Keys, Spec, Whole};
+use crate::spec::{Deterministic, Keys, Spec, Whole};
 
 /// The state of the lock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -28,10 +27,7 @@ pub enum Op {
     Release(Option<Datum>),
 }
 
-impl SequentialSpec for Lock {
-    type Op = Op;
-    type Ret = Answer;
-
+impl Deterministic for Lock {
     fn invoke(&mut self, op: &Op) -> Answer {
         let after = match (op, &*self) {
             (Op::Acquire(name), Self::Free) => Self::Held(name.clone()),
@@ -49,7 +45,7 @@ impl Spec for Lock {
     type Key = Whole;
 
     fn step(&self, op: &Op, ret: Option<&Answer>) -> Option<Self> {
-        spec::step(self, op, ret)
+        self.step_copy(op, ret)
     }
 
     fn keys(_op: &Op) -> Keys<&Whole> {

@@ -4,13 +4,12 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use serde_json::Value;
-use stateright::semantics::SequentialSpec;
 
 use super::answer::{Answer, Datum, DisplayList, initial_items};
 use super::chain::SharedList;
 use super::{Expected, Recorded, log_order};
 use crate::parts::Part;
-use crate::spec::{self, Decided, Keys, Reason, Spec, Whole};
+use crate::spec::{Decided, Deterministic, Keys, Reason, Spec, Whole};
 
 /// The elements.
 #[derive(Clone, Debug, Default)]
@@ -57,10 +56,7 @@ impl Hash for Log {
     }
 }
 
-impl SequentialSpec for Log {
-    type Op = Op;
-    type Ret = Answer;
-
+impl Deterministic for Log {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
             Op::Append(value) => {
@@ -88,7 +84,7 @@ impl Spec for Log {
     type Key = Whole;
 
     fn step(&self, op: &Op, ret: Option<&Answer>) -> Option<Self> {
-        spec::step(self, op, ret)
+        self.step_copy(op, ret)
     }
 
     fn keys(_op: &Op) -> Keys<&Whole> {

@@ -1,9 +1,8 @@
 //! The models that histories are judged by. Each has one file and one line in [`MODELS`].
 //!
-//! A model wraps a stateright reference object ([`SequentialSpec`](stateright::semantics::SequentialSpec)) in this
-//! crate's [`Spec`], and parses its operations from records ([`Recorded`]). A nondeterministic object is modelled as
-//! its set of possible states ([`any_of`]). Objects under many keys combine into one ([`keyed`]). Recorded histories
-//! are judged through one type-erased object (`erased`), so a new model compiles no new judges.
+//! A model implements [`Spec`], and parses its operations from records ([`Recorded`]). A nondeterministic object is
+//! modelled as its set of possible states ([`any_of`]). Objects under many keys combine into one ([`keyed`]). Recorded
+//! histories are judged through one type-erased object (`erased`), so a new model compiles no new judges.
 //!
 //! These need no search ([`Spec::decided`]), however many elements they hold:
 //!

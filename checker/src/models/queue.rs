@@ -4,13 +4,12 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use serde_json::Value;
-use stateright::semantics::SequentialSpec;
 
 use super::answer::{Answer, Datum, DisplayList, initial_items};
 use super::chain::SharedList;
 use super::{Expected, Recorded, queue_order};
 use crate::parts::Part;
-use crate::spec::{self, Decided, Keys, Spec, Whole};
+use crate::spec::{Decided, Deterministic, Keys, Spec, Whole};
 
 /// A queue, stored as all elements ever enqueued and the number dequeued.
 #[derive(Clone, Debug, Default)]
@@ -85,10 +84,7 @@ impl Hash for Queue {
     }
 }
 
-impl SequentialSpec for Queue {
-    type Op = Op;
-    type Ret = Answer;
-
+impl Deterministic for Queue {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
             Op::Enqueue(value) => {
@@ -106,7 +102,7 @@ impl Spec for Queue {
     type Key = Whole;
 
     fn step(&self, op: &Op, ret: Option<&Answer>) -> Option<Self> {
-        spec::step(self, op, ret)
+        self.step_copy(op, ret)
     }
 
     fn keys(_op: &Op) -> Keys<&Whole> {

@@ -3,12 +3,11 @@
 use std::fmt;
 
 use serde_json::Value;
-use stateright::semantics::SequentialSpec;
 
 use super::counter::number;
 use super::{Expected, Recorded, register_helpers, register_reason};
 use crate::parts::Part;
-use crate::spec::{self, Content, Helpers, Keys, Reason, RegisterOp, Spec, Whole};
+use crate::spec::{Content, Deterministic, Helpers, Keys, Reason, RegisterOp, Spec, Whole};
 
 /// The value; `None` before the first write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -41,10 +40,7 @@ pub enum Ret {
     Swapped(bool),
 }
 
-impl SequentialSpec for Register {
-    type Op = Op;
-    type Ret = Ret;
-
+impl Deterministic for Register {
     fn invoke(&mut self, op: &Op) -> Ret {
         match *op {
             Op::Read => Ret::Value(self.0),
@@ -91,7 +87,7 @@ impl Spec for Register {
     type Key = Whole;
 
     fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Self> {
-        spec::step(self, op, ret)
+        self.step_copy(op, ret)
     }
 
     fn keys(_op: &Op) -> Keys<&Whole> {

@@ -6,13 +6,12 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use serde_json::Value;
-use stateright::semantics::SequentialSpec;
 
 use super::answer::{Answer, Datum, DisplayList, initial_items};
 use super::chain::SharedList;
 use super::{Expected, Recorded, set_order};
 use crate::parts::Part;
-use crate::spec::{self, Decided, Keys, Spec};
+use crate::spec::{Decided, Deterministic, Keys, Spec};
 
 /// A set, stored as the log of its changes.
 #[derive(Clone, Debug, Default)]
@@ -110,10 +109,7 @@ impl Hash for Set {
     }
 }
 
-impl SequentialSpec for Set {
-    type Op = Op;
-    type Ret = Answer;
-
+impl Deterministic for Set {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
             Op::Add(element) => Answer::Flag(self.change(element, Change::Added)),
@@ -138,7 +134,7 @@ impl Spec for Set {
     type Key = Datum;
 
     fn step(&self, op: &Op, ret: Option<&Answer>) -> Option<Self> {
-        spec::step(self, op, ret)
+        self.step_copy(op, ret)
     }
 
     fn keys(op: &Op) -> Keys<&Datum> {

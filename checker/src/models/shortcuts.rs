@@ -11,7 +11,7 @@ use super::set::{self, Set};
 use crate::division::split;
 use crate::generate::Draw;
 use crate::linearizability::{Search, Status};
-use crate::spec::{Decided, Spec};
+use crate::spec::{Decided, Deterministic, Spec};
 
 /// How many small histories are judged; `SHORTCUT_HISTORIES` sets another number, such as a million.
 fn count() -> u64 {
@@ -108,7 +108,7 @@ fn another(draw: &mut Draw) -> Datum {
 }
 
 fn served(queue: &mut Queue, op: &queue::Op, _draw: &mut Draw) -> Answer {
-    stateright::semantics::SequentialSpec::invoke(queue, op)
+    Deterministic::invoke(queue, op)
 }
 
 fn start(draw: &mut Draw) -> Queue {
@@ -147,22 +147,19 @@ fn grow_only_sets_need_no_search() {
         0 => set::Op::Read,
         _ => set::Op::Add(Datum::Int(i64::from(draw.below(5)))),
     };
-    let serve =
-        |set: &mut Set, op: &set::Op, _: &mut Draw| match stateright::semantics::SequentialSpec::invoke(
-            set, op,
-        ) {
-            Answer::Flag(_) => Answer::Done,
-            mut items => {
-                if let Answer::Items(items) = &mut items {
-                    items.sort_unstable();
-                }
-                items
+    let serve = |set: &mut Set, op: &set::Op, _: &mut Draw| match Deterministic::invoke(set, op) {
+        Answer::Flag(_) => Answer::Done,
+        mut items => {
+            if let Answer::Items(items) = &mut items {
+                items.sort_unstable();
             }
-        };
+            items
+        }
+    };
     let start = |draw: &mut Draw| {
         let mut set = Set::default();
         if draw.below(2) == 0 {
-            stateright::semantics::SequentialSpec::invoke(&mut set, &set::Op::Add(Datum::Int(1)));
+            Deterministic::invoke(&mut set, &set::Op::Add(Datum::Int(1)));
         }
         set
     };
@@ -180,17 +177,14 @@ fn logs_of_distinct_elements_rarely_need_a_search() {
         1 => log::Op::ReadAt(draw.below(4)),
         _ => log::Op::Append(another(draw)),
     };
-    let serve =
-        |log: &mut Log, op: &log::Op, draw: &mut Draw| match stateright::semantics::SequentialSpec::invoke(
-            log, op,
-        ) {
-            Answer::Value(Some(_)) if matches!(op, log::Op::Append(_)) && draw.below(2) == 0 => Answer::Done,
-            answer => answer,
-        };
+    let serve = |log: &mut Log, op: &log::Op, draw: &mut Draw| match Deterministic::invoke(log, op) {
+        Answer::Value(Some(_)) if matches!(op, log::Op::Append(_)) && draw.below(2) == 0 => Answer::Done,
+        answer => answer,
+    };
     let start = |draw: &mut Draw| {
         let mut log = Log::default();
         for _ in 0..draw.below(3) {
-            stateright::semantics::SequentialSpec::invoke(&mut log, &log::Op::Append(another(draw)));
+            Deterministic::invoke(&mut log, &log::Op::Append(another(draw)));
         }
         log
     };

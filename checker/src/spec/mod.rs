@@ -1,7 +1,12 @@
 //! The sequential specification: an object that takes one operation at a time.
 //!
 //! A [`Spec`] is a state together with the operations that it accepts. The checkers ask for no more
-//! than this, so that a model can come from anywhere; [`FromSequential`] takes one from stateright.
+//! than this, so that a model can come from anywhere. With the default feature `stateright`, `FromSequential`
+//! takes one from stateright.
+
+mod deterministic;
+#[cfg(feature = "stateright")]
+mod stateright_adapter;
 
 use std::borrow::Borrow;
 use std::fmt::{self, Debug, Display};
@@ -10,8 +15,10 @@ use std::ops::Range;
 
 use contract::OpId;
 use serde::{Deserialize, Serialize};
-use stateright::semantics::SequentialSpec;
 
+pub(crate) use self::deterministic::Deterministic;
+#[cfg(feature = "stateright")]
+pub use self::stateright_adapter::{FromSequential, step};
 use crate::parts::Part;
 
 /// A sequential object: the state that the operations of a history go through, one after the other.
@@ -244,41 +251,4 @@ impl Display for Whole {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the object")
     }
-}
-
-/// A [`Spec`] from a reference object of stateright. The object is not divided into keys.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct FromSequential<S>(pub S);
-
-impl<S> Spec for FromSequential<S>
-where
-    S: SequentialSpec + Clone + PartialEq + Hash,
-    S::Op: Display + PartialEq + Hash,
-    S::Ret: Display,
-{
-    type Op = S::Op;
-    type Ret = S::Ret;
-    type Key = Whole;
-
-    fn step(&self, op: &S::Op, ret: Option<&S::Ret>) -> Option<Self> {
-        step(&self.0, op, ret).map(Self)
-    }
-
-    fn keys(_op: &S::Op) -> Keys<&Whole> {
-        Keys::One(&Whole)
-    }
-}
-
-/// [`Spec::step`] for a reference object of stateright.
-pub fn step<S: SequentialSpec + Clone>(object: &S, op: &S::Op, ret: Option<&S::Ret>) -> Option<S> {
-    // `is_valid_step` may change the object even when it rejects the answer, so call it on a copy.
-    let mut after = object.clone();
-    let accepted = match ret {
-        Some(ret) => after.is_valid_step(op, ret),
-        None => {
-            after.invoke(op);
-            true
-        }
-    };
-    accepted.then_some(after)
 }

@@ -1,0 +1,26 @@
+//! Models that compute their answers.
+
+use super::Spec;
+
+/// A model that gives exactly one answer to each operation in each state.
+pub(crate) trait Deterministic: Spec<Ret: PartialEq> {
+    /// Applies an operation and returns its answer.
+    fn invoke(&mut self, op: &Self::Op) -> Self::Ret;
+
+    /// Applies an operation, and returns whether `ret` is its answer. The state may change even if it is not.
+    fn is_valid_step(&mut self, op: &Self::Op, ret: &Self::Ret) -> bool {
+        self.invoke(op) == *ret
+    }
+
+    /// Implements [`Spec::step`] by applying the operation to a copy.
+    fn step_copy(&self, op: &Self::Op, ret: Option<&Self::Ret>) -> Option<Self> {
+        let mut after = self.clone();
+        match ret {
+            Some(ret) => after.is_valid_step(op, ret).then_some(after),
+            None => {
+                after.invoke(op);
+                Some(after)
+            }
+        }
+    }
+}
