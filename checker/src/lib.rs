@@ -38,8 +38,8 @@
 //! 8. [`weak`]: weaker consistency models;
 //! 9. [`isolation`]: isolation levels of transactions.
 //!
-//! [`formats`] reads history files, [`generate`] makes histories for testing checkers, and `collections` holds the shared
-//! data structures.
+//! [`formats`] reads history files, [`generate`] makes histories for testing checkers, and `collections` holds the
+//! shared data structures.
 //!
 //! A verdict is a function of the history and the budget alone, and it is never [`Verdict::Ok`] when the
 //! checker gave up.

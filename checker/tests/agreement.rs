@@ -18,130 +18,7 @@ use seedbed_checker::{
 };
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 
-/// Values that begin with, end in and contain each other.
-const VALUES: &[&str] = &["a", "b", "ab", ""];
-
-/// The `seed`th small history; every second one is given a wrong answer, which may still fit.
-fn small(seed: u64) -> History<Op, Ret> {
-    let mut draw = Draw(seed ^ 0x5eed);
-    let mut weight = |max: u32| draw.below(max + 1);
-    let workload = Workload {
-        clients: 3,
-        operations: 4 + weight(4),
-        keys: 1 + weight(1),
-        mix: Mix {
-            get: 1 + weight(3),
-            put: weight(3),
-            append: weight(3),
-            delete: weight(1),
-            cas: weight(3),
-            scan: weight(1),
-            decide: weight(1),
-        },
-        values: Values::Few(&VALUES[..2 + weight(2) as usize]),
-        unknown_per_mille: weight(500),
-        flaw: Flaw::None,
-    };
-    let history = generate::kv(&workload, seed);
-    if seed.is_multiple_of(2) { history } else { with_a_wrong_answer(&history, &mut draw) }
-}
-
-/// The `seed`th small history of one register in which most values have one writer.
-fn small_register(seed: u64) -> History<Op, Ret> {
-    let mut draw = Draw(seed ^ 0x0ce1);
-    let mut weight = |max: u32| draw.below(max + 1);
-    let appends = weight(2);
-    let workload = Workload {
-        clients: 2 + weight(2) as u16,
-        operations: 4 + weight(4),
-        keys: 1,
-        mix: Mix {
-            get: 1 + weight(4),
-            put: weight(3),
-            append: if appends == 0 { weight(3) } else { 0 },
-            delete: u32::from(weight(7) == 0),
-            cas: weight(3),
-            scan: 0,
-            decide: u32::from(weight(7) == 0),
-        },
-        values: Values::Unique { bytes_min: 1 },
-        unknown_per_mille: weight(500),
-        flaw: Flaw::None,
-    };
-    let history = generate::kv(&workload, seed);
-    if seed.is_multiple_of(2) { history } else { with_another_value(&history, &mut draw) }
-}
-
-/// Replaces one observed answer by something else that was read or written.
-fn with_another_value(history: &History<Op, Ret>, draw: &mut Draw) -> History<Op, Ret> {
-    let mut known: Vec<Option<Bytes>> = vec![None];
-    for event in history.events() {
-        match &event.kind {
-            EventKind::Invoke(Op::Put { value, .. } | Op::Append { value, .. } | Op::Cas { value, .. }) => {
-                known.push(Some(value.clone()));
-            }
-            EventKind::Return(Outcome::Ok(Ret::Value(value))) => known.push(value.clone()),
-            _ => {}
-        }
-    }
-    let one = |draw: &mut Draw| known[draw.below(known.len() as u32) as usize].clone();
-    let mut wrong = one(draw);
-    if draw.below(4) == 0 {
-        let both: Vec<Bytes> = [wrong, one(draw)].into_iter().flatten().collect();
-        wrong = Some(both.iter().flat_map(|value| value.to_vec()).collect::<Vec<u8>>().into());
-    }
-    with_answers(history, draw, |ret, _| match ret {
-        Ret::Swapped(swapped) => *swapped = !*swapped,
-        _ => *ret = Ret::Value(wrong.clone()),
-    })
-}
-
-/// Replaces one observed answer by another one.
-fn with_a_wrong_answer(history: &History<Op, Ret>, draw: &mut Draw) -> History<Op, Ret> {
-    let value = |draw: &mut Draw| -> Option<Bytes> {
-        let values = ["a", "b", "ab", "", "aba", "bb"];
-        values.get(draw.below(values.len() as u32 + 1) as usize).map(|text| (*text).into())
-    };
-    with_answers(history, draw, |ret, draw| match ret {
-        Ret::Swapped(swapped) => *swapped = !*swapped,
-        Ret::Pairs(pairs) => {
-            let keys = ["k0", "k1"].into_iter();
-            *pairs = keys.filter_map(|key| Some((key.into(), value(draw)?))).collect();
-        }
-        _ => *ret = Ret::Value(value(draw)),
-    })
-}
-
-/// Changes one observed answer.
-fn with_answers(
-    history: &History<Op, Ret>,
-    draw: &mut Draw,
-    mut change: impl FnMut(&mut Ret, &mut Draw),
-) -> History<Op, Ret> {
-    let is_observed = |kind: &EventKind<Op, Ret>| {
-        matches!(kind, EventKind::Return(Outcome::Ok(Ret::Value(_) | Ret::Swapped(_) | Ret::Pairs(_))))
-    };
-    let observed = history.events().iter().filter(|event| is_observed(&event.kind)).count();
-    let wrong = draw.below(observed.max(1) as u32) as usize;
-    let mut seen = 0;
-    let mut changed = History::default();
-    for event in history.events() {
-        let mut kind = event.kind.clone();
-        if let EventKind::Return(Outcome::Ok(ret)) = &mut kind
-            && is_observed(&event.kind)
-        {
-            if seen == wrong {
-                change(ret, draw);
-            }
-            seen += 1;
-        }
-        match kind {
-            EventKind::Invoke(op) => assert_eq!(changed.invoke(event.time, event.client, op), event.op),
-            EventKind::Return(outcome) => changed.complete(event.time, event.client, event.op, outcome),
-        }
-    }
-    changed
-}
+use crate::small_histories::{VALUES, small, small_register, with_a_wrong_answer};
 
 /// An operation with the indices of its invocation and its return.
 struct OracleOperation<'h, O, R> {
@@ -237,7 +114,12 @@ fn small_kv_histories_agree_with_brute_force() {
     for seed in 0..40_000 {
         let history = small(seed);
         let expected = oracle(&history, &Kv::default());
-        assert_eq!(verdict(&history, &Kv::default()), expected, "seed {seed}: {:#?}", history.events());
+        assert_eq!(
+            verdict(&history, &Kv::default()),
+            expected,
+            "seed {seed}: wrong verdict for {:#?}",
+            history.events()
+        );
         broken += u32::from(!expected);
     }
     assert!((5_000..30_000).contains(&broken), "unbalanced sample: {broken} of 40 000 histories are invalid");
@@ -249,7 +131,12 @@ fn small_register_histories_agree_with_brute_force() {
     for seed in 0..60_000 {
         let history = small_register(seed);
         let expected = oracle(&history, &Kv::default());
-        assert_eq!(verdict(&history, &Kv::default()), expected, "seed {seed}: {:#?}", history.events());
+        assert_eq!(
+            verdict(&history, &Kv::default()),
+            expected,
+            "seed {seed}: wrong verdict for {:#?}",
+            history.events()
+        );
         broken += u32::from(!expected);
     }
     assert!(
@@ -290,11 +177,20 @@ fn violation_blames_the_first_unexplainable_return() {
         let mut prefix = History::default();
         for event in history.events() {
             if is_end(&event) {
-                assert!(oracle(&prefix, &Kv::default()), "seed {seed}: {:#?}", history.events());
+                assert!(
+                    oracle(&prefix, &Kv::default()),
+                    "seed {seed}: an earlier return fails: {:#?}",
+                    history.events()
+                );
                 // The violation's `placed` must be a valid order of this prefix.
                 let is_order = witness(&prefix, &Kv::default(), &violation.placed)
                     .expect("the history should be well formed");
-                assert!(is_order, "seed {seed}: {:?} of {:#?}", violation.placed, history.events());
+                assert!(
+                    is_order,
+                    "seed {seed}: {:?} is not an order of {:#?}",
+                    violation.placed,
+                    history.events()
+                );
             }
             match &event.kind {
                 EventKind::Invoke(op) => drop(prefix.invoke(event.time, event.client, op.clone())),
@@ -303,7 +199,11 @@ fn violation_blames_the_first_unexplainable_return() {
                 }
             }
             if is_end(&event) {
-                assert!(!oracle(&prefix, &Kv::default()), "seed {seed}: {:#?}", history.events());
+                assert!(
+                    !oracle(&prefix, &Kv::default()),
+                    "seed {seed}: the blamed return has an order: {:#?}",
+                    history.events()
+                );
             }
         }
     }
@@ -314,7 +214,12 @@ fn small_histories_agree_with_stateright() {
     for seed in 0..20_000 {
         let history = small(seed);
         let expected = tester(&history, &Kv::default());
-        assert_eq!(verdict(&history, &Kv::default()), expected, "seed {seed}: {:#?}", history.events());
+        assert_eq!(
+            verdict(&history, &Kv::default()),
+            expected,
+            "seed {seed}: wrong verdict for {:#?}",
+            history.events()
+        );
     }
 }
 
@@ -358,7 +263,7 @@ fn model_without_hints_agrees_with_brute_force() {
         let history = as_register(&small(seed));
         let expected = oracle(&history, &Register::default());
         let judged = verdict(&history, &FromSequential(Register::default()));
-        assert_eq!(judged, expected, "seed {seed}: {:#?}", history.events());
+        assert_eq!(judged, expected, "seed {seed}: wrong verdict for {:#?}", history.events());
     }
 }
 
@@ -502,7 +407,12 @@ fn longer_histories_agree_with_unpruned_search() {
         };
         judged += 1;
         broken += u32::from(!expected);
-        assert_eq!(verdict(&history, &Kv::default()), expected, "seed {seed}: {:#?}", history.events());
+        assert_eq!(
+            verdict(&history, &Kv::default()),
+            expected,
+            "seed {seed}: wrong verdict for {:#?}",
+            history.events()
+        );
     }
     assert!(judged > 5_000, "only {judged} of 6 000 histories were decided without hints");
     assert!((500..5_000).contains(&broken), "unbalanced sample: {broken} of 6 000 histories are invalid");
@@ -551,7 +461,10 @@ fn all_verdicts(seed: u64) -> Vec<(&'static str, bool)> {
 fn assert_agreement(seeds: std::ops::Range<u64>) {
     for seed in seeds {
         let verdicts = all_verdicts(seed);
-        assert!(verdicts.iter().all(|(_, verdict)| *verdict == verdicts[0].1), "seed {seed}: {verdicts:?}");
+        assert!(
+            verdicts.iter().all(|(_, verdict)| *verdict == verdicts[0].1),
+            "seed {seed}: the algorithms disagree: {verdicts:?}"
+        );
     }
 }
 

@@ -29,6 +29,8 @@ mod objects;
 mod orders;
 mod reasons;
 mod registers;
+mod small_histories;
 mod stream;
 mod transactions;
 mod weak;
+mod weak_oracles;

@@ -134,7 +134,7 @@ fn violation_cores_are_minimal() {
     );
     assert!(
         sizes.len() * 100 >= 98 * lines.len(),
-        "{} of {} violations have a core",
+        "only {} of {} violations have a core",
         sizes.len(),
         lines.len()
     );
@@ -175,7 +175,7 @@ fn windows_show_the_observed_writers() {
                 let name = format!(" {writer} ");
                 assert!(
                     violation.window.iter().any(|line| line.contains(&name)),
-                    "seed {seed}: {writer} is not in {violation:#?}"
+                    "seed {seed}: the window lacks the writer {writer}: {violation:#?}"
                 );
                 shown += 1;
             }

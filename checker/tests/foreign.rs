@@ -78,7 +78,7 @@ fn current_jepsen_log_layouts_are_parsed() {
         events.iter().for_each(|event| text += &format!("{before}{event}\r\n"));
         let read =
             |text: &str| Format::guess("", text).expect("the log format should be detected").read(text);
-        let recording = read(&text).unwrap_or_else(|error| panic!("{before}: {error}"));
+        let recording = read(&text).unwrap_or_else(|error| panic!("cannot read {before}: {error}"));
         assert_eq!(recording.model.as_deref(), Some("cas-register"));
         assert_eq!(recording.skipped().map(|skipped| (skipped.count, skipped.first)), Some((2, 1)));
         let kinds: Vec<Kind> = recording.records().iter().map(|record| record.kind).collect();
@@ -88,7 +88,8 @@ fn current_jepsen_log_layouts_are_parsed() {
         let stale = format!("{text}{before}2\t:invoke\t:read\tnil\n{before}2\t:ok\t:read\t7\n");
         assert!(!holds(&read(&stale).expect("the test history should parse"), "cas-register"));
         // Pasting from a terminal turns tabs into spaces.
-        let pasted = read(&text.replace('\t', "   ")).unwrap_or_else(|error| panic!("{before}: {error}"));
+        let pasted =
+            read(&text.replace('\t', "   ")).unwrap_or_else(|error| panic!("cannot read {before}: {error}"));
         assert_eq!(values(&pasted), values(&recording));
         // A truncated event must be reported with its line.
         for (whole, damaged) in [("0\t:ok\t:write\t1", "0\t:ok\t:write"), ("0\t:ok\t:write\t1", "0\t:ok")] {
@@ -278,7 +279,7 @@ fn json_reader_accepts_arrays_keywords_and_pretty_printing() {
     let pretty = lines.replace(", \"", ",\n  \"");
     let keywords = lines.replace("\"f\": \"", "\":f\": \":").replace("\"type\": \"", "\"type\": \":");
     for text in [format!("[{commas}]"), format!("[\n{commas},\n]\n"), commas, pretty, keywords] {
-        let recording = jsonl::read(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
+        let recording = jsonl::read(&text).unwrap_or_else(|error| panic!("cannot read {text}: {error}"));
         assert_eq!(values(&recording), values(&expected), "{text}");
     }
     let own = r#"{"client":"1","type":"invoke","f":"read","time":"5"}"#;

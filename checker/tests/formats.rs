@@ -21,12 +21,12 @@ fn sample_histories_get_their_expected_verdicts() {
     let known = folder::known(&histories()).expect("expected.tsv should parse");
     for history in &known {
         let verdict = history.judge(&histories(), Budget::default());
-        let verdict = verdict.unwrap_or_else(|error| panic!("{error}"));
-        assert!(history.agrees(&verdict), "{}: {verdict}", history.file);
+        let verdict = verdict.unwrap_or_else(|error| panic!("the sample should be judged: {error}"));
+        assert!(history.agrees(&verdict), "{}: unexpected verdict {verdict}", history.file);
         let (what, steps, linearized, operations) = (Resource::Steps, 0, 0, 0);
         let unknown = Verdict::Unknown(Exhausted { what, steps, linearized, operations });
         let other = if history.is_ok { unknown } else { Verdict::Ok };
-        assert!(!history.agrees(&other), "{}: {other}", history.file);
+        assert!(!history.agrees(&other), "{}: agrees() accepts the wrong verdict {other}", history.file);
     }
     // Every model needs at least one valid and one invalid sample.
     for model in MODELS {

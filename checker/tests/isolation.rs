@@ -429,7 +429,11 @@ fn databases_keep_their_level_and_break_the_next() {
         for seed in 0..10_000 {
             let history = run(isolation, seed, 12, 3);
             let report = judge(&history);
-            assert!(report.holds(level), "{isolation:?} {seed}: {:#?}\n{history:#?}", report.anomalies);
+            assert!(
+                report.holds(level),
+                "{isolation:?}, seed {seed}: its own level is broken: {:#?}\n{history:#?}",
+                report.anomalies
+            );
             broken += u32::from(!report.holds(next));
         }
         let expected = if level == next { 0..1 } else { 1_000..10_001 };
@@ -549,7 +553,10 @@ fn serializability_agrees_with_brute_force() {
         }
         judged += 1;
     }
-    assert!((judged / 4..judged).contains(&serializable), "{serializable} of {judged} are serializable");
+    assert!(
+        (judged / 4..judged).contains(&serializable),
+        "unbalanced sample: {serializable} of {judged} are serializable"
+    );
     assert!(
         (judged / 5..serializable).contains(&strict),
         "{strict} of {judged} histories are strictly serializable"

@@ -278,7 +278,11 @@ fn linearizable_kv_histories_yield_no_reason() {
         let history = generate::kv(&workload, seed);
         for part in split(&history, &Kv::default()).expect("the history should be well formed") {
             for operation in 0..part.answered {
-                assert_eq!(Kv::reason(&part, &Kv::default(), operation), None, "seed {seed}");
+                assert_eq!(
+                    Kv::reason(&part, &Kv::default(), operation),
+                    None,
+                    "seed {seed}: a valid history has a reason"
+                );
                 judged += 1;
             }
         }
@@ -487,10 +491,10 @@ fn long_histories_need_few_steps() {
     let budget = Budget { steps: 100_000 };
     for seed in 0..3 {
         let ok = generate::kv(&workload, seed);
-        assert_eq!(judge_kv(&ok, budget), Ok(Verdict::Ok), "seed {seed}");
+        assert_eq!(judge_kv(&ok, budget), Ok(Verdict::Ok), "seed {seed}: the budget should suffice");
         let stale = Workload { flaw: Flaw::StaleRead { from: 11_000 }, ..workload };
         let verdict =
             judge_kv(&generate::kv(&stale, seed), budget).expect("the history should be well formed");
-        assert!(matches!(verdict, Verdict::Violation(_)), "seed {seed}: {verdict}");
+        assert!(matches!(verdict, Verdict::Violation(_)), "seed {seed}: expected a violation, got {verdict}");
     }
 }

@@ -20,11 +20,11 @@ use seedbed_checker::models::unordered_queue::UnorderedQueue;
 use serde_json::{Value, json};
 
 fn state<S: Recorded>(text: Value) -> S {
-    S::initial(&text).unwrap_or_else(|error| panic!("{text}: {error}"))
+    S::initial(&text).unwrap_or_else(|error| panic!("cannot read {text}: {error}"))
 }
 
 fn op<S: Recorded>(f: &str, value: Value) -> S::Op {
-    S::op(f, &json!("k"), &value).unwrap_or_else(|error| panic!("{f} {value}: {error}"))
+    S::op(f, &json!("k"), &value).unwrap_or_else(|error| panic!("cannot read {f} {value}: {error}"))
 }
 
 #[test]
@@ -81,7 +81,8 @@ fn operations_display_as_function_calls() {
 fn is_read_holds_only_for_read_only_operations() {
     fn is_read<S: Recorded>(f: &str, value: Value, answer: Option<Value>) -> bool {
         let op = op::<S>(f, value);
-        let ret = answer.map(|answer| S::ret(&op, &answer).unwrap_or_else(|error| panic!("{f}: {error}")));
+        let ret = answer
+            .map(|answer| S::ret(&op, &answer).unwrap_or_else(|error| panic!("cannot read {f}: {error}")));
         S::is_read(&op, ret.as_ref())
     }
     let (nothing, one) = (|| Value::Null, || json!(1));

@@ -173,19 +173,20 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: KeyKind, co
                 in_order.filter(|(other, _)| *other == key).map(|(_, value)| value).collect::<Vec<_>>()
             };
             reads(history).all(|(reader, own, key, values)| {
-                let is_taken =
-                    |value: &&u64| index(writer(history, key, **value).expect("it exists")).is_some();
+                let is_taken = |value: &&u64| {
+                    index(writer(history, key, **value).expect("every read value has a writer")).is_some()
+                };
                 let of_others: Vec<u64> =
                     values.iter().copied().filter(|value| !own.contains(value)).collect();
                 if committed_only {
                     // Under read committed, a read shows only the final writes of transactions that committed earlier.
                     let is_whole = of_others.last().is_none_or(|last| {
-                        let writer = writer(history, key, *last).expect("it exists");
+                        let writer = writer(history, key, *last).expect("every read value has a writer");
                         writes(&history[writer]).filter(|(other, _)| *other == key).last()
                             == Some((key, *last))
                     });
                     let is_before = of_others.iter().all(|value| {
-                        index(writer(history, key, *value).expect("it exists"))
+                        index(writer(history, key, *value).expect("every read value has a writer"))
                             .is_some_and(|at| Some(at) < index(reader))
                     });
                     if !is_whole || !is_before {
@@ -198,7 +199,7 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: KeyKind, co
                 // Ignore elements whose writer may have aborted. An aborted element is rolled back, so no committed one
                 // may follow it.
                 let may_have_aborted = |value: &u64| {
-                    let writer = writer(history, key, *value).expect("it exists");
+                    let writer = writer(history, key, *value).expect("every read value has a writer");
                     index(writer).is_none() && history[writer].outcome == Outcome::Unknown
                 };
                 let known: Vec<u64> =

@@ -6,7 +6,8 @@ use seedbed_checker::formats::read;
 use seedbed_checker::{Budget, Verdict};
 
 fn reasons(folder: &Path, file: &str) -> String {
-    let text = std::fs::read_to_string(folder.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"));
+    let text = std::fs::read_to_string(folder.join(file))
+        .unwrap_or_else(|error| panic!("cannot read {file}: {error}"));
     let recording = read(file, &text).expect("the test history should parse");
     let model = recording.model(None).expect("the header should name a model");
     let judged = model.judge(&recording, Budget::default()).expect("the history should fit its model");

@@ -126,7 +126,7 @@ fn linearizable_register_histories_yield_no_reason() {
         for part in split(&history, &Register::default()).expect("the history should be well formed") {
             for operation in 0..part.answered {
                 let reason = Register::reason(&part, &Register::default(), operation);
-                assert_eq!(reason, None, "seed {seed}");
+                assert_eq!(reason, None, "seed {seed}: a valid history has a reason");
                 judged += 1;
                 swapped += u32::from(part.operations[operation].ret == Some(&Ret::Swapped(true)));
             }

@@ -87,7 +87,7 @@ fn streams_agree_with_whole_histories() {
         };
         let (verdict, _) = streamed(&history, stream.with_stretch(stretch));
         let Some(verdict) = verdict else { continue };
-        assert_eq!(verdict, expected, "seed {seed}: {:#?}", history.events());
+        assert_eq!(verdict, expected, "seed {seed}: wrong verdict for {:#?}", history.events());
         judged += 1;
         broken += u64::from(!expected);
     }
@@ -135,7 +135,7 @@ fn stream_discards_judged_operations() {
     let history = generate::kv(&workload, 1);
     let (verdict, most) = streamed(&history, Stream::by_key(Kv::default(), Budget::default()));
     assert_eq!(verdict, Some(true));
-    assert!((10..1_000).contains(&most), "{most} operations were remembered at once");
+    assert!((10..1_000).contains(&most), "unexpected peak of {most} buffered operations");
 }
 
 /// Twelve rounds, then a read of `last`. Each round has two writes of unknown outcome, and a refused cas that proves
@@ -169,7 +169,7 @@ fn merging_bounds_configurations_of_unobserved_writes() {
     let judged = |last: &str, configurations: usize| {
         let stream = Stream::by_key(Kv::default(), Budget { steps: 100_000 }).with_stretch(4);
         let (verdict, most) = streamed(&unseen(last), stream.with_configurations(configurations));
-        assert!((20..40).contains(&most), "{most} operations were remembered at once");
+        assert!((20..40).contains(&most), "unexpected peak of {most} buffered operations");
         verdict
     };
     assert_eq!(judged("v", usize::MAX), None, "without merging, the budget should run out");

@@ -42,7 +42,7 @@ pub(super) struct Event {
     pub(super) is_refused: bool,
 }
 
-/// Who caused an event.
+/// The kind of process that caused an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Process {
     /// A client.

@@ -243,11 +243,11 @@ impl Recording {
                     if names.with_names(&sentence) == sentence {
                         return FormatError::WrittenTwice { line, key, value, first };
                     }
-                    let answer = names.with_names(&sentence);
+                    let write = names.with_names(&sentence);
                     line_error(
                         line,
                         format!(
-                            "a value that nobody else writes, found {answer}, which line {first} writes too"
+                            "a value that nobody else writes, found {write}, which line {first} writes too"
                         ),
                     )
                 }

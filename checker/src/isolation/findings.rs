@@ -42,7 +42,7 @@ impl Findings {
     }
 
     /// Reports pairs of transactions that replace the same version. `replaced` holds the key, version and number of
-    /// each transaction that read a version and wrote the key. `describe` describes a pair's actions.
+    /// each transaction that read a version and wrote the key. `describe` words a pair's actions.
     pub(super) fn report_lost_updates<V: Ord + Copy>(
         &mut self,
         mut replaced: Vec<(u64, V, u32)>,

@@ -56,7 +56,7 @@
 //! ")?;
 //! let model = TransactionModel::named("list-append").expect("list-append is a built-in model");
 //! let judged = model.judge(&recording)?;
-//! let stale = judged.report.first_against(Level::StrictSerializable).expect("the stale read should break strict serializability");
+//! let stale = judged.report.first_against(Level::StrictSerializable).expect("the read should be stale");
 //! assert_eq!(stale.to_string(), "G-single-realtime: T0 had returned when T1 was invoked; \
 //!     T1 read 3 before T0 appended 1 to it");
 //! assert_eq!(judged.lines[1], 4, "T1 is invoked in line 4");

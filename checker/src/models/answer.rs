@@ -82,7 +82,7 @@ impl Answer {
         Self::Flag(value.as_bool().unwrap_or(true))
     }
 
-    /// Whether the recorded answer `recorded` fits this one. A bare `Done` fits any answer.
+    /// Whether the `recorded` answer fits this one. A bare `Done` fits any answer.
     pub(super) fn allows(&self, recorded: &Self) -> bool {
         recorded == self || *recorded == Self::Done
     }

@@ -1,4 +1,4 @@
-//! Judges a queue without a search ([`fifo_queue`](crate::polynomial::fifo_queue)), and says in a sentence why there is no order.
+//! Judges a queue without a search ([`fifo_queue`](crate::polynomial::fifo_queue)), and explains a violation.
 
 use contract::OpId;
 

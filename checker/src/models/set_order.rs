@@ -1,4 +1,5 @@
-//! Judges a grow-only set without a search ([`grow_only_set`](crate::polynomial::grow_only_set)), and explains a violation in one sentence.
+//! Judges a grow-only set without a search, with [`grow_only_set`](crate::polynomial::grow_only_set), and explains a
+//! violation.
 //!
 //! A missing element is `stale` if a later read shows it, and `lost` otherwise.
 

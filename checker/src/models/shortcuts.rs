@@ -138,7 +138,10 @@ fn queues_with_duplicates_sometimes_need_a_search() {
         _ => queue::Op::Enqueue(Datum::Int(i64::from(draw.below(2)))),
     };
     let (broken, left) = compared(|_| Queue::default(), ask, served, is_queue_kind);
-    assert!(left > 0 && left < count() / 4, "{left} histories were left to a search, {broken} were broken");
+    assert!(
+        left > 0 && left < count() / 4,
+        "expected a few searches, got {left}; {broken} histories are invalid"
+    );
 }
 
 #[test]
@@ -194,7 +197,7 @@ fn logs_of_distinct_elements_rarely_need_a_search() {
         _ => *op == log::Op::Read,
     });
     assert!(broken > count() / 20, "only {broken} histories were invalid");
-    assert!(left < count() / 3, "{left} histories were left to a search");
+    assert!(left < count() / 3, "too many histories needed a search: {left}");
 }
 
 /// With a backlog of thousands of elements, a search would have to guess the order of all their enqueues.

@@ -15,7 +15,8 @@
 //! replay.
 //!
 //! Equal contents from several writers are distinguished first, as far as the intervals allow
-//! ([`version_numbering`](crate::register::version_numbering)). A refutation ignores the reads that remain ambiguous, and so holds for the whole too.
+//! ([`version_numbering`](crate::register::version_numbering)). A refutation ignores the reads that remain
+//! ambiguous, and so holds for the whole too.
 
 use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
