@@ -112,8 +112,8 @@ pub enum Effect<R: Replica> {
 }
 
 impl<R: Replica> Effect<R> {
-    /// The first message that a step sends after a write without waiting for it, and its receiver. Leaders are exempt:
-    /// they may send entries while writing them (Raft, dissertation §10.2.1).
+    /// The first message that a replica sends after a write in one event, without waiting for it, and its receiver.
+    /// Leaders are exempt: they may send entries while writing them (Raft, dissertation §10.2.1).
     pub fn hurried(step: &[Self], role: Role) -> Option<(NodeId, &R::Message)> {
         if role == Role::Leader {
             return None;
@@ -214,7 +214,7 @@ impl<R: Replica> Effects<R> {
         act: impl FnOnce(&mut Effects<O>) -> T,
         translate: impl Fn(Effect<O>) -> Effect<R>,
     ) -> T {
-        assert!(theirs.list.is_empty(), "nobody carried out what was asked for before");
+        assert!(theirs.list.is_empty(), "the inner replica's effect buffer must be empty");
         theirs.last_token = self.last_token;
         let done = act(theirs);
         self.last_token = theirs.last_token;

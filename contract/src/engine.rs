@@ -12,7 +12,7 @@ pub enum EngineError {
     /// The file system failed.
     #[error(transparent)]
     Fs(#[from] FsError),
-    /// A file does not hold what was written into it.
+    /// A file's content differs from the data that was written.
     #[error("{file}: corrupt at byte {offset}: {what}")]
     Corrupt {
         /// The file.
@@ -50,7 +50,7 @@ impl fmt::Display for TornTail {
     }
 }
 
-/// One of the key spaces of a store; each orders its keys by itself, and a batch may change several.
+/// A column family: one of a store's separately ordered key spaces. A batch may change several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Family(pub u8);
 
@@ -238,7 +238,7 @@ impl AddAssign for EngineStats {
 }
 
 /// Reads of an engine, or of a snapshot of one.
-#[expect(async_fn_in_trait, reason = "a run is one thread: futures need not be Send")]
+#[expect(async_fn_in_trait, reason = "a run is single-threaded, so futures need not be Send")]
 pub trait ReadStore {
     /// The value of a key of the default family.
     async fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
@@ -266,7 +266,7 @@ pub trait ReadStore {
 ///
 /// After a crash the store holds a prefix of the batches in write order. The prefix has only whole batches and includes
 /// every synced one.
-#[expect(async_fn_in_trait, reason = "a run is one thread: futures need not be Send")]
+#[expect(async_fn_in_trait, reason = "a run is single-threaded, so futures need not be Send")]
 pub trait Engine: ReadStore + Clone + 'static {
     /// The file system that holds the store.
     type Fs: Fs;
@@ -291,7 +291,7 @@ pub trait Engine: ReadStore + Clone + 'static {
     /// [`Engine::open`] opens. Files that never change again are shared, where the file system has
     /// hard links.
     async fn checkpoint(&self, dir: &str) -> Result<(), EngineError>;
-    /// One bounded step of background work; `true` if there is more to do.
+    /// Does a bounded amount of background work. Returns whether more work remains.
     async fn maintain(&self) -> Result<bool, EngineError>;
     /// Whether [`Engine::maintain`] has something to do.
     fn needs_maintenance(&self) -> bool;

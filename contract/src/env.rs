@@ -50,8 +50,8 @@ pub trait Env<M>: Clone + 'static {
     fn cancel_timer(&self, timer: TimerId);
     /// Spawns a task that dies with the endpoint.
     fn spawn(&self, task: impl Future<Output = ()> + 'static);
-    /// A long computation has processed so many more bytes, and other tasks may run now. The default does nothing, as
-    /// befits a world in which computing takes no time.
+    /// A long computation has processed `_bytes` more bytes, and other tasks may run now. The default does nothing,
+    /// which suits a world in which computing takes no time.
     fn computed(&self, _bytes: usize) -> impl Future<Output = ()> {
         std::future::ready(())
     }
@@ -141,13 +141,13 @@ impl<M: WireSize, Q: WireSize, A: WireSize> WireSize for Packet<M, Q, A> {
             Self::Peer { group, .. } | Self::Request { group, .. } | Self::Response { group, .. } => {
                 (*group).into()
             }
-            Self::Peers(_) => unreachable!("what goes over streams is not gathered"),
+            Self::Peers(_) => unreachable!("coalesced packets are never sent over streams"),
         }
     }
 
     #[inline]
     fn wire_size(&self) -> usize {
-        // Kind and group id, as in a compact binary encoding.
+        // The sizes in bytes of the packet kind and the group id, as in a compact binary encoding.
         const KIND: usize = 1;
         const GROUP: usize = 4;
         KIND + match self {
@@ -180,9 +180,9 @@ impl<M: fmt::Display, Q: fmt::Display, A: fmt::Display> fmt::Display for Packet<
         match self {
             Self::Peer { group, message } => write!(f, "{group} {message}"),
             Self::Peers(messages) => {
-                for (place, (group, message)) in messages.iter().enumerate() {
-                    let between = if place == 0 { "" } else { "; " };
-                    write!(f, "{between}{group} {message}")?;
+                for (index, (group, message)) in messages.iter().enumerate() {
+                    let separator = if index == 0 { "" } else { "; " };
+                    write!(f, "{separator}{group} {message}")?;
                 }
                 Ok(())
             }

@@ -18,7 +18,7 @@ pub enum FsError {
         path: Rc<str>,
     },
     /// The device failed, or a lock is already held: see [`FsError::is_locked`].
-    #[error("{path}: {}{cause}", failed(action))]
+    #[error("{path}: {}{cause}", error_prefix(action))]
     Io {
         /// The file.
         path: Rc<str>,
@@ -40,7 +40,7 @@ pub enum FsError {
 const LOCKED: &str = "lock what another has locked";
 
 /// The text that precedes the cause of an [`FsError::Io`].
-fn failed(action: &str) -> String {
+fn error_prefix(action: &str) -> String {
     if action == LOCKED { String::new() } else { format!("input/output error during {action}: ") }
 }
 
@@ -114,7 +114,7 @@ pub enum OpenMode {
 /// Nothing is durable before a sync: file content by [`File::sync_data`], and the existence, name
 /// or removal of a file by [`Fs::sync_dir`] of its directory. What was not synced *may* survive a
 /// power loss, in any subset.
-#[expect(async_fn_in_trait, reason = "a run is one thread: futures need not be Send")]
+#[expect(async_fn_in_trait, reason = "a run is single-threaded, so futures need not be Send")]
 pub trait Fs: Clone + 'static {
     /// An open file.
     type File: File;
@@ -146,8 +146,8 @@ pub trait Fs: Clone + 'static {
 }
 
 /// An open file. A clone shares it. Dropping one does no I/O.
-#[expect(async_fn_in_trait, reason = "a run is one thread: futures need not be Send")]
-#[expect(clippy::len_without_is_empty, reason = "nobody asks a file whether it is empty")]
+#[expect(async_fn_in_trait, reason = "a run is single-threaded, so futures need not be Send")]
+#[expect(clippy::len_without_is_empty, reason = "no caller needs `is_empty`")]
 pub trait File: Clone + 'static {
     /// Reads up to `buf.len()` bytes at `offset`. Returns the byte count and the buffer. Reads may be short: only a
     /// count of 0 means end of file.

@@ -78,7 +78,7 @@ impl<O, R> History<O, R> {
     fn push(&mut self, event: Event<O, R>) {
         assert!(
             self.events.last().is_none_or(|last| last.time <= event.time),
-            "a history runs forward in time"
+            "history events must be recorded in time order"
         );
         self.events.push(event);
     }

@@ -36,7 +36,7 @@ id!(
     StreamId(u32), "s"
 );
 id!(
-    /// A request that waits for its answer inside one incarnation of one host.
+    /// A pending request. The id is unique within one incarnation of one host.
     RequestId(u64), "r"
 );
 id!(
@@ -110,7 +110,7 @@ impl Index {
     /// If this is [`Index::ZERO`].
     #[must_use]
     pub fn prev(self) -> Self {
-        Self(self.0.checked_sub(1).expect("nothing stands before index 0"))
+        Self(self.0.checked_sub(1).expect("index 0 has no predecessor"))
     }
 }
 
@@ -129,7 +129,7 @@ impl Epoch {
     /// # Panics
     /// If the round does not fit 48 bits.
     pub fn ballot(round: u64, node: NodeId) -> Self {
-        assert!(round >> (64 - BALLOT_NODE_BITS) == 0, "a ballot's round fits 48 bits");
+        assert!(round >> (64 - BALLOT_NODE_BITS) == 0, "a ballot's round must fit in 48 bits");
         Self(round << BALLOT_NODE_BITS | u64::from(node.0))
     }
 
@@ -140,7 +140,8 @@ impl Epoch {
 
     /// The node of a ballot, or `None` if the epoch is not a ballot.
     pub fn owner(self) -> Option<NodeId> {
-        let node = u16::try_from(self.0 & ((1 << BALLOT_NODE_BITS) - 1)).expect("masked to 16 bits");
+        let node = u16::try_from(self.0 & ((1 << BALLOT_NODE_BITS) - 1))
+            .expect("a value masked to 16 bits fits in a u16");
         (self.round() > 0 && node > 0).then_some(NodeId(node))
     }
 }

@@ -95,9 +95,10 @@ pub enum Ret {
     Pairs(Vec<(Bytes, Bytes)>),
 }
 
-struct Maybe<'a>(&'a Option<Bytes>);
+/// Displays a value in quotes, or `nothing`.
+struct OptionalValue<'a>(&'a Option<Bytes>);
 
-impl fmt::Display for Maybe<'_> {
+impl fmt::Display for OptionalValue<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(value) => write!(f, "\"{value}\""),
@@ -113,7 +114,9 @@ impl fmt::Display for Op {
             Self::Put { key, value } => write!(f, "put({key}, \"{value}\")"),
             Self::Append { key, value } => write!(f, "append({key}, \"{value}\")"),
             Self::Delete { key } => write!(f, "delete({key})"),
-            Self::Cas { key, expected, value } => write!(f, "cas({key}, {}, \"{value}\")", Maybe(expected)),
+            Self::Cas { key, expected, value } => {
+                write!(f, "cas({key}, {}, \"{value}\")", OptionalValue(expected))
+            }
             Self::Scan { from, to } => write!(f, "scan({from}..{to})"),
             Self::Decide { key, value } => write!(f, "decide({key}, \"{value}\")"),
         }
@@ -124,7 +127,7 @@ impl fmt::Display for Ret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Done => f.write_str("done"),
-            Self::Value(value) => Maybe(value).fmt(f),
+            Self::Value(value) => OptionalValue(value).fmt(f),
             Self::Swapped(true) => f.write_str("swapped"),
             Self::Swapped(false) => f.write_str("not swapped"),
             Self::Pairs(pairs) => {

@@ -30,7 +30,7 @@ impl Log {
     pub fn mark_at(&self, index: Index) -> Option<Mark> {
         match index.0.checked_sub(self.start.index.0)? {
             0 => Some(self.start),
-            place => self.entries.get(usize::try_from(place).ok()? - 1).map(|entry| entry.mark),
+            offset => self.entries.get(usize::try_from(offset).ok()? - 1).map(|entry| entry.mark),
         }
     }
 
@@ -44,8 +44,11 @@ impl Log {
     /// # Panics
     /// If some of them were compacted: see [`Log::mark_at`].
     pub fn entries_behind(&self, index: Index) -> &[Entry] {
-        let left = index.0.checked_sub(self.start.index.0).expect("what has left the log is not asked for");
-        self.entries.get(usize::try_from(left).expect("a log fits into memory")..).unwrap_or_default()
+        let dropped =
+            index.0.checked_sub(self.start.index.0).expect("the requested entries must not be compacted");
+        self.entries
+            .get(usize::try_from(dropped).expect("a log offset fits in a usize")..)
+            .unwrap_or_default()
     }
 
     /// Adds an entry, replacing all entries at its index and beyond.
@@ -54,8 +57,8 @@ impl Log {
     /// If the entry would leave a gap, or its index was compacted.
     pub fn put(&mut self, entry: Entry) {
         let index = entry.mark.index;
-        assert!(index > self.start.index, "{} is in the service's state and cannot be replaced", entry.mark);
-        assert!(index <= self.last().index.next(), "a log has no holes: {index} follows {}", self.last());
+        assert!(index > self.start.index, "cannot replace the compacted entry {}", entry.mark);
+        assert!(index <= self.last().index.next(), "gap in the log: entry {index} follows {}", self.last());
         self.entries.truncate((index.0 - self.start.index.0 - 1) as usize);
         self.entries.push(entry);
     }
@@ -92,21 +95,21 @@ impl<Rec: JournalRecord> Recovered<Rec> {
     /// # Panics
     /// If an entry is missing from both the log and the service, which means that durable data was lost.
     pub fn log(&self) -> RecoveredLog {
-        let mut fold = Fold { start: Index::ZERO, epoch: Some(Epoch::ZERO), entries: Vec::new() };
+        let mut builder = LogBuilder { start: Index::ZERO, epoch: Some(Epoch::ZERO), entries: Vec::new() };
         for record in &self.records {
             if let Some(mark) = record.log_start() {
-                fold.begin_behind(mark, record.clears_log());
+                builder.begin_behind(mark, record.clears_log());
             }
             if let Some(entry) = record.entry() {
-                fold.put(entry);
+                builder.put(entry);
             }
         }
-        fold.settle(self.applied)
+        builder.finish(self.applied)
     }
 }
 
 /// The log built from the records read so far.
-struct Fold {
+struct LogBuilder {
     /// The index just before the first entry.
     start: Index,
     /// The epoch at `start`. After a purge it is unknown until a record supplies it.
@@ -114,7 +117,7 @@ struct Fold {
     entries: Vec<Entry>,
 }
 
-impl Fold {
+impl LogBuilder {
     fn last(&self) -> Index {
         Index(self.start.0 + self.entries.len() as u64)
     }
@@ -122,8 +125,8 @@ impl Fold {
     fn begin_behind(&mut self, mark: Mark, clears: bool) {
         match mark.index.0.checked_sub(self.start.0) {
             _ if clears => self.entries.clear(),
-            Some(left) => drop(self.entries.drain(..self.entries.len().min(left as usize))),
-            // What followed on it went with a later start.
+            Some(dropped) => drop(self.entries.drain(..self.entries.len().min(dropped as usize))),
+            // Ignore an outdated start: the entries just after it were purged, and a later start covers them.
             None => return,
         }
         (self.start, self.epoch) = (mark.index, Some(mark.epoch));
@@ -131,32 +134,38 @@ impl Fold {
 
     fn put(&mut self, entry: &Entry) {
         let before = entry.mark.index.prev();
-        // What stood between was purged, or what is left of the log so far was itself replaced.
+        // Restart the log at this entry in two cases: its predecessors were purged, or it overwrites all entries read
+        // so far from a journal whose beginning was purged.
         let follows_purged = self.entries.is_empty() && before > self.start;
         if follows_purged || (before < self.start && self.epoch.is_none()) {
             self.entries.clear();
             (self.start, self.epoch) = (before, (before == Index::ZERO).then_some(Epoch::ZERO));
         }
-        assert!(before >= self.start, "{} is in the service's state and cannot be replaced", entry.mark);
-        assert!(before <= self.last(), "a log has no holes: {} follows {}", entry.mark, self.last());
+        assert!(before >= self.start, "cannot replace the compacted entry {}", entry.mark);
+        assert!(before <= self.last(), "gap in the log: entry {} follows {}", entry.mark, self.last());
         self.entries.truncate((before.0 - self.start.0) as usize);
         self.entries.push(entry.clone());
     }
 
-    fn settle(mut self, applied: Mark) -> RecoveredLog {
+    fn finish(mut self, applied: Mark) -> RecoveredLog {
         let covered = applied.index.0.checked_sub(self.start.0);
         let covered = covered.unwrap_or_else(|| {
-            panic!("what left the log is in the service: {} is beyond {applied}", self.start)
+            panic!(
+                "committed entries are lost: the log starts after {}, but only {applied} is applied",
+                self.start
+            )
         }) as usize;
-        let held = match covered {
-            // Where the start is unknown the service tells it, unless what follows is older.
+        let applied_epoch_in_log = match covered {
+            // If no record gave the start's epoch, use the applied entry's epoch. That is impossible if the first entry
+            // has a lower epoch, because epochs never decrease along the log.
             0 => self.epoch.or_else(|| {
                 let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
                 follows.then_some(applied.epoch)
             }),
-            place => self.entries.get(place - 1).map(|entry| entry.mark.epoch),
+            offset => self.entries.get(offset - 1).map(|entry| entry.mark.epoch),
         };
-        let was_reset = held != Some(applied.epoch);
+        // The log lacks the applied entry only if a snapshot was installed and the record of that was lost.
+        let was_reset = applied_epoch_in_log != Some(applied.epoch);
         let start = match self.epoch {
             Some(epoch) if !was_reset => Mark { epoch, index: self.start },
             _ => {
@@ -216,19 +225,19 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_replaces_what_stood_at_its_index_and_beyond() {
+    fn recovered_entry_truncates_the_log_at_its_index() {
         let journal = entries(&[(1, 1), (2, 1), (3, 1), (2, 2)]);
         assert_eq!(recovered(journal, mark(1, 1)), (Mark::ZERO, vec![1, 2], false));
     }
 
     #[test]
-    fn a_start_drops_what_lies_below() {
+    fn start_record_drops_earlier_entries() {
         let journal = with(entries(&[(1, 1), (2, 1), (3, 1)]), [Record::Start(mark(2, 1))]);
         assert_eq!(recovered(journal, mark(2, 1)), (mark(2, 1), vec![1], false));
     }
 
     #[test]
-    fn a_start_that_clears_drops_all_even_where_the_journal_begins_behind_it() {
+    fn clearing_start_record_drops_later_entries_too() {
         let journal = || entries(&[(9, 1), (10, 1)]);
         let kept = with(journal(), [Record::Start(mark(8, 1))]);
         assert_eq!(recovered(kept, mark(8, 1)), (mark(8, 1), vec![1, 1], false));
@@ -237,33 +246,41 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_may_begin_in_the_middle() {
-        // Segments with the entries up to 4 are gone; the oldest that is left was replaced from further back.
+    fn recovery_handles_a_purged_journal_prefix() {
+        // Entries up to 4 are purged. The first remaining record is entry 7, and a new leader then overwrote from 5.
         let journal = with(entries(&[(7, 1), (5, 2), (6, 2), (7, 2)]), [Record::Start(mark(6, 2))]);
         assert_eq!(recovered(journal, mark(7, 2)), (mark(6, 2), vec![2], false));
-        // An older start tells nothing where what followed on it is gone.
+        // A start record is ignored if the entries just after it are purged.
         let records = [Record::Start(mark(3, 1)), Record::Entry(entry(8, 1)), Record::Start(mark(7, 1))];
         assert_eq!(recovered(with(entries(&[(7, 1)]), records), mark(8, 1)), (mark(7, 1), vec![1], false));
-        // No record tells the start: the service does.
+        // Without a start record, the log starts at the applied mark.
         assert_eq!(recovered(entries(&[(5, 1), (6, 1)]), mark(5, 1)), (mark(5, 1), vec![1], false));
         assert_eq!(recovered(entries(&[(5, 1), (6, 1)]), mark(4, 1)), (mark(4, 1), vec![1, 1], false));
     }
 
     #[test]
-    fn a_service_beyond_the_log_or_beside_it_resets_it() {
+    fn applied_mark_missing_from_the_log_resets_it() {
         let journal = || entries(&[(1, 1), (2, 1), (3, 1)]);
-        assert_eq!(recovered(journal(), mark(9, 1)), (mark(9, 1), vec![], true), "beyond its end");
-        assert_eq!(recovered(journal(), mark(2, 2)), (mark(2, 2), vec![], true), "at another entry's place");
+        assert_eq!(
+            recovered(journal(), mark(9, 1)),
+            (mark(9, 1), vec![], true),
+            "an applied mark past the log's end should reset the log"
+        );
+        assert_eq!(
+            recovered(journal(), mark(2, 2)),
+            (mark(2, 2), vec![], true),
+            "an applied mark that conflicts with an entry should reset the log"
+        );
     }
 
     #[test]
-    #[should_panic(expected = "what left the log is in the service")]
-    fn a_service_behind_the_log_is_a_promise_broken() {
+    #[should_panic(expected = "committed entries are lost")]
+    fn recovery_panics_if_log_starts_after_applied_mark() {
         recovered(vec![Record::Start(mark(5, 1))], mark(4, 1));
     }
 
     #[test]
-    fn a_log_keeps_what_follows_on_where_it_begins() {
+    fn compaction_keeps_later_entries_only_if_mark_matches() {
         let mut log = Log::default();
         (1..=4).for_each(|index| log.put(entry(index, 1)));
         log.put(entry(3, 2));
@@ -275,7 +292,7 @@ mod tests {
         assert_eq!(
             (log.start(), log.last()),
             (mark(3, 1), mark(3, 1)),
-            "what followed on another entry leaves"
+            "a conflicting start mark should drop all entries"
         );
     }
 }

@@ -95,19 +95,22 @@ mod tests {
     }
 
     #[test]
-    fn a_joint_group_needs_both_majorities() {
+    fn joint_quorum_needs_both_majorities() {
         let joint =
             Membership { voters: nodes(&[1, 2, 3]), outgoing: nodes(&[3, 4, 5]), ..Membership::default() };
-        let agree = |who: &[u16]| joint.is_quorum(|node| who.contains(&node.0));
+        let agree = |agreeing: &[u16]| joint.is_quorum(|node| agreeing.contains(&node.0));
         assert!(agree(&[1, 3, 4]));
-        assert!(!agree(&[1, 2]), "a majority of the new ones alone");
-        assert!(!agree(&[3, 4, 5]), "a majority of the old ones alone");
-        assert!(!Membership::default().is_quorum(|_| true), "a group of nobody agrees to nothing");
-        assert!(!Membership::of(nodes(&[1, 2])).is_quorum(|node| node.0 == 1), "half is no majority");
+        assert!(!agree(&[1, 2]), "a majority of only the new voters is not a joint quorum");
+        assert!(!agree(&[3, 4, 5]), "a majority of only the old voters is not a joint quorum");
+        assert!(!Membership::default().is_quorum(|_| true), "an empty group has no quorum");
+        assert!(
+            !Membership::of(nodes(&[1, 2])).is_quorum(|node| node.0 == 1),
+            "half of the voters is not a majority"
+        );
     }
 
     #[test]
-    fn everyone_is_listed_once() {
+    fn all_lists_each_member_once() {
         let group =
             Membership { outgoing: nodes(&[1, 2]), learners: nodes(&[7]), ..Membership::of(nodes(&[2, 3])) };
         assert_eq!(group.all().collect::<BTreeSet<_>>(), nodes(&[1, 2, 3, 7]));

@@ -9,7 +9,7 @@ use crate::replica::{Control, Effect, Entry, Replica, View};
 pub trait Observer<R: Replica>: 'static {
     /// A replica started from its recovered state.
     fn started(&self, node: NodeId, view: &View, recovered: &[R::Record], applied: Mark);
-    /// A replica took one step.
+    /// A replica handled one event.
     fn stepped(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]);
     /// A replica is about to be notified that a write or an installation is durable.
     fn durable(&self, _node: NodeId, _token: Token) {}

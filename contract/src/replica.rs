@@ -144,7 +144,7 @@ pub struct Cluster<O> {
 impl<O> Cluster<O> {
     /// Group 0, founded by nodes 1 to `nodes` as voters, with nothing planted.
     pub fn new(me: NodeId, nodes: u16, options: O) -> Self {
-        assert!(me.0 <= nodes, "{me} is not among {nodes} nodes");
+        assert!(me.0 <= nodes, "node {me} is not in a cluster of {nodes} nodes");
         let founders = Membership::of((1..=nodes).map(NodeId::new));
         Self { group: GroupId(0), me, founders, options, bugs: Bugs::NONE }
     }
@@ -222,7 +222,7 @@ pub struct View {
     pub last: Mark,
     /// The highest index that it knows to be committed.
     pub commit: Index,
-    /// A law of the protocol that another replica's message broke. Some replica lied or forgot a promise.
+    /// An invariant of the protocol that another replica's message broke. Some replica lied or forgot a promise.
     pub broken: Option<&'static str>,
 }
 
@@ -438,7 +438,7 @@ pub trait Replica: Clone + Debug + Eq + Hash + Send + Sync + Sized + 'static {
     fn on_applied(&mut self, _applied: Index, _durable: Mark, _fx: &mut Effects<Self>) {}
     /// The answer to [`Effect::ReadChunk`].
     fn on_chunk(&mut self, to: NodeId, _chunk: SnapshotChunk, _fx: &mut Effects<Self>) {
-        unreachable!("who asks for a part of a snapshot for {to} takes it");
+        unreachable!("a replica that emits ReadChunk must implement on_chunk (chunk for {to})");
     }
     /// A client's command.
     fn propose(&mut self, request: RequestId, command: Command, fx: &mut Effects<Self>);

@@ -24,7 +24,7 @@ pub struct Standing {
 /// A deterministic state machine over an ordered store. It uses no clock and no randomness.
 ///
 /// The host owns all keys that begin with a zero byte; a service uses any others.
-#[expect(async_fn_in_trait, reason = "a run is one thread: futures need not be Send")]
+#[expect(async_fn_in_trait, reason = "a run is single-threaded, so futures need not be Send")]
 pub trait Service: 'static {
     /// A client's operation.
     type Op: Clone + Debug + Display + Eq + Hash + WireSize + 'static;

@@ -40,7 +40,9 @@ impl Sub<Time> for Time {
     type Output = Duration;
 
     fn sub(self, earlier: Self) -> Duration {
-        Duration::from_nanos(self.0.checked_sub(earlier.0).expect("time runs forward"))
+        Duration::from_nanos(
+            self.0.checked_sub(earlier.0).expect("cannot subtract a later time from an earlier one"),
+        )
     }
 }
 

@@ -228,30 +228,30 @@ bugs! {
     /// A B-tree reuses a page that a snapshot still reads.
     SnapshotPageLost "snapshot-page-lost"
         "btree: a page that a snapshot reads is overwritten; breaks snapshot reads";
-    /// A Percolator shard leaves no record of a rollback, so that a late prewrite is accepted (TiKV #921).
+    /// A Percolator data group leaves no record of a rollback, so that a late prewrite is accepted (TiKV #921).
     LatePrewriteAccepted "late-prewrite-accepted"
         "percolator: a rollback leaves no record; breaks atomicity when a prewrite comes late";
-    /// A Percolator shard collapses a protected rollback record (TiKV #7364).
+    /// A Percolator data group collapses a protected rollback record (TiKV #7364).
     RollbackCollapsed "rollback-collapsed"
         "percolator: a protected rollback is collapsed; breaks atomicity when a prewrite comes late";
     /// A timestamp oracle persists its counter only occasionally, so the counter goes backwards at a restart (PD
     /// #4885).
     TimestampFallsBack "timestamp-falls-back"
         "percolator: the oracle's counter goes backwards at a restart; breaks snapshot isolation";
-    /// A Percolator shard aborts a transaction whose lock has not expired (Percolator, §2.2).
+    /// A Percolator data group aborts a transaction whose lock has not expired (Percolator, §2.2).
     LockTtlIgnored "lock-ttl-ignored"
         "percolator: a transaction is aborted before its lock expires; breaks liveness under contention";
     /// A Percolator reader does not wait for a lock from before its timestamp (Percolator, Fig. 6).
     ReadSkipsLock "read-skips-lock"
         "percolator: a reader does not wait for a lock; breaks snapshot reads";
-    /// A shard does not look at the version of the region that a request names (TiKV's region epochs).
+    /// A data group does not look at the version of the region that a request names (TiKV's region epochs).
     EpochNotChecked "epoch-not-checked"
         "percolator: any shard serves any key; breaks snapshot isolation when regions move";
-    /// A shard keeps serving a span that it has frozen (MIT 6.5840's shardkv).
+    /// A data group keeps serving a span that it has frozen (MIT 6.5840's shardkv).
     OldOwnerWrites "old-owner-writes"
         "percolator: a frozen region is still served; breaks durability when regions move";
-    /// A shard keeps read timestamps only in memory. After a restart or a leader change it chooses commit timestamps
-    /// below them (TiKV's `max_ts` on a change of leaders).
+    /// A data group keeps read timestamps only in memory. After a restart or a leader change it chooses commit
+    /// timestamps below them (TiKV's `max_ts` on a change of leaders).
     MaxTsNotReplicated "max-ts-not-replicated"
         "percolator: after a restart a commit timestamp is below an earlier read's; breaks snapshot reads";
     /// Percolator's garbage collector sets the safepoint to the current time, not to the start of the oldest running
@@ -262,11 +262,11 @@ bugs! {
     /// TiKV's GC: locks are resolved first).
     CollectedBeforeResolved "collected-before-resolved"
         "percolator: a primary is garbage-collected while a secondary is locked; breaks atomicity of commits";
-    /// A Percolator shard answers that a transaction has committed although its lock is gone (Percolator,
-    /// Fig. 6: a commit aborts then).
+    /// A Percolator data group answers that a transaction has committed although its lock is gone (Percolator, Fig. 6:
+    /// a commit aborts then).
     CommitWithoutLock "commit-without-lock"
         "percolator: an aborted transaction is reported as committed; breaks durability";
-    /// A Percolator shard does not look for newer commits when it prewrites (Percolator, Fig. 6).
+    /// A Percolator data group does not look for newer commits when it prewrites (Percolator, Fig. 6).
     ConflictIgnored "conflict-ignored"
         "percolator: a prewrite misses a newer commit; breaks snapshot isolation by a lost update";
     /// A client of transactions commits other keys before the primary is committed (Percolator, section 2.2).
@@ -283,7 +283,7 @@ bugs! {
     /// region at a time).
     BalanceIgnoresMoves "balance-ignores-moves"
         "percolator: a region leaves a group with a move in progress; breaks liveness: that move never ends";
-    /// A Raft leader sends each append and each heartbeat twice (MIT 6.5840: agreement and idling have a budget of
+    /// A Raft leader sends each append and each heartbeat twice (MIT 6.5840: agreement and idling have a limit on
     /// messages and bytes).
     EverythingSentTwice "everything-sent-twice"
         "raft: a leader sends everything twice; breaks nothing but budgets of messages and bytes";
@@ -353,7 +353,7 @@ bugs! {
     /// A scheduler accepts reports from a deposed leader (TiKV's PD: a heartbeat of an older term is stale).
     OldLeaderBelieved "old-leader-believed"
         "percolator: a deposed leader's report is accepted; breaks the balance of leaders";
-    /// A Percolator shard commits a key and does not remove its lock (Percolator, Fig. 6).
+    /// A Percolator data group commits a key and does not remove its lock (Percolator, Fig. 6).
     CommitKeepsLock "commit-keeps-lock"
         "percolator: a committed key stays locked; breaks liveness of its readers";
     /// A Percolator reader looks for commits from before its timestamp, and not for one at it (Percolator, Fig. 6).
@@ -363,20 +363,20 @@ bugs! {
     /// (Berenson and others, SIGMOD '95).
     NewestRead "newest-read"
         "percolator: a read sees commits from after its timestamp; breaks snapshot reads";
-    /// A Percolator shard returns an empty value for a missing key (TinyKV 4B: `NotFound`).
+    /// A Percolator data group returns an empty value for a missing key (TinyKV 4B: `NotFound`).
     AbsentReadsEmpty "absent-reads-empty"
         "percolator: a missing key reads as empty; breaks reads";
-    /// A Percolator shard writes the commit record at the start timestamp (Percolator, Fig. 6: at the commit
+    /// A Percolator data group writes the commit record at the start timestamp (Percolator, Fig. 6: at the commit
     /// timestamp).
     RecordAtStart "record-at-start"
         "percolator: a commit is visible from its start timestamp; breaks snapshot reads";
     /// Percolator readers skip deletion records.
     DeletionPassedOver "deletion-passed-over"
         "percolator: a deletion does not hide older versions; a deleted key comes back";
-    /// A shard looks up the region of a request's first key even if the request has no keys.
+    /// A data group looks up the region of a request's first key even if the request has no keys.
     EmptyRequestRefused "empty-request-refused"
         "percolator: every shard refuses a request without keys; breaks liveness: it is retried for ever";
-    /// A Percolator shard reads a time to live in microseconds as nanoseconds (TinyKV 4C: the physical part of a
+    /// A Percolator data group reads a time to live in microseconds as nanoseconds (TinyKV 4C: the physical part of a
     /// timestamp, and its unit).
     TtlInWrongUnit "ttl-in-wrong-unit"
         "percolator: a lock expires a thousand times too early; breaks liveness under contention";
@@ -384,34 +384,34 @@ bugs! {
     /// timestamp).
     OlderLockOverwritten "older-lock-overwritten"
         "percolator: a prewrite overwrites an earlier transaction's lock; breaks atomicity";
-    /// A Percolator shard treats any commit as a conflict, however old (TinyKV 4B: `MostRecentWrite` without a check of
-    /// its timestamp).
+    /// A Percolator data group treats any commit as a conflict, however old (TinyKV 4B: `MostRecentWrite` without a
+    /// check of its timestamp).
     AnyCommitConflicts "any-commit-conflicts"
         "percolator: a transaction conflicts with commits from before its start; breaks liveness of writes";
-    /// A Percolator shard tracks the latest commit per shard, not per key (Percolator, Fig. 6: each key has its own
-    /// writes).
+    /// A Percolator data group tracks the latest commit per data group, not per key (Percolator, Fig. 6: each key has
+    /// its own writes).
     ConflictsByShard "conflicts-by-shard"
         "percolator: a commit to any key conflicts with a write to another; breaks liveness of writes";
-    /// A Percolator shard treats the second mutation of a key in one request as a duplicate of the first.
+    /// A Percolator data group treats the second mutation of a key in one request as a duplicate of the first.
     FirstMutationCounts "first-mutation-counts"
         "percolator: only the first mutation of a key in a request takes effect; breaks writes";
-    /// A Percolator shard locks only the primary (Percolator, section 2.2: every key is locked).
+    /// A Percolator data group locks only the primary (Percolator, section 2.2: every key is locked).
     SecondaryNotLocked "secondary-not-locked"
         "percolator: secondary keys are not locked; breaks atomicity";
-    /// A Percolator shard refuses a second commit of a key, in the same request or a later one (Percolator, Fig. 6,
-    /// which has no retries: the lock is gone).
+    /// A Percolator data group refuses a second commit of a key, in the same request or a later one (Percolator, Fig.
+    /// 6, which has no retries: the lock is gone).
     RepeatedCommitRefused "repeated-commit-refused"
         "percolator: a repeated commit is refused as unknown; breaks the outcome reported to the client";
-    /// A Percolator shard that finds no lock of a transaction does not look for its commit.
+    /// A Percolator data group that finds no lock of a transaction does not look for its commit.
     CommitNotLookedFor "commit-not-looked-for"
         "percolator: a committed transaction whose lock is gone counts as aborted; breaks atomicity";
-    /// A Percolator shard applies one transaction's outcome to the locks of any transaction.
+    /// A Percolator data group applies one transaction's outcome to the locks of any transaction.
     ResolveTakesAnyLock "resolve-takes-any-lock"
         "percolator: resolving a transaction also resolves the locks of others; breaks atomicity";
-    /// A Percolator shard scans from its first key, ignoring the scan's start key.
+    /// A Percolator data group scans from its first key, ignoring the scan's start key.
     ScanStartIgnored "scan-start-ignored"
         "percolator: a scan returns keys before its start key; breaks scans";
-    /// A Percolator shard stops a scan only after exceeding the limit.
+    /// A Percolator data group stops a scan only after exceeding the limit.
     ScanLimitExceeded "scan-limit-exceeded"
         "percolator: a scan returns one pair too many; breaks scans";
     /// A compare-and-set ignores the expected value (MIT 6.5840's kvsrv: a put with the wrong version is refused).
