@@ -104,14 +104,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn machines_have_names_and_addresses() {
+    fn host_names_and_ips_resolve_to_machines() {
         let parsed = |text: &str| text.to_addr().map(|addr| (machine_of(addr.ip()), addr.port()));
-        assert_eq!(parsed("n3:4000").expect("a node"), (Some(NodeId(3).into()), 4000));
-        assert_eq!(parsed("c300:1").expect("a client"), (Some(ClientId(300).into()), 1));
-        assert_eq!(parsed("10.0.1.2:80").expect("an address"), (Some(NodeId(258).into()), 80));
-        assert_eq!(parsed("8.8.8.8:53").expect("an address"), (None, 53));
+        assert_eq!(parsed("n3:4000").expect("a node's name should parse"), (Some(NodeId(3).into()), 4000));
+        assert_eq!(parsed("c300:1").expect("a client's name should parse"), (Some(ClientId(300).into()), 1));
+        assert_eq!(
+            parsed("10.0.1.2:80").expect("an IP address should parse"),
+            (Some(NodeId(258).into()), 80)
+        );
+        assert_eq!(parsed("8.8.8.8:53").expect("an IP address should parse"), (None, 53));
         for wrong in ["n3", "n0:80", "x1:80", "n3:eighty", ":80", "é:1"] {
-            assert!(parsed(wrong).is_err(), "{wrong}");
+            assert!(parsed(wrong).is_err(), "`{wrong}` should not parse");
         }
     }
 }

@@ -31,9 +31,9 @@ mod on_tokio;
 mod operator;
 mod packet;
 mod points;
-mod standing;
 mod task;
 pub mod time;
+mod views;
 
 pub use address::{ToAddr, ip_of};
 pub use machine::{Machine, Node, Shared};
@@ -41,5 +41,5 @@ pub use on_tokio::Runtime;
 pub use operator::OperatorRequest;
 pub use packet::{Packet, Part, Segment};
 pub use points::{Points, chance, sometimes};
-pub use standing::Listener;
 pub use task::{Aborted, JoinHandle, spawn, who_panicked, who_runs};
+pub use views::Listener;

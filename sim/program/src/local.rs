@@ -4,15 +4,15 @@
 //! feature `tokio`, sockets, files and their futures are `Send`. Using one on another thread panics.
 
 #[cfg(feature = "tokio")]
-pub(crate) type Local<T> = send_wrapper::SendWrapper<T>;
+pub(crate) type ThreadBound<T> = send_wrapper::SendWrapper<T>;
 #[cfg(not(feature = "tokio"))]
-pub(crate) type Local<T> = T;
+pub(crate) type ThreadBound<T> = T;
 
 #[cfg(feature = "tokio")]
-pub(crate) fn local<T>(value: T) -> Local<T> {
-    Local::new(value)
+pub(crate) fn local<T>(value: T) -> ThreadBound<T> {
+    ThreadBound::new(value)
 }
 #[cfg(not(feature = "tokio"))]
-pub(crate) fn local<T>(value: T) -> Local<T> {
+pub(crate) fn local<T>(value: T) -> ThreadBound<T> {
     value
 }

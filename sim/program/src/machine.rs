@@ -14,16 +14,16 @@ use sim::rng::{Keys, Purpose};
 use sim::{SimEnv, SimFs, World};
 
 use crate::address::ip_of;
-use crate::fs::Appending;
-use crate::local::{Local, local};
-use crate::net::tcp::Tcp;
-use crate::net::udp::Inbox;
-use crate::on_tokio::{Arrivals, Runtime, Tasks};
-use crate::operator;
+use crate::fs::AppendLocks;
+use crate::local::{ThreadBound, local};
+use crate::net::tcp::TcpStack;
+use crate::net::udp::DatagramInbox;
+use crate::on_tokio::{MachineTasks, Runtime, SpawnQueue};
+use crate::operator::OperatorInbox;
 use crate::packet::Packet;
-use crate::points::Decider;
-use crate::standing::{Listener, Standings};
+use crate::points::PointsSlot;
 use crate::task::within;
+use crate::views::{Listener, ReportedViews};
 
 /// The state shared by all machines of a world.
 #[derive(Debug)]
@@ -35,11 +35,11 @@ pub struct Shared {
     starts: RefCell<BTreeMap<Address, u64>>,
     /// How many connections there have been.
     connections: Cell<u32>,
-    pub(crate) standings: Standings,
-    pub(crate) decider: Decider,
+    pub(crate) views: ReportedViews,
+    pub(crate) points: PointsSlot,
     pub(crate) carried_out: RefCell<Vec<Control>>,
     /// The queue of new tasks, if tokio runs them.
-    tokio: Option<Rc<Arrivals>>,
+    tokio: Option<Rc<SpawnQueue>>,
 }
 
 impl Shared {
@@ -51,7 +51,7 @@ impl Shared {
     /// Creates the state for a world with `nodes` nodes and `clients` clients.
     pub fn new(seed: Seed, nodes: u16, clients: u16) -> Rc<Self> {
         let (starts, connections) = (RefCell::default(), Cell::new(0));
-        let (standings, decider) = (Standings::default(), Decider::default());
+        let (views, points) = (ReportedViews::default(), PointsSlot::default());
         let keys = Cell::new(Keys::new(seed));
         Rc::new(Self {
             keys,
@@ -59,8 +59,8 @@ impl Shared {
             clients,
             starts,
             connections,
-            standings,
-            decider,
+            views,
+            points,
             carried_out: RefCell::default(),
             tokio: None,
         })
@@ -71,32 +71,34 @@ impl Shared {
     /// # Panics
     /// If tokio is not compiled in, or lacks its hooks. The message explains how to enable them.
     pub fn on_tokio(seed: Seed, nodes: u16, clients: u16, world: &World<Packet>) -> (Rc<Self>, Runtime) {
-        let arrivals = Rc::default();
-        let runtime = Runtime::new(world, seed, Rc::clone(&arrivals));
+        let spawn_queue = Rc::default();
+        let runtime = Runtime::new(world, seed, Rc::clone(&spawn_queue));
         let mut shared = Self::new(seed, nodes, clients);
-        Rc::get_mut(&mut shared).expect("nobody else has it yet").tokio = Some(arrivals);
+        Rc::get_mut(&mut shared).expect("a newly created Rc has no other references").tokio =
+            Some(spawn_queue);
         (shared, runtime)
     }
 
     /// Sets the listener for the views that nodes report.
     pub fn listen(&self, listener: Option<Listener>) {
-        self.standings.listen(listener);
+        self.views.listen(listener);
     }
 
     /// The last view that a node has reported since it started.
     pub fn view(&self, node: NodeId) -> View {
-        self.standings.of(node)
+        self.views.of(node)
     }
 
     /// A connection id that is unique in the world.
     pub(crate) fn next_connection(&self) -> StreamId {
-        let number = self.connections.get().checked_add(1).expect("a world has 2^32 connections at most");
+        let number =
+            self.connections.get().checked_add(1).expect("a world supports fewer than 2^32 connections");
         self.connections.set(number);
         StreamId(number)
     }
 }
 
-pub(crate) struct Inner {
+pub(crate) struct MachineState {
     pub(crate) env: SimEnv<Packet>,
     pub(crate) fs: Option<SimFs>,
     pub(crate) address: Address,
@@ -105,20 +107,20 @@ pub(crate) struct Inner {
     incarnation: u64,
     generators: Cell<u64>,
     /// By port.
-    pub(crate) datagrams: RefCell<BTreeMap<u16, Rc<RefCell<Inbox>>>>,
+    pub(crate) datagrams: RefCell<BTreeMap<u16, Rc<RefCell<DatagramInbox>>>>,
     /// The locks that serialise appends to each file.
-    pub(crate) appending: RefCell<Appending>,
-    pub(crate) tcp: Tcp,
+    pub(crate) appending: RefCell<AppendLocks>,
+    pub(crate) tcp: TcpStack,
     /// `None` until the program waits for an operator.
-    pub(crate) operator: RefCell<Option<operator::Inbox>>,
-    pub(crate) tokio: Option<Tasks>,
+    pub(crate) operator: RefCell<Option<OperatorInbox>>,
+    pub(crate) tokio: Option<MachineTasks>,
     /// Sends deferred while the machine is paused.
-    held: RefCell<Vec<Sending>>,
+    held: RefCell<Vec<DeferredSend>>,
 }
 
-type Sending = Box<dyn FnOnce(&SimEnv<Packet>)>;
+type DeferredSend = Box<dyn FnOnce(&SimEnv<Packet>)>;
 
-impl Inner {
+impl MachineState {
     /// Spawns a task on this machine.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         if let Some(tasks) = &self.tokio {
@@ -144,17 +146,17 @@ impl Inner {
 
 /// A node or client that runs programs. The world's driver delivers incoming packets to it.
 #[derive(Clone)]
-pub struct Machine(pub(crate) Rc<Inner>);
+pub struct Machine(pub(crate) Rc<MachineState>);
 
 impl Machine {
     /// Starts a machine. Clients have no disk.
     pub fn start(shared: &Rc<Shared>, address: Address, env: SimEnv<Packet>, fs: Option<SimFs>) -> Self {
-        shared.standings.forget(address);
+        shared.views.forget(address);
         let mut starts = shared.starts.borrow_mut();
         let starts = starts.entry(address).or_default();
         let incarnation = *starts;
         *starts += 1;
-        Self(Rc::new(Inner {
+        Self(Rc::new(MachineState {
             env,
             fs,
             address,
@@ -163,16 +165,16 @@ impl Machine {
             generators: Cell::new(0),
             datagrams: RefCell::default(),
             appending: RefCell::default(),
-            tcp: Tcp::default(),
+            tcp: TcpStack::default(),
             operator: RefCell::default(),
-            tokio: shared.tokio.as_ref().map(Tasks::new),
+            tokio: shared.tokio.as_ref().map(MachineTasks::new),
             held: RefCell::default(),
         }))
     }
 
     /// Notifies the machine that it has crashed.
     pub fn end(&self) {
-        self.0.tokio.iter().for_each(Tasks::end);
+        self.0.tokio.iter().for_each(MachineTasks::end);
     }
 
     /// Resumes the machine after a pause.
@@ -211,7 +213,7 @@ impl Machine {
 
 /// The machine on which a program runs. A clone is another handle on the same one.
 #[derive(Clone)]
-pub struct Node(pub(crate) Local<Rc<Inner>>);
+pub struct Node(pub(crate) ThreadBound<Rc<MachineState>>);
 
 impl Node {
     /// The machine on which the caller runs.
@@ -278,7 +280,7 @@ impl Node {
             Address::Node(node) => u64::from(node.0),
             Address::Client(client) => 1 << 16 | u64::from(client.0),
         };
-        // 24 bits for the generators of one incarnation, 23 for the incarnations.
+        // Pack a unique stream id: 17 bits for the machine, 23 for the incarnation and 24 for the generator.
         let entity = machine << 47 | self.0.incarnation << 24 | ordinal;
         self.0.shared.keys.get().stream(Purpose::new("program"), entity)
     }

@@ -6,7 +6,7 @@
 //! - Tokio's timers fire up to two milliseconds late, as on a real machine, because deadlines and waits are rounded to
 //!   whole milliseconds. All machines share this clock, and clock faults do not affect it.
 //! - A task inherits its machine from the task that spawned it. After a crash, none of the machine's tasks runs again
-//!   ([`Orphan`]). The tasks of a paused machine keep running, but their sends are deferred.
+//!   ([`CrashedTaskUnwind`]). The tasks of a paused machine keep running, but their sends are deferred.
 //! - `select!` draws from the seed. Like the rest, this needs the hooks that tokio has under `--cfg tokio_unstable`.
 
 use std::cell::{Cell, RefCell};
@@ -29,17 +29,17 @@ use tokio::time::{Instant, Sleep};
 use crate::collections::HashMap;
 use crate::machine::Node;
 use crate::packet::Packet;
-use crate::task::{look_after, running};
+use crate::task::{running, set_current};
 
-type Work = Pin<Box<dyn Future<Output = ()>>>;
+type BoxedTask = Pin<Box<dyn Future<Output = ()>>>;
 /// The abort handles of one machine's tasks. They are independent of the tasks' types.
-type Begun = Rc<RefCell<Vec<AbortHandle>>>;
+type AbortHandles = Rc<RefCell<Vec<AbortHandle>>>;
 
 /// The tasks given to a machine directly, excluding those that they spawn through tokio.
 #[derive(Debug, Default)]
-pub(crate) struct Tasks {
-    arrivals: Rc<Arrivals>,
-    begun: Begun,
+pub(crate) struct MachineTasks {
+    spawn_queue: Rc<SpawnQueue>,
+    handles: AbortHandles,
     has_crashed: Cell<bool>,
 }
 
@@ -47,136 +47,139 @@ pub(crate) struct Tasks {
 ///
 /// Only a task's handle can abort it, and the program holds that. But tokio has taken the task off its queue when it calls the
 /// hook, and still counts it as notified (`Context::run_task` in its `scheduler/current_thread`). So no waker queues it again, and
-/// it is dropped with the runtime. The test `a_crash_ends_spawned_tasks` holds tokio to this.
-struct Orphan;
+/// it is dropped with the runtime. The test `a_crash_ends_spawned_tasks` checks that tokio behaves like this.
+struct CrashedTaskUnwind;
 
 /// Tasks spawned while the runtime was not running, with their owners.
 #[derive(Default)]
-pub(crate) struct Arrivals {
-    tasks: RefCell<Vec<(Begun, Work)>>,
+pub(crate) struct SpawnQueue {
+    tasks: RefCell<Vec<(AbortHandles, BoxedTask)>>,
     /// The runtime is shutting down. It drops its tasks in any order, so their sends must be discarded.
     is_over: Cell<bool>,
 }
 
-impl Tasks {
-    pub(crate) fn new(arrivals: &Rc<Arrivals>) -> Self {
-        Self { arrivals: Rc::clone(arrivals), ..Self::default() }
+impl MachineTasks {
+    pub(crate) fn new(spawn_queue: &Rc<SpawnQueue>) -> Self {
+        Self { spawn_queue: Rc::clone(spawn_queue), ..Self::default() }
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         if Handle::try_current().is_ok() {
-            begin(&self.begun, task);
+            spawn_tracked(&self.handles, task);
         } else {
-            self.arrivals.tasks.borrow_mut().push((Rc::clone(&self.begun), Box::pin(task)));
+            self.spawn_queue.tasks.borrow_mut().push((Rc::clone(&self.handles), Box::pin(task)));
         }
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        self.arrivals.is_over.get()
+        self.spawn_queue.is_over.get()
     }
 
     /// Aborts the tasks.
     pub(crate) fn end(&self) {
         self.has_crashed.set(true);
-        self.begun.take().iter().for_each(AbortHandle::abort);
+        self.handles.take().iter().for_each(AbortHandle::abort);
     }
 }
 
-fn begin(begun: &RefCell<Vec<AbortHandle>>, task: impl Future<Output = ()> + 'static) {
-    let begun = &mut *begun.borrow_mut();
-    if begun.len() == begun.capacity() {
-        begun.retain(|task| !task.is_finished());
-        begun.reserve(begun.len() + 1);
+fn spawn_tracked(handles: &RefCell<Vec<AbortHandle>>, task: impl Future<Output = ()> + 'static) {
+    let handles = &mut *handles.borrow_mut();
+    // Prune finished tasks only when the vector is full, so that spawning takes amortised constant time.
+    if handles.len() == handles.capacity() {
+        handles.retain(|task| !task.is_finished());
+        handles.reserve(handles.len() + 1);
     }
     let task = spawn_local(task).abort_handle();
-    // It knows its machine itself, and its handle ends it.
-    with_pace(|pace| drop(pace.owners.borrow_mut().remove(&task.id())));
-    begun.push(task);
+    // Do not track this task in `owners`: it sets its own machine, and a crash aborts it through its handle.
+    with_clock_sync(|clock_sync| drop(clock_sync.owners.borrow_mut().remove(&task.id())));
+    handles.push(task);
 }
 
-impl fmt::Debug for Arrivals {
+impl fmt::Debug for SpawnQueue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Arrivals({})", self.tasks.borrow().len())
     }
 }
 
 thread_local! {
-    /// The pace of the running runtime, for its hooks.
-    static PACE: RefCell<Option<Rc<Pace>>> = const { RefCell::new(None) };
+    /// The clock synchroniser of the running runtime, for its hooks.
+    static CLOCK_SYNC: RefCell<Option<Rc<ClockSync>>> = const { RefCell::new(None) };
 }
 
-fn with_pace(work: impl FnOnce(&Pace)) {
-    PACE.with_borrow(|pace| pace.as_deref().map(work));
+fn with_clock_sync(work: impl FnOnce(&ClockSync)) {
+    CLOCK_SYNC.with_borrow(|clock_sync| clock_sync.as_deref().map(work));
 }
 
 /// Tokio's runtime in a world.
 pub struct Runtime {
     tokio: LocalRuntime,
-    pace: Rc<Pace>,
+    clock_sync: Rc<ClockSync>,
     /// A program has started a thread.
-    left_the_thread: Arc<AtomicBool>,
+    has_started_thread: Arc<AtomicBool>,
 }
 
 impl Drop for Runtime {
     fn drop(&mut self) {
-        self.pace.arrivals.is_over.set(true);
+        self.clock_sync.spawn_queue.is_over.set(true);
     }
 }
 
 /// Keeps tokio's clock and the world's clock in step.
-struct Pace {
+struct ClockSync {
     world: World<Packet>,
-    arrivals: Rc<Arrivals>,
+    spawn_queue: Rc<SpawnQueue>,
     /// The machine of each task spawned through tokio.
     owners: RefCell<HashMap<Id, Node>>,
     /// The time up to which the world may advance.
     until: Cell<Time>,
     /// Tokio's time when the world began.
     origin: Instant,
-    stage: Cell<Stage>,
+    state: Cell<RuntimeState>,
     /// Fires before the world's next event.
     alarm: RefCell<Pin<Box<Sleep>>>,
-    /// Schedules another call of [`Pace::poll`].
+    /// Schedules another call of [`ClockSync::poll`].
     waker: RefCell<Waker>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
-    Begins,
+enum RuntimeState {
+    Starting,
     /// Tasks are ready, or may be.
-    Works,
+    Running,
     /// No task is ready.
-    Idles,
+    Idle,
     /// Time may advance to this point, the world's next event.
-    Waits(Time),
+    Waiting(Time),
 }
 
 impl Runtime {
-    pub(crate) fn new(world: &World<Packet>, seed: Seed, arrivals: Rc<Arrivals>) -> Self {
-        let left_the_thread = Arc::new(AtomicBool::new(false));
-        let left = Arc::clone(&left_the_thread);
+    pub(crate) fn new(world: &World<Packet>, seed: Seed, spawn_queue: Rc<SpawnQueue>) -> Self {
+        let has_started_thread = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&has_started_thread);
         let mut builder = Builder::new_current_thread();
         builder.enable_time().start_paused(true);
-        builder.on_thread_start(move || left.store(true, Ordering::Relaxed));
-        builder.on_thread_park(|| with_pace(Pace::about_to_wait));
-        builder.on_thread_unpark(|| with_pace(Pace::has_waited));
-        follow(&mut builder, seed);
-        let tokio = builder.build_local(LocalOptions::default()).expect("it needs nothing of the system");
+        builder.on_thread_start(move || flag.store(true, Ordering::Relaxed));
+        builder.on_thread_park(|| with_clock_sync(ClockSync::about_to_wait));
+        builder.on_thread_unpark(|| with_clock_sync(ClockSync::has_waited));
+        install_hooks(&mut builder, seed);
+        let tokio = builder
+            .build_local(LocalOptions::default())
+            .expect("building a tokio runtime without I/O drivers cannot fail");
         let (origin, alarm) = {
             let _context = tokio.enter();
             (Instant::now(), Box::pin(tokio::time::sleep(Duration::ZERO)))
         };
-        let pace = Pace {
+        let clock_sync = ClockSync {
             world: world.clone(),
-            arrivals,
+            spawn_queue,
             owners: RefCell::default(),
             until: Cell::new(Time::ZERO),
             origin,
-            stage: Cell::new(Stage::Begins),
+            state: Cell::new(RuntimeState::Starting),
             alarm: RefCell::new(alarm),
             waker: RefCell::new(Waker::noop().clone()),
         };
-        Self { tokio, pace: Rc::new(pace), left_the_thread }
+        Self { tokio, clock_sync: Rc::new(clock_sync), has_started_thread }
     }
 
     /// Advances to the next event that the caller must dispatch, as [`World::next`] does.
@@ -184,11 +187,11 @@ impl Runtime {
     /// # Panics
     /// If a program started a thread.
     pub fn next(&self, until: Time) -> Option<Event<Packet>> {
-        let world = &self.pace.world;
+        let world = &self.clock_sync.world;
         loop {
             self.work(until);
             let at = world.next_at().map_or(until, |at| at.min(until));
-            // What happens without an event for the caller may wake tasks.
+            // The world may wake tasks without returning an event, for example on disk completion. So run them again.
             match world.next(at) {
                 None if at < until => {}
                 event => return event,
@@ -198,35 +201,35 @@ impl Runtime {
 
     /// Runs all tasks that are ready, or become ready before the world's next event.
     fn work(&self, until: Time) {
-        struct Out;
-        impl Drop for Out {
+        struct ResetGuard;
+        impl Drop for ResetGuard {
             fn drop(&mut self) {
-                PACE.take();
+                CLOCK_SYNC.take();
             }
         }
-        self.pace.until.set(until);
-        PACE.set(Some(Rc::clone(&self.pace)));
-        let _out = Out;
+        self.clock_sync.until.set(until);
+        CLOCK_SYNC.set(Some(Rc::clone(&self.clock_sync)));
+        let _guard = ResetGuard;
         let run = || {
-            self.pace.stage.set(Stage::Begins);
-            self.tokio.block_on(std::future::poll_fn(|context| self.pace.poll(context)));
+            self.clock_sync.state.set(RuntimeState::Starting);
+            self.tokio.block_on(std::future::poll_fn(|context| self.clock_sync.poll(context)));
         };
         while let Err(unwound) = catch_unwind(AssertUnwindSafe(run)) {
-            if !unwound.is::<Orphan>() {
+            if !unwound.is::<CrashedTaskUnwind>() {
                 resume_unwind(unwound);
             }
         }
         assert!(
-            !self.left_the_thread.load(Ordering::Relaxed),
-            "a program runs something in a thread of its own, by `spawn_blocking` or `tokio::fs`: no seed decides when that ends. \
-             Take `seedbed::fs` for files"
+            !self.has_started_thread.load(Ordering::Relaxed),
+            "a program started a thread through `spawn_blocking` or `tokio::fs`, which makes the run nondeterministic. \
+             Use `seedbed::fs` for files"
         );
     }
 }
 
-impl Pace {
+impl ClockSync {
     /// Tokio's current time, expressed as world time.
-    fn shown(&self) -> Time {
+    fn tokio_now(&self) -> Time {
         Time((Instant::now() - self.origin).as_nanos() as u64)
     }
 
@@ -237,58 +240,61 @@ impl Pace {
     }
 
     fn poll(&self, context: &mut Context<'_>) -> Poll<()> {
-        match self.stage.get() {
-            Stage::Begins => {
+        match self.state.get() {
+            RuntimeState::Starting => {
                 self.waker.borrow_mut().clone_from(context.waker());
-                let behind = self.world.now().since(self.shown());
+                let behind = self.world.now().since(self.tokio_now());
                 if !behind.is_zero() {
-                    // It moves the clock when it is polled first. Then it only yields, by which timers that are due are looked at.
+                    // One poll is enough: `advance` moves the clock on its first poll, and afterwards only yields.
                     let _ = pin!(tokio::time::advance(behind)).poll(&mut Context::from_waker(Waker::noop()));
                 }
             }
-            Stage::Works => return Poll::Pending,
-            Stage::Waits(_) if self.alarm.borrow_mut().as_mut().poll(context).is_pending() => {
+            RuntimeState::Running => return Poll::Pending,
+            RuntimeState::Waiting(_) if self.alarm.borrow_mut().as_mut().poll(context).is_pending() => {
                 return Poll::Pending;
             }
-            // Others may have woken at the same moment.
-            Stage::Waits(_) => {}
-            Stage::Idles if !self.arrivals.tasks.borrow().is_empty() => {}
-            Stage::Idles => {
+            // The alarm fired. Other timers may have fired at the same time, so run the tasks again.
+            RuntimeState::Waiting(_) => {}
+            RuntimeState::Idle if !self.spawn_queue.tasks.borrow().is_empty() => {}
+            RuntimeState::Idle => {
                 let limit = self.limit();
-                // The alarm rings at whole milliseconds of tokio's clock, which then is as much beyond one as now.
+                // Tokio's timers fire at whole milliseconds. Round the wait down, so that the alarm does not fire after
+                // the world's next event.
                 let ahead = limit.since(self.world.now()).as_millis() as u64;
                 if ahead == 0 {
                     return Poll::Ready(());
                 }
-                let whole = (self.shown().0 / 1_000_000 + ahead) * 1_000_000;
+                let whole = (self.tokio_now().0 / 1_000_000 + ahead) * 1_000_000;
                 let alarm = &mut *self.alarm.borrow_mut();
                 alarm.as_mut().reset(self.origin + Duration::from_nanos(whole));
-                self.stage.set(Stage::Waits(limit));
+                self.state.set(RuntimeState::Waiting(limit));
                 return alarm.as_mut().poll(context);
             }
         }
-        self.stage.set(Stage::Works);
-        let arrivals = self.arrivals.tasks.take();
-        arrivals.into_iter().for_each(|(begun, task)| begin(&begun, task));
+        self.state.set(RuntimeState::Running);
+        let spawn_queue = self.spawn_queue.tasks.take();
+        spawn_queue.into_iter().for_each(|(handles, task)| spawn_tracked(&handles, task));
         Poll::Pending
     }
 
     /// Called when no task is ready. If time must not advance, wakes the runtime so that it does not park.
     fn about_to_wait(&self) {
-        let may_wait = match self.stage.get() {
-            Stage::Waits(limit) => self.limit() == limit && self.arrivals.tasks.borrow().is_empty(),
-            Stage::Begins | Stage::Works | Stage::Idles => false,
+        let may_wait = match self.state.get() {
+            RuntimeState::Waiting(limit) => {
+                self.limit() == limit && self.spawn_queue.tasks.borrow().is_empty()
+            }
+            RuntimeState::Starting | RuntimeState::Running | RuntimeState::Idle => false,
         };
         if !may_wait {
-            self.stage.set(Stage::Idles);
+            self.state.set(RuntimeState::Idle);
             self.waker.borrow().wake_by_ref();
         }
     }
 
     /// Tokio's clock may have moved on.
     fn has_waited(&self) {
-        if let Stage::Waits(_) = self.stage.get() {
-            let now = self.shown();
+        if let RuntimeState::Waiting(_) = self.state.get() {
+            let now = self.tokio_now();
             if now > self.world.now() {
                 self.world.wait_until(now);
             }
@@ -298,45 +304,45 @@ impl Pace {
 
 /// Installs the hooks that track tasks, and seeds tokio's random generator.
 #[cfg(tokio_unstable)]
-fn follow(builder: &mut Builder, seed: Seed) {
+fn install_hooks(builder: &mut Builder, seed: Seed) {
     use tokio::runtime::{RngSeed, UnhandledPanic};
 
     builder.rng_seed(RngSeed::from_bytes(&seed.0.to_le_bytes()));
     builder.unhandled_panic(UnhandledPanic::ShutdownRuntime);
     builder.on_task_spawn(|task| {
-        with_pace(|pace| {
+        with_clock_sync(|clock_sync| {
             if let Some(node) = running() {
-                pace.owners.borrow_mut().insert(task.id(), node);
+                clock_sync.owners.borrow_mut().insert(task.id(), node);
             }
         });
     });
     builder.on_before_task_poll(|task| {
-        with_pace(|pace| {
-            let owner = pace.owners.borrow().get(&task.id()).cloned();
+        with_clock_sync(|clock_sync| {
+            let owner = clock_sync.owners.borrow().get(&task.id()).cloned();
             if owner.iter().flat_map(|node| &node.0.tokio).any(|tasks| tasks.has_crashed.get()) {
-                resume_unwind(Box::new(Orphan));
+                resume_unwind(Box::new(CrashedTaskUnwind));
             }
-            look_after(owner);
+            set_current(owner);
         });
     });
     builder.on_task_terminate(|task| {
-        with_pace(|pace| {
-            let gone = pace.owners.borrow_mut().remove(&task.id());
+        with_clock_sync(|clock_sync| {
+            let gone = clock_sync.owners.borrow_mut().remove(&task.id());
             drop(gone);
         });
     });
 }
 
 #[cfg(not(tokio_unstable))]
-fn follow(_: &mut Builder, _: Seed) {
+fn install_hooks(_: &mut Builder, _: Seed) {
     panic!(
-        "services written for tokio need its hooks, which it has with a flag of the compiler. Write into `.cargo/config.toml` of \
-         your crate:\n\n[build]\nrustflags = [\"--cfg\", \"tokio_unstable\"]\n"
+        "services written for tokio need its task hooks, which a compiler flag enables. Add this to your crate's \
+         `.cargo/config.toml`:\n\n[build]\nrustflags = [\"--cfg\", \"tokio_unstable\"]\n"
     );
 }
 
 impl fmt::Debug for Runtime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Runtime").field("world", &self.pace.world).finish_non_exhaustive()
+        f.debug_struct("Runtime").field("world", &self.clock_sync.world).finish_non_exhaustive()
     }
 }

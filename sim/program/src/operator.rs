@@ -10,7 +10,7 @@ use crate::machine::{Machine, Node, Shared};
 
 /// The requests that wait at one machine.
 #[derive(Default)]
-pub(crate) struct Inbox {
+pub(crate) struct OperatorInbox {
     waiting: VecDeque<Control>,
     readers: Vec<Waker>,
 }
@@ -39,7 +39,7 @@ impl Node {
     pub async fn operator(&self) -> OperatorRequest {
         poll_fn(|context| {
             let mut inbox = self.0.operator.borrow_mut();
-            let Inbox { waiting, readers } = inbox.get_or_insert_default();
+            let OperatorInbox { waiting, readers } = inbox.get_or_insert_default();
             if let Some(control) = waiting.pop_front() {
                 return Poll::Ready(OperatorRequest { node: self.clone(), control });
             }

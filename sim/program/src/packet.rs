@@ -70,7 +70,7 @@ impl WireSize for Packet {
     fn stream(&self) -> StreamId {
         match self {
             Self::Segment(segment) => segment.connection,
-            Self::Datagram { .. } => unreachable!("a datagram goes over no stream"),
+            Self::Datagram { .. } => unreachable!("datagrams are never sent over a stream"),
         }
     }
 
@@ -82,7 +82,9 @@ impl WireSize for Packet {
 impl fmt::Display for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Datagram { from, to, data } => write!(f, "datagram :{from} > :{to} {}", Shown(data)),
+            Self::Datagram { from, to, data } => {
+                write!(f, "datagram :{from} > :{to} {}", PayloadPreview(data))
+            }
             Self::Segment(Segment { connection, from, to, part }) => {
                 write!(f, "tcp {} :{from} > :{to} {part}", connection.0)
             }
@@ -96,7 +98,7 @@ impl fmt::Display for Part {
             Self::Syn => f.write_str("SYN"),
             Self::SynAck => f.write_str("SYN ACK"),
             Self::Ack(read) => write!(f, "ACK {read}"),
-            Self::Data(data) => Shown(data).fmt(f),
+            Self::Data(data) => PayloadPreview(data).fmt(f),
             Self::Fin { after_yours: false } => f.write_str("FIN"),
             Self::Fin { after_yours: true } => f.write_str("FIN ACK"),
             Self::Rst => f.write_str("RST"),
@@ -105,12 +107,12 @@ impl fmt::Display for Part {
 }
 
 /// Displays the start of a payload in a trace.
-struct Shown<'a>(&'a [u8]);
+struct PayloadPreview<'a>(&'a [u8]);
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for PayloadPreview<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const MOST: usize = 64;
-        let (shown, rest) = self.0.split_at(self.0.len().min(MOST));
+        const PREVIEW_BYTES: usize = 64;
+        let (shown, rest) = self.0.split_at(self.0.len().min(PREVIEW_BYTES));
         write!(f, "\"{}\"", shown.escape_ascii())?;
         if rest.is_empty() { Ok(()) } else { write!(f, " and {} more bytes", rest.len()) }
     }
@@ -121,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn segments_have_a_size_and_stand_in_traces() {
+    fn segments_have_expected_wire_size_and_trace_text() {
         let shown = |part| {
             let packet = Packet::Segment(Segment { connection: StreamId(7), from: 49_152, to: 80, part });
             (packet.wire_size(), packet.to_string())

@@ -23,15 +23,15 @@ static SIMULATES: AtomicBool = AtomicBool::new(false);
 
 /// The current `Points`. Without one, no point fires.
 #[derive(Default)]
-pub(crate) struct Decider(RefCell<Option<Rc<dyn Points>>>);
+pub(crate) struct PointsSlot(RefCell<Option<Rc<dyn Points>>>);
 
-impl Decider {
+impl PointsSlot {
     fn get(&self) -> Option<Rc<dyn Points>> {
         self.0.borrow().clone()
     }
 }
 
-impl fmt::Debug for Decider {
+impl fmt::Debug for PointsSlot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Decider({})", self.get().is_some())
     }
@@ -41,7 +41,7 @@ impl Shared {
     /// Sets the handler for fault points and situations.
     pub fn decide(&self, points: Option<Rc<dyn Points>>) {
         SIMULATES.store(true, Ordering::Relaxed);
-        *self.decider.0.borrow_mut() = points;
+        *self.points.0.borrow_mut() = points;
     }
 }
 
@@ -53,7 +53,7 @@ impl Shared {
 ///
 /// ```
 /// let entries = [1, 2, 3];
-/// // Whoever receives entries must cope with fewer than could be sent.
+/// // Sometimes send a short batch, to test that the receiver handles one.
 /// let most = if seedbed_program::chance("short-batch") { 1 } else { 100 };
 /// assert_eq!(entries.iter().take(most).count(), 3);
 /// ```
@@ -65,7 +65,7 @@ pub fn chance(point: &'static str) -> bool {
 fn fires(point: &'static str) -> bool {
     let Some(machine) = running() else { return false };
     let Some(node) = machine.id() else { return false };
-    machine.0.shared.decider.get().is_some_and(|points| points.fires(point, node))
+    machine.0.shared.points.get().is_some_and(|points| points.fires(point, node))
 }
 
 /// Reports that the program has reached a situation that tests should cover. A test that reaches no interesting
@@ -89,7 +89,7 @@ pub fn sometimes(situation: &'static str) {
 }
 
 fn reached(situation: &'static str) {
-    if let Some(points) = running().and_then(|machine| machine.0.shared.decider.get()) {
+    if let Some(points) = running().and_then(|machine| machine.0.shared.points.get()) {
         points.reached(situation);
     }
 }

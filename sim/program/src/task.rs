@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use contract::Address;
 
-use crate::local::{Local, local};
+use crate::local::{ThreadBound, local};
 use crate::machine::Node;
 
 thread_local! {
@@ -18,12 +18,12 @@ thread_local! {
 
 /// The machine of the task that is polled.
 pub(crate) fn current() -> Node {
-    running().expect("only programs of a simulated machine can do this: see `Testbed`")
+    running().expect("this function must be called from a program on a simulated machine: see `Testbed`")
 }
 
 /// The machine of the task being polled, or `None` outside a program.
 pub(crate) fn running() -> Option<Node> {
-    // A thread that ends has no such variable any more.
+    // Use `try_with`, because the thread-local may already be destroyed while the thread exits.
     CURRENT.try_with(|node| node.borrow().clone()).ok().flatten()
 }
 
@@ -39,7 +39,7 @@ pub fn who_panicked() -> Option<Node> {
 
 /// Sets the machine whose tasks are being polled.
 #[cfg(feature = "tokio")]
-pub(crate) fn look_after(node: Option<Node>) {
+pub(crate) fn set_current(node: Option<Node>) {
     CURRENT.set(node);
 }
 
@@ -56,7 +56,7 @@ pub(crate) async fn within<T>(node: Node, future: impl Future<Output = T>) -> T 
     .await
 }
 
-struct State<T> {
+struct JoinState<T> {
     /// The task's result, until it is fetched.
     done: Option<Result<T, Aborted>>,
     awaiting: Option<Waker>,
@@ -77,8 +77,8 @@ impl fmt::Display for Aborted {
 impl std::error::Error for Aborted {}
 
 /// A handle on a spawned task. The task continues if the handle is dropped, and dies with its machine.
-#[must_use = "a task whose handle is dropped goes on; `drop` says that this is meant"]
-pub struct JoinHandle<T>(Local<Rc<RefCell<State<T>>>>);
+#[must_use = "dropping the handle detaches the task; call `drop` if that is intended"]
+pub struct JoinHandle<T>(ThreadBound<Rc<RefCell<JoinState<T>>>>);
 
 /// Spawns a task on the caller's machine.
 ///
@@ -86,7 +86,7 @@ pub struct JoinHandle<T>(Local<Rc<RefCell<State<T>>>>);
 /// Outside of a program of a simulated machine.
 pub fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandle<T> {
     let node = current();
-    let state = Rc::new(RefCell::new(State { done: None, awaiting: None, aborted: false, task: None }));
+    let state = Rc::new(RefCell::new(JoinState { done: None, awaiting: None, aborted: false, task: None }));
     let handle = JoinHandle(local(Rc::clone(&state)));
     let machine = node.clone();
     machine.0.spawn(async move {
@@ -102,7 +102,7 @@ pub fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandl
             future.as_mut().poll(context).map(Ok)
         })
         .await;
-        // What it held is dropped before anyone hears that it is over.
+        // Drop the future first, so that its sockets and files are released before the joining task wakes.
         drop(future);
         let awaiting = {
             let mut state = state.borrow_mut();

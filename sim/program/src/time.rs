@@ -124,7 +124,7 @@ pub struct Interval {
 /// # Panics
 /// If the period is zero, or outside of a program of a simulated machine.
 pub fn interval(period: Duration) -> Interval {
-    assert!(!period.is_zero(), "an interval takes some time");
+    assert!(!period.is_zero(), "an interval's period must be above zero");
     Interval { next: Instant::now(), period }
 }
 

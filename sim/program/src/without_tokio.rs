@@ -9,31 +9,31 @@ use sim::{Event, World};
 use crate::packet::Packet;
 
 /// Never called, because [`Runtime::new`] panics.
-fn nobody() -> ! {
-    unreachable!("there is no runtime of tokio")
+fn no_runtime() -> ! {
+    unreachable!("tokio's runtime cannot exist without the feature `tokio`")
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Arrivals;
+pub(crate) struct SpawnQueue;
 
 #[derive(Debug)]
-pub(crate) struct Tasks;
+pub(crate) struct MachineTasks;
 
-impl Tasks {
-    pub(crate) fn new(_: &Rc<Arrivals>) -> Self {
-        nobody()
+impl MachineTasks {
+    pub(crate) fn new(_: &Rc<SpawnQueue>) -> Self {
+        no_runtime()
     }
 
     pub(crate) fn spawn(&self, _: impl Future<Output = ()> + 'static) {
-        nobody()
+        no_runtime()
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        nobody()
+        no_runtime()
     }
 
     pub(crate) fn end(&self) {
-        nobody()
+        no_runtime()
     }
 }
 
@@ -42,14 +42,14 @@ impl Tasks {
 pub struct Runtime(());
 
 impl Runtime {
-    pub(crate) fn new(_: &World<Packet>, _: Seed, _: Rc<Arrivals>) -> Self {
+    pub(crate) fn new(_: &World<Packet>, _: Seed, _: Rc<SpawnQueue>) -> Self {
         panic!(
-            "programs run on tokio with the feature `tokio` of the crate `seedbed`: switch it on in your `Cargo.toml`"
+            "running programs on tokio needs the feature `tokio` of the crate `seedbed`: enable it in your `Cargo.toml`"
         )
     }
 
     /// Advances to the next event that the caller must dispatch, as [`World::next`] does.
     pub fn next(&self, _until: Time) -> Option<Event<Packet>> {
-        nobody()
+        no_runtime()
     }
 }

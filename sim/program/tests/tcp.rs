@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{NodeId, Time};
-use lab::{Lab, ONE, TWO, bad, ms, pattern, seconds, taken};
+use lab::{ONE, TWO, TwoNodeWorld, accept, ask, bad, echo, ms, pattern, seconds, taken};
 use seedbed_program::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use seedbed_program::net::{TcpListener, TcpStream};
 use seedbed_program::spawn;
@@ -19,49 +19,22 @@ use sim::{Blocking, Digest, Fault};
 
 const WINDOW: usize = 65_536;
 
-/// Takes one connection at port 80.
-async fn accept() -> TcpStream {
-    TcpListener::bind("0.0.0.0:80").await.expect("a free port").accept().await.expect("somebody").0
-}
-
-/// Answers each connection with what comes over it.
-async fn echo() {
-    let listener = TcpListener::bind("0.0.0.0:80").await.expect("a free port");
-    loop {
-        let (mut stream, peer) = listener.accept().await.expect("somebody");
-        assert_eq!(stream.peer_addr().expect("it has one"), peer);
-        drop(spawn(async move {
-            let mut buffer = [0; 4096];
-            while let Ok(length @ 1..) = stream.read(&mut buffer).await {
-                if stream.write_all(&buffer[..length]).await.is_err() {
-                    break;
-                }
-            }
-        }));
-    }
-}
-
-async fn ask(to: &str, question: &[u8]) -> io::Result<Vec<u8>> {
-    let mut stream = TcpStream::connect(to).await?;
-    stream.write_all(question).await?;
-    stream.close().await?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await?;
-    Ok(answer)
-}
-
 #[test]
-fn a_connection_takes_one_round_trip_and_so_does_an_answer() {
-    let lab = Lab::steady();
+fn connect_and_echo_each_take_one_round_trip() {
+    let lab = TwoNodeWorld::steady();
     drop(lab.run(TWO, echo()));
     let times = lab.run(ONE, async {
         let start = Instant::now();
-        let mut stream = TcpStream::connect("n2:80").await.expect("somebody listens");
-        assert_eq!(stream.peer_addr().expect("it has one"), "10.0.0.2:80".parse().expect("an address"));
+        let mut stream =
+            TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
+        assert_eq!(
+            stream.peer_addr().expect("a connected stream should have an address"),
+            "10.0.0.2:80".parse().expect("the test address should parse")
+        );
         let connected = start.elapsed();
-        stream.write_all(b"hello").await.expect("it is open");
+        stream.write_all(b"hello").await.expect("writing to an open connection should succeed");
         let mut answer = [0; 5];
-        stream.read_exact(&mut answer).await.expect("an answer");
+        stream.read_exact(&mut answer).await.expect("the echo server should answer");
         assert_eq!(&answer, b"hello");
         (connected, start.elapsed())
     });
@@ -69,22 +42,27 @@ fn a_connection_takes_one_round_trip_and_so_does_an_answer() {
     assert_eq!(taken(&times), (ms(20), ms(40)));
 }
 
-/// What a machine tells itself comes in order, though all of it comes at one moment.
+/// Loopback data arrives in order, although all of it arrives at the same time.
 #[test]
-fn a_machine_connects_to_itself() {
+fn loopback_connection_delivers_data_in_order() {
     for seed in 0..20 {
-        let lab = Lab::new(seed, bad(0.3));
+        let lab = TwoNodeWorld::new(seed, bad(0.3));
         drop(lab.run(ONE, echo()));
         let question = pattern(300_000);
         let answer = lab.run(ONE, {
             let question = question.clone();
             async move {
-                let (mut reading, mut writing) =
-                    TcpStream::connect("n1:80").await.expect("it listens").into_split();
-                drop(spawn(async move { writing.write_all(&question).await.expect("it reads") }));
+                let (mut reading, mut writing) = TcpStream::connect("n1:80")
+                    .await
+                    .expect("connecting to a listening port should succeed")
+                    .into_split();
+                drop(spawn(async move {
+                    writing.write_all(&question).await.expect("writing to the echo server should succeed")
+                }));
                 let mut answer = Vec::new();
-                reading.read_to_end(&mut answer).await.expect("it answers");
-                let refused = ask("n1:81", b"").await.expect_err("nobody listens").kind();
+                reading.read_to_end(&mut answer).await.expect("the echo server should answer");
+                let refused =
+                    ask("n1:81", b"").await.expect_err("connecting to a closed port should fail").kind();
                 (answer, refused, Instant::now().since_start())
             }
         });
@@ -98,48 +76,56 @@ fn a_machine_connects_to_itself() {
 fn large_transfers_arrive_whole_and_in_order() {
     let mut resent = 0;
     for seed in 0..10 {
-        let lab = Lab::new(seed, bad(0.05));
+        let lab = TwoNodeWorld::new(seed, bad(0.05));
         let exchange = |stream: TcpStream, content: Vec<u8>| async move {
             let (mut reading, mut writing) = stream.into_split();
             let written = spawn(async move { writing.write_all(&content).await });
             let mut read = Vec::new();
-            reading.read_to_end(&mut read).await.expect("it comes");
-            written.await.expect("nobody aborts it").expect("it is read");
+            reading.read_to_end(&mut read).await.expect("reading the whole transfer should succeed");
+            written
+                .await
+                .expect("the spawned task should not be aborted")
+                .expect("writing the whole transfer should succeed");
             read
         };
         let (there, back) = (pattern(400_000), pattern(300_001));
         let (own, other) = (there.clone(), back.clone());
         let at_two = lab.run(TWO, async move { exchange(accept().await, other).await });
         let at_one = lab.run(ONE, async move {
-            exchange(TcpStream::connect("n2:80").await.expect("it listens"), own).await
+            exchange(
+                TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed"),
+                own,
+            )
+            .await
         });
         lab.go(Time::FAR);
         assert!(taken(&at_two) == there && taken(&at_one) == back, "seed {seed}");
         resent += lab.world.stats().segments_resent;
     }
-    assert!(resent > 100, "{resent} losses are no trial");
+    assert!(resent > 100, "the test needs over 100 retransmissions, but had {resent}");
 }
 
 #[test]
-fn who_has_said_all_still_hears_the_answer() {
+fn half_closed_connection_still_receives_data() {
     for seed in 0..20 {
-        let lab = Lab::new(seed, bad(0.1));
+        let lab = TwoNodeWorld::new(seed, bad(0.1));
         drop(lab.run(TWO, async {
             let mut stream = accept().await;
             let mut question = Vec::new();
-            stream.read_to_end(&mut question).await.expect("it ends");
+            stream.read_to_end(&mut question).await.expect("reading up to the peer's FIN should succeed");
             sleep(seconds(1)).await;
             question.reverse();
-            stream.write_all(&question).await.expect("the other side still reads");
+            stream.write_all(&question).await.expect("writing to a half-closed connection should succeed");
         }));
         let answer = lab.run(ONE, async {
-            let mut stream = TcpStream::connect("n2:80").await.expect("it listens");
-            stream.write_all(b"abc").await.expect("it is open");
-            stream.close().await.expect("once");
-            let error = stream.write(b"d").await.expect_err("all was said");
+            let mut stream =
+                TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
+            stream.write_all(b"abc").await.expect("writing to an open connection should succeed");
+            stream.close().await.expect("shutting down the write side should succeed");
+            let error = stream.write(b"d").await.expect_err("writing after shutdown should fail");
             assert_eq!(error.to_string(), "Broken pipe (os error 32)");
             let mut answer = String::new();
-            stream.read_to_string(&mut answer).await.expect("it ends in order");
+            stream.read_to_string(&mut answer).await.expect("the connection should close without a reset");
             answer
         });
         lab.go(Time::FAR);
@@ -147,42 +133,48 @@ fn who_has_said_all_still_hears_the_answer() {
     }
 }
 
-/// Both sides end at the same moment, and both drop the stream: what is under way arrives all the same.
+/// Both sides close at the same time. The data in flight still arrives.
 #[test]
-fn a_dropped_connection_loses_nothing() {
+fn simultaneous_close_delivers_data_in_flight() {
     for seed in 0..50 {
-        let lab = Lab::new(seed, bad(0.3));
+        let lab = TwoNodeWorld::new(seed, bad(0.3));
         let talk = |mut stream: TcpStream| async move {
             sleep(ms(500)).await;
-            stream.write_all(&pattern(5000)).await.expect("it is open");
+            stream.write_all(&pattern(5000)).await.expect("writing to an open connection should succeed");
             let (mut reading, writing) = stream.into_split();
             drop(writing);
             let mut heard = Vec::new();
-            reading.read_to_end(&mut heard).await.expect("it ends in order");
+            reading.read_to_end(&mut heard).await.expect("the connection should close without a reset");
             heard.len()
         };
         let two = lab.run(TWO, async move { talk(accept().await).await });
-        let one =
-            lab.run(ONE, async move { talk(TcpStream::connect("n2:80").await.expect("it listens")).await });
+        let one = lab.run(ONE, async move {
+            talk(TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed"))
+                .await
+        });
         lab.go(Time::FAR);
         assert_eq!((taken(&one), taken(&two)), (5000, 5000), "seed {seed}");
     }
 }
 
-/// A connection whose other side writes once, and is then disturbed. What its reader and writer see.
-fn broken_by(strike: impl FnOnce(&mut Lab)) -> (io::Result<usize>, io::Result<usize>) {
-    let mut lab = Lab::steady();
+/// The peer writes once, and then `strike` disturbs the connection. Returns the results of a later read and write.
+fn broken_by(strike: impl FnOnce(&mut TwoNodeWorld)) -> (io::Result<usize>, io::Result<usize>) {
+    let mut lab = TwoNodeWorld::steady();
     drop(lab.run(TWO, async {
         let mut stream = accept().await;
-        stream.write_all(b"unread").await.expect("it is open");
+        stream.write_all(b"unread").await.expect("writing to an open connection should succeed");
         std::future::pending::<()>().await;
     }));
     let seen = lab.run(ONE, async {
-        let mut stream = TcpStream::connect("n2:80").await.expect("it listens");
+        let mut stream =
+            TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
         sleep(seconds(2)).await;
-        stream.write_all(b"hello").await.expect("nobody knows yet");
+        stream.write_all(b"hello").await.expect("a write should succeed before the break is detected");
         sleep(seconds(15)).await;
-        assert_eq!(stream.read(&mut [0; 10]).await.expect("it had arrived"), 6);
+        assert_eq!(
+            stream.read(&mut [0; 10]).await.expect("data received before the reset should stay readable"),
+            6
+        );
         let read = timeout(seconds(1), stream.read(&mut [0; 10])).await.unwrap_or(Ok(0));
         (read, stream.write(b"more").await)
     });
@@ -193,9 +185,9 @@ fn broken_by(strike: impl FnOnce(&mut Lab)) -> (io::Result<usize>, io::Result<us
 }
 
 #[test]
-fn a_broken_connection_is_reset() {
+fn partition_and_power_loss_reset_the_connection() {
     let is_reset = |result: io::Result<usize>| {
-        let error = result.expect_err("the connection is broken");
+        let error = result.expect_err("I/O on a broken connection should fail");
         assert_eq!(error.kind(), ErrorKind::ConnectionReset);
         assert_eq!(error.to_string(), "Connection reset by peer (os error 104)");
         #[cfg(target_os = "linux")]
@@ -216,20 +208,29 @@ fn a_broken_connection_is_reset() {
         is_reset(written);
     }
     let (read, written) = broken_by(|_| {});
-    assert_eq!((read.expect("nothing more comes"), written.expect("it is open")), (0, 4));
+    assert_eq!(
+        (
+            read.expect("reading from an intact connection should not fail"),
+            written.expect("writing to an open connection should succeed")
+        ),
+        (0, 4)
+    );
 }
 
-/// A task that waits for what comes is told at once that its peer was killed.
 #[test]
-fn who_waits_hears_of_a_killed_peer() {
-    let lab = Lab::steady();
+fn blocked_read_fails_when_the_peer_is_killed() {
+    let lab = TwoNodeWorld::steady();
     drop(lab.run(TWO, async {
         let _stream = accept().await;
         std::future::pending::<()>().await;
     }));
     let seen = lab.run(ONE, async {
-        let mut stream = TcpStream::connect("n2:80").await.expect("it listens");
-        (stream.read(&mut [0; 10]).await.expect_err("it was killed").kind(), Instant::now().since_start())
+        let mut stream =
+            TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
+        (
+            stream.read(&mut [0; 10]).await.expect_err("reading from a killed peer should fail").kind(),
+            Instant::now().since_start(),
+        )
     });
     lab.go_for(seconds(1));
     lab.world.kill(TWO);
@@ -238,16 +239,17 @@ fn who_waits_hears_of_a_killed_peer() {
 }
 
 #[test]
-fn who_drops_what_it_has_not_read_resets() {
-    let lab = Lab::steady();
+fn closing_with_unread_data_resets_the_peer() {
+    let lab = TwoNodeWorld::steady();
     drop(lab.run(TWO, async {
         let stream = accept().await;
         sleep(seconds(1)).await;
         drop(stream);
     }));
     let seen = lab.run(ONE, async {
-        let mut stream = TcpStream::connect("n2:80").await.expect("it listens");
-        stream.write_all(b"hello").await.expect("it is open");
+        let mut stream =
+            TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
+        stream.write_all(b"hello").await.expect("writing to an open connection should succeed");
         stream.read(&mut [0; 10]).await.map_err(|error| error.kind())
     });
     lab.go(Time::FAR);
@@ -255,11 +257,11 @@ fn who_drops_what_it_has_not_read_resets() {
 }
 
 #[test]
-fn a_connection_that_nobody_takes_is_refused() {
-    let mut lab = Lab::steady();
+fn connect_without_a_listener_is_refused() {
+    let mut lab = TwoNodeWorld::steady();
     let refused = || async {
         let start = Instant::now();
-        let error = TcpStream::connect("n2:80").await.expect_err("nobody listens");
+        let error = TcpStream::connect("n2:80").await.expect_err("connecting to a closed port should fail");
         assert_eq!(error.to_string(), "Connection refused (os error 111)");
         (error.kind(), start.elapsed())
     };
@@ -273,17 +275,21 @@ fn a_connection_that_nobody_takes_is_refused() {
     assert_eq!(taken(&no_process), (ErrorKind::ConnectionRefused, ms(20)));
 
     lab.restart(TWO);
-    let no_machine =
-        lab.run(ONE, async { TcpStream::connect("n3:80").await.expect_err("there are two").kind() });
+    let no_machine = lab.run(ONE, async {
+        TcpStream::connect("n3:80")
+            .await
+            .expect_err("connecting to a node that does not exist should fail")
+            .kind()
+    });
     lab.go(Time::FAR);
     assert_eq!(taken(&no_machine), ErrorKind::HostUnreachable);
 }
 
-/// Linux asks seven times in 127 seconds. The world sends again what is lost of each attempt: 6.2 seconds after the one that
-/// begins after 15.
+/// Linux makes seven attempts in 127 seconds. The world also retransmits each attempt's SYN. So after a heal at 20 s,
+/// the attempt that began at 15 s succeeds with its retransmission 6.2 s later.
 #[test]
-fn who_gets_no_answer_asks_again_and_gives_up() {
-    let lab = Lab::steady();
+fn unanswered_connect_retries_and_then_times_out() {
+    let lab = TwoNodeWorld::steady();
     drop(lab.run(TWO, echo()));
     let cut = lab.world.block(&[Links::at(ONE)], Blocking::Drop);
     let connect = || async {
@@ -303,21 +309,28 @@ fn who_gets_no_answer_asks_again_and_gives_up() {
 }
 
 #[test]
-fn a_writer_waits_until_the_reader_has_read() {
-    let lab = Lab::steady();
+fn full_window_blocks_the_writer() {
+    let lab = TwoNodeWorld::steady();
     let written = Rc::new(Cell::new(0));
     drop(lab.run(TWO, async {
         let mut stream = accept().await;
         sleep(seconds(10)).await;
-        stream.read_exact(&mut [0; 2000]).await.expect("it was sent");
+        stream.read_exact(&mut [0; 2000]).await.expect("reading buffered data should succeed");
         std::future::pending::<()>().await;
     }));
     drop(lab.run(ONE, {
         let written = Rc::clone(&written);
         async move {
-            let mut stream = TcpStream::connect("n2:80").await.expect("it listens");
+            let mut stream =
+                TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
             loop {
-                written.set(written.get() + stream.write(&[7; 1000]).await.expect("it is open"));
+                written.set(
+                    written.get()
+                        + stream
+                            .write(&[7; 1000])
+                            .await
+                            .expect("writing to an open connection should succeed"),
+                );
             }
         }
     }));
@@ -327,18 +340,18 @@ fn a_writer_waits_until_the_reader_has_read() {
     assert_eq!(written.get(), WINDOW + 2000);
 }
 
-/// What became of connections.
+/// Counts connections by their outcome.
 #[derive(Clone, Default)]
-struct Fates {
+struct OutcomeCounts {
     whole: Rc<Cell<u32>>,
     broken: Rc<Cell<u32>>,
-    /// Nothing came for long.
+    /// The read timed out.
     silent: Rc<Cell<u32>>,
 }
 
-/// Has a peer echo a large content, again and again. What comes back is the beginning of that content, and all of it if the
-/// connection ends in order.
-async fn trade(peer: &'static str, fates: Fates) {
+/// Repeatedly has a peer echo a large payload. The answer must be a prefix of the payload, and all of it if the
+/// connection closes normally.
+async fn request_echoes(peer: &'static str, counts: OutcomeCounts) {
     let content = Rc::new(pattern(100_000));
     loop {
         sleep(ms(50)).await;
@@ -349,38 +362,41 @@ async fn trade(peer: &'static str, fates: Fates) {
         let mut answer = Vec::new();
         let read = timeout(seconds(30), reading.read_to_end(&mut answer)).await;
         assert!(content.starts_with(&answer));
-        let fate = match read {
-            Err(_) => &fates.silent,
-            Ok(Err(_)) => &fates.broken,
+        let count = match read {
+            Err(_) => &counts.silent,
+            Ok(Err(_)) => &counts.broken,
             Ok(Ok(_)) => {
-                written.await.expect("nobody aborts it").expect("the other side has read it");
+                written
+                    .await
+                    .expect("the spawned task should not be aborted")
+                    .expect("the write should succeed if the echo was complete");
                 assert_eq!(answer.len(), content.len());
-                &fates.whole
+                &counts.whole
             }
         };
-        fate.set(fate.get() + 1);
+        count.set(count.get() + 1);
     }
 }
 
-/// Two nodes trade while one or the other is struck: in a bad storm by what may lose news of a broken connection, too.
-fn storm(seed: u64, is_bad: bool, fates: &Fates) {
-    let mut lab = Lab::new(seed, bad(if is_bad { 0.02 } else { 0.0 }));
-    let begin = |lab: &Lab, node: NodeId| {
+/// Two nodes echo data while random faults hit them. `is_lossy` adds faults that can lose a reset.
+fn run_with_random_faults(seed: u64, is_lossy: bool, counts: &OutcomeCounts) {
+    let mut lab = TwoNodeWorld::new(seed, bad(if is_lossy { 0.02 } else { 0.0 }));
+    let begin = |lab: &TwoNodeWorld, node: NodeId| {
         lab.machines[node.slot()].run(echo());
-        lab.machines[node.slot()].run(trade(["n2:80", "n1:80"][node.slot()], fates.clone()));
+        lab.machines[node.slot()].run(request_echoes(["n2:80", "n1:80"][node.slot()], counts.clone()));
     };
     begin(&lab, ONE);
     begin(&lab, TWO);
     let mut draw = seed;
     for _ in 0..40 {
-        // Knuth's generator for MMIX.
+        // Draw the next fault with Knuth's MMIX linear congruential generator.
         draw = draw.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         let node = if draw >> 40 & 1 == 0 { ONE } else { TWO };
         let cut = |blocking| Fault::Cut(Cut { links: vec![Links::out_of(node)], blocking });
         let fault = match draw >> 41 & 7 {
-            0 if is_bad => Fault::Crash(Crash { node }),
-            1 if is_bad => cut(Blocking::Drop),
-            2 if is_bad => cut(Blocking::HoldInFlight),
+            0 if is_lossy => Fault::Crash(Crash { node }),
+            1 if is_lossy => cut(Blocking::Drop),
+            2 if is_lossy => cut(Blocking::HoldInFlight),
             0 | 3 => Fault::Kill(Kill { node }),
             1 | 4 => cut(Blocking::Hold),
             5 => Fault::SlowCpu(SlowCpu { node, permille: 1000, per_message: ms(1) }),
@@ -396,34 +412,46 @@ fn storm(seed: u64, is_bad: bool, fates: &Fates) {
         }
         lab.go_for(ms(draw >> 55 & 255));
     }
-    let before = fates.whole.get();
+    let before = counts.whole.get();
     let recovers = (0..100).any(|_| {
         lab.go_for(seconds(1));
-        fates.whole.get() > before + 10
+        counts.whole.get() > before + 10
     });
-    assert!(recovers, "seed {seed}: trade does not recover");
+    assert!(recovers, "seed {seed}: echo traffic did not resume after the faults");
 }
 
 #[test]
-fn whatever_strikes_a_connection_is_whole_or_broken() {
-    for is_bad in [false, true] {
-        let fates = Fates::default();
-        (0..6).for_each(|seed| storm(seed, is_bad, &fates));
-        assert!(fates.broken.get() > 5, "{} broken connections are no storm", fates.broken.get());
-        // Who only listens does not hear of a power loss, nor of a reset that is lost.
-        assert!(is_bad || fates.silent.get() == 0, "{} connections fell silent", fates.silent.get());
+fn faults_never_corrupt_or_silently_truncate_data() {
+    for is_lossy in [false, true] {
+        let counts = OutcomeCounts::default();
+        (0..6).for_each(|seed| run_with_random_faults(seed, is_lossy, &counts));
+        assert!(
+            counts.broken.get() > 5,
+            "the faults should break over 5 connections, but broke {}",
+            counts.broken.get()
+        );
+        // A side that only reads cannot detect a power loss or a lost reset, so lossy faults may leave it hanging.
+        assert!(
+            is_lossy || counts.silent.get() == 0,
+            "{} connections hung although no reset was lost",
+            counts.silent.get()
+        );
     }
 }
 
-fn many(seed: u64) -> Digest {
-    let lab = Lab::new(seed, bad(0.02));
+fn digest_of_many_connections(seed: u64) -> Digest {
+    let lab = TwoNodeWorld::new(seed, bad(0.02));
     drop(lab.run(TWO, echo()));
     let answered = lab.run(ONE, async {
         let asking: Vec<_> = (0..1000_u32)
-            .map(|number| spawn(async move { ask("n2:80", &number.to_be_bytes()).await.expect("an answer") }))
+            .map(|number| {
+                spawn(async move {
+                    ask("n2:80", &number.to_be_bytes()).await.expect("the echo server should answer")
+                })
+            })
             .collect();
         for (number, answer) in (0_u32..).zip(asking) {
-            assert_eq!(answer.await.expect("nobody aborts it"), number.to_be_bytes());
+            assert_eq!(answer.await.expect("the spawned task should not be aborted"), number.to_be_bytes());
         }
     });
     lab.go(Time::FAR);
@@ -432,21 +460,21 @@ fn many(seed: u64) -> Digest {
 }
 
 #[test]
-fn many_connections_keep_apart_and_repeat() {
-    assert_eq!(many(1), many(1));
-    assert_ne!(many(1), many(2));
+fn concurrent_connections_are_isolated_and_deterministic() {
+    assert_eq!(digest_of_many_connections(1), digest_of_many_connections(1));
+    assert_ne!(digest_of_many_connections(1), digest_of_many_connections(2));
 }
 
 /// A machine has 16 384 ports for connections: those that have ended are free again.
 #[test]
-fn ports_come_back() {
-    let lab = Lab::steady();
+fn ephemeral_ports_are_reused_after_close() {
+    let lab = TwoNodeWorld::steady();
     drop(lab.run(TWO, echo()));
     let ports = lab.run(ONE, async {
         let mut ports = Vec::new();
         for _ in 0..16_385 {
-            let stream = TcpStream::connect("n2:80").await.expect("a port is free");
-            ports.push(stream.local_addr().expect("it has one").port());
+            let stream = TcpStream::connect("n2:80").await.expect("an ephemeral port should be free");
+            ports.push(stream.local_addr().expect("a connected stream should have an address").port());
         }
         ports
     });
@@ -458,23 +486,27 @@ fn ports_come_back() {
     assert_eq!(ports.len(), 16_384);
 }
 
-/// 4096 wait. The others ask again, and come in once there is room.
+/// The backlog holds 4096 connections. The other clients retry, and connect once there is room.
 #[test]
-fn a_full_backlog_makes_others_wait() {
+fn full_backlog_delays_new_connections() {
     const MORE: usize = 4100;
-    let lab = Lab::steady();
+    let lab = TwoNodeWorld::steady();
     let accepted = lab.run(TWO, async {
-        let listener = TcpListener::bind("0.0.0.0:80").await.expect("a free port");
+        let listener = TcpListener::bind("0.0.0.0:80").await.expect("binding a free port should succeed");
         sleep(ms(500)).await;
         for _ in 0..MORE {
-            drop(listener.accept().await.expect("somebody"));
+            drop(listener.accept().await.expect("accepting a connection should succeed"));
         }
     });
     let connected = Rc::new(Cell::new(0));
     for _ in 0..MORE {
         let connected = Rc::clone(&connected);
         drop(lab.run(ONE, async move {
-            drop(TcpStream::connect("n2:80").await.expect("there will be room"));
+            drop(
+                TcpStream::connect("n2:80")
+                    .await
+                    .expect("connecting should succeed once the backlog has room"),
+            );
             connected.set(connected.get() + 1);
         }));
     }
@@ -485,49 +517,52 @@ fn a_full_backlog_makes_others_wait() {
     taken(&accepted);
 }
 
-/// Who waits at a listener that is dropped is told, and its port is free.
+/// Dropping the listener also frees its port.
 #[test]
-fn a_dropped_listener_resets_who_waits() {
-    let lab = Lab::steady();
+fn dropping_a_listener_resets_unaccepted_connections() {
+    let lab = TwoNodeWorld::steady();
     drop(lab.run(TWO, async {
         for _ in 0..2 {
-            let listener = TcpListener::bind("0.0.0.0:80").await.expect("a free port");
-            let taken = TcpListener::bind("0.0.0.0:80").await.expect_err("it is taken");
+            let listener = TcpListener::bind("0.0.0.0:80").await.expect("binding a free port should succeed");
+            let taken = TcpListener::bind("0.0.0.0:80").await.expect_err("binding a port twice should fail");
             assert_eq!(taken.kind(), ErrorKind::AddrInUse);
             sleep(seconds(1)).await;
             drop(listener);
         }
     }));
     let seen = lab.run(ONE, async {
-        let mut stream = TcpStream::connect("n2:80").await.expect("it listens");
+        let mut stream =
+            TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
         stream.read(&mut [0; 10]).await.map_err(|error| error.kind())
     });
     lab.go(Time::FAR);
     assert_eq!(taken(&seen), Err(ErrorKind::ConnectionReset));
 }
 
-/// By the traits of tokio.
 #[cfg(feature = "tokio")]
 #[test]
-fn tokio_reads_and_writes() {
+fn tcp_stream_implements_the_tokio_io_traits() {
     use std::future::poll_fn;
     use std::pin::Pin;
     use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-    let lab = Lab::steady();
+    let lab = TwoNodeWorld::steady();
     drop(lab.run(TWO, echo()));
     let answer = lab.run(ONE, async {
-        let mut stream = TcpStream::connect("n2:80").await.expect("it listens");
+        let mut stream =
+            TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
         let written =
             poll_fn(|context| AsyncWrite::poll_write(Pin::new(&mut stream), context, b"hello")).await;
-        assert_eq!(written.expect("it is open"), 5);
-        poll_fn(|context| AsyncWrite::poll_shutdown(Pin::new(&mut stream), context)).await.expect("once");
-        let mut place = [0; 10];
-        let mut buffer = ReadBuf::new(&mut place);
+        assert_eq!(written.expect("writing to an open connection should succeed"), 5);
+        poll_fn(|context| AsyncWrite::poll_shutdown(Pin::new(&mut stream), context))
+            .await
+            .expect("shutting down the write side should succeed");
+        let mut bytes = [0; 10];
+        let mut buffer = ReadBuf::new(&mut bytes);
         buffer.put_slice(b"> ");
         poll_fn(|context| AsyncRead::poll_read(Pin::new(&mut stream), context, &mut buffer))
             .await
-            .expect("it answers");
+            .expect("the echo server should answer");
         buffer.filled().to_vec()
     });
     lab.go(Time::FAR);

@@ -8,7 +8,7 @@ use std::vec;
 use contract::{File as _, Fs as _};
 use rand::seq::SliceRandom as _;
 
-use super::place::{Found, Place, io_error};
+use super::path::{DiskPath, PathTarget, io_error};
 use crate::local::local;
 use crate::machine::Node;
 
@@ -39,12 +39,12 @@ pub struct Metadata {
 
 #[expect(clippy::len_without_is_empty, reason = "std's has none either")]
 impl Metadata {
-    pub(super) async fn of(found: &Found) -> io::Result<Self> {
+    pub(super) async fn of(found: &PathTarget) -> io::Result<Self> {
         let len = match found {
-            Found::File(file) => file.len().await.map_err(|error| io_error(&error))?,
-            Found::Directory => 0,
+            PathTarget::File(file) => file.len().await.map_err(|error| io_error(&error))?,
+            PathTarget::Directory => 0,
         };
-        Ok(Self { file_type: FileType { is_dir: matches!(found, Found::Directory) }, len })
+        Ok(Self { file_type: FileType { is_dir: matches!(found, PathTarget::Directory) }, len })
     }
 
     /// The size of a file in bytes; 0 for a directory.
@@ -81,11 +81,11 @@ pub struct ReadDir {
 /// If there is no such directory.
 pub async fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     local(async {
-        let place = Place::of(&path)?;
-        if let Found::File(_) = place.found().await? {
-            return Err(place.refuse(ErrorKind::NotADirectory, "this is a file"));
+        let disk_path = DiskPath::of(&path)?;
+        if let PathTarget::File(_) = disk_path.lookup_existing().await? {
+            return Err(disk_path.refuse(ErrorKind::NotADirectory, "this is a file"));
         }
-        let mut names = place.fs.list(&place.path).await.map_err(|error| io_error(&error))?;
+        let mut names = disk_path.fs.list(&disk_path.path).await.map_err(|error| io_error(&error))?;
         names.shuffle(&mut Node::current().rng());
         Ok(ReadDir { path: path.as_ref().to_owned(), names: names.into_iter() })
     })

@@ -19,25 +19,25 @@ use sim::SimFile;
 
 use super::directory::Metadata;
 use super::options::OpenOptions;
-use super::place::{Found, Place, io_error, nameless};
-use crate::local::{Local, local};
+use super::path::{DiskPath, PathTarget, io_error, uncategorized_kind};
+use crate::local::{ThreadBound, local};
 use crate::task::{JoinHandle, spawn};
 
 /// The maximum file size. The simulation keeps a page table in memory, which takes a hundred megabytes at this size.
-const LARGEST: u64 = 16 << 30;
+const FILE_SIZE_MAX: u64 = 16 << 30;
 
 /// An open file, as `tokio::fs::File`; or a directory, which can only be synced.
 pub struct File {
-    open: Local<Rc<Open>>,
-    doing: Option<Doing>,
+    open: ThreadBound<Rc<OpenFile>>,
+    pending: Option<PendingOperation>,
     /// The target of a seek started through tokio's traits.
     #[cfg(feature = "tokio")]
     pub(super) seeking: Option<SeekFrom>,
 }
 
 /// The state shared by clones of a handle.
-pub(super) struct Open {
-    place: Place,
+pub(super) struct OpenFile {
+    disk_path: DiskPath,
     /// `None`: a directory.
     file: Option<SimFile>,
     reads: bool,
@@ -45,44 +45,44 @@ pub(super) struct Open {
     appends: bool,
     position: Cell<u64>,
     /// Guards the position, like Linux's `f_pos_lock`. In append mode it also guards the end of the file.
-    turn: Rc<Mutex<()>>,
+    lock: Rc<Mutex<()>>,
 }
 
 /// An operation whose result the handle has not yet returned.
-enum Doing {
-    Goes(JoinHandle<Done>),
-    Over(Done),
+enum PendingOperation {
+    Running(JoinHandle<OperationResult>),
+    Finished(OperationResult),
 }
 
-enum Done {
+enum OperationResult {
     Read(io::Result<Vec<u8>>),
-    Written(Vec<u8>, io::Result<()>),
-    Sought(SeekFrom, io::Result<u64>),
+    Write(Vec<u8>, io::Result<()>),
+    Seek(SeekFrom, io::Result<u64>),
 }
 
-impl Open {
+impl OpenFile {
     pub(super) fn new(
-        place: Place,
+        disk_path: DiskPath,
         file: Option<SimFile>,
         reads: bool,
         writes: bool,
         appends: bool,
-        turn: Rc<Mutex<()>>,
+        lock: Rc<Mutex<()>>,
     ) -> Self {
-        Self { place, file, reads, writes, appends, position: Cell::new(0), turn }
+        Self { disk_path, file, reads, writes, appends, position: Cell::new(0), lock }
     }
 
     fn file(&self) -> io::Result<&SimFile> {
-        let refused = || self.place.refuse(ErrorKind::IsADirectory, "this is a directory");
+        let refused = || self.disk_path.refuse(ErrorKind::IsADirectory, "this is a directory");
         self.file.as_ref().ok_or_else(refused)
     }
 
     async fn read(&self, most: usize) -> io::Result<Vec<u8>> {
         let file = self.file()?;
         if !self.reads {
-            return Err(self.place.refuse(nameless(), "it is not open to be read"));
+            return Err(self.disk_path.refuse(uncategorized_kind(), "it is not open to be read"));
         }
-        let _turn = self.turn.lock().await;
+        let _guard = self.lock.lock().await;
         let at = self.position.get();
         let left = file.len().await.map_err(|error| io_error(&error))?.saturating_sub(at);
         let buffer = vec![0; usize::try_from(left).map_or(most, |left| left.min(most))];
@@ -98,16 +98,16 @@ impl Open {
             Err(error) => return (data, Err(error)),
         };
         if !self.writes {
-            return (data, Err(self.place.refuse(nameless(), "it is not open to be written")));
+            return (data, Err(self.disk_path.refuse(uncategorized_kind(), "it is not open to be written")));
         }
-        let _turn = self.turn.lock().await;
+        let _guard = self.lock.lock().await;
         let at = match self.appends {
             true => file.len().await.map_err(|error| io_error(&error)),
             false => Ok(self.position.get()),
         };
         let end = at.and_then(|at| Ok((at, self.check_size(at.saturating_add(data.len() as u64))?)));
         let (at, end) = match end {
-            Ok(place) => place,
+            Ok(range) => range,
             Err(error) => return (data, Err(error)),
         };
         let (written, data) = file.write_at(at, data).await;
@@ -119,62 +119,62 @@ impl Open {
 
     async fn seek(&self, to: SeekFrom) -> io::Result<u64> {
         let file = self.file()?;
-        let _turn = self.turn.lock().await;
+        let _guard = self.lock.lock().await;
         let (from, by) = match to {
             SeekFrom::Start(at) => (at, 0),
             SeekFrom::Current(by) => (self.position.get(), by),
             SeekFrom::End(by) => (file.len().await.map_err(|error| io_error(&error))?, by),
         };
-        // Offsets are signed in POSIX.
+        // POSIX file offsets are signed, so the position must fit in an i64.
         let at = from.checked_add_signed(by).filter(|at| i64::try_from(*at).is_ok());
         let at = at.ok_or_else(|| {
             let why = format!("there is no place {by} bytes from {from}");
-            self.place.refuse(ErrorKind::InvalidInput, why)
+            self.disk_path.refuse(ErrorKind::InvalidInput, why)
         })?;
         self.position.set(at);
         Ok(at)
     }
 
     fn check_size(&self, size: u64) -> io::Result<u64> {
-        if size > LARGEST {
-            let why = format!("{size} bytes: a file of the simulated disk has at most {LARGEST}");
-            return Err(self.place.refuse(ErrorKind::FileTooLarge, why));
+        if size > FILE_SIZE_MAX {
+            let why = format!("{size} bytes: a file of the simulated disk has at most {FILE_SIZE_MAX}");
+            return Err(self.disk_path.refuse(ErrorKind::FileTooLarge, why));
         }
         Ok(size)
     }
 
     /// Moves the position back over bytes that no caller received.
-    fn give_back(&self, bytes: usize) {
+    fn rewind(&self, bytes: usize) {
         self.position.set(self.position.get().saturating_sub(bytes as u64));
     }
 
     /// Handles the result of a cancelled operation.
-    fn forget(&self, done: Done) -> io::Result<()> {
+    fn discard(&self, done: OperationResult) -> io::Result<()> {
         match done {
-            Done::Read(Ok(data)) => self.give_back(data.len()),
-            Done::Written(_, written) => return written,
-            Done::Read(Err(_)) | Done::Sought(..) => {}
+            OperationResult::Read(Ok(data)) => self.rewind(data.len()),
+            OperationResult::Write(_, written) => return written,
+            OperationResult::Read(Err(_)) | OperationResult::Seek(..) => {}
         }
         Ok(())
     }
 }
 
 impl File {
-    pub(super) fn new(open: Open) -> Self {
+    pub(super) fn new(open: OpenFile) -> Self {
         Self::sharing(Rc::new(open))
     }
 
-    fn sharing(open: Rc<Open>) -> Self {
+    fn sharing(open: Rc<OpenFile>) -> Self {
         Self {
             open: local(open),
-            doing: None,
+            pending: None,
             #[cfg(feature = "tokio")]
             seeking: None,
         }
     }
 
-    pub(super) fn place(&self) -> &Place {
-        &self.open.place
+    pub(super) fn disk_path(&self) -> &DiskPath {
+        &self.open.disk_path
     }
 
     /// Opens a file to read it, or a directory to sync it.
@@ -224,7 +224,7 @@ impl File {
             match self.read(&mut buffer[done..]).await? {
                 0 => {
                     let why = format!("the file ends {} bytes too early", buffer.len() - done);
-                    return Err(self.place().refuse(ErrorKind::UnexpectedEof, why));
+                    return Err(self.disk_path().refuse(ErrorKind::UnexpectedEof, why));
                 }
                 read => done += read,
             }
@@ -255,7 +255,7 @@ impl File {
         let mut data = Vec::new();
         self.read_to_end(&mut data).await?;
         let text = std::str::from_utf8(&data)
-            .map_err(|error| self.place().refuse(ErrorKind::InvalidData, format!("no UTF-8: {error}")))?;
+            .map_err(|error| self.disk_path().refuse(ErrorKind::InvalidData, format!("no UTF-8: {error}")))?;
         buffer.push_str(text);
         Ok(text.len())
     }
@@ -303,10 +303,10 @@ impl File {
     pub async fn set_len(&self, len: u64) -> io::Result<()> {
         local(async {
             if !self.open.writes {
-                return Err(self.place().refuse(ErrorKind::InvalidInput, "it is not open to be written"));
+                return Err(self.disk_path().refuse(ErrorKind::InvalidInput, "it is not open to be written"));
             }
             self.open.check_size(len)?;
-            self.settled().await;
+            self.wait_for_pending().await;
             self.open.file()?.set_len(len).await.map_err(|error| io_error(&error))
         })
         .await
@@ -318,8 +318,8 @@ impl File {
     /// None; the signature is tokio's.
     pub async fn metadata(&self) -> io::Result<Metadata> {
         local(async {
-            self.settled().await;
-            Metadata::of(&self.open.file.clone().map_or(Found::Directory, Found::File)).await
+            self.wait_for_pending().await;
+            Metadata::of(&self.open.file.clone().map_or(PathTarget::Directory, PathTarget::File)).await
         })
         .await
     }
@@ -330,10 +330,10 @@ impl File {
     /// If the device fails. Unsynced data may then be lost, even if a later sync succeeds.
     pub async fn sync_data(&self) -> io::Result<()> {
         local(async {
-            self.settled().await;
+            self.wait_for_pending().await;
             let synced = match &self.open.file {
                 Some(file) => file.sync_data().await,
-                None => self.place().fs.sync_dir(&self.place().path).await,
+                None => self.disk_path().fs.sync_dir(&self.disk_path().path).await,
             };
             synced.map_err(|error| io_error(&error))
         })
@@ -354,43 +354,44 @@ impl File {
     /// None; the signature is tokio's.
     pub async fn try_clone(&self) -> io::Result<Self> {
         local(async {
-            self.settled().await;
+            self.wait_for_pending().await;
             Ok(Self::sharing(Rc::clone(&self.open)))
         })
         .await
     }
 
     /// Waits for a cancelled operation to finish.
-    async fn settled(&self) {
-        if self.doing.is_some() {
-            drop(self.open.turn.lock().await);
+    async fn wait_for_pending(&self) {
+        if self.pending.is_some() {
+            drop(self.open.lock.lock().await);
         }
     }
 
-    fn begin(&mut self, context: &mut Context<'_>, work: impl Future<Output = Done> + 'static) {
+    fn begin(&mut self, context: &mut Context<'_>, work: impl Future<Output = OperationResult> + 'static) {
         let mut work = Box::pin(work);
-        self.doing = Some(match work.as_mut().poll(context) {
-            Poll::Ready(done) => Doing::Over(done),
-            // A task of its own ends it, whether the caller waits or not: others wait for their turn.
-            Poll::Pending => Doing::Goes(spawn(work)),
+        self.pending = Some(match work.as_mut().poll(context) {
+            Poll::Ready(done) => PendingOperation::Finished(done),
+            // Finish the operation in its own task. If the caller cancels, the position lock must still be released.
+            Poll::Pending => PendingOperation::Running(spawn(work)),
         });
     }
 
     /// The result of the pending operation, or `None` if there is none.
-    fn poll_done(&mut self, context: &mut Context<'_>) -> Poll<Option<Done>> {
-        if let Some(Doing::Goes(task)) = &mut self.doing {
-            let done = ready!(Pin::new(task).poll(context)).expect("nobody ends this task");
-            self.doing = Some(Doing::Over(done));
+    fn poll_done(&mut self, context: &mut Context<'_>) -> Poll<Option<OperationResult>> {
+        if let Some(PendingOperation::Running(task)) = &mut self.pending {
+            let done =
+                ready!(Pin::new(task).poll(context)).expect("a file operation's task is never aborted");
+            self.pending = Some(PendingOperation::Finished(done));
         }
-        Poll::Ready(self.doing.take().map(|doing| match doing {
-            Doing::Over(done) => done,
-            Doing::Goes(_) => unreachable!("it is over"),
+        Poll::Ready(self.pending.take().map(|pending| match pending {
+            PendingOperation::Finished(done) => done,
+            PendingOperation::Running(_) => unreachable!("the file operation has finished at this point"),
         }))
     }
 
     pub(super) fn poll_idle(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match ready!(self.poll_done(context)) {
-            Some(done) => Poll::Ready(self.open.forget(done)),
+            Some(done) => Poll::Ready(self.open.discard(done)),
             None => Poll::Ready(Ok(())),
         }
     }
@@ -398,17 +399,17 @@ impl File {
     fn poll_read_some(&mut self, context: &mut Context<'_>, most: usize) -> Poll<io::Result<Vec<u8>>> {
         loop {
             match ready!(self.poll_done(context)) {
-                Some(Done::Read(read)) => {
+                Some(OperationResult::Read(read)) => {
                     let mut data = read?;
-                    // It was asked for by somebody with a larger buffer, who gave up.
-                    self.open.give_back(data.len().saturating_sub(most));
+                    // The data may come from a cancelled read with a larger buffer. Rewind over the excess bytes.
+                    self.open.rewind(data.len().saturating_sub(most));
                     data.truncate(most);
                     return Poll::Ready(Ok(data));
                 }
-                Some(other) => self.open.forget(other)?,
+                Some(other) => self.open.discard(other)?,
                 None => {
                     let open = Rc::clone(&self.open);
-                    self.begin(context, async move { Done::Read(open.read(most).await) });
+                    self.begin(context, async move { OperationResult::Read(open.read(most).await) });
                 }
             }
         }
@@ -437,16 +438,16 @@ impl File {
         }
         loop {
             match ready!(self.poll_done(context)) {
-                // Or it was given up and is tried again: then it has happened once, as if it had not begun before.
-                Some(Done::Written(begun, written)) if data.starts_with(&begun) => {
+                // This is the caller's own write, or a cancelled write that the caller retries. Do not write it twice.
+                Some(OperationResult::Write(begun, written)) if data.starts_with(&begun) => {
                     return Poll::Ready(written.map(|()| begun.len()));
                 }
-                Some(other) => self.open.forget(other)?,
+                Some(other) => self.open.discard(other)?,
                 None => {
                     let (open, data) = (Rc::clone(&self.open), data.to_vec());
                     self.begin(context, async move {
                         let (data, written) = open.write(data).await;
-                        Done::Written(data, written)
+                        OperationResult::Write(data, written)
                     });
                 }
             }
@@ -456,11 +457,11 @@ impl File {
     pub(super) fn poll_seek_to(&mut self, context: &mut Context<'_>, to: SeekFrom) -> Poll<io::Result<u64>> {
         loop {
             match ready!(self.poll_done(context)) {
-                Some(Done::Sought(asked, sought)) if asked == to => return Poll::Ready(sought),
-                Some(other) => self.open.forget(other)?,
+                Some(OperationResult::Seek(asked, sought)) if asked == to => return Poll::Ready(sought),
+                Some(other) => self.open.discard(other)?,
                 None => {
                     let open = Rc::clone(&self.open);
-                    self.begin(context, async move { Done::Sought(to, open.seek(to).await) });
+                    self.begin(context, async move { OperationResult::Seek(to, open.seek(to).await) });
                 }
             }
         }
@@ -475,7 +476,7 @@ impl File {
 impl fmt::Debug for File {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("File")
-            .field("path", &self.place().path)
+            .field("path", &self.disk_path().path)
             .field("position", &self.open.position.get())
             .finish_non_exhaustive()
     }

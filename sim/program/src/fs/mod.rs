@@ -41,7 +41,7 @@
 mod directory;
 mod file;
 mod options;
-mod place;
+mod path;
 mod traits;
 
 #[cfg(test)]
@@ -55,10 +55,10 @@ use contract::Fs as _;
 pub use self::directory::{DirEntry, FileType, Metadata, ReadDir, read_dir};
 pub use self::file::File;
 pub use self::options::OpenOptions;
-use self::place::{Found, Place, io_error};
+use self::path::{DiskPath, PathTarget, io_error};
 use crate::local::local;
 
-pub(crate) use self::options::Appending;
+pub(crate) use self::options::AppendLocks;
 
 /// Reads a whole file.
 ///
@@ -96,7 +96,7 @@ pub async fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u6
     local(async {
         let mut from = File::open(from).await?;
         if from.metadata().await?.is_dir() {
-            return Err(from.place().refuse(ErrorKind::InvalidInput, "a directory cannot be copied"));
+            return Err(from.disk_path().refuse(ErrorKind::InvalidInput, "a directory cannot be copied"));
         }
         let mut to = File::create(to).await?;
         let mut content = Vec::new();
@@ -113,11 +113,11 @@ pub async fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u6
 /// If `from` does not exist, or either path is a directory.
 pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     local(async {
-        let (from, to) = (Place::of(from)?, Place::of(to)?);
-        if let Found::Directory = from.found().await? {
+        let (from, to) = (DiskPath::of(from)?, DiskPath::of(to)?);
+        if let PathTarget::Directory = from.lookup_existing().await? {
             return Err(from.refuse(ErrorKind::Unsupported, "the simulated disk renames no directories"));
         }
-        if let Some(Found::Directory) = to.look().await? {
+        if let Some(PathTarget::Directory) = to.lookup().await? {
             return Err(to.refuse(ErrorKind::IsADirectory, "a directory has this name"));
         }
         from.fs.rename(&from.path, &to.path).await.map_err(|error| io_error(&error))
@@ -131,8 +131,8 @@ pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<
 /// If there is no such file, or the new name is taken.
 pub async fn hard_link(original: impl AsRef<Path>, link: impl AsRef<Path>) -> io::Result<()> {
     local(async {
-        let (from, to) = (Place::of(original)?, Place::of(link)?);
-        if let Found::Directory = from.found().await? {
+        let (from, to) = (DiskPath::of(original)?, DiskPath::of(link)?);
+        if let PathTarget::Directory = from.lookup_existing().await? {
             return Err(from.refuse(ErrorKind::PermissionDenied, "a directory has one name"));
         }
         to.check_free().await?;
@@ -147,11 +147,11 @@ pub async fn hard_link(original: impl AsRef<Path>, link: impl AsRef<Path>) -> io
 /// If there is no such file.
 pub async fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     local(async {
-        let place = Place::of(path)?;
-        if let Found::Directory = place.found().await? {
-            return Err(place.refuse(ErrorKind::IsADirectory, "this is a directory"));
+        let disk_path = DiskPath::of(path)?;
+        if let PathTarget::Directory = disk_path.lookup_existing().await? {
+            return Err(disk_path.refuse(ErrorKind::IsADirectory, "this is a directory"));
         }
-        place.fs.remove(&place.path).await.map_err(|error| io_error(&error))
+        disk_path.fs.remove(&disk_path.path).await.map_err(|error| io_error(&error))
     })
     .await
 }
@@ -162,12 +162,12 @@ pub async fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
 /// If the directory does not exist or is not empty.
 pub async fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
     local(async {
-        let place = Place::of(path)?;
-        place.check_removable().await?;
-        if !place.fs.list(&place.path).await.map_err(|error| io_error(&error))?.is_empty() {
-            return Err(place.refuse(ErrorKind::DirectoryNotEmpty, "the directory is not empty"));
+        let disk_path = DiskPath::of(path)?;
+        disk_path.check_removable().await?;
+        if !disk_path.fs.list(&disk_path.path).await.map_err(|error| io_error(&error))?.is_empty() {
+            return Err(disk_path.refuse(ErrorKind::DirectoryNotEmpty, "the directory is not empty"));
         }
-        place.fs.remove_dir(&place.path).await.map_err(|error| io_error(&error))
+        disk_path.fs.remove_dir(&disk_path.path).await.map_err(|error| io_error(&error))
     })
     .await
 }
@@ -178,9 +178,9 @@ pub async fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
 /// If the directory does not exist.
 pub async fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     local(async {
-        let place = Place::of(path)?;
-        place.check_removable().await?;
-        place.fs.remove_dir(&place.path).await.map_err(|error| io_error(&error))
+        let disk_path = DiskPath::of(path)?;
+        disk_path.check_removable().await?;
+        disk_path.fs.remove_dir(&disk_path.path).await.map_err(|error| io_error(&error))
     })
     .await
 }
@@ -191,12 +191,12 @@ pub async fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
 /// If the name is taken, or the parent directory is missing.
 pub async fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
     local(async {
-        let place = Place::of(path)?;
-        place.check_free().await?;
-        if place.parent().look().await?.is_none() {
-            return Err(place.refuse(ErrorKind::NotFound, "the directory above it is missing"));
+        let disk_path = DiskPath::of(path)?;
+        disk_path.check_free().await?;
+        if disk_path.parent().lookup().await?.is_none() {
+            return Err(disk_path.refuse(ErrorKind::NotFound, "the directory above it is missing"));
         }
-        place.fs.create_dir(&place.path).await.map_err(|error| io_error(&error))
+        disk_path.fs.create_dir(&disk_path.path).await.map_err(|error| io_error(&error))
     })
     .await
 }
@@ -207,15 +207,15 @@ pub async fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
 /// If a component of the path is a file.
 pub async fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     local(async {
-        // As std has it, so that the parent of a plain name can be given.
+        // Accept an empty path, as std does: `Path::parent` returns one for a bare file name.
         if path.as_ref().as_os_str().is_empty() {
             return Ok(());
         }
-        let place = Place::of(path)?;
-        if let Some(Found::File(_)) = place.look().await? {
-            return Err(place.refuse(ErrorKind::AlreadyExists, "a file has this name"));
+        let disk_path = DiskPath::of(path)?;
+        if let Some(PathTarget::File(_)) = disk_path.lookup().await? {
+            return Err(disk_path.refuse(ErrorKind::AlreadyExists, "a file has this name"));
         }
-        place.fs.create_dir(&place.path).await.map_err(|error| io_error(&error))
+        disk_path.fs.create_dir(&disk_path.path).await.map_err(|error| io_error(&error))
     })
     .await
 }
@@ -225,7 +225,7 @@ pub async fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
 /// # Errors
 /// If the path does not exist.
 pub async fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
-    local(async { Metadata::of(&Place::of(path)?.found().await?).await }).await
+    local(async { Metadata::of(&DiskPath::of(path)?.lookup_existing().await?).await }).await
 }
 
 /// Whether a path exists.
@@ -234,11 +234,11 @@ pub async fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
 /// If a parent component of the path is a file.
 pub async fn try_exists(path: impl AsRef<Path>) -> io::Result<bool> {
     local(async {
-        // An empty path leads nowhere, and that is no error here.
+        // As in std, an empty path does not exist, and is not an error.
         if path.as_ref().as_os_str().is_empty() {
             return Ok(false);
         }
-        Ok(Place::of(path)?.look().await?.is_some())
+        Ok(DiskPath::of(path)?.lookup().await?.is_some())
     })
     .await
 }

@@ -8,13 +8,13 @@ use std::rc::{Rc, Weak};
 use contract::{Fs as _, OpenMode};
 use futures::lock::Mutex;
 
-use super::file::{File, Open};
-use super::place::{Found, Place, io_error};
+use super::file::{File, OpenFile};
+use super::path::{DiskPath, PathTarget, io_error};
 use crate::local::local;
 use crate::machine::Node;
 
 /// The lock of each file that is open in append mode, by path. As on Linux, an append has exclusive access to the file.
-pub(crate) type Appending = BTreeMap<Rc<str>, Weak<Mutex<()>>>;
+pub(crate) type AppendLocks = BTreeMap<Rc<str>, Weak<Mutex<()>>>;
 
 /// How a file is opened, as `tokio::fs::OpenOptions`.
 #[derive(Clone, Debug, Default)]
@@ -76,57 +76,57 @@ impl OpenOptions {
     /// for writing, or the options conflict.
     pub async fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
         local(async {
-            let place = Place::of(path)?;
+            let disk_path = DiskPath::of(path)?;
             let writes = self.write || self.append;
-            // The rules of std.
+            // Reject the same flag combinations as `std::fs::OpenOptions`.
             let changes = self.truncate || self.create || self.create_new;
             if !writes && (changes || !self.read) {
                 let why =
                     "it must be opened to read, write or append; to create or truncate it, to write or append";
-                return Err(place.refuse(ErrorKind::InvalidInput, why));
+                return Err(disk_path.refuse(ErrorKind::InvalidInput, why));
             }
             if self.append && self.truncate && !self.create_new {
-                return Err(place.refuse(ErrorKind::InvalidInput, "what is truncated is not appended to"));
+                return Err(disk_path.refuse(ErrorKind::InvalidInput, "what is truncated is not appended to"));
             }
             let mode = match (self.truncate, self.create || self.create_new) {
                 (true, _) => OpenMode::Truncate,
                 (false, true) => OpenMode::Create,
                 (false, false) => OpenMode::Existing,
             };
-            let file = match place.look().await? {
+            let file = match disk_path.lookup().await? {
                 Some(_) if self.create_new => {
-                    return Err(place.refuse(ErrorKind::AlreadyExists, "the name is taken"));
+                    return Err(disk_path.refuse(ErrorKind::AlreadyExists, "the name is taken"));
                 }
-                Some(Found::Directory) if writes => {
-                    return Err(place.refuse(ErrorKind::IsADirectory, "a directory cannot be written"));
+                Some(PathTarget::Directory) if writes => {
+                    return Err(disk_path.refuse(ErrorKind::IsADirectory, "a directory cannot be written"));
                 }
-                Some(Found::Directory) => None,
-                Some(Found::File(file)) if mode != OpenMode::Truncate => Some(file),
+                Some(PathTarget::Directory) => None,
+                Some(PathTarget::File(file)) if mode != OpenMode::Truncate => Some(file),
                 None if !(self.create || self.create_new) => {
-                    return Err(place.refuse(ErrorKind::NotFound, "not found"));
+                    return Err(disk_path.refuse(ErrorKind::NotFound, "not found"));
                 }
-                None if place.parent().look().await?.is_none() => {
-                    return Err(place.refuse(ErrorKind::NotFound, "the directory above it is missing"));
+                None if disk_path.parent().lookup().await?.is_none() => {
+                    return Err(disk_path.refuse(ErrorKind::NotFound, "the directory above it is missing"));
                 }
-                Some(Found::File(_)) | None => {
-                    Some(place.fs.open(&place.path, mode).await.map_err(|error| io_error(&error))?)
+                Some(PathTarget::File(_)) | None => {
+                    Some(disk_path.fs.open(&disk_path.path, mode).await.map_err(|error| io_error(&error))?)
                 }
             };
-            let turn = if self.append { turn_to_append(&place.path) } else { Rc::default() };
-            Ok(File::new(Open::new(place, file, self.read, writes, self.append, turn)))
+            let lock = if self.append { append_lock(&disk_path.path) } else { Rc::default() };
+            Ok(File::new(OpenFile::new(disk_path, file, self.read, writes, self.append, lock)))
         })
         .await
     }
 }
 
-fn turn_to_append(path: &Rc<str>) -> Rc<Mutex<()>> {
+fn append_lock(path: &Rc<str>) -> Rc<Mutex<()>> {
     let node = Node::current();
     let mut appending = node.0.appending.borrow_mut();
-    appending.retain(|_, turn| turn.strong_count() > 0);
-    if let Some(turn) = appending.get(path).and_then(Weak::upgrade) {
-        return turn;
+    appending.retain(|_, lock| lock.strong_count() > 0);
+    if let Some(lock) = appending.get(path).and_then(Weak::upgrade) {
+        return lock;
     }
-    let turn = Rc::default();
-    appending.insert(Rc::clone(path), Rc::downgrade(&turn));
-    turn
+    let lock = Rc::default();
+    appending.insert(Rc::clone(path), Rc::downgrade(&lock));
+    lock
 }

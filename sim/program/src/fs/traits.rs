@@ -43,7 +43,7 @@ impl AsyncSeek for File {
 }
 
 #[cfg(feature = "tokio")]
-mod of_tokio {
+mod tokio_traits {
     use std::task::ready;
 
     use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};

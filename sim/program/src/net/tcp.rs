@@ -34,36 +34,36 @@ use std::task::Poll;
 use std::time::Duration;
 
 use crate::address::{ToAddr, machine_of};
-use crate::local::{Local, local};
+use crate::local::{ThreadBound, local};
 use crate::machine::Node;
 use crate::net::udp::{check_own, free_port};
 use crate::time::{sleep, timeout};
 
-pub(crate) use connection::Tcp;
-use connection::{Backlog, End, failure};
+pub(crate) use connection::TcpStack;
+use connection::{Backlog, ConnectionHandle, failure};
 
 /// The number of SYNs that `connect` sends: Linux's `net.ipv4.tcp_syn_retries` is 6. The timeout starts at one second
 /// (RFC 6298) and doubles each time.
 const ATTEMPTS: u32 = 7;
 /// The maximum length of one attempt. It is below the world's ten-second stream timeout, so a stream that breaks during
 /// an attempt was refused.
-const ATTEMPT: Duration = Duration::from_secs(8);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A connection, like `tokio::net::TcpStream`. Dropping it closes it, and data already written still arrives.
 #[derive(Debug)]
 pub struct TcpStream {
-    // Dropped first: then the other half knows that nobody will read.
+    // Field order matters: the read half drops first, so the write half then closes the whole connection.
     reading: OwnedReadHalf,
     writing: OwnedWriteHalf,
 }
 
 /// The read half of a connection.
 #[derive(Debug)]
-pub struct OwnedReadHalf(Local<Rc<End>>);
+pub struct OwnedReadHalf(ThreadBound<Rc<ConnectionHandle>>);
 
 /// The write half of a connection. Dropping it shuts down writing.
 #[derive(Debug)]
-pub struct OwnedWriteHalf(Local<Rc<End>>);
+pub struct OwnedWriteHalf(ThreadBound<Rc<ConnectionHandle>>);
 
 impl TcpStream {
     /// Connects to a port of a machine: `n3:80`, or its address.
@@ -80,15 +80,15 @@ impl TcpStream {
                 io::Error::new(io::ErrorKind::HostUnreachable, format!("{addr}: no machine has this address"))
             })?;
             for attempt in 0..ATTEMPTS {
-                let patience = Duration::from_secs(1 << attempt);
-                // Each is another connection: what comes of an earlier one is refused.
-                let end = End::ask(&node, machine, addr.port())?;
+                let syn_timeout = Duration::from_secs(1 << attempt);
+                // Each attempt opens a new connection, so a late reply to an earlier attempt is reset.
+                let end = ConnectionHandle::connect(&node, machine, addr.port())?;
                 let answer = poll_fn(|context| end.poll_connected(context));
-                if let Ok(answer) = timeout(patience.min(ATTEMPT), answer).await {
+                if let Ok(answer) = timeout(syn_timeout.min(ATTEMPT_TIMEOUT), answer).await {
                     return answer.map(|()| end.into());
                 }
                 drop(end);
-                sleep(patience.saturating_sub(ATTEMPT)).await;
+                sleep(syn_timeout.saturating_sub(ATTEMPT_TIMEOUT)).await;
             }
             Err(failure(io::ErrorKind::TimedOut))
         })
@@ -125,8 +125,8 @@ impl TcpStream {
     }
 }
 
-impl From<End> for TcpStream {
-    fn from(end: End) -> Self {
+impl From<ConnectionHandle> for TcpStream {
+    fn from(end: ConnectionHandle) -> Self {
         let end = Rc::new(end);
         Self { reading: OwnedReadHalf(local(Rc::clone(&end))), writing: OwnedWriteHalf(local(end)) }
     }
@@ -170,7 +170,7 @@ impl OwnedWriteHalf {
 
 impl Drop for OwnedWriteHalf {
     fn drop(&mut self) {
-        // Without the other half the end itself is dropped, and closes.
+        // Send FIN only if the read half still exists. Otherwise dropping the handle closes the connection.
         if Rc::strong_count(&self.0) > 1 {
             self.0.finish();
         }
@@ -182,7 +182,7 @@ impl Drop for OwnedWriteHalf {
 pub struct TcpListener {
     node: Node,
     port: u16,
-    backlog: Local<Rc<RefCell<Backlog>>>,
+    backlog: ThreadBound<Rc<RefCell<Backlog>>>,
 }
 
 impl TcpListener {
@@ -220,7 +220,7 @@ impl TcpListener {
             None => Poll::Pending,
         })
         .await;
-        let end = End::accepted(&self.node, connection);
+        let end = ConnectionHandle::accepted(&self.node, connection);
         let peer = end.peer_addr();
         Ok((end.into(), peer))
     }

@@ -12,30 +12,30 @@ use contract::{Bytes, Env as _};
 use rand::Rng as _;
 
 use crate::address::{ToAddr, machine_of};
-use crate::local::{Local, local};
-use crate::machine::{Inner, Node};
+use crate::local::{ThreadBound, local};
+use crate::machine::{MachineState, Node};
 use crate::packet::Packet;
 
 /// The size of the receive buffer: Linux's `net.core.rmem_default`, 208 KiB. Datagrams that do not fit are dropped.
-const ROOM: usize = 212_992;
+const RECEIVE_BUFFER_BYTES: usize = 212_992;
 /// The largest content of a datagram: 65 535 bytes without the headers of IPv4 and UDP (RFC 768).
-const LARGEST: usize = 65_507;
+const PAYLOAD_MAX: usize = 65_507;
 /// The first ephemeral port (RFC 6335, section 6).
-pub(crate) const DYNAMIC: u16 = 49_152;
+pub(crate) const FIRST_EPHEMERAL_PORT: u16 = 49_152;
 
 /// The unread datagrams at a port.
 #[derive(Debug, Default)]
-pub(crate) struct Inbox {
+pub(crate) struct DatagramInbox {
     waiting: VecDeque<(SocketAddr, Bytes)>,
     bytes: usize,
     readers: Vec<Waker>,
 }
 
-impl Inner {
+impl MachineState {
     pub(crate) fn receive_datagram(&self, from: SocketAddr, port: u16, data: Bytes) {
         let ports = self.datagrams.borrow();
         let Some(mut inbox) = ports.get(&port).map(|inbox| inbox.borrow_mut()) else { return };
-        if inbox.bytes + data.len() <= ROOM {
+        if inbox.bytes + data.len() <= RECEIVE_BUFFER_BYTES {
             inbox.bytes += data.len();
             inbox.waiting.push_back((from, data));
             inbox.readers.drain(..).for_each(Waker::wake);
@@ -48,8 +48,8 @@ impl Inner {
 pub struct UdpSocket {
     node: Node,
     port: u16,
-    peer: Local<Cell<Option<SocketAddr>>>,
-    inbox: Local<Rc<RefCell<Inbox>>>,
+    peer: ThreadBound<Cell<Option<SocketAddr>>>,
+    inbox: ThreadBound<Rc<RefCell<DatagramInbox>>>,
 }
 
 impl UdpSocket {
@@ -67,7 +67,7 @@ impl UdpSocket {
         let (port, inbox) = {
             let mut ports = node.0.datagrams.borrow_mut();
             let port = free_port(&node, addr.port(), |port| ports.contains_key(&port))?;
-            let inbox = Rc::<RefCell<Inbox>>::default();
+            let inbox = Rc::<RefCell<DatagramInbox>>::default();
             ports.insert(port, Rc::clone(&inbox));
             (port, inbox)
         };
@@ -89,11 +89,11 @@ impl UdpSocket {
     #[expect(clippy::unused_async, reason = "tokio's is async")]
     pub async fn send_to(&self, data: &[u8], to: impl ToAddr) -> io::Result<usize> {
         let to = to.to_addr()?;
-        if data.len() > LARGEST {
-            let message = format!("a datagram of {} bytes: {LARGEST} are the most", data.len());
+        if data.len() > PAYLOAD_MAX {
+            let message = format!("a datagram of {} bytes: {PAYLOAD_MAX} are the most", data.len());
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
-        // What is sent to an address that no machine has is lost, as on any network.
+        // Silently drop a datagram to an unknown address, as a real network does.
         if let Some(machine) = machine_of(to.ip()).filter(|machine| self.node.knows(*machine)) {
             let datagram = Packet::Datagram { from: self.port, to: to.port(), data: data.into() };
             self.node.0.send(move |env| env.send(machine, datagram));
@@ -109,13 +109,13 @@ impl UdpSocket {
         let (from, data) = poll_fn(|context| {
             let mut inbox = self.inbox.borrow_mut();
             let wanted = |(from, _): &(SocketAddr, Bytes)| self.peer.get().is_none_or(|peer| peer == *from);
-            // A connected socket hears nobody else.
+            // A connected socket discards datagrams from other senders.
             while inbox.waiting.front().is_some_and(|datagram| !wanted(datagram)) {
-                let (_, data) = inbox.waiting.pop_front().expect("there is one");
+                let (_, data) = inbox.waiting.pop_front().expect("the datagram queue is not empty");
                 inbox.bytes -= data.len();
             }
             let Some((from, data)) = inbox.waiting.pop_front() else {
-                // One that gave up, such as after a time-out, waits no longer.
+                // Remove this task's waker from an earlier, cancelled receive, so that the list does not grow.
                 inbox.readers.retain(|reader| !reader.will_wake(context.waker()));
                 inbox.readers.push(context.waker().clone());
                 return Poll::Pending;
@@ -179,8 +179,8 @@ pub(crate) fn check_own(node: &Node, addr: SocketAddr) -> io::Result<()> {
 /// makes a late reply unlikely to reach the next socket.
 pub(crate) fn free_port(node: &Node, asked: u16, is_taken: impl Fn(u16) -> bool) -> io::Result<u16> {
     let found = if asked == 0 {
-        let first = node.rng().random_range(DYNAMIC..=u16::MAX);
-        (first..=u16::MAX).chain(DYNAMIC..first).find(|port| !is_taken(*port))
+        let first = node.rng().random_range(FIRST_EPHEMERAL_PORT..=u16::MAX);
+        (first..=u16::MAX).chain(FIRST_EPHEMERAL_PORT..first).find(|port| !is_taken(*port))
     } else {
         Some(asked)
     };

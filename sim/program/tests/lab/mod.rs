@@ -1,30 +1,33 @@
-//! Two machines of a world, and whoever drives it.
+//! A test fixture with two machines, and an echo server and client.
 
 use std::cell::RefCell;
 use std::future::Future;
+use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{NodeId, Seed, Time};
 use seedbed_program as program;
-use seedbed_program::{Machine, Packet, Shared};
+use seedbed_program::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use seedbed_program::net::{TcpListener, TcpStream};
+use seedbed_program::{Machine, Packet, Shared, spawn};
 use sim::config::{Latency, NetConfig};
 use sim::{Event, World, WorldConfig};
 
 pub(crate) const ONE: NodeId = NodeId(1);
 pub(crate) const TWO: NodeId = NodeId(2);
 
-/// A world of two nodes, and whoever drives it.
-pub(crate) struct Lab {
+/// A world of two nodes, and the loop that delivers their packets.
+pub(crate) struct TwoNodeWorld {
     pub(crate) world: World<Packet>,
     pub(crate) shared: Rc<Shared>,
     pub(crate) machines: [Machine; 2],
 }
 
-/// What a program came to.
-pub(crate) type Outcome<T> = Rc<RefCell<Option<T>>>;
+/// Receives a program's result.
+pub(crate) type ResultSlot<T> = Rc<RefCell<Option<T>>>;
 
-impl Lab {
+impl TwoNodeWorld {
     pub(crate) fn new(seed: u64, net: NetConfig) -> Self {
         let world = World::new(&WorldConfig { seed: Seed(seed), nodes: 2, net, ..WorldConfig::default() });
         let shared = Shared::new(Seed(seed), 2, 0);
@@ -50,12 +53,12 @@ impl Lab {
         &self,
         node: NodeId,
         program: impl Future<Output = T> + 'static,
-    ) -> Outcome<T> {
-        let outcome = Outcome::default();
-        let place = Rc::clone(&outcome);
+    ) -> ResultSlot<T> {
+        let outcome = ResultSlot::default();
+        let slot = Rc::clone(&outcome);
         self.machines[node.slot()].run(async move {
             let done = program.await;
-            *place.borrow_mut() = Some(done);
+            *slot.borrow_mut() = Some(done);
         });
         outcome
     }
@@ -65,12 +68,12 @@ impl Lab {
             let machine = |address| {
                 let machine =
                     self.machines.iter().find(|machine| machine.node().ip() == program::ip_of(address));
-                machine.expect("only nodes take part")
+                machine.expect("the address should belong to one of the two nodes")
             };
             match event {
                 Event::Message { to, from, message } => machine(to).receive(from, message),
                 Event::Disconnect { at, peer, stream } => machine(at).disconnected(peer, stream),
-                other => panic!("{other:?}"),
+                other => panic!("unexpected event {other:?}"),
             }
         }
     }
@@ -88,8 +91,8 @@ pub(crate) fn seconds(number: u64) -> Duration {
     Duration::from_secs(number)
 }
 
-pub(crate) fn taken<T>(outcome: &Outcome<T>) -> T {
-    outcome.borrow_mut().take().expect("the program is done")
+pub(crate) fn taken<T>(outcome: &ResultSlot<T>) -> T {
+    outcome.borrow_mut().take().expect("the program should have finished")
 }
 
 /// Loses, delays and reorders.
@@ -99,5 +102,42 @@ pub(crate) fn bad(loss: f64) -> NetConfig {
 }
 
 pub(crate) fn pattern(length: usize) -> Vec<u8> {
-    (0..length).map(|place| (place * 7 + place / 251) as u8).collect()
+    (0..length).map(|index| (index * 7 + index / 251) as u8).collect()
+}
+
+/// Takes one connection at port 80.
+pub(crate) async fn accept() -> TcpStream {
+    TcpListener::bind("0.0.0.0:80")
+        .await
+        .expect("binding a free port should succeed")
+        .accept()
+        .await
+        .expect("accepting a connection should succeed")
+        .0
+}
+
+/// Echoes the data of each connection.
+pub(crate) async fn echo() {
+    let listener = TcpListener::bind("0.0.0.0:80").await.expect("binding a free port should succeed");
+    loop {
+        let (mut stream, peer) = listener.accept().await.expect("accepting a connection should succeed");
+        assert_eq!(stream.peer_addr().expect("a connected stream should have an address"), peer);
+        drop(spawn(async move {
+            let mut buffer = [0; 4096];
+            while let Ok(length @ 1..) = stream.read(&mut buffer).await {
+                if stream.write_all(&buffer[..length]).await.is_err() {
+                    break;
+                }
+            }
+        }));
+    }
+}
+
+pub(crate) async fn ask(to: &str, question: &[u8]) -> io::Result<Vec<u8>> {
+    let mut stream = TcpStream::connect(to).await?;
+    stream.write_all(question).await?;
+    stream.close().await?;
+    let mut answer = Vec::new();
+    stream.read_to_end(&mut answer).await?;
+    Ok(answer)
 }

@@ -13,7 +13,7 @@ use crate::machine::Node;
 pub type Listener = Rc<dyn Fn(NodeId, &View, &View)>;
 
 /// The view of a node that has reported nothing.
-const SILENT: View = View {
+const DEFAULT_VIEW: View = View {
     role: Role::Follower,
     epoch: Epoch::ZERO,
     leader: None,
@@ -24,19 +24,19 @@ const SILENT: View = View {
 
 /// The views that a world's nodes have reported.
 #[derive(Default)]
-pub(crate) struct Standings {
+pub(crate) struct ReportedViews {
     /// Holds only nodes that have reported since they started.
     views: RefCell<BTreeMap<NodeId, View>>,
     listener: RefCell<Option<Listener>>,
 }
 
-impl Standings {
+impl ReportedViews {
     pub(crate) fn listen(&self, listener: Option<Listener>) {
         *self.listener.borrow_mut() = listener;
     }
 
     pub(crate) fn of(&self, node: NodeId) -> View {
-        self.views.borrow().get(&node).copied().unwrap_or(SILENT)
+        self.views.borrow().get(&node).copied().unwrap_or(DEFAULT_VIEW)
     }
 
     pub(crate) fn forget(&self, machine: Address) {
@@ -45,8 +45,8 @@ impl Standings {
         }
     }
 
-    fn say(&self, node: NodeId, view: View) {
-        let before = self.views.borrow_mut().insert(node, view).unwrap_or(SILENT);
+    fn report(&self, node: NodeId, view: View) {
+        let before = self.views.borrow_mut().insert(node, view).unwrap_or(DEFAULT_VIEW);
         let listener = self.listener.borrow().clone();
         if let Some(listener) = listener {
             listener(node, &before, &view);
@@ -54,7 +54,7 @@ impl Standings {
     }
 }
 
-impl fmt::Debug for Standings {
+impl fmt::Debug for ReportedViews {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.views.borrow().fmt(f)
     }
@@ -64,18 +64,18 @@ impl Node {
     /// Reports that this node leads `term`. Faults can then target the leader, and two leaders in one term are a
     /// finding. It has no effect on a client.
     pub fn lead(&self, term: u64) {
-        self.say(Role::Leader, term, Some(self.number()));
+        self.report(Role::Leader, term, Some(self.number()));
     }
 
     /// Reports that this node is a follower, and its leader if known.
     pub fn follow(&self, term: u64, leader: Option<u16>) {
-        self.say(Role::Follower, term, leader);
+        self.report(Role::Follower, term, leader);
     }
 
-    fn say(&self, role: Role, term: u64, leader: Option<u16>) {
+    fn report(&self, role: Role, term: u64, leader: Option<u16>) {
         if let Address::Node(node) = self.0.address {
             let leader = leader.map(NodeId);
-            self.0.shared.standings.say(node, View { role, epoch: Epoch(term), leader, ..SILENT });
+            self.0.shared.views.report(node, View { role, epoch: Epoch(term), leader, ..DEFAULT_VIEW });
         }
     }
 }

@@ -12,14 +12,14 @@ use crate::machine::Node;
 
 /// A path on the disk of a machine.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct DiskPath {
     pub(super) fs: SimFs,
     /// In the form that [`contract::Fs`] uses: the root is the empty string.
     pub(super) path: Rc<str>,
 }
 
 /// The file or directory at a path.
-pub(super) enum Found {
+pub(super) enum PathTarget {
     File(SimFile),
     Directory,
 }
@@ -29,13 +29,13 @@ pub(super) fn io_error(error: &FsError) -> io::Error {
     let kind = match error {
         FsError::NotFound { .. } => ErrorKind::NotFound,
         FsError::NoSpace { .. } => ErrorKind::StorageFull,
-        FsError::Io { .. } => nameless(),
+        FsError::Io { .. } => uncategorized_kind(),
     };
     io::Error::new(kind, error.to_string())
 }
 
 /// The error kind of EIO and EBADF. `std` uses it for every uncategorised code, and gives it no stable name.
-pub(super) fn nameless() -> ErrorKind {
+pub(super) fn uncategorized_kind() -> ErrorKind {
     io::Error::from_raw_os_error(i32::MAX).kind()
 }
 
@@ -71,7 +71,7 @@ fn resolve(path: &Path) -> io::Result<String> {
     Ok(names.join("/"))
 }
 
-impl Place {
+impl DiskPath {
     /// Resolves a path on the caller's machine.
     pub(super) fn of(path: impl AsRef<Path>) -> io::Result<Self> {
         let node = Node::current();
@@ -96,25 +96,25 @@ impl Place {
         refused(&self.path, kind, why)
     }
 
-    async fn look_at(&self, path: &str) -> io::Result<Option<Found>> {
+    async fn lookup_path(&self, path: &str) -> io::Result<Option<PathTarget>> {
         match self.fs.open(path, OpenMode::Existing).await {
-            Ok(file) => Ok(Some(Found::File(file))),
+            Ok(file) => Ok(Some(PathTarget::File(file))),
             Err(FsError::NotFound { .. }) => {
                 let exists = self.fs.exists(path).await.map_err(|error| io_error(&error))?;
-                Ok(exists.then_some(Found::Directory))
+                Ok(exists.then_some(PathTarget::Directory))
             }
             Err(error) => Err(io_error(&error)),
         }
     }
 
     /// The file or directory at this path, if any. Fails if a parent component is a file.
-    pub(super) async fn look(&self) -> io::Result<Option<Found>> {
-        let found = self.look_at(&self.path).await?;
+    pub(super) async fn lookup(&self) -> io::Result<Option<PathTarget>> {
+        let found = self.lookup_path(&self.path).await?;
         if found.is_none() {
             for (end, _) in self.path.rmatch_indices('/') {
-                match self.look_at(&self.path[..end]).await? {
-                    Some(Found::Directory) => break,
-                    Some(Found::File(_)) => {
+                match self.lookup_path(&self.path[..end]).await? {
+                    Some(PathTarget::Directory) => break,
+                    Some(PathTarget::File(_)) => {
                         let why = format!("{} is a file, not a directory", &self.path[..end]);
                         return Err(self.refuse(ErrorKind::NotADirectory, why));
                     }
@@ -126,13 +126,13 @@ impl Place {
     }
 
     /// The file or directory at this path. Fails if there is none.
-    pub(super) async fn found(&self) -> io::Result<Found> {
-        self.look().await?.ok_or_else(|| self.refuse(ErrorKind::NotFound, "not found"))
+    pub(super) async fn lookup_existing(&self) -> io::Result<PathTarget> {
+        self.lookup().await?.ok_or_else(|| self.refuse(ErrorKind::NotFound, "not found"))
     }
 
     /// Refuses a name that is taken.
     pub(super) async fn check_free(&self) -> io::Result<()> {
-        match self.look().await? {
+        match self.lookup().await? {
             Some(_) => Err(self.refuse(ErrorKind::AlreadyExists, "the name is taken")),
             None => Ok(()),
         }
@@ -140,12 +140,12 @@ impl Place {
 
     /// Fails unless the path is a directory other than the root.
     pub(super) async fn check_removable(&self) -> io::Result<()> {
-        match self.found().await? {
-            Found::File(_) => Err(self.refuse(ErrorKind::NotADirectory, "this is a file")),
-            Found::Directory if self.path.is_empty() => {
+        match self.lookup_existing().await? {
+            PathTarget::File(_) => Err(self.refuse(ErrorKind::NotADirectory, "this is a file")),
+            PathTarget::Directory if self.path.is_empty() => {
                 Err(self.refuse(ErrorKind::ResourceBusy, "the root of a disk stays"))
             }
-            Found::Directory => Ok(()),
+            PathTarget::Directory => Ok(()),
         }
     }
 }
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_lead_from_the_root() {
+    fn paths_are_normalised_relative_to_the_root() {
         for (path, names) in [
             ("/a/b", "a/b"),
             ("a/b/", "a/b"),
@@ -165,23 +165,35 @@ mod tests {
             (".", ""),
             ("...", "..."),
         ] {
-            assert_eq!(resolve(Path::new(path)).expect(path), names, "{path}");
+            assert_eq!(
+                resolve(Path::new(path)).expect("a valid path should resolve"),
+                names,
+                "wrong result for `{path}`"
+            );
         }
         for path in ["..", "/..", "a/../../a", "a\0"] {
-            assert_eq!(resolve(Path::new(path)).expect_err(path).kind(), ErrorKind::InvalidInput, "{path}");
+            assert_eq!(
+                resolve(Path::new(path)).expect_err("an invalid path should be refused").kind(),
+                ErrorKind::InvalidInput,
+                "wrong error for `{path}`"
+            );
         }
-        assert_eq!(resolve(Path::new("")).expect_err("as on Linux").kind(), ErrorKind::NotFound);
+        assert_eq!(
+            resolve(Path::new("")).expect_err("an empty path should be refused").kind(),
+            ErrorKind::NotFound
+        );
     }
 
     #[cfg(unix)]
     #[test]
-    fn names_are_text_and_a_failed_device_is_eio() {
+    fn non_utf8_paths_fail_and_device_errors_match_eio() {
         use std::ffi::OsStr;
         use std::os::unix::ffi::OsStrExt as _;
 
-        let error = resolve(Path::new(OsStr::from_bytes(b"a\xff"))).expect_err("no UTF-8");
+        let error = resolve(Path::new(OsStr::from_bytes(b"a\xff")))
+            .expect_err("a path that is not UTF-8 should be refused");
         assert_eq!(error.kind(), ErrorKind::InvalidInput);
         let eio = 5;
-        assert_eq!(nameless(), io::Error::from_raw_os_error(eio).kind());
+        assert_eq!(uncategorized_kind(), io::Error::from_raw_os_error(eio).kind());
     }
 }
