@@ -1,5 +1,5 @@
-//! How fast the world turns, in nanoseconds of CPU time per unit of work, on one core: and that the cost
-//! of a message grows neither with the events that are pending nor with the nodes that there are.
+//! The simulator's speed on one core, in nanoseconds of CPU time per unit of work. The cost of a message should grow
+//! neither with the number of pending events nor with the number of nodes.
 //!
 //! `cargo bench -p seedbed-sim --bench sim_speed -- [part of a name]`
 
@@ -29,13 +29,13 @@ impl WireSize for Message {
 }
 
 fn config(nodes: u16, clients: u16) -> WorldConfig {
-    let lan = net_profile("lan").expect("a known profile");
+    let lan = net_profile("lan").expect("the built-in profile should exist");
     WorldConfig {
         seed: Seed(1),
         nodes,
         clients,
         net: NetConfig { loss: 0.001, ..lan },
-        disk: disk_profile("nvme").expect("a known profile"),
+        disk: disk_profile("nvme").expect("the built-in profile should exist"),
         clock_skew: Duration::ZERO,
         ..WorldConfig::default()
     }
@@ -58,8 +58,8 @@ fn measure(what: impl AsRef<str>, work: impl Fn() -> u64) {
     println!("{what:<60} {:>8.1} ns (best {:.1})", times[3], times[0]);
 }
 
-/// The nodes keep `pending` requests under way together, each to the next of all others in turn; lost ones
-/// are not repeated, so a timer starts each round anew.
+/// The nodes keep `pending` requests in flight, and address their peers in rotation. Lost requests are not retried, so
+/// a timer adds new ones.
 fn ping_pong(count: u16, pending: u64) -> u64 {
     let world = World::new(&config(count, 0));
     let nodes: Vec<NodeId> = (1..=count).map(NodeId::new).collect();
@@ -87,13 +87,13 @@ fn ping_pong(count: u16, pending: u64) -> u64 {
                 env.set_timer(timer, again.clone());
                 env.send(next(at, 0), Message::Ping { round: 0 });
             }
-            other => unreachable!("{other:?}"),
+            other => unreachable!("unexpected event {other:?}"),
         }
     }
     world.stats().messages_sent
 }
 
-/// What a task waits for.
+/// The messages for one task.
 #[derive(Default)]
 struct Inbox {
     messages: RefCell<VecDeque<(Address, Message)>>,
@@ -152,7 +152,7 @@ fn ping_pong_tasks(count: u16, pending: u64) -> u64 {
             Some(Event::Message { to: Address::Node(to), from, message }) => {
                 inboxes[to.slot()].put(from, message);
             }
-            other => unreachable!("{other:?}"),
+            other => unreachable!("unexpected event {other:?}"),
         }
     }
     world.stats().messages_sent
@@ -169,7 +169,7 @@ fn timers() -> u64 {
             Some(Event::Timer { at: Address::Node(at), timer }) => {
                 envs[at.slot()].set_timer(timer, within.clone());
             }
-            other => unreachable!("{other:?}"),
+            other => unreachable!("unexpected event {other:?}"),
         }
     }
     1_000_000
@@ -212,28 +212,28 @@ fn write_and_flush() -> u64 {
     let node = NodeId::new(1);
     let (env, fs) = (world.env(node), world.fs(node));
     let done = Rc::new(Cell::new(false));
-    let told = Rc::clone(&done);
+    let finished = Rc::clone(&done);
     env.spawn(async move {
-        let file = fs.open("journal", OpenMode::Create).await.expect("the root exists");
+        let file = fs.open("journal", OpenMode::Create).await.expect("the root directory should exist");
         let mut buf = vec![7; 4096];
         for round in 0..ROUNDS {
             if round % 4096 == 0 {
-                file.set_len(0).await.expect("never fails");
-                file.allocate(4096 * 4096).await.expect("never fails");
+                file.set_len(0).await.expect("file I/O should succeed without disk faults");
+                file.allocate(4096 * 4096).await.expect("file I/O should succeed without disk faults");
             }
             let written;
             (written, buf) = file.write_at(round % 4096 * 4096, buf).await;
-            written.expect("never fails");
-            file.sync_data().await.expect("never fails");
+            written.expect("file I/O should succeed without disk faults");
+            file.sync_data().await.expect("file I/O should succeed without disk faults");
         }
-        told.set(true);
+        finished.set(true);
     });
     assert!(world.next(Time::FAR).is_none());
     assert!(done.get());
     ROUNDS
 }
 
-/// The most memory that the process ever held, in KiB, where the system tells.
+/// The most memory that the process ever held, in KiB, if the system reports it.
 fn memory() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
@@ -242,7 +242,7 @@ fn memory() -> Option<u64> {
 
 fn main() {
     if arguments().next().is_none() {
-        // First, while the process has done nothing else.
+        // Measure memory first, before other benchmarks raise the process's peak.
         let before = memory();
         black_box(ping_pong(5, 100));
         if let (Some(before), Some(after)) = (before, memory()) {
@@ -272,7 +272,7 @@ fn main() {
     measure("4 KiB write and flush", write_and_flush);
 }
 
-/// What was asked for: cargo adds a word of its own.
+/// The user's arguments, without the `--bench` that cargo adds.
 fn arguments() -> impl Iterator<Item = String> {
     std::env::args().skip(1).filter(|argument| argument != "--bench")
 }

@@ -14,9 +14,9 @@ const BILLION: i128 = 1_000_000_000;
 /// One endpoint's clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clock {
-    /// When it showed `shown`, in simulated time.
+    /// The simulated time at which the clock read `reading`.
     at: Time,
-    shown: u64,
+    reading: u64,
     /// How much faster than simulated time it goes, in parts per billion.
     drift_ppb: i64,
     /// The sum of all jumps; positive is forward.
@@ -25,17 +25,17 @@ pub(crate) struct Clock {
 
 impl Clock {
     pub(crate) fn new(ahead: u64, drift_ppb: i64) -> Self {
-        Self { at: Time::ZERO, shown: ahead, drift_ppb, jumped: 0 }
+        Self { at: Time::ZERO, reading: ahead, drift_ppb, jumped: 0 }
     }
 
     #[inline]
     pub(crate) fn read(&self, now: Time) -> Time {
         let since = now.0 - self.at.0;
         if self.drift_ppb == 0 {
-            return Time(self.shown + since);
+            return Time(self.reading + since);
         }
         let drifted = i128::from(since) * i128::from(self.drift_ppb) / BILLION;
-        Time(self.shown + since.saturating_add_signed(drifted as i64))
+        Time(self.reading + since.saturating_add_signed(drifted as i64))
     }
 
     /// The reading without jumps, like Linux's `CLOCK_MONOTONIC`.
@@ -54,7 +54,7 @@ impl Clock {
     }
 
     /// Like `wait`, but never too short on this clock. Rounding twice loses less than two nanoseconds.
-    pub(crate) fn wait_out(&self, duration: Duration) -> Duration {
+    pub(crate) fn wait_at_least(&self, duration: Duration) -> Duration {
         let lost = if self.drift_ppb == 0 || duration.is_zero() { 0 } else { 2 };
         self.wait(duration + Duration::from_nanos(lost))
     }
@@ -62,9 +62,9 @@ impl Clock {
     /// Sets the clock forward, or back: at most to its zero.
     pub(crate) fn jump(&mut self, now: Time, by_ns: i64) {
         let before = self.read(now).0;
-        let shown = before.saturating_add_signed(by_ns);
-        let jumped = self.jumped + shown.wrapping_sub(before).cast_signed();
-        *self = Self { at: now, shown, jumped, ..*self };
+        let reading = before.saturating_add_signed(by_ns);
+        let jumped = self.jumped + reading.wrapping_sub(before).cast_signed();
+        *self = Self { at: now, reading, jumped, ..*self };
     }
 
     pub(crate) fn drift_ppb(&self) -> i64 {
@@ -73,8 +73,11 @@ impl Clock {
 
     /// Changes the rate from now on.
     pub(crate) fn set_drift(&mut self, now: Time, drift_ppb: i64) {
-        assert!(i128::from(drift_ppb).abs() < BILLION, "a clock that drifts by {drift_ppb} ppb does not go");
-        *self = Self { at: now, shown: self.read(now).0, drift_ppb, ..*self };
+        assert!(
+            i128::from(drift_ppb).abs() < BILLION,
+            "clock drift must be below 100 %, but is {drift_ppb} ppb"
+        );
+        *self = Self { at: now, reading: self.read(now).0, drift_ppb, ..*self };
     }
 }
 
@@ -83,21 +86,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_waits_it_out_never_finds_that_it_is_too_early() {
+    fn wait_at_least_is_never_short_under_drift() {
         for drift_ppb in [-500_000, -333, -1, 0, 1, 333, 500_000] {
             let clock = Clock::new(17, drift_ppb);
             for begun in (0..3000).map(Time) {
                 for nanos in [1, 2, 1999, 2000, 2001, 1_000_000_000] {
-                    let woken = begun + clock.wait_out(Duration::from_nanos(nanos));
+                    let woken = begun + clock.wait_at_least(Duration::from_nanos(nanos));
                     let waited = clock.read(woken).0 - clock.read(begun).0;
-                    assert!(waited >= nanos, "{waited} ns of {nanos}, with a drift of {drift_ppb}");
+                    assert!(
+                        waited >= nanos,
+                        "waited only {waited} of {nanos} ns at a drift of {drift_ppb} ppb"
+                    );
                 }
             }
         }
     }
 
     #[test]
-    fn a_steady_clock_is_not_set() {
+    fn monotonic_reading_ignores_clock_jumps() {
         let mut clock = Clock::new(5, 0);
         clock.jump(Time(10), 1000);
         clock.jump(Time(20), -5000);

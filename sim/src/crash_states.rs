@@ -14,11 +14,11 @@ use std::rc::Rc;
 
 use crate::config::Persistence;
 use crate::disk::inode::Inode;
-use crate::disk::loss::{Fate, Lot, Lots, OpenUnit, Semantics};
-use crate::disk::tree::Tree;
+use crate::disk::loss::{CrashSemantics, Fate, LossDecider, UndecidedUnit, UnitOutcome};
+use crate::disk::tree::NameTree;
 
 /// The maximum number of independently surviving name changes to enumerate.
-const NAMES_MOST: u64 = 16;
+const NAME_CHANGES_MAX: u64 = 16;
 
 /// Where sectors are torn, in bytes after the first: in a record's header and in its middle.
 const TEARS: [u64; 4] = [3, 15, 255, 495];
@@ -27,28 +27,28 @@ const TEARS: [u64; 4] = [3, 15, 255, 495];
 /// [`World::crash_states`](crate::World::crash_states).
 #[derive(Debug)]
 pub struct CrashStates {
-    semantics: Semantics,
+    semantics: CrashSemantics,
     /// How many files the disk ever had.
     files: u64,
-    names: Vec<Names>,
+    names: Vec<NameOutcome>,
 }
 
-/// One way in which the changes of names may survive.
+/// One combination of surviving name changes, and the files that it leaves.
 #[derive(Debug)]
-struct Names {
+struct NameOutcome {
     /// Whether each change survives, in order.
     survive: Vec<bool>,
-    tree: Tree,
-    files: Vec<FileWays>,
+    tree: NameTree,
+    files: Vec<FileOutcomes>,
 }
 
-/// The ways in which one file may survive.
+/// The possible outcomes of a power loss for one file.
 #[derive(Debug)]
-struct FileWays {
+struct FileOutcomes {
     id: u64,
     path: Rc<str>,
-    /// By how many size changes survive.
-    ways: Vec<Vec<OpenUnit>>,
+    /// The undecided units, indexed by the number of surviving size changes.
+    outcomes: Vec<Vec<UndecidedUnit>>,
     /// The surviving file, if there is only one possibility.
     settled: Option<Inode>,
 }
@@ -57,62 +57,62 @@ struct FileWays {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choices {
     names: usize,
-    /// Per file: how many size changes survive, and what becomes of its open units.
-    files: Vec<(usize, Vec<Lot>)>,
+    /// Per file: how many size changes survive, and the outcome of each undecided unit.
+    files: Vec<(usize, Vec<UnitOutcome>)>,
 }
 
 /// A disk after a power loss or a kill. A node can [boot](crate::World::put_disk) from it.
 #[derive(Debug)]
 pub struct Image {
-    pub(crate) tree: Tree,
+    pub(crate) tree: NameTree,
     pub(crate) files: u64,
 }
 
 /// Replays given choices.
-struct Chosen<'a> {
+struct ChoiceReplay<'a> {
     sizes: u64,
-    lots: std::slice::Iter<'a, Lot>,
+    unit_outcomes: std::slice::Iter<'a, UnitOutcome>,
 }
 
-impl Lots for Chosen<'_> {
+impl LossDecider for ChoiceReplay<'_> {
     fn sizes(&mut self, _: u64) -> u64 {
         self.sizes
     }
 
-    fn unit(&mut self, _: OpenUnit) -> Lot {
-        *self.lots.next().expect("the units that were found open are those that are")
+    fn unit(&mut self, _: UndecidedUnit) -> UnitOutcome {
+        *self.unit_outcomes.next().expect("the choices have an outcome for each undecided unit")
     }
 
-    fn spoils(&mut self, _: u64, _: u32) -> bool {
+    fn is_garbage(&mut self, _: u64, _: u32) -> bool {
         false
     }
 }
 
 /// Records the undecided units.
-struct Survey {
+struct UnitCollector {
     sizes: u64,
-    open: Vec<OpenUnit>,
+    open: Vec<UndecidedUnit>,
 }
 
-impl Lots for Survey {
+impl LossDecider for UnitCollector {
     fn sizes(&mut self, _: u64) -> u64 {
         self.sizes
     }
 
-    fn unit(&mut self, open: OpenUnit) -> Lot {
+    fn unit(&mut self, open: UndecidedUnit) -> UnitOutcome {
         self.open.push(open);
-        Lot::DROPPED
+        UnitOutcome::DROPPED
     }
 
-    fn spoils(&mut self, _: u64, _: u32) -> bool {
+    fn is_garbage(&mut self, _: u64, _: u32) -> bool {
         false
     }
 }
 
-impl Lot {
+impl UnitOutcome {
     const DROPPED: Self = Self { fate: Fate::Dropped, content: 1, bits: 0 };
 
-    /// Digit 0: dropped; others: the content of that number.
+    /// Digit 0 drops the unit. Any other digit keeps the content with that number.
     fn of(digit: u64) -> Self {
         if digit == 0 { Self::DROPPED } else { Self { fate: Fate::Kept, content: digit, bits: 0 } }
     }
@@ -136,58 +136,62 @@ fn odometer(radices: Vec<u64>) -> impl Iterator<Item = Vec<u64>> {
     })
 }
 
-fn fresh_copy(tree: &Tree) -> Tree {
+fn fresh_copy(tree: &NameTree) -> NameTree {
     tree.with_files(|file| Rc::new(RefCell::new(file.borrow().clone())))
 }
 
-impl FileWays {
-    fn new(path: &Rc<str>, file: &Inode, semantics: Semantics) -> Self {
+impl FileOutcomes {
+    fn new(path: &Rc<str>, file: &Inode, semantics: CrashSemantics) -> Self {
         let mut settled = None;
         let way = |sizes| {
-            let mut survey = Survey { sizes, open: Vec::new() };
+            let mut collector = UnitCollector { sizes, open: Vec::new() };
             let mut file = file.clone();
-            let _ = file.power_loss(semantics, &mut survey, |_, _| ());
+            let _ = file.power_loss(semantics, &mut collector, |_, _| ());
             settled = Some(file);
-            survey.open
+            collector.open
         };
-        let ways: Vec<_> = (0..=file.size_changes()).map(way).collect();
-        let is_certain = ways.len() == 1 && ways[0].is_empty();
-        Self { id: file.id, path: Rc::clone(path), ways, settled: settled.filter(|_| is_certain) }
+        let outcomes: Vec<_> = (0..=file.size_changes()).map(way).collect();
+        let is_certain = outcomes.len() == 1 && outcomes[0].is_empty();
+        Self { id: file.id, path: Rc::clone(path), outcomes, settled: settled.filter(|_| is_certain) }
     }
 }
 
-impl Names {
-    /// `tree` is a copy that nobody else uses.
-    fn new(mut tree: Tree, survive: Vec<bool>, semantics: Semantics) -> Self {
+impl NameOutcome {
+    /// `tree` must be an unshared copy.
+    fn new(mut tree: NameTree, survive: Vec<bool>, semantics: CrashSemantics) -> Self {
         if semantics.persistence == Persistence::PosixWeak {
             let _ = tree.power_loss_in_any_order(|number| survive[number as usize]);
         } else {
             tree.power_loss(survive.iter().filter(|survives| **survives).count() as u64);
         }
-        let ways =
-            |(path, file): (&Rc<str>, &Rc<RefCell<Inode>>)| FileWays::new(path, &file.borrow(), semantics);
-        let files = tree.named_files().map(ways).collect();
+        let outcomes = |(path, file): (&Rc<str>, &Rc<RefCell<Inode>>)| {
+            FileOutcomes::new(path, &file.borrow(), semantics)
+        };
+        let files = tree.named_files().map(outcomes).collect();
         Self { survive, tree, files }
     }
 
     /// How many size changes may survive, file by file.
     fn sizes(&self) -> impl Iterator<Item = Vec<u64>> + use<> {
-        odometer(self.files.iter().map(|file| file.ways.len() as u64).collect())
+        odometer(self.files.iter().map(|file| file.outcomes.len() as u64).collect())
     }
 
-    /// The open units, file by file.
-    fn units<'a>(&'a self, sizes: &'a [u64]) -> impl Iterator<Item = &'a [OpenUnit]> {
-        self.files.iter().zip(sizes).map(|(file, sizes)| &*file.ways[*sizes as usize])
+    /// The undecided units of each file.
+    fn units<'a>(&'a self, sizes: &'a [u64]) -> impl Iterator<Item = &'a [UndecidedUnit]> {
+        self.files.iter().zip(sizes).map(|(file, sizes)| &*file.outcomes[*sizes as usize])
     }
 }
 
 impl CrashStates {
     /// Builds the crash states of a frozen, unshared tree.
-    pub(crate) fn new(tree: &Tree, semantics: Semantics, files: u64) -> Self {
+    pub(crate) fn new(tree: &NameTree, semantics: CrashSemantics, files: u64) -> Self {
         let all = match semantics.persistence {
             Persistence::PosixWeak => {
                 let names = tree.unsynced_names();
-                assert!(names <= NAMES_MOST, "{names} changes of names, each by itself, are too many");
+                assert!(
+                    names <= NAME_CHANGES_MAX,
+                    "cannot enumerate all subsets of {names} unsynced name changes"
+                );
                 odometer(vec![2; names as usize])
                     .map(|bits| bits.into_iter().map(|bit| bit == 1).collect())
                     .collect()
@@ -197,15 +201,16 @@ impl CrashStates {
                 (0..=changes).map(|survive| (0..changes).map(|at| at < survive).collect()).collect::<Vec<_>>()
             }
         };
-        let names = all.into_iter().map(|survive| Names::new(fresh_copy(tree), survive, semantics)).collect();
+        let names =
+            all.into_iter().map(|survive| NameOutcome::new(fresh_copy(tree), survive, semantics)).collect();
         Self { semantics, files, names }
     }
 
     /// The largest number of undecided items in any image: name changes, size changes and units.
     pub fn open(&self) -> usize {
-        let of = |names: &Names| -> usize {
-            let sizes: usize = names.files.iter().map(|file| file.ways.len() - 1).sum();
-            let units = |file: &FileWays| file.ways.iter().map(Vec::len).max().unwrap_or(0);
+        let of = |names: &NameOutcome| -> usize {
+            let sizes: usize = names.files.iter().map(|file| file.outcomes.len() - 1).sum();
+            let units = |file: &FileOutcomes| file.outcomes.iter().map(Vec::len).max().unwrap_or(0);
             names.survive.len() + sizes + names.files.iter().map(units).sum::<usize>()
         };
         self.names.iter().map(of).max().unwrap_or(0)
@@ -213,25 +218,26 @@ impl CrashStates {
 
     /// How many images [`CrashStates::choices`] lists; at most `u64::MAX`.
     pub fn count(&self) -> u64 {
-        let of_file = |file: &FileWays| -> u64 {
-            let of_way = |units: &Vec<OpenUnit>| {
+        let of_file = |file: &FileOutcomes| -> u64 {
+            let of_way = |units: &Vec<UndecidedUnit>| {
                 units.iter().fold(1_u64, |product, unit| product.saturating_mul(unit.contents + 1))
             };
-            file.ways.iter().map(of_way).fold(0, u64::saturating_add)
+            file.outcomes.iter().map(of_way).fold(0, u64::saturating_add)
         };
-        let of_names = |names: &Names| names.files.iter().map(of_file).fold(1, u64::saturating_mul);
+        let of_names = |names: &NameOutcome| names.files.iter().map(of_file).fold(1, u64::saturating_mul);
         self.names.iter().map(of_names).fold(0, u64::saturating_add)
     }
 
     /// Every image in which each unit has its durable content or a later one, whole.
     pub fn choices(&self) -> impl Iterator<Item = Choices> + '_ {
-        self.skeletons().flat_map(move |(number, sizes)| {
+        self.metadata_outcomes().flat_map(move |(number, sizes)| {
             let radices = self.names[number].units(&sizes).flatten().map(|unit| unit.contents + 1).collect();
             odometer(radices).map(move |digits| {
                 let mut digits = digits.into_iter();
-                let mut lots =
-                    |units: &[OpenUnit]| digits.by_ref().take(units.len()).map(Lot::of).collect::<Vec<_>>();
-                let files = self.names[number].units(&sizes).map(&mut lots);
+                let mut unit_outcomes = |units: &[UndecidedUnit]| {
+                    digits.by_ref().take(units.len()).map(UnitOutcome::of).collect::<Vec<_>>()
+                };
+                let files = self.names[number].units(&sizes).map(&mut unit_outcomes);
                 let files = sizes.iter().map(|size| *size as usize).zip(files).collect();
                 Choices { names: number, files }
             })
@@ -242,24 +248,24 @@ impl CrashStates {
     /// device writes it atomically. Each unit without durable content is also filled with garbage. Every case appears
     /// twice: with all other units dropped, and with all kept.
     pub fn spoiled(&self) -> impl Iterator<Item = Choices> + '_ {
-        self.skeletons().flat_map(move |(number, sizes)| {
-            let units: Vec<OpenUnit> = self.names[number].units(&sizes).flatten().copied().collect();
-            let spoiled =
-                (0..units.len()).flat_map(|at| self.lots_that_spoil(units[at]).map(move |lot| (at, lot)));
+        self.metadata_outcomes().flat_map(move |(number, sizes)| {
+            let units: Vec<UndecidedUnit> = self.names[number].units(&sizes).flatten().copied().collect();
+            let spoiled = (0..units.len())
+                .flat_map(|at| self.damaging_outcomes(units[at]).map(move |outcome| (at, outcome)));
             let both = spoiled.flat_map(|spoiled| [(spoiled, false), (spoiled, true)]);
             let mut all = Vec::new();
-            for ((at, lot), kept) in both {
-                let mut place = 0;
-                let mut lots = |own: &[OpenUnit]| {
-                    let others = own.iter().map(|unit| Lot::of(if kept { unit.contents } else { 0 }));
-                    let mut lots: Vec<Lot> = others.collect();
-                    if let Some(lots) = lots.get_mut(at.wrapping_sub(place)) {
-                        *lots = lot;
+            for ((at, outcome), kept) in both {
+                let mut first_unit = 0;
+                let mut unit_outcomes = |own: &[UndecidedUnit]| {
+                    let others = own.iter().map(|unit| UnitOutcome::of(if kept { unit.contents } else { 0 }));
+                    let mut unit_outcomes: Vec<UnitOutcome> = others.collect();
+                    if let Some(unit_outcomes) = unit_outcomes.get_mut(at.wrapping_sub(first_unit)) {
+                        *unit_outcomes = outcome;
                     }
-                    place += own.len();
-                    lots
+                    first_unit += own.len();
+                    unit_outcomes
                 };
-                let files = self.names[number].units(&sizes).map(&mut lots);
+                let files = self.names[number].units(&sizes).map(&mut unit_outcomes);
                 let files = sizes.iter().map(|size| *size as usize).zip(files).collect();
                 all.push(Choices { names: number, files });
             }
@@ -267,18 +273,18 @@ impl CrashStates {
         })
     }
 
-    fn lots_that_spoil(&self, unit: OpenUnit) -> impl Iterator<Item = Lot> + use<> {
+    fn damaging_outcomes(&self, unit: UndecidedUnit) -> impl Iterator<Item = UnitOutcome> + use<> {
         let tears = self.semantics.tears_sectors_at().map_or(&[][..], |_| &TEARS);
         let contents = 1..=unit.contents;
         let torn = contents.flat_map(move |content| {
-            tears.iter().map(move |bits| Lot { fate: Fate::Torn, content, bits: *bits })
+            tears.iter().map(move |bits| UnitOutcome { fate: Fate::Torn, content, bits: *bits })
         });
-        let garbage = Lot { fate: Fate::Garbage, content: unit.contents, bits: unit.first };
+        let garbage = UnitOutcome { fate: Fate::Garbage, content: unit.contents, bits: unit.first };
         torn.chain(unit.fresh.then_some(garbage))
     }
 
     /// Every combination of surviving names and sizes.
-    fn skeletons(&self) -> impl Iterator<Item = (usize, Vec<u64>)> + '_ {
+    fn metadata_outcomes(&self) -> impl Iterator<Item = (usize, Vec<u64>)> + '_ {
         self.names.iter().enumerate().flat_map(|(at, names)| names.sizes().map(move |sizes| (at, sizes)))
     }
 
@@ -288,19 +294,19 @@ impl CrashStates {
     /// If the choices are those of other crash states.
     pub fn image(&self, choices: &Choices) -> Image {
         let names = &self.names[choices.names];
-        assert_eq!(names.files.len(), choices.files.len(), "the choices of other crash states");
+        assert_eq!(names.files.len(), choices.files.len(), "the choices belong to another `CrashStates`");
         let tree = names.tree.with_files(|file| {
             let file = file.borrow();
-            let at = names.files.iter().position(|ways| ways.id == file.id);
-            let at = at.expect("every file with a name has its ways");
+            let at = names.files.iter().position(|outcomes| outcomes.id == file.id);
+            let at = at.expect("every named file has a list of outcomes");
             if let Some(settled) = &names.files[at].settled {
                 return Rc::new(RefCell::new(settled.clone()));
             }
-            let (sizes, lots) = &choices.files[at];
-            let mut chosen = Chosen { sizes: *sizes as u64, lots: lots.iter() };
+            let (sizes, unit_outcomes) = &choices.files[at];
+            let mut chosen = ChoiceReplay { sizes: *sizes as u64, unit_outcomes: unit_outcomes.iter() };
             let mut left = file.clone();
             let _ = left.power_loss(self.semantics, &mut chosen, |_, _| ());
-            assert!(chosen.lots.next().is_none(), "the choices of other crash states");
+            assert!(chosen.unit_outcomes.next().is_none(), "the choices belong to another `CrashStates`");
             Rc::new(RefCell::new(left))
         });
         Image { tree, files: self.files }
@@ -311,15 +317,15 @@ impl CrashStates {
         let names = &self.names[choices.names];
         let kept = names.survive.iter().filter(|survives| **survives).count();
         let mut text = format!("{kept} of {} changes of names", names.survive.len());
-        for (file, (sizes, lots)) in names.files.iter().zip(&choices.files) {
+        for (file, (sizes, unit_outcomes)) in names.files.iter().zip(&choices.files) {
             if file.settled.is_some() {
                 continue;
             }
-            text += &format!("; {}: {sizes} of {} sizes", file.path, file.ways.len() - 1);
-            for (unit, lot) in file.ways[*sizes].iter().zip(lots) {
-                text += &format!(", sector {} {:?}", unit.first, lot.fate);
-                if matches!(lot.fate, Fate::Kept | Fate::Torn) && unit.contents > 1 {
-                    text += &format!(" ({} of {})", lot.content, unit.contents);
+            text += &format!("; {}: {sizes} of {} sizes", file.path, file.outcomes.len() - 1);
+            for (unit, outcome) in file.outcomes[*sizes].iter().zip(unit_outcomes) {
+                text += &format!(", sector {} {:?}", unit.first, outcome.fate);
+                if matches!(outcome.fate, Fate::Kept | Fate::Torn) && unit.contents > 1 {
+                    text += &format!(" ({} of {})", outcome.content, unit.contents);
                 }
             }
         }

@@ -4,18 +4,18 @@ use std::hash::Hash;
 
 use contract::{Address, Time, WireSize};
 
-use crate::digest::{Kind, content_hash};
-use crate::gate::Pending;
-use crate::kernel::{Incarnation, State};
-use crate::network::blocks::Parked;
-use crate::network::{Fate, Passage};
-use crate::queue::Topic;
-use crate::slab::Ticket;
+use crate::digest::{EventKind, content_hash};
+use crate::gate::HeldEvent;
+use crate::kernel::{Incarnation, KernelState};
+use crate::network::blocks::ParkedMessage;
+use crate::network::{MessageFate, SendOutcome};
+use crate::queue::EventTopic;
+use crate::slab::SlabTicket;
 use crate::tap::Sight;
-use crate::world::{Event, Inner};
+use crate::world::{Event, WorldInner};
 
 /// A message in flight.
-pub(crate) struct Transit<M> {
+pub(crate) struct Datagram<M> {
     id: u64,
     from: u32,
     to: Incarnation,
@@ -24,8 +24,8 @@ pub(crate) struct Transit<M> {
     message: M,
 }
 
-impl<M: Clone + Hash + WireSize> Inner<M> {
-    /// Sends a message. Its passage is drawn even if a block then stops it.
+impl<M: Clone + Hash + WireSize> WorldInner<M> {
+    /// Sends a message. Its outcome is drawn even on a blocked link, so that a block shifts no later draw.
     #[inline]
     pub(crate) fn send(&self, owner: Incarnation, to: Address, message: M) {
         let state = &mut *self.kernel.state.borrow_mut();
@@ -35,29 +35,29 @@ impl<M: Clone + Hash + WireSize> Inner<M> {
         let from = owner.endpoint;
         let to = state.incarnation(to);
         let bytes = message.wire_size();
-        let mut passage = state.network.draw(state.now, from as usize, to.endpoint as usize, bytes);
+        let mut outcome = state.network.draw(state.now, from as usize, to.endpoint as usize, bytes);
         if from == to.endpoint {
-            passage = Passage { fate: Fate::Arrives, latency: 0, copy: None, ..passage };
+            outcome = SendOutcome { fate: MessageFate::Arrives, latency: 0, copy: None, ..outcome };
         }
         if state.network.blocks.loses_sent(from as usize, to.endpoint as usize) {
-            passage.fate = Fate::Cut;
+            outcome.fate = MessageFate::Cut;
         }
         let hash = content_hash(&message);
         state.stats.messages_sent += 1;
         state.stats.message_bytes_sent += bytes as u64;
         let computing = if state.gates.any() { state.charge(from, bytes) } else { 0 };
         let leaves = state.now.0 + computing;
-        let arrival = Time(leaves.saturating_add(passage.latency));
-        let fate = match passage.fate {
-            Fate::Arrives => arrival.0 << 2,
+        let arrival = Time(leaves.saturating_add(outcome.latency));
+        let fate = match outcome.fate {
+            MessageFate::Arrives => arrival.0 << 2,
             fate => fate as u64,
         };
         let words = [state.now.0, state.pair(from, to.endpoint), hash, fate];
-        state.digest.event(Kind::Send, words);
+        state.digest.event(EventKind::Send, words);
         if state.is_traced() {
             let text = (self.format.borrow())(&message);
-            let fate = match passage.fate {
-                Fate::Arrives => format!("arrives {arrival}"),
+            let fate = match outcome.fate {
+                MessageFate::Arrives => format!("arrives {arrival}"),
                 fate => format!("{fate:?}").to_lowercase(),
             };
             state.trace(|state| {
@@ -66,60 +66,60 @@ impl<M: Clone + Hash + WireSize> Inner<M> {
         }
         let id = state.stats.messages_sent;
         self.show_sent(state, (from, to.endpoint), &message, hash);
-        // What is sent to a node that is down may find it up again on arrival.
+        // If the receiver is down, address its next incarnation (the next odd number): it may restart before arrival.
         let to = Incarnation { number: to.number | 1, ..to };
-        if let (Some((latency, tie)), true) = (passage.copy, passage.fate != Fate::Cut) {
+        if let (Some((latency, tie)), true) = (outcome.copy, outcome.fate != MessageFate::Cut) {
             let arrival = Time(leaves.saturating_add(latency));
             state.stats.messages_duplicated += 1;
-            state.digest.event(Kind::Duplicate, [arrival.0]);
+            state.digest.event(EventKind::Duplicate, [arrival.0]);
             state.trace(|_| format!("duplicate arrives {arrival}"));
-            let copy = Transit { id, from, to, hash, bytes, message: message.clone() };
-            let ticket = self.transit.borrow_mut().insert(copy);
-            state.queue.push(arrival, tie, Topic::Message, ticket);
+            let copy = Datagram { id, from, to, hash, bytes, message: message.clone() };
+            let ticket = self.datagrams.borrow_mut().insert(copy);
+            state.queue.push(arrival, tie, EventTopic::Message, ticket);
         }
-        if passage.fate == Fate::Arrives {
-            let ticket = self.transit.borrow_mut().insert(Transit { id, from, to, hash, bytes, message });
-            state.dispatch_message((from, to.endpoint), (arrival, passage.tie), Topic::Message, ticket);
+        if outcome.fate == MessageFate::Arrives {
+            let ticket = self.datagrams.borrow_mut().insert(Datagram { id, from, to, hash, bytes, message });
+            state.dispatch_message((from, to.endpoint), (arrival, outcome.tie), EventTopic::Message, ticket);
         } else {
-            state.lose(id, passage.fate);
+            state.lose(id, outcome.fate);
         }
     }
 }
 
-impl<M> Inner<M> {
+impl<M> WorldInner<M> {
     /// Whether a message must wait, at a clogged link or at its receiver's gate.
     #[cold]
-    fn is_held(&self, state: &mut State, ticket: Ticket) -> bool {
-        let mut transit = self.transit.borrow_mut();
-        let transit = transit.get_mut(ticket).expect("a message arrives once");
-        let (from, to) = (transit.from, transit.to.endpoint);
+    fn is_held(&self, state: &mut KernelState, ticket: SlabTicket) -> bool {
+        let mut datagrams = self.datagrams.borrow_mut();
+        let datagrams = datagrams.get_mut(ticket).expect("a queued message stays stored until its delivery");
+        let (from, to) = (datagrams.from, datagrams.to.endpoint);
         let blocks = &mut state.network.blocks;
-        if !blocks.is_empty() && blocks.park(Parked { from, to, is_stream: false, ticket }) {
+        if !blocks.is_empty() && blocks.park(ParkedMessage { from, to, is_stream: false, ticket }) {
             return true;
         }
         let shut = state.gates.any()
             && !blocks.loses_arriving(from as usize, to as usize)
             && state.gates.is_shut(to, state.now);
         if shut {
-            state.hold(to, Pending::Event(Topic::Message, ticket));
+            state.hold(to, HeldEvent::Event(EventTopic::Message, ticket));
         }
         shut
     }
 
     /// Delivers a due message, unless a partition or a crash prevents it.
     #[inline]
-    pub(crate) fn deliver(&self, ticket: Ticket, through: bool) -> Option<Event<M>> {
+    pub(crate) fn deliver(&self, ticket: SlabTicket, is_admitted: bool) -> Option<Event<M>> {
         let state = &mut *self.kernel.state.borrow_mut();
-        if !through && self.is_held(state, ticket) {
+        if !is_admitted && self.is_held(state, ticket) {
             return None;
         }
-        let mut transit = self.transit.borrow_mut();
-        let arriving = transit.get_mut(ticket).expect("a message arrives once");
-        let Transit { id, from, to, hash, bytes, .. } = *arriving;
+        let mut datagrams = self.datagrams.borrow_mut();
+        let arriving = datagrams.get_mut(ticket).expect("a queued message stays stored until its delivery");
+        let Datagram { id, from, to, hash, bytes, .. } = *arriving;
         state.stats.events += 1;
         let cut = state.network.blocks.loses_arriving(from as usize, to.endpoint as usize);
         let down = !state.is_alive(to);
-        let kind = if cut || down { Kind::Drop } else { Kind::Deliver };
+        let kind = if cut || down { EventKind::Drop } else { EventKind::Deliver };
         state.digest.event(kind, [state.now.0, state.pair(from, to.endpoint), hash]);
         if state.is_traced() {
             let text = (self.format.borrow())(&arriving.message);
@@ -133,7 +133,7 @@ impl<M> Inner<M> {
             });
         }
         if cut {
-            state.lose(id, Fate::Cut);
+            state.lose(id, MessageFate::Cut);
         } else if down {
             state.stats.messages_to_down += 1;
             state.show(|_| Sight::Lost { id, why: "undeliverable" });
@@ -145,8 +145,8 @@ impl<M> Inner<M> {
                 state.charge(to.endpoint, bytes);
             }
         }
-        // Moved last, and so only once: it is by far the largest part.
-        let message = transit.take(ticket).message;
+        // Take the message out of the slab last. It is the largest field, and this order copies it only once.
+        let message = datagrams.take(ticket).message;
         if cut || down {
             return None;
         }

@@ -62,7 +62,7 @@ impl<'de> Deserialize<'de> for Digest {
 /// The kind of an event: the first word it feeds. The numbers are part of the digest.
 #[derive(Clone, Copy, Debug)]
 #[repr(u64)]
-pub(crate) enum Kind {
+pub(crate) enum EventKind {
     Send = 1,
     Deliver,
     Drop,
@@ -91,13 +91,13 @@ pub(crate) enum Kind {
     Unheard,
 }
 
-/// The digest while the run goes on.
+/// The digest of a run in progress.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Rolling {
+pub(crate) struct RollingDigest {
     lanes: [u64; 2],
 }
 
-impl Rolling {
+impl RollingDigest {
     pub(crate) fn new(seed: Seed) -> Self {
         let mut rolling = Self { lanes: [K[2], K[3]] };
         rolling.word(seed.0);
@@ -113,7 +113,7 @@ impl Rolling {
 
     /// Covers one event: its kind, then its words.
     #[inline]
-    pub(crate) fn event<const N: usize>(&mut self, kind: Kind, words: [u64; N]) {
+    pub(crate) fn event<const N: usize>(&mut self, kind: EventKind, words: [u64; N]) {
         self.word(kind as u64);
         for word in words {
             self.word(word);
@@ -165,7 +165,7 @@ struct ContentHasher(u64);
 /// Eight bytes as a number.
 #[inline]
 fn word_at(bytes: &[u8]) -> u64 {
-    u64::from_le_bytes(bytes.try_into().expect("a word has eight bytes"))
+    u64::from_le_bytes(bytes.try_into().expect("a word is read from exactly eight bytes"))
 }
 
 impl Hasher for ContentHasher {
@@ -198,7 +198,7 @@ impl Hasher for ContentHasher {
             last[..tail.len()].copy_from_slice(tail);
             self.write_u64(word_at(&last));
         }
-        // The length, so that trailing zeros count.
+        // Hash the length too, so that trailing zeros change the hash.
         self.write_u64(bytes.len() as u64);
     }
 
@@ -257,11 +257,11 @@ impl Hasher for ContentHasher {
 mod tests {
     use super::*;
 
-    /// Fixed by hand: a change of the mixing makes every recorded digest worthless.
+    /// The expected value is pinned, because a change to the mixing invalidates every recorded digest.
     #[test]
-    fn digests_are_stable() {
-        let mut rolling = Rolling::new(Seed(1));
-        rolling.event(Kind::Timer, [1, 2, 3]);
+    fn digest_of_fixed_events_matches_pinned_value() {
+        let mut rolling = RollingDigest::new(Seed(1));
+        rolling.event(EventKind::Timer, [1, 2, 3]);
         rolling.words(&[content_hash(&("text", 5_usize, -1_i8, Some(7_u16)))]);
         assert_eq!(rolling.digest().to_string(), "7918970f50bb964a4670740ccf398b66");
     }
@@ -275,14 +275,14 @@ mod tests {
     }
 
     #[test]
-    fn every_byte_of_a_buffer_counts() {
+    fn buffer_hash_depends_on_every_byte_and_length() {
         let zeros = vec![0; 100];
         let hash = bytes_hash(&zeros);
         for i in 0..100 {
             let mut changed = zeros.clone();
             changed[i] = 1;
-            assert_ne!(bytes_hash(&changed), hash, "byte {i} does not count");
-            assert_ne!(bytes_hash(&zeros[..i]), hash, "length {i} does not count");
+            assert_ne!(bytes_hash(&changed), hash, "changing byte {i} should change the hash");
+            assert_ne!(bytes_hash(&zeros[..i]), hash, "truncating to {i} bytes should change the hash");
         }
     }
 }

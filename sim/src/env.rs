@@ -13,13 +13,13 @@ use contract::{Address, Env, StreamId, Time, TimerId, WireSize};
 use crate::clock::Clock;
 use crate::kernel::{Incarnation, Kernel};
 use crate::latency::nanos;
-use crate::slab::Ticket;
-use crate::world::Inner;
+use crate::slab::SlabTicket;
+use crate::world::WorldInner;
 
 /// [`contract::Env`] in a simulated world, for one incarnation of an endpoint. After that incarnation ends, only the
 /// clock still works.
 pub struct SimEnv<M> {
-    inner: Rc<Inner<M>>,
+    inner: Rc<WorldInner<M>>,
     owner: Incarnation,
 }
 
@@ -30,7 +30,7 @@ impl<M> Clone for SimEnv<M> {
 }
 
 impl<M> SimEnv<M> {
-    pub(crate) fn new(inner: Rc<Inner<M>>, owner: Incarnation) -> Self {
+    pub(crate) fn new(inner: Rc<WorldInner<M>>, owner: Incarnation) -> Self {
         Self { inner, owner }
     }
 
@@ -42,7 +42,7 @@ impl<M> SimEnv<M> {
     /// Sleeps for at least `duration` on the endpoint's clock. Under drift, [`SimEnv::sleep`] may end two nanoseconds
     /// early, and a caller that then sleeps for the remainder may loop for ever.
     pub fn sleep_out(&self, duration: Duration) -> Sleep {
-        self.sleep_by(|clock| clock.wait_out(duration))
+        self.sleep_by(|clock| clock.wait_at_least(duration))
     }
 
     fn sleep_by(&self, wait: impl FnOnce(&Clock) -> Duration) -> Sleep {
@@ -51,7 +51,7 @@ impl<M> SimEnv<M> {
             let state = kernel.state.borrow();
             state.now + wait(&state.endpoints[self.owner.endpoint as usize].clock)
         };
-        Sleep { kernel, owner: self.owner, deadline, stage: Stage::Awake }
+        Sleep { kernel, owner: self.owner, deadline, stage: SleepState::Awake }
     }
 
     /// Whether the endpoint is paused. Its tasks then do not run, unless another executor runs them.
@@ -114,20 +114,20 @@ impl<M: Clone + Hash + WireSize + 'static> Env<M> for SimEnv<M> {
 }
 
 /// The future of [`SimEnv::sleep`].
-#[must_use = "nobody sleeps without awaiting it"]
+#[must_use = "a sleep does nothing unless it is awaited"]
 pub struct Sleep {
     kernel: Rc<Kernel>,
     owner: Incarnation,
     deadline: Time,
-    stage: Stage,
+    stage: SleepState,
 }
 
 /// The state of a [`Sleep`].
-enum Stage {
+enum SleepState {
     /// It was not polled yet.
     Awake,
     /// It is registered with the world until its deadline.
-    Asleep(Ticket),
+    Asleep(SlabTicket),
     Over,
 }
 
@@ -142,19 +142,19 @@ impl Future for Sleep {
             return Poll::Pending;
         }
         match this.stage {
-            Stage::Awake => {
+            SleepState::Awake => {
                 let deadline = this.deadline.max(state.now);
-                this.stage = Stage::Asleep(state.sleep(this.owner, deadline, context.waker().clone()));
+                this.stage = SleepState::Asleep(state.sleep(this.owner, deadline, context.waker().clone()));
                 return Poll::Pending;
             }
-            Stage::Asleep(ticket) => {
+            SleepState::Asleep(ticket) => {
                 if let Some(sleeper) = state.sleepers.get_mut(ticket) {
                     sleeper.waker.clone_from(context.waker());
                     return Poll::Pending;
                 }
-                this.stage = Stage::Over;
+                this.stage = SleepState::Over;
             }
-            Stage::Over => {}
+            SleepState::Over => {}
         }
         Poll::Ready(())
     }
@@ -163,7 +163,7 @@ impl Future for Sleep {
 impl Drop for Sleep {
     #[inline]
     fn drop(&mut self) {
-        if let Stage::Asleep(ticket) = self.stage {
+        if let SleepState::Asleep(ticket) = self.stage {
             let sleeper = self.kernel.state.borrow_mut().sleepers.remove(ticket);
             drop(sleeper);
         }

@@ -6,20 +6,20 @@
 
 use std::cell::Cell;
 use std::future::{pending, poll_fn};
-use std::pin::Pin;
 use std::rc::Rc;
-use std::task::{Context, Poll};
+use std::task::Poll;
 
 use contract::{Address, DirLock, File, Fs, FsError, Holder, OpenMode};
 
 use crate::config::Persistence;
-use crate::digest::{Kind, bytes_hash};
-use crate::disk::device::{Access, Due};
-use crate::disk::tree::{Node, SharedInode, parent};
-use crate::disk::trouble::{Chance, SyncFailure};
-use crate::disk::{FlushFate, Work, WriteFate};
-use crate::kernel::{Incarnation, Kernel, State};
-use crate::slab::Ticket;
+use crate::digest::{EventKind, bytes_hash};
+use crate::disk::device::{Access, Completion};
+use crate::disk::faults::{DrawKind, SyncFailure};
+use crate::disk::requests::RequestFuture;
+use crate::disk::tree::{DirEntry, SharedInode, parent};
+use crate::disk::{DiskOperation, FlushFate, WriteFate};
+use crate::kernel::{Incarnation, Kernel, KernelState};
+use crate::slab::SlabTicket;
 use crate::tap::Sight;
 
 /// The file system of one incarnation of a node. Once that incarnation is gone, no operation
@@ -41,14 +41,14 @@ pub struct SimFile {
 }
 
 /// A submitted request: complete or pending.
-enum Submitted {
-    Done(Work),
-    Waits(Ticket),
+enum RequestStatus {
+    Done(DiskOperation),
+    Waits(SlabTicket),
 }
 
 /// The changes of names and sizes that take no time.
 #[derive(Clone, Copy, Debug)]
-enum Instant {
+enum MetadataChange {
     Create = 1,
     Remove,
     Rename,
@@ -57,7 +57,7 @@ enum Instant {
     Link,
 }
 
-fn normal(path: &str) -> &str {
+fn normalize(path: &str) -> &str {
     path.trim_matches('/')
 }
 
@@ -74,8 +74,8 @@ impl SimFs {
         Self { kernel, owner }
     }
 
-    /// Never ends once the incarnation is gone.
-    async fn alive(&self) {
+    /// Hangs for ever if the incarnation has ended.
+    async fn hang_if_dead(&self) {
         if !self.kernel.is_alive(self.owner) {
             pending::<()>().await;
         }
@@ -111,29 +111,38 @@ impl SimFs {
         self.operation().await;
     }
 
-    fn with<T>(&self, change: impl FnOnce(&mut State, usize) -> T) -> T {
+    fn with<T>(&self, change: impl FnOnce(&mut KernelState, usize) -> T) -> T {
         change(&mut self.kernel.state.borrow_mut(), self.owner.endpoint as usize)
     }
 
     /// Records an instantaneous change in the trace and the digest.
-    fn record(&self, state: &mut State, what: Instant, file: u64, len: u64, path: &str) {
+    fn record(&self, state: &mut KernelState, what: MetadataChange, file: u64, len: u64, path: &str) {
         let node = self.owner.endpoint;
         let words = [state.now.0, state.code(node), what as u64, file, len, bytes_hash(path.as_bytes())];
-        state.digest.event(Kind::Directory, words);
+        state.digest.event(EventKind::Directory, words);
         state.trace(|state| format!("disk {} {what:?} {path} {len}", state.address(node)));
     }
 
     /// Hands work to the device, or does it at once if that takes no time.
-    fn submit(&self, state: &mut State, access: Access, bytes: usize, work: Work, path: &str) -> Submitted {
+    fn submit(
+        &self,
+        state: &mut KernelState,
+        access: Access,
+        bytes: usize,
+        work: DiskOperation,
+        path: &str,
+    ) -> RequestStatus {
         let node = self.owner.endpoint;
         let disk = &mut state.disks[node as usize];
-        let (file, offset, hash, place) = match &work {
-            Work::Read { file, offset, .. } => (file.borrow().id, *offset, 0, disk.place(file, *offset)),
-            Work::Write { file, offset, data, .. } => {
-                (file.borrow().id, *offset, bytes_hash(data), disk.place(file, *offset))
+        let (file, offset, hash, position) = match &work {
+            DiskOperation::Read { file, offset, .. } => {
+                (file.borrow().id, *offset, 0, disk.position(file, *offset))
             }
-            Work::Flush { file, generation, .. } => (file.borrow().id, *generation, 0, 0),
-            Work::SyncDir { covered, .. } => (0, *covered, 0, 0),
+            DiskOperation::Write { file, offset, data, .. } => {
+                (file.borrow().id, *offset, bytes_hash(data), disk.position(file, *offset))
+            }
+            DiskOperation::Flush { file, generation, .. } => (file.borrow().id, *generation, 0, 0),
+            DiskOperation::SyncDir { covered, .. } => (0, *covered, 0, 0),
         };
         match access {
             Access::Read => {
@@ -155,10 +164,10 @@ impl SimFs {
             }
         }
         let words = [state.now.0, state.code(node), access as u64, file, offset, bytes as u64, hash];
-        state.digest.event(Kind::DiskRequest, words);
+        state.digest.event(EventKind::DiskRequest, words);
         let disk = &mut state.disks[node as usize];
         let slow = disk.slow_permille();
-        let mut due = disk.device.submit(state.now, access, (place, bytes), slow);
+        let mut due = disk.device.submit(state.now, access, (position, bytes), slow);
         let stalled = disk.is_stalled();
         if state.machine.is_some() {
             due = state.share_disk((node, file), access, bytes, due);
@@ -167,12 +176,12 @@ impl SimFs {
             let node = state.address(node);
             let path = if path.is_empty() { "/" } else { path };
             let until = match due {
-                Due::At(done, _) => format!("until {done}"),
-                Due::Arm(_) => "for the arm".to_owned(),
+                Completion::At(done, _) => format!("until {done}"),
+                Completion::Arm(_) => "for the arm".to_owned(),
             };
             format!("disk {node} {access:?} {path} at {offset}, {bytes} bytes, {until}")
         });
-        let waits = stalled || !matches!(due, Due::At(done, _) if done <= state.now);
+        let waits = stalled || !matches!(due, Completion::At(done, _) if done <= state.now);
         state.show(|state| Sight::Disk {
             node: state.address(node),
             access,
@@ -182,13 +191,13 @@ impl SimFs {
             bytes,
             waits,
         });
-        if waits { Submitted::Waits(state.request(node, work, due)) } else { Submitted::Done(work) }
+        if waits { RequestStatus::Waits(state.request(node, work, due)) } else { RequestStatus::Done(work) }
     }
 
-    async fn finish(&self, submitted: Submitted) -> Work {
+    async fn finish(&self, submitted: RequestStatus) -> DiskOperation {
         match submitted {
-            Submitted::Waits(ticket) => Claim { kernel: Rc::clone(&self.kernel), ticket }.await,
-            Submitted::Done(work) => {
+            RequestStatus::Waits(ticket) => RequestFuture { kernel: Rc::clone(&self.kernel), ticket }.await,
+            RequestStatus::Done(work) => {
                 self.with(|state, node| work.take_effect(&mut state.disks[node].tree));
                 work
             }
@@ -198,21 +207,21 @@ impl SimFs {
 
 impl SimFs {
     /// Records a disk fault in the trace and the digest.
-    fn trouble(&self, state: &mut State, what: &str, path: &str) {
+    fn record_fault(&self, state: &mut KernelState, what: &str, path: &str) {
         let node = self.owner.endpoint;
         state.stats.disk_troubles += 1;
         let words = [state.now.0, state.code(node), bytes_hash(what.as_bytes())];
-        state.digest.event(Kind::DiskError, words);
+        state.digest.event(EventKind::DiskError, words);
         state.trace(|state| format!("disk {} {what} {path}", state.address(node)));
         state.show(|state| Sight::DiskTrouble { node: state.address(node), what, path });
     }
 
-    fn flush_fate(&self, state: &mut State, path: &str) -> FlushFate {
+    fn flush_fate(&self, state: &mut KernelState, path: &str) -> FlushFate {
         let fate = state.disks[self.owner.endpoint as usize].flush_fate();
         match fate {
             FlushFate::Done => {}
-            FlushFate::Lies => self.trouble(state, "lies about a flush of", path),
-            FlushFate::Fails(_) => self.trouble(state, "fails a flush of", path),
+            FlushFate::Lies => self.record_fault(state, "lies about a flush of", path),
+            FlushFate::Fails(_) => self.record_fault(state, "fails a flush of", path),
         }
         fate
     }
@@ -222,8 +231,8 @@ impl Fs for SimFs {
     type File = SimFile;
 
     async fn open(&self, path: &str, mode: OpenMode) -> Result<SimFile, FsError> {
-        self.alive().await;
-        let path = normal(path);
+        self.hang_if_dead().await;
+        let path = normalize(path);
         let found = self.with(|state, node| {
             let disk = &mut state.disks[node];
             if let Some(inode) = disk.tree.file(path) {
@@ -236,13 +245,13 @@ impl Fs for SimFs {
                 return Err(not_found(parent(path)));
             }
             let inode = disk.new_file();
-            disk.tree.create(path, Node::File(Rc::clone(&inode)));
+            disk.tree.create(path, DirEntry::File(Rc::clone(&inode)));
             let id = inode.borrow().id;
-            self.record(state, Instant::Create, id, 0, path);
+            self.record(state, MetadataChange::Create, id, 0, path);
             Ok(inode)
         });
         let inode = found?;
-        let failures = Rc::new(Cell::new(inode.borrow().failures_told()));
+        let failures = Rc::new(Cell::new(inode.borrow().reported_failures()));
         let file = SimFile { fs: self.clone(), inode, path: path.into(), failures };
         if mode == OpenMode::Truncate && file.inode.borrow().size() > 0 {
             file.set_len(0).await?;
@@ -251,21 +260,21 @@ impl Fs for SimFs {
     }
 
     async fn exists(&self, path: &str) -> Result<bool, FsError> {
-        self.alive().await;
-        Ok(self.with(|state, node| state.disks[node].tree.exists(normal(path))))
+        self.hang_if_dead().await;
+        Ok(self.with(|state, node| state.disks[node].tree.exists(normalize(path))))
     }
 
     async fn create_dir(&self, path: &str) -> Result<(), FsError> {
-        self.alive().await;
-        let path = normal(path);
+        self.hang_if_dead().await;
+        let path = normalize(path);
         let ends = path.match_indices('/').map(|(at, _)| at).chain([path.len()]);
         for directory in ends.map(|end| &path[..end]) {
             let file_in_the_way = self.with(|state, node| {
                 let tree = &mut state.disks[node].tree;
                 let exists = tree.exists(directory);
                 if !exists {
-                    tree.create(directory, Node::Directory);
-                    self.record(state, Instant::Create, 0, 0, directory);
+                    tree.create(directory, DirEntry::Directory);
+                    self.record(state, MetadataChange::Create, 0, 0, directory);
                     return false;
                 }
                 !tree.is_directory(directory)
@@ -277,10 +286,10 @@ impl Fs for SimFs {
         Ok(())
     }
 
-    /// Entry by entry, the deepest first: a power loss may leave a part of it.
+    /// Removes one entry at a time, the deepest first. A power loss may leave some of them.
     async fn remove_dir(&self, path: &str) -> Result<(), FsError> {
-        self.alive().await;
-        let path = normal(path);
+        self.hang_if_dead().await;
+        let path = normalize(path);
         let mut doomed = self.with(|state, node| state.disks[node].tree.below(path));
         if !path.is_empty() && self.exists(path).await? {
             doomed.insert(0, path.into());
@@ -291,7 +300,7 @@ impl Fs for SimFs {
                 if state.disks[node].tree.exists(&path) {
                     state.disks[node].tree.remove(&path);
                     state.disks[node].locks.forget(&path);
-                    self.record(state, Instant::Remove, 0, 0, &path);
+                    self.record(state, MetadataChange::Remove, 0, 0, &path);
                 }
             });
         }
@@ -300,10 +309,10 @@ impl Fs for SimFs {
 
     async fn rename(&self, from: &str, to: &str) -> Result<(), FsError> {
         self.operation().await;
-        let (from, to) = (normal(from), normal(to));
+        let (from, to) = (normalize(from), normalize(to));
         self.with(|state, node| {
             let persistence = state.disks[node].persistence;
-            let carries = matches!(persistence, Persistence::Ext4Ordered | Persistence::Btrfs);
+            let flushes_first = matches!(persistence, Persistence::Ext4Ordered | Persistence::Btrfs);
             let tree = &mut state.disks[node].tree;
             let file = tree.file(from).ok_or_else(|| not_found(from))?;
             if !tree.is_directory(parent(to)) || tree.is_directory(to) {
@@ -311,8 +320,8 @@ impl Fs for SimFs {
             }
             if from != to {
                 let id = file.borrow().id;
-                tree.rename(from, to, file, carries);
-                self.record(state, Instant::Rename, id, 0, to);
+                tree.rename(from, to, file, flushes_first);
+                self.record(state, MetadataChange::Rename, id, 0, to);
             }
             Ok(())
         })
@@ -320,7 +329,7 @@ impl Fs for SimFs {
 
     async fn link(&self, from: &str, to: &str) -> Result<(), FsError> {
         self.operation().await;
-        let (from, to) = (normal(from), normal(to));
+        let (from, to) = (normalize(from), normalize(to));
         self.with(|state, node| {
             let tree = &mut state.disks[node].tree;
             let file = tree.file(from).ok_or_else(|| not_found(from))?;
@@ -335,21 +344,21 @@ impl Fs for SimFs {
                 });
             }
             let id = file.borrow().id;
-            tree.create(to, Node::File(file));
-            self.record(state, Instant::Link, id, 0, to);
+            tree.create(to, DirEntry::File(file));
+            self.record(state, MetadataChange::Link, id, 0, to);
             Ok(())
         })
     }
 
     async fn remove(&self, path: &str) -> Result<(), FsError> {
         self.operation().await;
-        let path = normal(path);
+        let path = normalize(path);
         self.with(|state, node| {
             let tree = &mut state.disks[node].tree;
             let file = tree.file(path).ok_or_else(|| not_found(path))?;
             tree.remove(path);
             let id = file.borrow().id;
-            self.record(state, Instant::Remove, id, 0, path);
+            self.record(state, MetadataChange::Remove, id, 0, path);
             if state.machine.is_some() {
                 state.removed((self.owner.endpoint, id), file.borrow().size());
             }
@@ -358,8 +367,8 @@ impl Fs for SimFs {
     }
 
     async fn list(&self, dir: &str) -> Result<Vec<String>, FsError> {
-        self.alive().await;
-        let dir = normal(dir);
+        self.hang_if_dead().await;
+        let dir = normalize(dir);
         self.with(|state, node| {
             let tree = &state.disks[node].tree;
             if tree.is_directory(dir) { Ok(tree.list(dir)) } else { Err(not_found(dir)) }
@@ -368,7 +377,7 @@ impl Fs for SimFs {
 
     async fn sync_dir(&self, dir: &str) -> Result<(), FsError> {
         self.flush_operation().await;
-        let dir = normal(dir);
+        let dir = normalize(dir);
         let submitted = self.with(|state, node| {
             let tree = &state.disks[node].tree;
             if !tree.is_directory(dir) {
@@ -376,18 +385,18 @@ impl Fs for SimFs {
             }
             let covered = tree.sync_begins(dir);
             let fate = self.flush_fate(state, dir);
-            Ok(self.submit(state, Access::FlushMetadata, 0, Work::SyncDir { covered, fate }, dir))
+            Ok(self.submit(state, Access::FlushMetadata, 0, DiskOperation::SyncDir { covered, fate }, dir))
         });
         match self.finish(submitted?).await {
-            Work::SyncDir { fate: FlushFate::Fails(_), .. } => Err(io_error(dir, "sync")),
+            DiskOperation::SyncDir { fate: FlushFate::Fails(_), .. } => Err(io_error(dir, "sync")),
             _ => Ok(()),
         }
     }
 
     /// A node runs one process, so any other holder of the lock is in this process.
     async fn lock(&self, dir: &str, _file: &str) -> Result<DirLock, FsError> {
-        self.alive().await;
-        let dir = normal(dir);
+        self.hang_if_dead().await;
+        let dir = normalize(dir);
         self.with(|state, node| {
             let disk = &mut state.disks[node];
             if !disk.tree.is_directory(dir) {
@@ -411,10 +420,10 @@ impl SimFile {
             return Ok(());
         }
         self.fs.with(|state, node| {
-            if state.disks[node].troubles.take_space(growth) {
+            if state.disks[node].faults.take_space(growth) {
                 return Ok(());
             }
-            self.fs.trouble(state, "has no space for", &self.path);
+            self.fs.record_fault(state, "has no space for", &self.path);
             Err(FsError::NoSpace { path: Rc::clone(&self.path) })
         })
     }
@@ -422,21 +431,21 @@ impl SimFile {
     /// The length of a short read, if one strikes. It is never 0, which would mean end of file.
     fn short_read(&self, len: usize) -> Option<usize> {
         self.fs.with(|state, node| {
-            let troubles = &mut state.disks[node].troubles;
-            let ppm = troubles.sum()?.short_read_ppm;
-            let [word, ..] = troubles.happens(Chance::ShortRead, ppm)?;
-            self.fs.trouble(state, "cuts short a read of", &self.path);
+            let faults = &mut state.disks[node].faults;
+            let ppm = faults.sum()?.short_read_ppm;
+            let [word, ..] = faults.happens(DrawKind::ShortRead, ppm)?;
+            self.fs.record_fault(state, "cuts short a read of", &self.path);
             let rest = len.saturating_sub(1) as u64;
             Some(len.min(1) + ((u64::from(word) * rest) >> 32) as usize)
         })
     }
 
-    fn resize(&self, what: Instant, len: u64) {
+    fn resize(&self, what: MetadataChange, len: u64) {
         self.fs.with(|state, _| {
             let (id, before) = (self.inode.borrow().id, self.inode.borrow().size());
             self.inode.borrow_mut().set_len(len);
-            if state.machine.is_some() && matches!(what, Instant::Allocate) {
-                // A real server allocates by writing zeros.
+            if state.machine.is_some() && matches!(what, MetadataChange::Allocate) {
+                // A real server preallocates by writing zeros, so charge the cost of that write.
                 state.wrote((self.fs.owner.endpoint, id), len - before);
             }
             self.fs.record(state, what, id, len, &self.path);
@@ -446,24 +455,24 @@ impl SimFile {
 
 impl File for SimFile {
     async fn read_at(&self, offset: u64, mut buf: Vec<u8>) -> (Result<usize, FsError>, Vec<u8>) {
-        self.fs.alive().await;
+        self.fs.hang_if_dead().await;
         if self.fs.with(|state, node| state.disks[node].reads_directly)
             || self.inode.borrow().is_cold(offset, buf.len())
         {
             let len = self.inode.borrow().available(offset, buf.len());
-            let work = Work::Read { file: self.file(), offset, len };
+            let work = DiskOperation::Read { file: self.file(), offset, len };
             let submitted =
                 self.fs.with(|state, _| self.fs.submit(state, Access::Read, len, work, &self.path));
             self.fs.finish(submitted).await;
-            let ppm = self.fs.with(|state, node| {
-                state.disks[node].troubles.sum().map_or(0, |trouble| trouble.read_error_ppm)
-            });
+            let ppm = self
+                .fs
+                .with(|state, node| state.disks[node].faults.sum().map_or(0, |fault| fault.read_error_ppm));
             let unreadable = self.inode.borrow().is_bad(offset, len);
             let fails = self.fs.with(|state, node| {
                 let fails =
-                    unreadable || state.disks[node].troubles.happens(Chance::ReadError, ppm).is_some();
+                    unreadable || state.disks[node].faults.happens(DrawKind::ReadError, ppm).is_some();
                 if fails {
-                    self.fs.trouble(state, "fails a read of", &self.path);
+                    self.fs.record_fault(state, "fails a read of", &self.path);
                 }
                 fails
             });
@@ -490,17 +499,19 @@ impl File for SimFile {
             let fate = state.disks[node].write_fate(len);
             match &fate {
                 WriteFate::Done => {}
-                WriteFate::Fails => self.fs.trouble(state, "fails a write of", &self.path),
-                WriteFate::Lost(None) => self.fs.trouble(state, "forgets a write of", &self.path),
-                WriteFate::Lost(Some(_)) => self.fs.trouble(state, "misdirects a write of", &self.path),
+                WriteFate::Fails => self.fs.record_fault(state, "fails a write of", &self.path),
+                WriteFate::Lost(None) => self.fs.record_fault(state, "forgets a write of", &self.path),
+                WriteFate::Lost(Some(_)) => self.fs.record_fault(state, "misdirects a write of", &self.path),
             }
-            let work = Work::Write { file: self.file(), offset, data: buf, fate };
+            let work = DiskOperation::Write { file: self.file(), offset, data: buf, fate };
             self.fs.submit(state, Access::Write, len, work, &self.path)
         });
         match self.fs.finish(submitted).await {
-            Work::Write { data, fate: WriteFate::Fails, .. } => (Err(io_error(&self.path, "write")), data),
-            Work::Write { data, .. } => (Ok(()), data),
-            other => unreachable!("a write came back as {other:?}"),
+            DiskOperation::Write { data, fate: WriteFate::Fails, .. } => {
+                (Err(io_error(&self.path, "write")), data)
+            }
+            DiskOperation::Write { data, .. } => (Ok(()), data),
+            other => unreachable!("a write request completed as another operation: {other:?}"),
         }
     }
 
@@ -511,16 +522,16 @@ impl File for SimFile {
                 if self.inode.borrow().size_changed() { Access::FlushMetadata } else { Access::Flush };
             let generation = self.inode.borrow_mut().flush_begins();
             let fate = self.fs.flush_fate(state, &self.path);
-            let work = Work::Flush { file: self.file(), generation, fate };
+            let work = DiskOperation::Flush { file: self.file(), generation, fate };
             self.fs.submit(state, access, 0, work, &self.path)
         });
-        // With journalled data the failure is found only after the sync has returned.
-        let tells_late = matches!(
+        // With ext4's `data=journal`, the failing sync succeeds and the next sync reports the error.
+        let reports_late = matches!(
             self.fs.finish(submitted).await,
-            Work::Flush { fate: FlushFate::Fails(SyncFailure::Ext4Data), .. }
+            DiskOperation::Flush { fate: FlushFate::Fails(SyncFailure::Ext4Data), .. }
         );
         let mut known = self.failures.get();
-        let fails = !tells_late && self.inode.borrow_mut().tell_failure(&mut known);
+        let fails = !reports_late && self.inode.borrow_mut().report_failure(&mut known);
         self.failures.set(known);
         if fails { Err(io_error(&self.path, "sync")) } else { Ok(()) }
     }
@@ -530,7 +541,7 @@ impl File for SimFile {
         let size = self.inode.borrow().size();
         if len > size {
             self.grow(len)?;
-            self.resize(Instant::Allocate, len);
+            self.resize(MetadataChange::Allocate, len);
         }
         Ok(())
     }
@@ -538,50 +549,12 @@ impl File for SimFile {
     async fn set_len(&self, len: u64) -> Result<(), FsError> {
         self.fs.operation().await;
         self.grow(len)?;
-        self.resize(Instant::SetLen, len);
+        self.resize(MetadataChange::SetLen, len);
         Ok(())
     }
 
     async fn len(&self) -> Result<u64, FsError> {
-        self.fs.alive().await;
+        self.fs.hang_if_dead().await;
         Ok(self.inode.borrow().size())
-    }
-}
-
-/// A future's claim on a disk request; dropped with it.
-struct Claim {
-    kernel: Rc<Kernel>,
-    ticket: Ticket,
-}
-
-impl Future for Claim {
-    type Output = Work;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Work> {
-        let state = &mut *self.kernel.state.borrow_mut();
-        // A request that is gone went with its incarnation: it never completes.
-        let Some(request) = state.requests.get_mut(self.ticket).filter(|request| !request.abandoned) else {
-            return Poll::Pending;
-        };
-        if !request.done {
-            request.waker = Some(context.waker().clone());
-            return Poll::Pending;
-        }
-        let request = state.requests.remove(self.ticket).expect("it was there a moment ago");
-        Poll::Ready(request.work)
-    }
-}
-
-impl Drop for Claim {
-    fn drop(&mut self) {
-        let mut state = self.kernel.state.borrow_mut();
-        if let Some(request) = state.requests.get_mut(self.ticket) {
-            request.abandoned = true;
-            // Dropped after the borrow, for a waker may own anything.
-            let waker = request.waker.take();
-            let finished = if request.done { state.requests.remove(self.ticket) } else { None };
-            drop(state);
-            drop((waker, finished));
-        }
     }
 }

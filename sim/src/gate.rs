@@ -9,17 +9,17 @@ use std::task::Waker;
 use contract::Time;
 
 use crate::config::CpuConfig;
-use crate::kernel::{Incarnation, State};
+use crate::kernel::{Incarnation, KernelState};
 use crate::latency::nanos;
-use crate::machine::Departure;
-use crate::queue::Topic;
-use crate::slab::Ticket;
+use crate::machine::OutgoingMessage;
+use crate::queue::EventTopic;
+use crate::slab::SlabTicket;
 
-/// Something that waits at a gate.
+/// An event that waits at a gate.
 #[derive(Debug)]
-pub(crate) enum Pending {
-    Event(Topic, Ticket),
-    /// A disk request is done, and somebody waits for it.
+pub(crate) enum HeldEvent {
+    Event(EventTopic, SlabTicket),
+    /// The waker of a task whose disk request has completed.
     Wake(Waker),
 }
 
@@ -29,8 +29,8 @@ struct Gate {
     busy_until: u64,
     /// A fault's slowdown: a factor on the configured cost in thousandths, and extra nanoseconds per message.
     slow: Option<(u64, u64)>,
-    timers: VecDeque<Ticket>,
-    inbox: VecDeque<Pending>,
+    timers: VecDeque<SlabTicket>,
+    inbox: VecDeque<HeldEvent>,
     /// An event is queued that opens it.
     opening: bool,
     /// Counted in [`Gates::shut`].
@@ -42,7 +42,7 @@ pub(crate) struct Gates {
     cpu: CpuConfig,
     /// How many gates are paused, slowed down or have something waiting.
     shut: usize,
-    /// Computing takes time everywhere.
+    /// Whether all nodes have a CPU cost.
     costly: bool,
     /// Events always wait, until a [machine](crate::machine) admits them. The clients then share a last gate.
     all_shut: bool,
@@ -62,7 +62,7 @@ impl Gates {
         self.gates.push(Gate::default());
     }
 
-    /// Whether any gate must be looked at.
+    /// Whether any gate may hold events.
     #[inline]
     pub(crate) fn any(&self) -> bool {
         self.costly || self.shut > 0
@@ -86,11 +86,11 @@ impl Gates {
     }
 
     /// Holds an event. Returns when to open the gate, unless that is already scheduled.
-    pub(crate) fn hold(&mut self, endpoint: u32, pending: Pending, now: Time) -> Option<Time> {
+    pub(crate) fn hold(&mut self, endpoint: u32, pending: HeldEvent, now: Time) -> Option<Time> {
         let endpoint = endpoint.min(self.gates.len() as u32 - 1);
         let gate = &mut self.gates[endpoint as usize];
         match pending {
-            Pending::Event(Topic::Timer, ticket) => gate.timers.push_back(ticket),
+            HeldEvent::Event(EventTopic::Timer, ticket) => gate.timers.push_back(ticket),
             pending => gate.inbox.push_back(pending),
         }
         let opens = gate.opens(now);
@@ -99,7 +99,7 @@ impl Gates {
     }
 
     /// Opens the gate. Returns the admitted event, and when to open it again.
-    pub(crate) fn open(&mut self, endpoint: u32, now: Time) -> (Option<Pending>, Option<Time>) {
+    pub(crate) fn open(&mut self, endpoint: u32, now: Time) -> (Option<HeldEvent>, Option<Time>) {
         let gate = &mut self.gates[endpoint as usize];
         gate.opening = false;
         let first = if gate.busy_until <= now.0 { self.admit(endpoint) } else { None };
@@ -110,14 +110,14 @@ impl Gates {
 
     /// How many events could pass a gate now.
     pub(crate) fn admissible(&self, gate: u32) -> usize {
-        let going = self.gates.get(gate as usize).filter(|gate| !gate.paused);
-        going.map_or(0, |gate| gate.timers.len() + gate.inbox.len())
+        let running = self.gates.get(gate as usize).filter(|gate| !gate.paused);
+        running.map_or(0, |gate| gate.timers.len() + gate.inbox.len())
     }
 
     /// Takes the next event, unless the endpoint is paused.
-    pub(crate) fn admit(&mut self, gate: u32) -> Option<Pending> {
+    pub(crate) fn admit(&mut self, gate: u32) -> Option<HeldEvent> {
         let gate = Some(&mut self.gates[gate as usize]).filter(|gate| !gate.paused)?;
-        let timer = gate.timers.pop_front().map(|ticket| Pending::Event(Topic::Timer, ticket));
+        let timer = gate.timers.pop_front().map(|ticket| HeldEvent::Event(EventTopic::Timer, ticket));
         timer.or_else(|| gate.inbox.pop_front())
     }
 
@@ -141,9 +141,9 @@ impl Gates {
 
     /// Pauses an endpoint. Returns whether it was running.
     pub(crate) fn pause(&mut self, endpoint: u32) -> bool {
-        let was_going = !std::mem::replace(&mut self.gates[endpoint as usize].paused, true);
+        let was_running = !std::mem::replace(&mut self.gates[endpoint as usize].paused, true);
         self.update(endpoint);
-        was_going
+        was_running
     }
 
     /// Resumes an endpoint. Returns when to open its gate.
@@ -180,7 +180,7 @@ impl Gate {
     }
 }
 
-impl State {
+impl KernelState {
     /// Charges CPU time for a message. Returns the nanoseconds by which that delays its departure.
     pub(crate) fn charge(&mut self, endpoint: u32, bytes: usize) -> u64 {
         let cost = self.gates.cost(endpoint, bytes);
@@ -197,50 +197,50 @@ impl State {
         &mut self,
         link: (u32, u32),
         (arrival, tie): (Time, u32),
-        topic: Topic,
-        ticket: Ticket,
+        topic: EventTopic,
+        ticket: SlabTicket,
     ) {
         match self.machine {
             None => self.queue.push(arrival, tie, topic, ticket),
-            Some(_) => self.depart(Departure { link, latency: arrival.0 - self.now.0, topic, ticket }),
+            Some(_) => self.depart(OutgoingMessage { link, latency: arrival.0 - self.now.0, topic, ticket }),
         }
     }
 
     /// Holds a timer or wake-up if its endpoint's gate is shut. Returns whether it did.
-    pub(crate) fn holds_back(&mut self, topic: Topic, ticket: Ticket) -> bool {
+    pub(crate) fn holds_back(&mut self, topic: EventTopic, ticket: SlabTicket) -> bool {
         let endpoint = match topic {
-            Topic::Timer => self.timers.endpoint(ticket),
-            Topic::Sleep => match self.sleepers.get_mut(ticket) {
+            EventTopic::Timer => self.timers.endpoint(ticket),
+            EventTopic::Sleep => match self.sleepers.get_mut(ticket) {
                 Some(sleeper) => sleeper.endpoint,
                 None => return false,
             },
             _ => return false,
         };
-        // The timers of clients stand for users, who need no core.
+        // Client timers model users, who need no CPU core, so only the timers of nodes wait at a gate.
         let shut = (endpoint as usize) < self.disks.len() && self.gates.is_shut(endpoint, self.now);
         if shut {
-            self.hold(endpoint, Pending::Event(topic, ticket));
+            self.hold(endpoint, HeldEvent::Event(topic, ticket));
         }
         shut
     }
 
-    pub(crate) fn hold(&mut self, endpoint: u32, pending: Pending) {
+    pub(crate) fn hold(&mut self, endpoint: u32, pending: HeldEvent) {
         let opens = self.gates.hold(endpoint, pending, self.now);
         self.gate_opens(endpoint, opens);
     }
 
     pub(crate) fn gate_opens(&mut self, endpoint: u32, at: Option<Time>) {
         if self.machine.is_some() {
-            self.knock(endpoint);
+            self.wake_endpoint(endpoint);
         } else if let Some(at) = at {
-            self.queue.push(at, 0, Topic::Gate, Ticket { slot: endpoint, generation: 0 });
+            self.queue.push(at, 0, EventTopic::Gate, SlabTicket { slot: endpoint, generation: 0 });
         }
     }
 
     /// Opens a gate and returns the admitted event.
-    pub(crate) fn gate_pops(&mut self, endpoint: u32) -> Option<Pending> {
+    pub(crate) fn gate_pops(&mut self, endpoint: u32) -> Option<HeldEvent> {
         if self.machine.is_some() {
-            return self.step(endpoint);
+            return self.advance_thread(endpoint);
         }
         let (pending, opens) = self.gates.open(endpoint, self.now);
         self.gate_opens(endpoint, opens);
@@ -264,7 +264,7 @@ impl State {
         self.endpoints[node as usize].paused = None;
         if clock_stops {
             let stood = self.now.since(since);
-            self.timers.put_off(node, stood);
+            self.timers.postpone(node, stood);
             let endpoint = &mut self.endpoints[node as usize];
             endpoint.frozen += stood;
             endpoint.clock.jump(self.now, -(nanos(stood) as i64));

@@ -11,22 +11,22 @@ use contract::{Address, NodeId, Time, TimerId};
 use crate::clock::Clock;
 use crate::config::{StreamConfig, WorldConfig, WorldSettings};
 use crate::crash_states::{CrashStates, Image};
-use crate::digest::{Kind, Rolling};
+use crate::digest::{EventKind, RollingDigest};
 use crate::disk::inode::SECTOR;
-use crate::disk::{Aftermath, Disk, Request};
-use crate::fault::Faults;
-use crate::fault::swizzle::Step;
+use crate::disk::{Disk, DiskRequest, PowerLossEffect};
+use crate::fault::ActiveFaults;
+use crate::fault::swizzle::SwizzleAction;
 use crate::gate::Gates;
 use crate::latency::nanos;
-use crate::machine::Shared;
-use crate::network::stream::{Connections, Way};
+use crate::machine::SharedMachine;
+use crate::network::stream::{Connections, StreamDirection};
 use crate::network::{Network, code};
-use crate::queue::{Queue, Topic};
+use crate::queue::{EventTopic, Queue};
 use crate::rng::{Keys, Purpose, philox, up_to};
-use crate::slab::{Slab, Ticket};
+use crate::slab::{Slab, SlabTicket};
 use crate::stats::{CrashReport, WorldStats};
 use crate::tap::{Sight, Tap};
-use crate::task::{Identity, Tasks};
+use crate::task::{TaskInfo, Tasks};
 use crate::timer::Timers;
 use crate::world::FlushAlarm;
 
@@ -94,7 +94,7 @@ pub(crate) struct Incarnation {
 
 /// A sleeping task.
 #[derive(Debug)]
-pub(crate) struct Sleeper {
+pub(crate) struct SleepingTask {
     pub(crate) endpoint: u32,
     number: u32,
     deadline: Time,
@@ -103,9 +103,9 @@ pub(crate) struct Sleeper {
     pub(crate) waker: Waker,
 }
 
-/// Disk operations wait, because a break point was reached.
+/// A break point that was reached, with the tasks whose disk operations wait for it.
 #[derive(Debug)]
-pub(crate) struct Held {
+pub(crate) struct BreakPoint {
     node: NodeId,
     operation: u64,
     reported: bool,
@@ -113,40 +113,40 @@ pub(crate) struct Held {
 }
 
 /// Where a trace goes, line by line.
-type Sink = Box<dyn FnMut(&str)>;
+type TraceSink = Box<dyn FnMut(&str)>;
 
-pub(crate) struct State {
+pub(crate) struct KernelState {
     pub(crate) now: Time,
     pub(crate) queue: Queue,
     pub(crate) endpoints: Vec<Endpoint>,
     pub(crate) network: Network,
     pub(crate) timers: Timers,
-    pub(crate) sleepers: Slab<Sleeper>,
+    pub(crate) sleepers: Slab<SleepingTask>,
     pub(crate) disks: Vec<Disk>,
-    pub(crate) requests: Slab<Request>,
+    pub(crate) requests: Slab<DiskRequest>,
     pub(crate) requests_made: u64,
     pub(crate) controls: Slab<u64>,
-    pub(crate) held: Option<Held>,
+    pub(crate) break_point: Option<BreakPoint>,
     pub(crate) gates: Gates,
-    pub(crate) machine: Option<Box<Shared>>,
+    pub(crate) machine: Option<Box<SharedMachine>>,
     pub(crate) connections: Connections,
     pub(crate) streams: StreamConfig,
-    pub(crate) steps: Slab<Step>,
-    pub(crate) faults: Faults,
-    pub(crate) digest: Rolling,
+    pub(crate) swizzle_actions: Slab<SwizzleAction>,
+    pub(crate) faults: ActiveFaults,
+    pub(crate) digest: RollingDigest,
     pub(crate) stats: WorldStats,
     /// The endpoint whose task runs, or whose event is being dispatched.
     pub(crate) acting: Option<u32>,
-    sink: Option<Sink>,
+    sink: Option<TraceSink>,
     pub(crate) tap: Option<Tap>,
     pub(crate) flush_alarm: Option<FlushAlarm>,
 }
 
 /// The part of a world that knows nothing of its messages.
 pub(crate) struct Kernel {
-    pub(crate) state: RefCell<State>,
+    pub(crate) state: RefCell<KernelState>,
     pub(crate) tasks: Tasks,
-    /// Whether `State::held` is there: asked at every event.
+    /// Mirrors `KernelState::break_point.is_some()`, because every event checks it.
     pub(crate) holding: Cell<bool>,
 }
 
@@ -160,7 +160,7 @@ impl Kernel {
             nodes.chain(clients).map(|address| Endpoint::new(address, config, &keys)).collect();
         let addresses = endpoints.iter().map(|endpoint| endpoint.address).collect();
         let node_count = usize::from(config.nodes);
-        let mut state = State {
+        let mut state = KernelState {
             now: Time::ZERO,
             queue: Queue::default(),
             network: Network::new(&config.net, &config.links, keys, addresses),
@@ -170,14 +170,14 @@ impl Kernel {
             requests: Slab::default(),
             requests_made: 0,
             controls: Slab::default(),
-            held: None,
+            break_point: None,
             gates: Gates::new(config.cpu, node_count),
             machine: None,
             connections: Connections::default(),
             streams: config.streams,
-            steps: Slab::default(),
-            faults: Faults::new(keys),
-            digest: Rolling::new(config.seed),
+            swizzle_actions: Slab::default(),
+            faults: ActiveFaults::new(keys),
+            digest: RollingDigest::new(config.seed),
             stats: WorldStats::default(),
             acting: None,
             sink: None,
@@ -229,7 +229,7 @@ impl Kernel {
                 philox(state.endpoints[endpoint as usize].task_key, state.now.0, position)
             });
             let Some(task) = task else { return };
-            let Identity { endpoint, number, .. } = *task.metadata();
+            let TaskInfo { endpoint, number, .. } = *task.metadata();
             self.state.borrow_mut().task_runs(endpoint, number);
             task.run();
         }
@@ -238,17 +238,17 @@ impl Kernel {
     /// The break point that was reached and not yet reported.
     pub(crate) fn break_reached(&self) -> Option<(NodeId, u64)> {
         let state = &mut *self.state.borrow_mut();
-        let held = state.held.as_mut().filter(|held| !held.reported)?;
-        held.reported = true;
-        Some((held.node, held.operation))
+        let break_point = state.break_point.as_mut().filter(|break_point| !break_point.reported)?;
+        break_point.reported = true;
+        Some((break_point.node, break_point.operation))
     }
 
     /// Resumes disk operations once the break point has been reported.
     fn release(&self) {
-        let held = self.state.borrow_mut().held.take_if(|held| held.reported);
-        if let Some(held) = held {
+        let break_point = self.state.borrow_mut().break_point.take_if(|break_point| break_point.reported);
+        if let Some(break_point) = break_point {
             self.holding.set(false);
-            held.waiters.into_iter().for_each(Waker::wake);
+            break_point.waiters.into_iter().for_each(Waker::wake);
         }
     }
 
@@ -268,7 +268,7 @@ impl Kernel {
     }
 }
 
-impl State {
+impl KernelState {
     /// An endpoint's index.
     pub(crate) fn index(&self, address: Address) -> u32 {
         let nodes = self.disks.len();
@@ -279,7 +279,7 @@ impl State {
             Address::Client(client) => usize::from(client.0).checked_sub(1).map(|slot| nodes + slot),
         };
         let index = index.filter(|index| *index < self.endpoints.len());
-        index.unwrap_or_else(|| panic!("{address} is not in this world")) as u32
+        index.unwrap_or_else(|| panic!("endpoint {address} does not exist in this world")) as u32
     }
 
     pub(crate) fn incarnation(&self, address: Address) -> Incarnation {
@@ -294,7 +294,7 @@ impl State {
         endpoint.incarnation == incarnation.number && endpoint.is_up()
     }
 
-    /// Replaces the keys of events. Those of lasting properties stay: clocks, weather, slow spells and file places.
+    /// Replaces the keys of events. Those of lasting properties stay: clocks, weather, slow spells and file positions.
     pub(crate) fn reseed(&mut self, keys: Keys) {
         for endpoint in &mut self.endpoints {
             endpoint.timer_key = keys.key(Purpose::TIMER, endpoint.code);
@@ -308,7 +308,7 @@ impl State {
         (1..).zip(&mut self.disks).for_each(|(node, disk)| disk.reseed(&keys, node));
     }
 
-    pub(crate) fn set_sink(&mut self, sink: Sink) {
+    pub(crate) fn set_sink(&mut self, sink: TraceSink) {
         self.sink = Some(sink);
     }
 
@@ -316,7 +316,7 @@ impl State {
         self.sink.is_some()
     }
 
-    /// Writes a line into the trace, if anybody reads it.
+    /// Writes a line into the trace, if tracing is on.
     #[inline]
     pub(crate) fn trace(&mut self, line: impl FnOnce(&Self) -> String) {
         if self.sink.is_some() {
@@ -338,7 +338,7 @@ impl State {
     #[inline]
     fn task_runs(&mut self, endpoint: u32, number: u32) {
         self.acting = Some(endpoint);
-        self.digest.event(Kind::Task, [self.now.0, self.code(endpoint), number.into()]);
+        self.digest.event(EventKind::Task, [self.now.0, self.code(endpoint), number.into()]);
         self.trace(|state| format!("run {} task {number}", state.address(endpoint)));
     }
 
@@ -356,12 +356,12 @@ impl State {
 
     /// Handles a timer's event. Returns the owner and the timer if it fires.
     #[inline]
-    pub(crate) fn timer_pops(&mut self, ticket: Ticket) -> Option<(Address, TimerId)> {
+    pub(crate) fn timer_pops(&mut self, ticket: SlabTicket) -> Option<(Address, TimerId)> {
         let (endpoint, timer) = self.timers.pop(self.now, ticket, &mut self.queue)?;
         self.stats.events += 1;
         self.stats.timers_fired += 1;
         self.acting = Some(endpoint);
-        self.digest.event(Kind::Timer, [self.now.0, self.code(endpoint), timer.0.into()]);
+        self.digest.event(EventKind::Timer, [self.now.0, self.code(endpoint), timer.0.into()]);
         self.trace(|state| format!("timer {} {timer}", state.address(endpoint)));
         self.show(|state| Sight::Timer(state.address(endpoint)));
         Some((self.address(endpoint), timer))
@@ -369,11 +369,11 @@ impl State {
 
     /// Puts a task to sleep until `deadline`.
     #[inline]
-    pub(crate) fn sleep(&mut self, owner: Incarnation, deadline: Time, waker: Waker) -> Ticket {
+    pub(crate) fn sleep(&mut self, owner: Incarnation, deadline: Time, waker: Waker) -> SlabTicket {
         let endpoint = &mut self.endpoints[owner.endpoint as usize];
         let draw = philox(endpoint.sleep_key, 0, endpoint.sleeps);
         endpoint.sleeps += 1;
-        let sleeper = Sleeper {
+        let sleeper = SleepingTask {
             endpoint: owner.endpoint,
             number: owner.number,
             deadline,
@@ -381,21 +381,22 @@ impl State {
             waker,
         };
         let ticket = self.sleepers.insert(sleeper);
-        self.queue.push(deadline, draw[3], Topic::Sleep, ticket);
+        self.queue.push(deadline, draw[3], EventTopic::Sleep, ticket);
         ticket
     }
 
     /// Handles a sleeper's event. Returns its waker if it is due.
     #[inline]
-    pub(crate) fn sleep_ends(&mut self, ticket: Ticket) -> Option<Waker> {
+    pub(crate) fn sleep_ends(&mut self, ticket: SlabTicket) -> Option<Waker> {
         let sleeper = self.sleepers.get_mut(ticket)?;
         let owner = Incarnation { endpoint: sleeper.endpoint, number: sleeper.number };
         let frozen = self.endpoints[owner.endpoint as usize].frozen;
+        // The endpoint's clock stopped during this sleep, so postpone the deadline by the length of the stop.
         if frozen > sleeper.frozen {
             sleeper.deadline = sleeper.deadline + (frozen - sleeper.frozen);
             sleeper.frozen = frozen;
             if sleeper.deadline > self.now {
-                self.queue.push(sleeper.deadline, 0, Topic::Sleep, ticket);
+                self.queue.push(sleeper.deadline, 0, EventTopic::Sleep, ticket);
                 return None;
             }
         }
@@ -404,34 +405,34 @@ impl State {
             return None;
         }
         self.stats.events += 1;
-        self.digest.event(Kind::Wake, [self.now.0, self.code(owner.endpoint)]);
+        self.digest.event(EventKind::Wake, [self.now.0, self.code(owner.endpoint)]);
         self.trace(|state| format!("wake {}", state.address(owner.endpoint)));
         Some(sleeper.waker)
     }
 
     /// At equal times, control events run last. So a state-triggered fault and the same fault timed for that moment
     /// strike between the same two events.
-    const BEHIND_ALL: u32 = u32::MAX;
+    const LAST_TIE_BREAK: u32 = u32::MAX;
 
     pub(crate) fn schedule(&mut self, at: Time, what: u64) {
-        assert!(at >= self.now, "at {} it is too late to schedule something for {at}", self.now);
+        assert!(at >= self.now, "cannot schedule an event in the past: {at} is before {}", self.now);
         let ticket = self.controls.insert(what);
-        self.queue.push(at, Self::BEHIND_ALL, Topic::Control, ticket);
+        self.queue.push(at, Self::LAST_TIE_BREAK, EventTopic::Control, ticket);
     }
 
-    pub(crate) fn control_pops(&mut self, ticket: Ticket) -> Option<u64> {
+    pub(crate) fn control_pops(&mut self, ticket: SlabTicket) -> Option<u64> {
         let what = self.controls.remove(ticket)?;
         self.stats.events += 1;
         self.acting = None;
-        self.digest.event(Kind::Control, [self.now.0, what]);
+        self.digest.event(EventKind::Control, [self.now.0, what]);
         self.trace(|_| format!("control {what}"));
         Some(what)
     }
 
     /// Counts a disk operation, unless the world must stop before it: then it has to wait.
     pub(crate) fn begin_operation(&mut self, node: u32, waker: &Waker) -> bool {
-        if let Some(held) = &mut self.held {
-            held.waiters.push(waker.clone());
+        if let Some(break_point) = &mut self.break_point {
+            break_point.waiters.push(waker.clone());
             return false;
         }
         let disk = &mut self.disks[node as usize];
@@ -439,7 +440,8 @@ impl State {
         if disk.break_at == Some(operation) {
             disk.break_at = None;
             let node = NodeId::new(node as u16 + 1);
-            self.held = Some(Held { node, operation, reported: false, waiters: vec![waker.clone()] });
+            self.break_point =
+                Some(BreakPoint { node, operation, reported: false, waiters: vec![waker.clone()] });
             return false;
         }
         disk.operations = operation;
@@ -467,8 +469,8 @@ impl State {
     }
 
     /// A stream direction's code in the digest. The first stream has its link's code.
-    pub(crate) fn way(&self, way: Way) -> u64 {
-        self.pair(way.from, way.to) ^ u64::from(way.stream.0).rotate_right(8)
+    pub(crate) fn direction(&self, direction: StreamDirection) -> u64 {
+        self.pair(direction.from, direction.to) ^ u64::from(direction.stream.0).rotate_right(8)
     }
 
     /// The round-trip time of a small message, in nanoseconds.
@@ -479,13 +481,13 @@ impl State {
     }
 
     /// Kills a node's process. The machine stays up, so its abandoned disk requests still complete.
-    fn kill(&mut self, node: u32) -> Vec<Request> {
+    fn kill(&mut self, node: u32) -> Vec<DiskRequest> {
         self.end_incarnation(node);
         let orphaned = self.requests.drain_where(|request| request.node == node && request.done);
         for (_, request) in self.requests.iter_mut().filter(|(_, request)| request.node == node) {
             request.abandoned = true;
         }
-        self.digest.event(Kind::Crash, [self.now.0, self.code(node), 1]);
+        self.digest.event(EventKind::Crash, [self.now.0, self.code(node), 1]);
         self.stats.kills += 1;
         self.trace(|state| format!("kill {}", state.address(node)));
         self.show(|_| Sight::Killed(NodeId::new(node as u16 + 1)));
@@ -502,23 +504,23 @@ impl State {
     }
 
     /// Cuts a node's power. Returns its disk requests for the caller to drop.
-    fn crash(&mut self, node: u32) -> (CrashReport, Vec<Request>) {
+    fn crash(&mut self, node: u32) -> (CrashReport, Vec<DiskRequest>) {
         self.end_incarnation(node);
         self.endpoints[node as usize].powered = false;
         let mut requests = self.requests.drain_where(|request| request.node == node);
         requests.sort_unstable_by_key(|request| request.number);
-        self.digest.event(Kind::Crash, [self.now.0, self.code(node)]);
+        self.digest.event(EventKind::Crash, [self.now.0, self.code(node)]);
         let (digest, mut sectors) = (&mut self.digest, Vec::new());
         let report = self.disks[node as usize].power_loss(&requests, |aftermath| match aftermath {
-            Aftermath::Sector { file, sector, fate } => {
-                digest.event(Kind::Sector, [file, sector, fate as u64]);
+            PowerLossEffect::Sector { file, sector, fate } => {
+                digest.event(EventKind::Sector, [file, sector, fate as u64]);
                 sectors.extend(self.tap.is_some().then_some((file, sector * SECTOR as u64, fate)));
             }
-            Aftermath::Size { file, size } => digest.event(Kind::Size, [file, size]),
+            PowerLossEffect::Size { file, size } => digest.event(EventKind::Size, [file, size]),
         });
         let CrashReport { sectors_kept, sectors_dropped, sectors_torn, directory_changes_lost, .. } = report;
         let words = [sectors_kept, sectors_dropped, sectors_torn, directory_changes_lost];
-        self.digest.event(Kind::Lost, words);
+        self.digest.event(EventKind::Lost, words);
         self.stats.crashes += 1;
         self.stats.lost.add(&report);
         self.trace(|state| format!("crash {} {report}", state.address(node)));
@@ -541,9 +543,9 @@ impl State {
     }
 
     /// The requests to a node's disk that have not completed, in the order of their issue.
-    fn in_flight(&self, node: NodeId) -> Vec<&Request> {
+    fn in_flight(&self, node: NodeId) -> Vec<&DiskRequest> {
         let node = self.index(node.into());
-        let mut requests: Vec<&Request> =
+        let mut requests: Vec<&DiskRequest> =
             self.requests.iter().filter(|request| request.node == node).collect();
         requests.sort_unstable_by_key(|request| request.number);
         requests
@@ -556,7 +558,7 @@ impl State {
             endpoint.incarnation += 1;
             endpoint.powered = true;
             let code = endpoint.code;
-            self.digest.event(Kind::Restart, [self.now.0, code]);
+            self.digest.event(EventKind::Restart, [self.now.0, code]);
             self.trace(|_| format!("restart {node}"));
             self.show(|_| Sight::Restarted(node));
         }

@@ -15,7 +15,7 @@ const Z99: f64 = 2.326_347_874_040_840_8;
 
 /// A [`Latency`] with precomputed parameters. Delays are in nanoseconds.
 #[derive(Clone, Debug)]
-pub(crate) enum Sampler {
+pub(crate) enum LatencySampler {
     Constant(u64),
     Uniform { min: u64, span: u64 },
     Exponential { mean: f64 },
@@ -23,18 +23,21 @@ pub(crate) enum Sampler {
     Table(Rc<[(f64, u64)]>),
 }
 
-impl Sampler {
+impl LatencySampler {
     pub(crate) fn new(latency: Latency) -> Self {
         match latency {
             Latency::Constant(delay) => Self::Constant(nanos(delay)),
             Latency::Uniform { min, max } => {
-                assert!(min <= max, "a uniform latency from {min:?} to {max:?}");
+                assert!(min <= max, "uniform latency needs min <= max, but has {min:?} and {max:?}");
                 Self::Uniform { min: nanos(min), span: nanos(max) - nanos(min) }
             }
             Latency::Exponential { mean } => Self::Exponential { mean: nanos(mean) as f64 },
             Latency::Table(table) => Self::Table(table.points().into()),
             Latency::LogNormal { median, p99 } => {
-                assert!(!median.is_zero() && median <= p99, "a log-normal latency of {median:?}, {p99:?}");
+                assert!(
+                    !median.is_zero() && median <= p99,
+                    "log-normal latency needs 0 < median <= p99, but has {median:?} and {p99:?}"
+                );
                 let mu = libm::log(nanos(median) as f64);
                 Self::LogNormal { mu, sigma: (libm::log(nanos(p99) as f64) - mu) / Z99 }
             }
@@ -49,13 +52,13 @@ impl Sampler {
             Self::Uniform { min, span } => min + up_to(*span, bits),
             Self::Exponential { mean } => (-mean * libm::log(unit(bits))) as u64,
             Self::LogNormal { mu, sigma } => libm::exp(mu + sigma * normal_quantile(unit(bits))) as u64,
-            Self::Table(points) => between(points, unit(bits)),
+            Self::Table(points) => interpolate(points, unit(bits)),
         }
     }
 }
 
 /// Interpolates linearly between the two points around a quantile.
-fn between(points: &[(f64, u64)], quantile: f64) -> u64 {
+fn interpolate(points: &[(f64, u64)], quantile: f64) -> u64 {
     let above = points.partition_point(|point| point.0 < quantile).clamp(1, points.len() - 1);
     let ((low, from), (high, to)) = (points[above - 1], points[above]);
     from + ((quantile - low) / (high - low) * (to - from) as f64) as u64
@@ -158,7 +161,7 @@ mod tests {
     use crate::rng::{philox, wide};
 
     #[test]
-    fn normal_quantile_known_values() {
+    fn normal_quantile_matches_known_values() {
         let known = [
             (0.5, 0.0),
             (0.975, 1.959_963_984_540_054),
@@ -168,13 +171,17 @@ mod tests {
             (1e-13, -7.348_796_102_800_677),
         ];
         for (p, z) in known {
-            assert!((normal_quantile(p) - z).abs() < 1e-12, "{p}: {} is not {z}", normal_quantile(p));
+            assert!(
+                (normal_quantile(p) - z).abs() < 1e-12,
+                "the quantile at {p} is {}, but should be {z}",
+                normal_quantile(p)
+            );
         }
     }
 
     /// Percentiles of 100 000 draws are within 2 % of what the configuration says.
     #[test]
-    fn percentiles_are_those_of_the_distribution() {
+    fn sampled_percentiles_match_the_configured_distribution() {
         let micros = Duration::from_micros;
         let lognormal = Latency::LogNormal { median: micros(250), p99: micros(2_000) };
         // exp(mu + sigma z) at the 10th, 50th, 90th and 99th percentile: 250 µs * 8^(z / z99).
@@ -189,7 +196,7 @@ mod tests {
             (lognormal, [lognormal_at(-z90), 250_000.0, lognormal_at(z90), 2_000_000.0]),
         ];
         for (latency, expected) in cases {
-            let sampler = Sampler::new(latency);
+            let sampler = LatencySampler::new(latency);
             let draw = |i| philox(42, 7, i);
             let mut drawn: Vec<u64> =
                 (0..100_000).map(|i| sampler.sample(wide(draw(i)[1], draw(i)[2]))).collect();
@@ -198,7 +205,7 @@ mod tests {
                 let found = drawn[rank] as f64;
                 assert!(
                     (found / expected - 1.0).abs() < 0.02,
-                    "{latency:?} at {rank}: {found}, not {expected}"
+                    "sample {rank} of {latency:?} is {found}, but should be near {expected}"
                 );
             }
         }

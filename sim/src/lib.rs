@@ -117,7 +117,7 @@
 //! Laws that real devices obey (a disk's random reads, commits per flush, Little's law, the collection of
 //! flash blocks, percentiles, drift) are measured by the repository's `cargo xtask laws`.
 //!
-//! # The laws
+//! # Invariants
 //!
 //! - A run is a function of its [`WorldConfig`], its [`WorldSettings`] and the caller's actions. [`World::digest`]
 //!   covers every event, so two runs that differ show it.
@@ -126,10 +126,10 @@
 //!
 //! # Reading order
 //!
-//! [`config`], [`rng`] and `queue`; then [`World`] with `kernel`, `network` (`passage`: one message over
-//! one link, `blocks`: partitions and clogs, `stream`: connections), `stream`, `timer`, `clock`, `gate`
+//! [`config`], [`rng`] and `queue`; then [`World`] with `kernel`, `network` (`effects`: one message over
+//! one link, `blocks`: partitions and clogs, `stream`: connections), `datagram`, `stream`, `timer`, `clock`, `gate`
 //! (pauses and computing), `machine` and `task`; then `disk` (`device` and `arm`: time, `inode`:
-//! content, `loss`: what a crash does to it, `tree`: to names, `trouble` and `sector_faults`: faults), `fs`,
+//! content, `loss`: its loss in a crash, `tree`: names, `faults` and `sector_faults`: faults), `fs`,
 //! `crash_states` and `platter`; then [`fault`].
 //!
 //! ```
@@ -185,8 +185,8 @@ pub use config::{
 pub use crash_states::{Choices, CrashStates, Image};
 pub use digest::{Digest, NotADigest};
 pub use disk::device::Access;
+pub use disk::faults::SyncFailure;
 pub use disk::loss::Fate;
-pub use disk::trouble::SyncFailure;
 pub use env::{SimEnv, Sleep};
 pub use fault::{Fault, FaultId, Injected};
 pub use fs::{SimFile, SimFs};

@@ -8,7 +8,7 @@ use contract::Seed;
 
 use crate::config::DiskConfig;
 use crate::disk::inode::Inode;
-use crate::disk::loss::{Drawn, Semantics};
+use crate::disk::loss::{CrashSemantics, RandomDecider};
 use crate::rng::{Keys, Purpose, philox};
 use crate::stats::CrashReport;
 
@@ -16,14 +16,17 @@ use crate::stats::CrashReport;
 #[derive(Clone, Debug)]
 pub struct Platter {
     file: Inode,
-    semantics: Semantics,
+    semantics: CrashSemantics,
 }
 
 impl Platter {
     /// An empty file. Only the disk's power-loss settings are used.
     pub fn new(disk: &DiskConfig) -> Self {
-        let semantics =
-            Semantics { persistence: disk.persistence, torn_unit: disk.torn_unit.into(), garbage_ppm: 0 };
+        let semantics = CrashSemantics {
+            persistence: disk.persistence,
+            torn_unit: disk.torn_unit.into(),
+            garbage_ppm: 0,
+        };
         Self { file: Inode::new(1), semantics }
     }
 
@@ -62,6 +65,6 @@ impl Platter {
     pub fn power_loss(&mut self, seed: Seed) -> CrashReport {
         let key = Keys::new(seed).key(Purpose::POWER_LOSS, 0);
         let draw = |sector: Option<u64>| philox(key, 1, sector.map_or(0, |sector| sector + 1));
-        self.file.power_loss(self.semantics, &mut Drawn::new(draw), |_, _| ())
+        self.file.power_loss(self.semantics, &mut RandomDecider::new(draw), |_, _| ())
     }
 }

@@ -1,7 +1,7 @@
 //! The event queue, which holds all future events of a world.
 //!
 //! Events are ordered by time, then by a tie-break drawn from the seed, then by the order in which
-//! they were put in. An event is 24 bytes and refers to its payload by a [`Ticket`].
+//! they were put in. An event is 24 bytes and refers to its payload by a [`SlabTicket`].
 //!
 //! Sorting is lazy. Most events are a few milliseconds ahead, and wait on a timing wheel (Varghese and Lauck, SOSP'87)
 //! in slots of a few microseconds. A slot is sorted when it is due. The few other events wait in a heap. So an event's
@@ -12,12 +12,12 @@ use std::collections::BinaryHeap;
 
 use contract::Time;
 
-use crate::slab::Ticket;
+use crate::slab::SlabTicket;
 
 /// What an event is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Topic {
+pub(crate) enum EventTopic {
     Message,
     Timer,
     Sleep,
@@ -27,11 +27,11 @@ pub(crate) enum Topic {
     Stream,
     /// An endpoint's gate opens; the ticket's slot is the endpoint.
     Gate,
-    /// A step of a fault that takes several.
-    Step,
+    /// A swizzle's scheduled clog or release.
+    Swizzle,
 }
 
-impl Topic {
+impl EventTopic {
     const ALL: [Self; 8] = [
         Self::Message,
         Self::Timer,
@@ -40,12 +40,12 @@ impl Topic {
         Self::Control,
         Self::Stream,
         Self::Gate,
-        Self::Step,
+        Self::Swizzle,
     ];
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Entry {
+struct QueueEntry {
     time: u64,
     /// Tie-break above, sequence number below. A sequence number that wraps only changes the order
     /// of events whose time and tie-break are equal.
@@ -54,7 +54,7 @@ struct Entry {
     what: u64,
 }
 
-impl Entry {
+impl QueueEntry {
     #[inline]
     fn key(&self) -> u128 {
         u128::from(self.time) << 64 | u128::from(self.order)
@@ -62,52 +62,52 @@ impl Entry {
 }
 
 /// Reversed: the earliest entry is the greatest, as the heap wants it.
-impl Ord for Entry {
+impl Ord for QueueEntry {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         other.key().cmp(&self.key())
     }
 }
 
-impl PartialOrd for Entry {
+impl PartialOrd for QueueEntry {
     #[inline]
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Entry {
+impl PartialEq for QueueEntry {
     fn eq(&self, other: &Self) -> bool {
         self.key() == other.key()
     }
 }
 
-impl Eq for Entry {}
+impl Eq for QueueEntry {}
 
 /// The events that lie within the reach of a wheel, by slots of time. Within a slot they have no order yet.
 #[derive(Debug)]
-struct Wheel {
+struct TimingWheel {
     /// For each slot, modulo their number: which of `buffers` holds its events, plus one; 0: it has none.
-    places: Box<[u32; Wheel::SLOTS]>,
+    slot_buffers: Box<[u32; TimingWheel::SLOTS]>,
     /// Which slots have events, one bit each, and which words of that are not 0.
-    occupied: [u64; Wheel::SLOTS / 64],
+    occupied: [u64; TimingWheel::SLOTS / 64],
     words: u64,
     /// Unused buffers are empty. They are reused last in, first out, while still in the CPU cache.
-    buffers: Vec<Vec<Entry>>,
+    buffers: Vec<Vec<QueueEntry>>,
     free: Vec<u32>,
 }
 
-impl Default for Wheel {
+impl Default for TimingWheel {
     fn default() -> Self {
-        let (places, occupied) = (Box::new([0; Self::SLOTS]), [0; Self::SLOTS / 64]);
-        Self { places, occupied, words: 0, buffers: Vec::new(), free: Vec::new() }
+        let (slot_buffers, occupied) = (Box::new([0; Self::SLOTS]), [0; Self::SLOTS / 64]);
+        Self { slot_buffers, occupied, words: 0, buffers: Vec::new(), free: Vec::new() }
     }
 }
 
-impl Wheel {
+impl TimingWheel {
     /// A slot is 16 us long. That is below network and disk latencies, so few events land in the slot being drained.
     const SHIFT: u32 = 14;
-    /// They reach 67 ms ahead: only election timers and the like lie further off.
+    /// The slots reach 67 ms ahead. Only long timers, such as election timers, are further away.
     const SLOTS: usize = 4096;
 
     #[inline]
@@ -116,18 +116,18 @@ impl Wheel {
     }
 
     #[inline]
-    fn put(&mut self, entry: Entry) {
+    fn put(&mut self, entry: QueueEntry) {
         let at = Self::slot(entry.time) as usize % Self::SLOTS;
-        if self.places[at] == 0 {
-            let place = self.free.pop().unwrap_or_else(|| {
+        if self.slot_buffers[at] == 0 {
+            let index = self.free.pop().unwrap_or_else(|| {
                 self.buffers.push(Vec::new());
                 self.buffers.len() as u32 - 1
             });
-            self.places[at] = place + 1;
+            self.slot_buffers[at] = index + 1;
             self.occupied[at / 64] |= 1 << (at % 64);
             self.words |= 1 << (at / 64);
         }
-        self.buffers[self.places[at] as usize - 1].push(entry);
+        self.buffers[self.slot_buffers[at] as usize - 1].push(entry);
     }
 
     /// The first slot after `slot` that has events.
@@ -138,7 +138,7 @@ impl Wheel {
         if rest != 0 {
             return Some(slot + 1 + u64::from(rest.trailing_zeros()));
         }
-        // The word of `from` comes last: what it has left lies a whole turn ahead.
+        // Search the word that contains `from` last: its bits below `from` are almost a whole revolution ahead.
         let words = self.words.rotate_right(from as u32 / 64 + 1);
         if words == 0 {
             return None;
@@ -150,21 +150,21 @@ impl Wheel {
 
     /// When the first event after `slot` is due.
     fn first(&self, slot: u64) -> Option<u64> {
-        let place = self.places[self.next(slot)? as usize % Self::SLOTS];
-        self.buffers[place as usize - 1].iter().map(|entry| entry.time).min()
+        let index = self.slot_buffers[self.next(slot)? as usize % Self::SLOTS];
+        self.buffers[index as usize - 1].iter().map(|entry| entry.time).min()
     }
 
     /// Takes the events of a slot that has some, in exchange for an empty buffer.
     #[inline]
-    fn take(&mut self, slot: u64, buffer: &mut Vec<Entry>) {
+    fn take(&mut self, slot: u64, buffer: &mut Vec<QueueEntry>) {
         let at = slot as usize % Self::SLOTS;
-        let place = std::mem::take(&mut self.places[at]) - 1;
+        let index = std::mem::take(&mut self.slot_buffers[at]) - 1;
         self.occupied[at / 64] &= !(1 << (at % 64));
         if self.occupied[at / 64] == 0 {
             self.words &= !(1 << (at / 64));
         }
-        std::mem::swap(&mut self.buffers[place as usize], buffer);
-        self.free.push(place);
+        std::mem::swap(&mut self.buffers[index as usize], buffer);
+        self.free.push(index);
     }
 }
 
@@ -173,21 +173,21 @@ pub(crate) struct Queue {
     /// The current slot. All events on the wheel are later. It never passes the clock.
     slot: u64,
     /// The current slot's events from the wheel, last first.
-    present: Vec<Entry>,
-    wheel: Wheel,
+    present: Vec<QueueEntry>,
+    wheel: TimingWheel,
     /// Events added to the current slot later, or beyond the wheel's range.
-    rest: BinaryHeap<Entry>,
+    rest: BinaryHeap<QueueEntry>,
     sequence: u32,
 }
 
 impl Queue {
-    pub(crate) fn push(&mut self, time: Time, tie: u32, topic: Topic, ticket: Ticket) {
+    pub(crate) fn push(&mut self, time: Time, tie: u32, topic: EventTopic, ticket: SlabTicket) {
         self.sequence = self.sequence.wrapping_add(1);
         let order = u64::from(tie) << 32 | u64::from(self.sequence);
         let what = u64::from(ticket.slot) << 32 | u64::from(ticket.generation) << 3 | topic as u64;
-        let entry = Entry { time: time.0, order, what };
-        let ahead = Wheel::slot(time.0).wrapping_sub(self.slot);
-        if (1..Wheel::SLOTS as u64).contains(&ahead) {
+        let entry = QueueEntry { time: time.0, order, what };
+        let ahead = TimingWheel::slot(time.0).wrapping_sub(self.slot);
+        if (1..TimingWheel::SLOTS as u64).contains(&ahead) {
             self.wheel.put(entry);
         } else {
             self.rest.push(entry);
@@ -196,9 +196,9 @@ impl Queue {
 
     /// Takes the first event if it is due by `until`.
     #[inline]
-    pub(crate) fn pop(&mut self, until: Time) -> Option<(Time, Topic, Ticket)> {
+    pub(crate) fn pop(&mut self, until: Time) -> Option<(Time, EventTopic, SlabTicket)> {
         if self.present.is_empty() {
-            self.turn(until);
+            self.advance_slot(until);
         }
         let entry = match (self.present.last(), self.rest.peek()) {
             (Some(first), rest) if rest.is_none_or(|rest| first.key() < rest.key()) => {
@@ -210,26 +210,26 @@ impl Queue {
             (_, Some(rest)) if rest.time <= until.0 => self.rest.pop()?,
             _ => return None,
         };
-        let generation = (entry.what >> 3) as u32 & Ticket::GENERATION_MASK;
-        let ticket = Ticket { slot: (entry.what >> 32) as u32, generation };
-        Some((Time(entry.time), Topic::ALL[(entry.what & 7) as usize], ticket))
+        let generation = (entry.what >> 3) as u32 & SlabTicket::GENERATION_MASK;
+        let ticket = SlabTicket { slot: (entry.what >> 32) as u32, generation };
+        Some((Time(entry.time), EventTopic::ALL[(entry.what & 7) as usize], ticket))
     }
 
     /// When the first event is due.
     pub(crate) fn first(&self) -> Option<Time> {
         let rest = self.rest.peek().map(|entry| entry.time);
-        // What was taken from the wheel lies before all that is on it.
+        // Events of the current slot precede all events that are still on the wheel.
         let near = self.present.last().map(|entry| entry.time).or_else(|| self.wheel.first(self.slot));
         near.into_iter().chain(rest).min().map(Time)
     }
 
     /// Goes on to the slot of the first event, if that begins by `until`.
     #[inline]
-    fn turn(&mut self, until: Time) {
+    fn advance_slot(&mut self, until: Time) {
         let next = self.wheel.next(self.slot).unwrap_or(u64::MAX);
-        let rest = self.rest.peek().map_or(u64::MAX, |entry| Wheel::slot(entry.time));
+        let rest = self.rest.peek().map_or(u64::MAX, |entry| TimingWheel::slot(entry.time));
         let first = next.min(rest);
-        if first <= self.slot || first > Wheel::slot(until.0) {
+        if first <= self.slot || first > TimingWheel::slot(until.0) {
             return;
         }
         self.slot = first;
@@ -250,34 +250,34 @@ mod tests {
     use crate::rng::philox;
 
     #[test]
-    fn order_is_time_then_tie_then_sequence() {
+    fn events_pop_by_time_then_tie_then_sequence() {
         let mut queue = Queue::default();
-        let ticket = |slot| Ticket { slot, generation: Ticket::GENERATION_MASK - slot };
+        let ticket = |slot| SlabTicket { slot, generation: SlabTicket::GENERATION_MASK - slot };
         for (slot, (time, tie)) in [(5, 0), (3, 9), (3, 1), (3, 1), (4, 7)].into_iter().enumerate() {
-            queue.push(Time(time), tie, Topic::ALL[slot], ticket(slot as u32));
+            queue.push(Time(time), tie, EventTopic::ALL[slot], ticket(slot as u32));
         }
         let mut popped = Vec::new();
         while let Some((time, topic, found)) = queue.pop(Time(4)) {
-            assert_eq!((topic, found), (Topic::ALL[found.slot as usize], ticket(found.slot)));
+            assert_eq!((topic, found), (EventTopic::ALL[found.slot as usize], ticket(found.slot)));
             popped.push((time.0, found.slot));
         }
         assert_eq!(popped, [(3, 2), (3, 3), (3, 1), (4, 4)]);
         assert!(queue.pop(Time::FAR).is_some() && queue.pop(Time::FAR).is_none());
     }
 
-    /// Against a sorted set: events for now, for the next slots, and for more than a turn of the wheel ahead; many at
-    /// one moment; and a clock that stops between events.
+    /// Covers events for now, for the next slots and beyond the wheel's range. Also covers ties, and a clock that stops
+    /// between events.
     #[test]
-    fn the_wheel_changes_no_order() {
+    fn queue_pops_in_the_order_of_a_sorted_set() {
         let (mut queue, mut expected) = (Queue::default(), BTreeSet::new());
         let (mut now, mut popped) = (0, 0);
-        for step in 0..200_000_u64 {
-            let [scale, far, tie, pops] = philox(7, 0, step);
+        for round in 0..200_000_u64 {
+            let [scale, far, tie, pops] = philox(7, 0, round);
             let ahead = u64::from(far) >> (scale % 33);
-            // Most at whole microseconds, so that they meet.
+            // Round most times to whole microseconds, so that many events tie.
             let at = if far % 4 == 0 { now + ahead } else { (now + ahead).next_multiple_of(1000) };
-            let slot = step as u32;
-            queue.push(Time(at), tie % 2, Topic::Timer, Ticket { slot, generation: 0 });
+            let slot = round as u32;
+            queue.push(Time(at), tie % 2, EventTopic::Timer, SlabTicket { slot, generation: 0 });
             expected.insert((at, tie % 2, slot));
             assert_eq!(queue.first(), expected.first().map(|first| Time(first.0)));
             for _ in 0..pops % 8 / 3 {
@@ -289,7 +289,11 @@ mod tests {
                 popped += u64::from(due.is_some_and(|due| expected.remove(&due)));
             }
         }
-        assert!(popped > 50_000 && expected.len() > 100, "{popped} popped, {} left", expected.len());
+        assert!(
+            popped > 50_000 && expected.len() > 100,
+            "the test should pop many events and leave some: {popped} popped, {} left",
+            expected.len()
+        );
         while let Some((_, _, slot)) = expected.pop_first() {
             assert_eq!(queue.pop(Time::FAR).map(|(_, _, ticket)| ticket.slot), Some(slot));
         }

@@ -3,8 +3,8 @@
 //!
 //! ChaCha8 turns (seed, purpose, entity) into a 64-bit key, once per entity. The hot draws come from
 //! the counter-based Philox 4x32-10 (Salmon, Moraes, Dror and Shaw, "Parallel random numbers: as
-//! easy as 1, 2, 3", SC'11) on (key, slot, ordinal). A draw more or less in one place therefore
-//! shifts no draw in another.
+//! easy as 1, 2, 3", SC'11) on (key, slot, ordinal). An extra draw by one entity therefore
+//! shifts no draw of another.
 
 use contract::Seed;
 use rand::{RngCore, SeedableRng};
@@ -107,7 +107,7 @@ pub fn philox(key: u64, slot: u64, ordinal: u64) -> [u32; 4] {
             (left >> 32) as u32 ^ counter[3] ^ key[1],
             left as u32,
         ];
-        // Weyl sequence of the golden ratio and of sqrt(3) - 1.
+        // Philox's key schedule adds Weyl constants: the golden ratio and sqrt(3) - 1.
         key = [key[0].wrapping_add(0x9e37_79b9), key[1].wrapping_add(0xbb67_ae85)];
     }
     counter
@@ -125,7 +125,7 @@ pub(crate) fn up_to(most: u64, bits: u64) -> u64 {
     ((u128::from(bits) * (u128::from(most) + 1)) >> 64) as u64
 }
 
-/// Maps 64 random bits to the open interval (0, 1): 0 and 1 have no place in an inverse CDF.
+/// Maps 64 random bits to the open interval (0, 1): an inverse CDF may be infinite at 0 and 1.
 #[inline]
 pub(crate) fn unit(bits: u64) -> f64 {
     ((bits >> 12) as f64 + 0.5) * (1.0 / (1_u64 << 52) as f64)
@@ -137,7 +137,7 @@ mod tests {
 
     /// The known answers of Random123's `kat_vectors`.
     #[test]
-    fn philox_known_answers() {
+    fn philox_matches_the_reference_vectors() {
         assert_eq!(philox(0, 0, 0), [0x6627_e8d5, 0xe169_c58d, 0xbc57_ac4c, 0x9b00_dbd8]);
         assert_eq!(
             philox(u64::MAX, u64::MAX, u64::MAX),
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn up_to_reaches_both_ends() {
+    fn up_to_includes_both_bounds() {
         assert_eq!((up_to(9, 0), up_to(9, u64::MAX), up_to(0, u64::MAX)), (0, 9, 0));
         assert_eq!(up_to(u64::MAX, u64::MAX), u64::MAX);
         assert!(unit(0) > 0.0 && unit(u64::MAX) < 1.0);

@@ -2,13 +2,13 @@
 
 /// A key into a [`Slab`], valid until its value is removed. It packs into 61 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Ticket {
+pub(crate) struct SlabTicket {
     pub(crate) slot: u32,
     /// How often the slot was emptied, modulo 2^29.
     pub(crate) generation: u32,
 }
 
-impl Ticket {
+impl SlabTicket {
     pub(crate) const GENERATION_MASK: u32 = (1 << 29) - 1;
 }
 
@@ -30,7 +30,7 @@ impl<T> Slot<T> {
     }
 }
 
-/// Values by [`Ticket`]. A ticket of a value that is gone finds nothing.
+/// Values by [`SlabTicket`]. A ticket of a value that is gone finds nothing.
 #[derive(Debug)]
 pub(crate) struct Slab<T> {
     slots: Vec<Slot<T>>,
@@ -46,26 +46,26 @@ impl<T> Default for Slab<T> {
 impl<T> Slab<T> {
     /// The ticket that the next value gets.
     #[inline]
-    pub(crate) fn vacant(&self) -> Ticket {
+    pub(crate) fn vacant(&self) -> SlabTicket {
         let slot = match self.free.last() {
             Some(slot) => *slot,
-            None => u32::try_from(self.slots.len()).expect("fewer than 2^32 values are alive at once"),
+            None => u32::try_from(self.slots.len()).expect("a slab holds fewer than 2^32 values"),
         };
         let generation = match self.slots.get(slot as usize) {
             Some(Slot::Vacant { generation } | Slot::Taken { generation, .. }) => *generation,
             None => 0,
         };
-        Ticket { slot, generation }
+        SlabTicket { slot, generation }
     }
 
-    // So that a large value is built in its place.
+    // Inlining lets the compiler build a large value directly in its slot.
     #[inline(always)]
-    pub(crate) fn insert(&mut self, value: T) -> Ticket {
+    pub(crate) fn insert(&mut self, value: T) -> SlabTicket {
         if let Some(slot) = self.free.pop() {
-            let place = &mut self.slots[slot as usize];
-            let Slot::Vacant { generation } = *place else { panic!("a free slot is vacant") };
-            *place = Slot::Taken { generation, value };
-            return Ticket { slot, generation };
+            let entry = &mut self.slots[slot as usize];
+            let Slot::Vacant { generation } = *entry else { panic!("the free list names an occupied slot") };
+            *entry = Slot::Taken { generation, value };
+            return SlabTicket { slot, generation };
         }
         let ticket = self.vacant();
         self.slots.push(Slot::Taken { generation: 0, value });
@@ -73,36 +73,36 @@ impl<T> Slab<T> {
     }
 
     #[inline]
-    pub(crate) fn get(&self, ticket: Ticket) -> Option<&T> {
+    pub(crate) fn get(&self, ticket: SlabTicket) -> Option<&T> {
         let (generation, value) = self.slots.get(ticket.slot as usize)?.taken()?;
         (generation == ticket.generation).then_some(value)
     }
 
     #[inline]
-    pub(crate) fn get_mut(&mut self, ticket: Ticket) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, ticket: SlabTicket) -> Option<&mut T> {
         match self.slots.get_mut(ticket.slot as usize)? {
             Slot::Taken { generation, value } if *generation == ticket.generation => Some(value),
             _ => None,
         }
     }
 
-    /// Takes out a value that is there.
-    // So that of a large value only those fields are copied that its taker looks at.
+    /// Removes a value. Panics if the ticket is stale.
+    // Inlining lets the compiler copy only the fields that the caller uses.
     #[inline(always)]
-    pub(crate) fn take(&mut self, ticket: Ticket) -> T {
+    pub(crate) fn take(&mut self, ticket: SlabTicket) -> T {
         self.free.push(ticket.slot);
-        let place = &mut self.slots[ticket.slot as usize];
-        let is_there = matches!(place, Slot::Taken { generation, .. } if *generation == ticket.generation);
-        assert!(is_there, "a value is taken out once");
-        let vacant = Slot::Vacant { generation: (ticket.generation + 1) & Ticket::GENERATION_MASK };
-        match std::mem::replace(place, vacant) {
+        let entry = &mut self.slots[ticket.slot as usize];
+        let is_there = matches!(entry, Slot::Taken { generation, .. } if *generation == ticket.generation);
+        assert!(is_there, "stale ticket: the slab value was already removed");
+        let vacant = Slot::Vacant { generation: (ticket.generation + 1) & SlabTicket::GENERATION_MASK };
+        match std::mem::replace(entry, vacant) {
             Slot::Taken { value, .. } => value,
-            Slot::Vacant { .. } => unreachable!("it is there"),
+            Slot::Vacant { .. } => unreachable!("the slot was checked to be occupied"),
         }
     }
 
     #[inline]
-    pub(crate) fn remove(&mut self, ticket: Ticket) -> Option<T> {
+    pub(crate) fn remove(&mut self, ticket: SlabTicket) -> Option<T> {
         self.get(ticket)?;
         Some(self.take(ticket))
     }
@@ -113,11 +113,11 @@ impl<T> Slab<T> {
     }
 
     /// All values with their tickets, in order of their slots, to be changed.
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (Ticket, &mut T)> {
-        self.slots.iter_mut().enumerate().filter_map(|(slot, place)| match place {
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (SlabTicket, &mut T)> {
+        self.slots.iter_mut().enumerate().filter_map(|(slot, entry)| match entry {
             Slot::Vacant { .. } => None,
             Slot::Taken { generation, value } => {
-                Some((Ticket { slot: slot as u32, generation: *generation }, value))
+                Some((SlabTicket { slot: slot as u32, generation: *generation }, value))
             }
         })
     }
@@ -125,7 +125,7 @@ impl<T> Slab<T> {
     /// Takes out all values that `which` picks, in order of their slots.
     pub(crate) fn drain_where(&mut self, which: impl Fn(&T) -> bool) -> Vec<T> {
         let picked = self.iter_mut().filter(|(_, value)| which(value)).map(|(ticket, _)| ticket);
-        let tickets: Vec<Ticket> = picked.collect();
+        let tickets: Vec<SlabTicket> = picked.collect();
         tickets.into_iter().map(|ticket| self.take(ticket)).collect()
     }
 }
@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ticket_outlived_finds_nothing() {
+    fn stale_ticket_does_not_match_a_reused_slot() {
         let mut slab = Slab::default();
         let old = slab.insert('a');
         assert_eq!(slab.remove(old), Some('a'));

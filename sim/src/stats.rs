@@ -65,13 +65,13 @@ pub struct WorldStats {
 }
 
 impl WorldStats {
-    pub(crate) fn count_lost(&mut self, fate: network::Fate) {
+    pub(crate) fn count_lost(&mut self, fate: network::MessageFate) {
         *match fate {
-            network::Fate::Arrives => return,
-            network::Fate::Cut => &mut self.messages_partitioned,
-            network::Fate::Lost => &mut self.messages_lost,
-            network::Fate::Corrupt => &mut self.messages_corrupted,
-            network::Fate::Overflow => &mut self.messages_overflowed,
+            network::MessageFate::Arrives => return,
+            network::MessageFate::Cut => &mut self.messages_partitioned,
+            network::MessageFate::Lost => &mut self.messages_lost,
+            network::MessageFate::Corrupt => &mut self.messages_corrupted,
+            network::MessageFate::Overflow => &mut self.messages_overflowed,
         } += 1;
     }
 }

@@ -9,38 +9,38 @@ use std::time::Duration;
 
 use contract::{Address, StreamId, Time, WireSize};
 
-use crate::digest::{Kind, content_hash};
-use crate::gate::Pending;
-use crate::kernel::{Incarnation, State};
+use crate::digest::{EventKind, content_hash};
+use crate::gate::HeldEvent;
+use crate::kernel::{Incarnation, KernelState};
 use crate::latency::nanos;
-use crate::network::blocks::Parked;
-use crate::network::stream::{Verdict, Way};
-use crate::network::{Fate, Passage};
-use crate::queue::Topic;
-use crate::slab::Ticket;
+use crate::network::blocks::ParkedMessage;
+use crate::network::stream::{SegmentAction, StreamDirection};
+use crate::network::{MessageFate, SendOutcome};
+use crate::queue::EventTopic;
+use crate::slab::SlabTicket;
 use crate::tap::Sight;
-use crate::world::{Event, Inner};
+use crate::world::{Event, WorldInner};
 
 /// A message or an end notice on a connection.
 pub(crate) struct Segment<M> {
     /// Which message of the world it carries, from 1.
     id: u64,
-    way: Way,
+    direction: StreamDirection,
     epoch: u32,
     /// The sequence number in its epoch, from 1. In an end notice, the incarnation to notify.
     number: u64,
-    phase: Phase,
+    phase: SegmentState,
     bytes: usize,
     hash: u64,
     first_sent: Time,
     /// The current retransmission timeout.
-    patience: Duration,
+    timeout: Duration,
     /// `None` marks an end notice.
     message: Option<M>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+enum SegmentState {
     Flying,
     /// It was lost, and is sent again when its event pops.
     Lost,
@@ -48,7 +48,7 @@ enum Phase {
     Accepted,
 }
 
-impl<M: Hash + WireSize> Inner<M> {
+impl<M: Hash + WireSize> WorldInner<M> {
     /// Sends a message over the stream to an endpoint, which is opened if it is not open.
     pub(crate) fn send_stream(&self, owner: Incarnation, to: Address, message: M) {
         let state = &mut *self.kernel.state.borrow_mut();
@@ -56,68 +56,68 @@ impl<M: Hash + WireSize> Inner<M> {
             return;
         }
         let (from, to) = (owner.endpoint, state.index(to));
-        assert!(from != to, "{} opens no stream to itself", state.address(from));
+        assert!(from != to, "{} cannot open a stream to itself", state.address(from));
         let bytes = message.wire_size();
         state.stats.messages_sent += 1;
         state.stats.message_bytes_sent += bytes as u64;
         let hash = content_hash(&message);
-        let way = Way { from, to, stream: message.stream() };
+        let direction = StreamDirection { from, to, stream: message.stream() };
         let is_handshake = message.opens_stream();
         let id = state.stats.messages_sent;
         self.show_sent(state, (from, to), &message, hash);
-        let Some((epoch, number, opens)) = state.connections.send(way) else {
-            state.lose(id, Fate::Cut);
-            state.digest.event(Kind::Unheard, [state.now.0, state.way(way), hash]);
+        let Some((epoch, number, opens)) = state.connections.send(direction) else {
+            state.lose(id, MessageFate::Cut);
+            state.digest.event(EventKind::Unheard, [state.now.0, state.direction(direction), hash]);
             return state.trace(|state| {
                 format!("segment {} > {} to a stream that has ended", state.address(from), state.address(to))
             });
         };
         let segment = Segment {
             id,
-            way,
+            direction,
             epoch,
             number,
-            phase: Phase::Flying,
+            phase: SegmentState::Flying,
             bytes,
             hash,
             first_sent: state.now,
-            patience: state.streams.resend_after,
+            timeout: state.streams.resend_after,
             message: Some(message),
         };
         let ticket = self.segments.borrow_mut().insert(segment);
-        // Opening takes one round trip before the first segment may leave.
+        // A new connection needs one round trip for the handshake before its first segment leaves.
         let handshake = if opens && !is_handshake { state.round_trip(from, to) } else { 0 };
         let computing = if state.gates.any() { state.charge(from, bytes) } else { 0 };
         self.transmit(state, ticket, handshake + computing);
     }
 }
 
-impl<M> Inner<M> {
+impl<M> WorldInner<M> {
     /// One attempt to get a segment across.
-    fn transmit(&self, state: &mut State, ticket: Ticket, delay: u64) {
+    fn transmit(&self, state: &mut KernelState, ticket: SlabTicket, delay: u64) {
         let segments = &mut *self.segments.borrow_mut();
-        let segment = segments.get_mut(ticket).expect("a segment that is sent is there");
-        let way @ Way { from, to, .. } = segment.way;
-        let mut passage = state.network.draw_stream(state.now, from as usize, to as usize, segment.bytes);
+        let segment = segments.get_mut(ticket).expect("a segment is stored before it is transmitted");
+        let direction @ StreamDirection { from, to, .. } = segment.direction;
+        let mut outcome = state.network.draw_stream(state.now, from as usize, to as usize, segment.bytes);
         if state.network.blocks.loses_sent(from as usize, to as usize) {
-            passage.fate = Fate::Cut;
+            outcome.fate = MessageFate::Cut;
         }
-        let arrival = Time(state.now.0 + delay + passage.latency);
-        let words = [state.now.0, state.way(way), segment.hash, passage.fate as u64, arrival.0];
-        state.digest.event(Kind::Segment, words);
+        let arrival = Time(state.now.0 + delay + outcome.latency);
+        let words = [state.now.0, state.direction(direction), segment.hash, outcome.fate as u64, arrival.0];
+        state.digest.event(EventKind::Segment, words);
         let (epoch, number) = (segment.epoch, segment.number);
         state.trace(|state| {
             let (from, to) = (state.address(from), state.address(to));
-            format!("segment {from} > {to} {epoch}#{number} {:?} {arrival}", passage.fate)
+            format!("segment {from} > {to} {epoch}#{number} {:?} {arrival}", outcome.fate)
         });
-        match passage.fate {
-            Fate::Arrives => {
-                segment.phase = Phase::Flying;
-                state.dispatch_message((from, to), (arrival, passage.tie), Topic::Stream, ticket);
+        match outcome.fate {
+            MessageFate::Arrives => {
+                segment.phase = SegmentState::Flying;
+                state.dispatch_message((from, to), (arrival, outcome.tie), EventTopic::Stream, ticket);
             }
             fate => {
                 state.lose(segment.id, fate);
-                lost(state, segment, ticket);
+                schedule_retransmit(state, segment, ticket);
             }
         }
     }
@@ -130,44 +130,47 @@ impl<M> Inner<M> {
             return;
         }
         let (from, to) = (owner.endpoint, state.index(to));
-        let way = Way { from, to, stream };
-        let Some(epoch) = state.connections.give_up(way) else { return };
-        let waited = state.connections.close(way, epoch).expect("the side believes in it");
-        for ticket in waited {
+        let direction = StreamDirection { from, to, stream };
+        let Some(epoch) = state.connections.begin_close(direction) else { return };
+        let early_segments = state
+            .connections
+            .close(direction, epoch)
+            .expect("begin_close returns the epoch of the current connection");
+        for ticket in early_segments {
             drop(self.segments.borrow_mut().remove(ticket));
         }
-        state.digest.event(Kind::Close, [state.now.0, state.way(way), epoch.into()]);
+        state.digest.event(EventKind::Close, [state.now.0, state.direction(direction), epoch.into()]);
         state.trace(|state| format!("close {} > {} {epoch}", state.address(from), state.address(to)));
-        let passage = state.network.draw_stream(state.now, from as usize, to as usize, 0);
-        self.reset_after(state, way, epoch, passage);
+        let outcome = state.network.draw_stream(state.now, from as usize, to as usize, 0);
+        self.reset_after(state, direction, epoch, outcome);
     }
 
     /// A segment's event popped.
-    pub(crate) fn segment_pops(&self, ticket: Ticket, through: bool) -> Option<Event<M>> {
+    pub(crate) fn segment_pops(&self, ticket: SlabTicket, is_admitted: bool) -> Option<Event<M>> {
         let state = &mut *self.kernel.state.borrow_mut();
         let mut segments = self.segments.borrow_mut();
         let segment = segments.get_mut(ticket)?;
-        let (way @ Way { from, to, .. }, epoch) = (segment.way, segment.epoch);
+        let (direction @ StreamDirection { from, to, .. }, epoch) = (segment.direction, segment.epoch);
         let pair = (from as usize, to as usize);
         state.stats.events += 1;
         match segment.phase {
-            Phase::Lost => {
-                if !state.connections.believes(way, epoch) {
+            SegmentState::Lost => {
+                if !state.connections.is_current(direction, epoch) {
                     segments.remove(ticket);
                 } else if state.now.since(segment.first_sent) >= state.streams.give_up_after {
                     segments.remove(ticket);
                     drop(segments);
-                    self.ends(state, way.back(), epoch);
+                    self.end_connection(state, direction.back(), epoch);
                 } else {
                     state.stats.segments_resent += 1;
-                    state.connections.resend(way, segment.number);
+                    state.connections.resend(direction, segment.number);
                     drop(segments);
                     self.transmit(state, ticket, 0);
                 }
                 return None;
             }
-            Phase::Flying => {
-                let parked = Parked { from, to, is_stream: true, ticket };
+            SegmentState::Flying => {
+                let parked = ParkedMessage { from, to, is_stream: true, ticket };
                 if !state.network.blocks.is_empty() && state.network.blocks.park(parked) {
                     return None;
                 }
@@ -177,101 +180,105 @@ impl<M> Inner<M> {
                     if is_reset {
                         segments.remove(ticket);
                     } else {
-                        state.lose(segment.id, Fate::Cut);
-                        lost(state, segment, ticket);
+                        state.lose(segment.id, MessageFate::Cut);
+                        schedule_retransmit(state, segment, ticket);
                     }
                     return None;
                 }
                 if is_reset {
                     segments.remove(ticket);
                     drop(segments);
-                    self.ends(state, way, epoch);
+                    self.end_connection(state, direction, epoch);
                     return None;
                 }
                 let known = (epoch, segment.number);
-                let verdict = match state.is_up(to) {
-                    true => state.connections.receive(way, known, ticket),
-                    false => Verdict::Stale,
+                let action = match state.is_up(to) {
+                    true => state.connections.receive(direction, known, ticket),
+                    false => SegmentAction::Stale,
                 };
-                match verdict {
-                    Verdict::Next(follower) => {
-                        segment.phase = Phase::Accepted;
+                match action {
+                    SegmentAction::Next(follower) => {
+                        segment.phase = SegmentState::Accepted;
                         if let Some(follower) = follower {
                             let number = segment.number + 1;
-                            state.connections.no_longer_early(way, number);
-                            state.queue.push(state.now, 0, Topic::Stream, follower);
+                            state.connections.no_longer_early(direction, number);
+                            state.queue.push(state.now, 0, EventTopic::Stream, follower);
                         }
                     }
-                    Verdict::Early => {
+                    SegmentAction::Early => {
                         drop(segments);
-                        self.hasten(state, way);
+                        self.fast_retransmit(state, direction);
                         return None;
                     }
-                    Verdict::Stale => {
+                    SegmentAction::Stale => {
                         segments.remove(ticket);
                         drop(segments);
-                        let passage = state.network.draw_stream(state.now, pair.1, pair.0, 0);
-                        self.reset_after(state, way.back(), epoch, passage);
+                        let outcome = state.network.draw_stream(state.now, pair.1, pair.0, 0);
+                        self.reset_after(state, direction.back(), epoch, outcome);
                         return None;
                     }
-                    Verdict::Supersedes(old) => {
+                    SegmentAction::Supersedes(old) => {
                         drop(segments);
-                        self.ends(state, way, old);
-                        state.queue.push(state.now, 1, Topic::Stream, ticket);
+                        self.end_connection(state, direction, old);
+                        // Retry the segment with a later tie-break, so that the old connection's end is reported first.
+                        state.queue.push(state.now, 1, EventTopic::Stream, ticket);
                         return None;
                     }
                 }
             }
-            Phase::Accepted => {}
+            SegmentState::Accepted => {}
         }
-        if !through && state.gates.any() && state.gates.is_shut(to, state.now) {
-            state.hold(to, Pending::Event(Topic::Stream, ticket));
-            segment.phase = Phase::Accepted;
+        if !is_admitted && state.gates.any() && state.gates.is_shut(to, state.now) {
+            state.hold(to, HeldEvent::Event(EventTopic::Stream, ticket));
+            segment.phase = SegmentState::Accepted;
             return None;
         }
-        let segment = segments.remove(ticket).expect("it was there a moment ago");
+        let segment = segments.remove(ticket).expect("an accepted segment stays stored until its delivery");
         drop(segments);
-        self.take_in(state, segment)
+        self.deliver_segment(state, segment)
     }
 
     /// Fast retransmit: resends a lost segment as soon as the sender learns of the gap. This loss does not increase the
     /// timeout.
-    fn hasten(&self, state: &mut State, way: Way) {
-        let Way { from, to, .. } = way;
+    fn fast_retransmit(&self, state: &mut KernelState, direction: StreamDirection) {
+        let StreamDirection { from, to, .. } = direction;
         if state.network.blocks.loses_sent(to as usize, from as usize) {
             return;
         }
-        let Some(ticket) = state.connections.missing(way) else { return };
+        let Some(ticket) = state.connections.missing(direction) else { return };
         let mut segments = self.segments.borrow_mut();
-        // A new ticket invalidates the pending retransmission timer.
-        let mut segment = segments.remove(ticket).expect("what was lost is there to be sent again");
-        segment.patience /= 2;
+        // Reinsert the segment under a new ticket, which invalidates its pending retransmission timer.
+        let mut segment =
+            segments.remove(ticket).expect("a lost segment stays stored until its retransmission");
+        segment.timeout /= 2;
         let back = state.network.draw_stream(state.now, to as usize, from as usize, 0).latency;
         let ticket = segments.insert(segment);
-        state.queue.push(Time(state.now.0 + back), 0, Topic::Stream, ticket);
+        state.queue.push(Time(state.now.0 + back), 0, EventTopic::Stream, ticket);
     }
 
     /// Delivers a segment, if its connection is still the receiver's current one.
-    fn take_in(&self, state: &mut State, segment: Segment<M>) -> Option<Event<M>> {
-        let Segment { id, way, epoch, number, hash, bytes, message, .. } = segment;
-        let Way { from, to, stream } = way;
+    fn deliver_segment(&self, state: &mut KernelState, segment: Segment<M>) -> Option<Event<M>> {
+        let Segment { id, direction, epoch, number, hash, bytes, message, .. } = segment;
+        let StreamDirection { from, to, stream } = direction;
         let (to_address, from_address) = (state.address(to), state.address(from));
         state.acting = Some(to);
         let Some(message) = message else {
             let current = state.endpoints[to as usize].incarnation;
-            if u64::from(current) != number || !state.connections.tell(way.back(), epoch) {
+            if u64::from(current) != number || !state.connections.mark_reported(direction.back(), epoch) {
                 return None;
             }
-            state.digest.event(Kind::Disconnect, [state.now.0, state.way(way), epoch.into()]);
+            state
+                .digest
+                .event(EventKind::Disconnect, [state.now.0, state.direction(direction), epoch.into()]);
             state.trace(|_| format!("disconnect {to_address} < {from_address} {epoch}"));
             state.stats.disconnects += 1;
             state.show(|_| Sight::Disconnected { at: to_address, peer: from_address });
             return Some(Event::Disconnect { at: to_address, peer: from_address, stream });
         };
-        if !state.is_up(to) || !state.connections.believes(way.back(), epoch) {
+        if !state.is_up(to) || !state.connections.is_current(direction.back(), epoch) {
             return None;
         }
-        state.digest.event(Kind::Deliver, [state.now.0, state.way(way), hash]);
+        state.digest.event(EventKind::Deliver, [state.now.0, state.direction(direction), hash]);
         if state.is_traced() {
             let text = (self.format.borrow())(&message);
             state.trace(|_| format!("deliver {to_address} < {from_address} {epoch}#{number}: {text}"));
@@ -287,64 +294,74 @@ impl<M> Inner<M> {
     /// Ends a connection on an endpoint's machine and queues a notice for the process. The notice keeps its order among
     /// other events, and waits out a pause. Until it arrives, the process's messages are dropped even if a new
     /// connection exists, because they were meant for the old one.
-    fn ends(&self, state: &mut State, way: Way, epoch: u32) {
-        let Some(waited) = state.connections.end(way.back(), epoch) else { return };
-        let incarnation = state.endpoints[way.to as usize].incarnation;
+    fn end_connection(&self, state: &mut KernelState, direction: StreamDirection, epoch: u32) {
+        let Some(early_segments) = state.connections.end(direction.back(), epoch) else { return };
+        let incarnation = state.endpoints[direction.to as usize].incarnation;
         let mut segments = self.segments.borrow_mut();
-        waited.into_iter().for_each(|ticket| drop(segments.remove(ticket)));
-        let news =
-            Segment { number: incarnation.into(), phase: Phase::Accepted, ..end(state.now, way, epoch) };
-        let ticket = segments.insert(news);
-        state.queue.push(state.now, 0, Topic::Stream, ticket);
+        early_segments.into_iter().for_each(|ticket| drop(segments.remove(ticket)));
+        let notice = Segment {
+            number: incarnation.into(),
+            phase: SegmentState::Accepted,
+            ..end_notice(state.now, direction, epoch)
+        };
+        let ticket = segments.insert(notice);
+        state.queue.push(state.now, 0, EventTopic::Stream, ticket);
     }
 
-    fn reset_after(&self, state: &mut State, way: Way, epoch: u32, passage: Passage) {
-        let cut = state.network.blocks.loses_sent(way.from as usize, way.to as usize);
-        if passage.fate == Fate::Arrives && !cut {
-            let ticket = self.segments.borrow_mut().insert(end(state.now, way, epoch));
-            state.queue.push(Time(state.now.0 + passage.latency), passage.tie, Topic::Stream, ticket);
+    fn reset_after(
+        &self,
+        state: &mut KernelState,
+        direction: StreamDirection,
+        epoch: u32,
+        outcome: SendOutcome,
+    ) {
+        let cut = state.network.blocks.loses_sent(direction.from as usize, direction.to as usize);
+        if outcome.fate == MessageFate::Arrives && !cut {
+            let ticket = self.segments.borrow_mut().insert(end_notice(state.now, direction, epoch));
+            state.queue.push(Time(state.now.0 + outcome.latency), outcome.tie, EventTopic::Stream, ticket);
         }
     }
 
     /// Ends a dead endpoint's connections. If its machine stays up, the peers get resets.
-    pub(crate) fn streams_crash(&self, endpoint: u32, machine_goes_on: bool) {
+    pub(crate) fn streams_crash(&self, endpoint: u32, machine_stays_up: bool) {
         let state = &mut *self.kernel.state.borrow_mut();
-        let (ways, waited) = state.connections.crash(endpoint);
-        for ticket in waited {
+        let (ways, early_segments) = state.connections.crash(endpoint);
+        for ticket in early_segments {
             drop(self.segments.borrow_mut().remove(ticket));
         }
-        for (way, epoch) in ways.into_iter().filter(|_| machine_goes_on) {
-            let passage = state.network.draw_stream(state.now, way.from as usize, way.to as usize, 0);
-            self.reset_after(state, way, epoch, passage);
+        for (direction, epoch) in ways.into_iter().filter(|_| machine_stays_up) {
+            let outcome =
+                state.network.draw_stream(state.now, direction.from as usize, direction.to as usize, 0);
+            self.reset_after(state, direction, epoch, outcome);
         }
     }
 }
 
 /// Builds an end notice.
-fn end<M>(now: Time, way: Way, epoch: u32) -> Segment<M> {
+fn end_notice<M>(now: Time, direction: StreamDirection, epoch: u32) -> Segment<M> {
     Segment {
         id: 0,
-        way,
+        direction,
         epoch,
         number: 0,
-        phase: Phase::Flying,
+        phase: SegmentState::Flying,
         bytes: 0,
         hash: 0,
         first_sent: now,
-        patience: Duration::ZERO,
+        timeout: Duration::ZERO,
         message: None,
     }
 }
 
 /// Schedules a lost segment's retransmission, or its final timeout.
-fn lost<M>(state: &mut State, segment: &mut Segment<M>, ticket: Ticket) {
-    segment.phase = Phase::Lost;
+fn schedule_retransmit<M>(state: &mut KernelState, segment: &mut Segment<M>, ticket: SlabTicket) {
+    segment.phase = SegmentState::Lost;
     let last = segment.first_sent + state.streams.give_up_after;
-    let again = (state.now + segment.patience).min(last.max(state.now));
-    segment.patience = Duration::from_nanos(nanos(segment.patience).saturating_mul(2));
-    let Segment { way, epoch, number, .. } = *segment;
-    if state.connections.believes(way, epoch) {
-        state.connections.lose(way, number, ticket);
+    let again = (state.now + segment.timeout).min(last.max(state.now));
+    segment.timeout = Duration::from_nanos(nanos(segment.timeout).saturating_mul(2));
+    let Segment { direction, epoch, number, .. } = *segment;
+    if state.connections.is_current(direction, epoch) {
+        state.connections.lose(direction, number, ticket);
     }
-    state.queue.push(again, 0, Topic::Stream, ticket);
+    state.queue.push(again, 0, EventTopic::Stream, ticket);
 }

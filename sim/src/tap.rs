@@ -8,26 +8,26 @@ use contract::{Address, NodeId, Time};
 use crate::disk::device::Access;
 use crate::disk::loss::Fate;
 use crate::fault::{Fault, Injected};
-use crate::kernel::State;
+use crate::kernel::KernelState;
 use crate::network;
-use crate::world::{Inner, World};
+use crate::world::{World, WorldInner};
 
 /// A callback that receives each event and its time.
 pub type Tap = Box<dyn FnMut(Time, Sight<'_>)>;
 
 /// How many copies of recent messages are kept at hand.
-const RECENT: usize = 256;
+const CACHE_SLOTS: usize = 256;
 
 /// Copies messages for later formatting. Equal messages, such as those of a broadcast, share one copy.
-pub(crate) struct Copier<M> {
+pub(crate) struct MessageCache<M> {
     copy: fn(&M) -> Rc<dyn Display>,
     /// Recent copies with their hashes, indexed by the hash's low bits.
     recent: Vec<Option<(u64, Rc<dyn Display>)>>,
 }
 
-impl<M> Copier<M> {
+impl<M> MessageCache<M> {
     fn of(&mut self, message: &M, hash: u64) -> Rc<dyn Display> {
-        let slot = &mut self.recent[hash as usize % RECENT];
+        let slot = &mut self.recent[hash as usize % CACHE_SLOTS];
         slot.take_if(|(known, _)| *known != hash);
         Rc::clone(&slot.get_or_insert_with(|| (hash, (self.copy)(message))).1)
     }
@@ -72,9 +72,10 @@ impl<M> World<M> {
     where
         M: Clone + Display + 'static,
     {
-        self.inner
-            .copier
-            .replace(Some(Copier { copy: |message| Rc::new(message.clone()), recent: vec![None; RECENT] }));
+        self.inner.message_cache.replace(Some(MessageCache {
+            copy: |message| Rc::new(message.clone()),
+            recent: vec![None; CACHE_SLOTS],
+        }));
         self.kernel().state.borrow_mut().tap = Some(tap);
     }
 
@@ -84,20 +85,25 @@ impl<M> World<M> {
     }
 }
 
-impl<M> Inner<M> {
+impl<M> WorldInner<M> {
     /// Shows the message that was counted last.
     #[inline]
-    pub(crate) fn show_sent(&self, state: &mut State, (from, to): (u32, u32), message: &M, hash: u64) {
+    pub(crate) fn show_sent(&self, state: &mut KernelState, (from, to): (u32, u32), message: &M, hash: u64) {
         state.show(|state| Sight::Sent {
             id: state.stats.messages_sent,
             from: state.address(from),
             to: state.address(to),
-            message: self.copier.borrow_mut().as_mut().expect("it is set with the tap").of(message, hash),
+            message: self
+                .message_cache
+                .borrow_mut()
+                .as_mut()
+                .expect("set_tap installs the message cache")
+                .of(message, hash),
         });
     }
 }
 
-impl State {
+impl KernelState {
     #[inline]
     pub(crate) fn show<'a>(&mut self, sight: impl FnOnce(&Self) -> Sight<'a>) {
         if self.tap.is_some() {
@@ -110,13 +116,13 @@ impl State {
     }
 
     /// Counts a message that does not get across.
-    pub(crate) fn lose(&mut self, id: u64, fate: network::Fate) {
+    pub(crate) fn lose(&mut self, id: u64, fate: network::MessageFate) {
         self.stats.count_lost(fate);
         let why = match fate {
-            network::Fate::Cut => "cut off",
-            network::Fate::Corrupt => "corrupted",
-            network::Fate::Overflow => "dropped by a full link",
-            network::Fate::Lost | network::Fate::Arrives => "lost",
+            network::MessageFate::Cut => "cut off",
+            network::MessageFate::Corrupt => "corrupted",
+            network::MessageFate::Overflow => "dropped by a full link",
+            network::MessageFate::Lost | network::MessageFate::Arrives => "lost",
         };
         self.show(|_| Sight::Lost { id, why });
     }

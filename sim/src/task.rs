@@ -14,14 +14,14 @@ use async_task::{Builder, Runnable, Task};
 thread_local! {
     /// The woken tasks of all worlds on this thread. A world and its wakers stay on one thread, so this list needs
     /// neither a lock nor a reference count.
-    static WOKEN: RefCell<Vec<Ready>> = const { RefCell::new(Vec::new()) };
+    static WOKEN: RefCell<Vec<ReadyTask>> = const { RefCell::new(Vec::new()) };
     /// How many worlds the thread has had.
     static WORLDS: Cell<u64> = const { Cell::new(0) };
 }
 
 /// A task's owner and number.
 #[derive(Debug)]
-pub(crate) struct Identity {
+pub(crate) struct TaskInfo {
     world: u64,
     pub(crate) endpoint: u32,
     /// Which of its endpoint's tasks, in order of spawning.
@@ -30,15 +30,15 @@ pub(crate) struct Identity {
 }
 
 /// A task that is ready.
-pub(crate) type Ready = Runnable<Identity>;
+pub(crate) type ReadyTask = Runnable<TaskInfo>;
 
 #[derive(Debug)]
 pub(crate) struct Tasks {
     world: u64,
     /// Last first.
-    batch: RefCell<Vec<Ready>>,
+    batch: RefCell<Vec<ReadyTask>>,
     /// By endpoint: all tasks that are not finished, and some that are.
-    handles: RefCell<Vec<Vec<Task<(), Identity>>>>,
+    handles: RefCell<Vec<Vec<Task<(), TaskInfo>>>>,
 }
 
 impl Default for Tasks {
@@ -52,8 +52,8 @@ impl Default for Tasks {
 impl Tasks {
     /// Adds a task, ready to run.
     pub(crate) fn spawn(&self, endpoint: u32, number: u32, future: impl Future<Output = ()> + 'static) {
-        let identity = Identity { world: self.world, endpoint, number, runs: AtomicU32::new(0) };
-        // If the thread is exiting and the list is gone, the task is dropped.
+        let identity = TaskInfo { world: self.world, endpoint, number, runs: AtomicU32::new(0) };
+        // If the thread is exiting and `WOKEN` is already destroyed, waking a task drops it.
         let wake = |task| {
             let _ = WOKEN.try_with(|woken| woken.borrow_mut().push(task));
         };
@@ -64,6 +64,7 @@ impl Tasks {
             handles.resize_with(endpoint as usize + 1, Vec::new);
         }
         let own = &mut handles[endpoint as usize];
+        // Prune finished tasks only when the vector is full, so that spawning takes amortised constant time.
         if own.len() == own.capacity() {
             own.retain(|task| !task.is_finished());
             own.reserve(own.len() + 1);
@@ -77,24 +78,24 @@ impl Tasks {
         WOKEN.with_borrow(Vec::is_empty)
     }
 
-    /// Takes out the next task to run. `rank` draws the place of a task in its batch.
+    /// Takes out the next task to run. `rank` draws the position of a task in its batch.
     #[inline]
-    pub(crate) fn next(&self, rank: impl Fn(u32, u64) -> [u32; 4]) -> Option<Ready> {
+    pub(crate) fn next(&self, rank: impl Fn(u32, u64) -> [u32; 4]) -> Option<ReadyTask> {
         let batch = &mut *self.batch.borrow_mut();
         if batch.is_empty() {
             if self.is_idle() {
                 return None;
             }
             WOKEN.with_borrow_mut(|woken| {
-                let is_own = |task: &Ready| task.metadata().world == self.world;
-                // Worlds of one thread hardly ever take turns.
+                let is_own = |task: &ReadyTask| task.metadata().world == self.world;
+                // Fast path: the woken tasks usually all belong to this world, so take the whole list.
                 match woken.iter().all(is_own) {
                     true => std::mem::swap(batch, woken),
                     false => batch.extend(woken.extract_if(.., |task| is_own(task))),
                 }
             });
             batch.sort_by_cached_key(|task| {
-                let Identity { endpoint, number, runs, .. } = task.metadata();
+                let TaskInfo { endpoint, number, runs, .. } = task.metadata();
                 Reverse(rank(*endpoint, u64::from(*number) << 32 | u64::from(runs.load(Relaxed))))
             });
         }
@@ -104,19 +105,18 @@ impl Tasks {
         Some(next)
     }
 
-    /// Ends all tasks of an endpoint, or of all endpoints, where they stand. The caller drops what is
-    /// returned outside of every borrow.
+    /// Cancels all tasks of an endpoint, or of all endpoints. The caller must drop the result outside every borrow.
     #[must_use]
     pub(crate) fn end(&self, endpoint: Option<u32>) -> Vec<impl Sized> {
-        let is_meant = |number: u32| endpoint.is_none_or(|endpoint| endpoint == number);
-        // A task without a handle becomes ready once more, so that its future can be dropped.
+        let is_selected = |number: u32| endpoint.is_none_or(|endpoint| endpoint == number);
+        // Dropping a handle cancels its task and schedules the task once more. Collect those to drop their futures.
         let mut handles = self.handles.borrow_mut();
-        (0..).zip(&mut *handles).filter(|(number, _)| is_meant(*number)).for_each(|(_, own)| own.clear());
-        let is_over = |task: &mut Ready| {
-            let Identity { world, endpoint, .. } = task.metadata();
-            *world == self.world && is_meant(*endpoint)
+        (0..).zip(&mut *handles).filter(|(number, _)| is_selected(*number)).for_each(|(_, own)| own.clear());
+        let is_over = |task: &mut ReadyTask| {
+            let TaskInfo { world, endpoint, .. } = task.metadata();
+            *world == self.world && is_selected(*endpoint)
         };
-        let mut ended: Vec<Ready> = self.batch.borrow_mut().extract_if(.., is_over).collect();
+        let mut ended: Vec<ReadyTask> = self.batch.borrow_mut().extract_if(.., is_over).collect();
         let _ = WOKEN.try_with(|woken| ended.extend(woken.borrow_mut().extract_if(.., is_over)));
         ended
     }
@@ -131,9 +131,8 @@ mod tests {
 
     use super::*;
 
-    /// Whoever wakes a task that waits for its turn, and however often: it has one turn.
     #[test]
-    fn who_is_woken_twice_runs_once() {
+    fn task_woken_twice_runs_once() {
         let tasks = Tasks::default();
         let wakers: Rc<RefCell<Vec<Waker>>> = Rc::default();
         for number in 0..2 {
@@ -155,20 +154,22 @@ mod tests {
         };
         assert_eq!([next(), next(), next()], [Some(0), Some(1), None]);
 
-        let [one, two] = &std::mem::take(&mut *wakers.borrow_mut())[..] else { panic!("both ran") };
+        let [one, two] = &std::mem::take(&mut *wakers.borrow_mut())[..] else {
+            panic!("both tasks should have stored a waker")
+        };
         let (one, two) = (one.clone(), two.clone());
         one.wake_by_ref();
         two.wake_by_ref();
         one.wake_by_ref();
         assert_eq!(next(), Some(0));
         two.wake_by_ref();
-        assert_eq!([next(), next()], [Some(1), None], "it was woken before its turn");
+        assert_eq!([next(), next()], [Some(1), None], "waking a queued task should not queue it twice");
         two.wake_by_ref();
         assert_eq!([next(), next()], [Some(1), None]);
     }
 
     #[test]
-    fn worlds_of_one_thread_keep_apart() {
+    fn worlds_on_one_thread_have_separate_tasks() {
         let (one, other) = (Tasks::default(), Tasks::default());
         one.spawn(0, 1, std::future::ready(()));
         other.spawn(0, 2, std::future::ready(()));
@@ -178,18 +179,18 @@ mod tests {
         assert_eq!([next(&other), next(&other)], [Some(2), None]);
     }
 
-    /// Those that sleep, those that are ready and those that wait in a batch.
+    /// Covers sleeping tasks, woken tasks and tasks in the current batch.
     #[test]
-    fn a_crash_drops_tasks_where_they_stand() {
-        struct Dropped(Rc<Cell<u32>>);
-        impl Drop for Dropped {
+    fn crash_drops_all_tasks_of_its_endpoint() {
+        struct DropCounter(Rc<Cell<u32>>);
+        impl Drop for DropCounter {
             fn drop(&mut self) {
                 self.0.set(self.0.get() + 1);
             }
         }
         let (tasks, dropped) = (Tasks::default(), Rc::new(Cell::new(0)));
         let spawn = |endpoint, number| {
-            let own = Dropped(Rc::clone(&dropped));
+            let own = DropCounter(Rc::clone(&dropped));
             tasks.spawn(endpoint, number, async move {
                 let _own = own;
                 std::future::pending::<()>().await;
@@ -198,11 +199,15 @@ mod tests {
         let next = || tasks.next(|_, position| [(position >> 32) as u32, 0, 0, 0]);
         (0..3).for_each(|number| spawn(0, number));
         spawn(1, 3);
-        next().expect("four are ready").run();
+        next().expect("a spawned task should be ready").run();
         spawn(0, 4);
         drop(tasks.end(Some(0)));
         assert_eq!(dropped.get(), 4);
-        assert_eq!(next().map(|task| task.metadata().endpoint), Some(1), "the other endpoint's goes on");
+        assert_eq!(
+            next().map(|task| task.metadata().endpoint),
+            Some(1),
+            "the other endpoint's task should survive"
+        );
         assert!(next().is_none());
     }
 }

@@ -11,9 +11,9 @@ use std::time::Duration;
 use contract::{Time, TimerId};
 
 use crate::latency::nanos;
-use crate::queue::{Queue, Topic};
+use crate::queue::{EventTopic, Queue};
 use crate::rng::{philox, up_to, wide};
-use crate::slab::Ticket;
+use crate::slab::SlabTicket;
 
 #[derive(Debug)]
 struct Timer {
@@ -36,28 +36,28 @@ struct Timer {
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     timers: Vec<Timer>,
-    /// By endpoint and timer id: the place in `timers`, plus one.
-    places: Vec<Vec<u32>>,
+    /// By endpoint and timer id: the index in `timers`, plus one.
+    indices: Vec<Vec<u32>>,
 }
 
 impl Timers {
     pub(crate) fn new(endpoints: usize) -> Self {
-        Self { timers: Vec::new(), places: vec![Vec::new(); endpoints] }
+        Self { timers: Vec::new(), indices: vec![Vec::new(); endpoints] }
     }
 
     /// A timer's index, if it was ever armed.
     #[inline]
-    fn place(&self, endpoint: u32, id: TimerId) -> Option<u32> {
-        self.places[endpoint as usize].get(id.0 as usize)?.checked_sub(1)
+    fn index(&self, endpoint: u32, id: TimerId) -> Option<u32> {
+        self.indices[endpoint as usize].get(id.0 as usize)?.checked_sub(1)
     }
 
-    /// A timer is armed for the first time.
+    /// Registers a timer that is armed for the first time.
     #[cold]
-    fn meet(&mut self, (endpoint, key): (u32, u64), id: TimerId) -> u32 {
-        assert!(id.0 < 1 << 24, "timer ids are small and dense, and {id} is not");
-        let row = &mut self.places[endpoint as usize];
-        if row.len() <= id.0 as usize {
-            row.resize(id.0 as usize + 1, 0);
+    fn register(&mut self, (endpoint, key): (u32, u64), id: TimerId) -> u32 {
+        assert!(id.0 < 1 << 24, "timer ids must be below 2^24, but got {id}");
+        let indices = &mut self.indices[endpoint as usize];
+        if indices.len() <= id.0 as usize {
+            indices.resize(id.0 as usize + 1, 0);
         }
         let (deadline, queued) = (Time::FAR, Time::FAR);
         self.timers.push(Timer {
@@ -70,8 +70,9 @@ impl Timers {
             generation: 0,
             arms: 0,
         });
-        row[id.0 as usize] = u32::try_from(self.timers.len()).expect("fewer than 2^32 timers");
-        row[id.0 as usize] - 1
+        indices[id.0 as usize] =
+            u32::try_from(self.timers.len()).expect("a world has fewer than 2^32 timers");
+        indices[id.0 as usize] - 1
     }
 
     #[inline]
@@ -83,8 +84,8 @@ impl Timers {
         within: &RangeInclusive<Duration>,
     ) {
         let (least, most) = (nanos(*within.start()), nanos(*within.end()));
-        assert!(least <= most, "{id} cannot fire within {within:?}");
-        let slot = self.place(endpoint, id).unwrap_or_else(|| self.meet((endpoint, key), id));
+        assert!(least <= most, "the delay range of {id} is empty: {within:?}");
+        let slot = self.index(endpoint, id).unwrap_or_else(|| self.register((endpoint, key), id));
         let timer = &mut self.timers[slot as usize];
         timer.arms += 1;
         let draw = (most > least).then(|| timer.draw());
@@ -92,7 +93,7 @@ impl Timers {
         timer.deadline = Time(now.0.saturating_add(least + more));
         timer.leeway = (more, most - least - more);
         if timer.deadline < timer.queued {
-            timer.generation = (timer.generation + 1) & Ticket::GENERATION_MASK;
+            timer.generation = (timer.generation + 1) & SlabTicket::GENERATION_MASK;
             timer.enqueue(slot, draw, queue);
         }
     }
@@ -112,27 +113,27 @@ impl Timers {
     }
 
     pub(crate) fn disarm(&mut self, endpoint: u32, id: TimerId) {
-        if let Some(place) = self.place(endpoint, id) {
-            self.timers[place as usize].deadline = Time::FAR;
+        if let Some(index) = self.index(endpoint, id) {
+            self.timers[index as usize].deadline = Time::FAR;
         }
     }
 
     pub(crate) fn disarm_all(&mut self, endpoint: u32) {
-        for place in self.places[endpoint as usize].iter().filter(|place| **place > 0) {
-            self.timers[*place as usize - 1].deadline = Time::FAR;
+        for index in self.indices[endpoint as usize].iter().filter(|index| **index > 0) {
+            self.timers[*index as usize - 1].deadline = Time::FAR;
         }
     }
 
     /// The endpoint that owns a queued event's timer.
-    pub(crate) fn endpoint(&self, ticket: Ticket) -> u32 {
+    pub(crate) fn endpoint(&self, ticket: SlabTicket) -> u32 {
         self.timers[ticket.slot as usize].endpoint
     }
 
     /// Postpones all armed timers of an endpoint.
-    pub(crate) fn put_off(&mut self, endpoint: u32, by: Duration) {
-        for place in self.places[endpoint as usize].iter().filter(|place| **place > 0) {
-            let timer = &mut self.timers[*place as usize - 1];
-            // An event that is queued already finds the new deadline when it pops.
+    pub(crate) fn postpone(&mut self, endpoint: u32, by: Duration) {
+        for index in self.indices[endpoint as usize].iter().filter(|index| **index > 0) {
+            let timer = &mut self.timers[*index as usize - 1];
+            // Only move the deadline. The queued event sees the new deadline when it pops, and is queued again.
             if timer.deadline != Time::FAR {
                 timer.deadline = timer.deadline + by;
             }
@@ -141,7 +142,7 @@ impl Timers {
 
     /// Handles a queued event. Returns the endpoint and timer, unless the timer was disarmed or re-armed.
     #[inline]
-    pub(crate) fn pop(&mut self, now: Time, ticket: Ticket, queue: &mut Queue) -> Option<(u32, TimerId)> {
+    pub(crate) fn pop(&mut self, now: Time, ticket: SlabTicket, queue: &mut Queue) -> Option<(u32, TimerId)> {
         let timer = &mut self.timers[ticket.slot as usize];
         if timer.generation != ticket.generation {
             return None;
@@ -168,7 +169,7 @@ impl Timer {
 
     fn enqueue(&mut self, slot: u32, draw: Option<[u32; 4]>, queue: &mut Queue) {
         let [.., tie] = draw.unwrap_or_else(|| self.draw());
-        queue.push(self.deadline, tie, Topic::Timer, Ticket { slot, generation: self.generation });
+        queue.push(self.deadline, tie, EventTopic::Timer, SlabTicket { slot, generation: self.generation });
         self.queued = self.deadline;
     }
 }

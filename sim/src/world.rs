@@ -8,22 +8,22 @@ use contract::{Address, NodeId, StreamId, Time, TimerId};
 
 use crate::config::{Groups, Links, WorldConfig, WorldSettings};
 use crate::crash_states::{CrashStates, Image};
-use crate::datagram::Transit;
-use crate::digest::{Digest, Kind, content_hash};
+use crate::datagram::Datagram;
+use crate::digest::{Digest, EventKind, content_hash};
 use crate::env::SimEnv;
 use crate::fs::SimFs;
-use crate::gate::Pending;
+use crate::gate::HeldEvent;
 use crate::kernel::Kernel;
 use crate::network::PartitionId;
 use crate::network::blocks::{self, Blocking};
-use crate::queue::Topic;
+use crate::queue::EventTopic;
 use crate::slab::Slab;
 use crate::stats::{CrashReport, WorldStats};
 use crate::stream::Segment;
-use crate::tap::Copier;
+use crate::tap::MessageCache;
 
 /// An event that the caller of [`World::next`] must dispatch.
-// Its tag stands beside the message, not in it, so that a message is moved as a whole.
+// An explicit `repr` keeps the enum tag out of the message's niches, so the message is moved in one copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[repr(u64)]
 pub enum Event<M> {
@@ -66,21 +66,21 @@ pub enum Event<M> {
 
 pub(crate) type FlushAlarm = Box<dyn Fn(NodeId, &str) -> Option<u64>>;
 
-/// The part of a world that knows its messages.
-pub(crate) struct Inner<M> {
+/// The part of a world that depends on the message type.
+pub(crate) struct WorldInner<M> {
     pub(crate) kernel: Rc<Kernel>,
-    pub(crate) transit: RefCell<Slab<Transit<M>>>,
+    pub(crate) datagrams: RefCell<Slab<Datagram<M>>>,
     pub(crate) segments: RefCell<Slab<Segment<M>>>,
     /// Formats a message for the trace; set with the trace.
     pub(crate) format: RefCell<fn(&M) -> String>,
     /// Set with the tap.
-    pub(crate) copier: RefCell<Option<Copier<M>>>,
+    pub(crate) message_cache: RefCell<Option<MessageCache<M>>>,
 }
 
 /// Drops all tasks with the last [`World`], to break the reference cycle between them.
-struct Lifetime(Rc<Kernel>);
+struct TaskDropGuard(Rc<Kernel>);
 
-impl Drop for Lifetime {
+impl Drop for TaskDropGuard {
     fn drop(&mut self) {
         drop(self.0.tasks.end(None));
     }
@@ -91,13 +91,13 @@ impl Drop for Lifetime {
 /// Dropping the last handle drops all tasks. A task that holds a handle therefore leaks its world. Tasks hold a
 /// [`SimEnv`] and a [`SimFs`] instead.
 pub struct World<M> {
-    pub(crate) inner: Rc<Inner<M>>,
-    lifetime: Rc<Lifetime>,
+    pub(crate) inner: Rc<WorldInner<M>>,
+    drop_guard: Rc<TaskDropGuard>,
 }
 
 impl<M> Clone for World<M> {
     fn clone(&self) -> Self {
-        Self { inner: Rc::clone(&self.inner), lifetime: Rc::clone(&self.lifetime) }
+        Self { inner: Rc::clone(&self.inner), drop_guard: Rc::clone(&self.drop_guard) }
     }
 }
 
@@ -119,16 +119,16 @@ impl<M> World<M> {
     /// If the settings have a machine that is not [valid](crate::config::Machine::is_valid).
     pub fn with_settings(config: &WorldConfig, settings: &WorldSettings) -> Self {
         let kernel = Rc::new(Kernel::new(config, settings));
-        let lifetime = Rc::new(Lifetime(Rc::clone(&kernel)));
+        let drop_guard = Rc::new(TaskDropGuard(Rc::clone(&kernel)));
         let format: fn(&M) -> String = |_| String::new();
-        let inner = Inner {
+        let inner = WorldInner {
             kernel,
-            transit: RefCell::default(),
+            datagrams: RefCell::default(),
             segments: RefCell::default(),
             format: RefCell::new(format),
-            copier: RefCell::new(None),
+            message_cache: RefCell::new(None),
         };
-        Self { inner: Rc::new(inner), lifetime }
+        Self { inner: Rc::new(inner), drop_guard }
     }
 
     /// Simulated time.
@@ -186,12 +186,13 @@ impl<M> World<M> {
             };
             debug_assert!(time >= state.now, "time ran backward from {} to {time}", state.now);
             state.now = time;
-            let mut through = true;
+            // An event that a gate has just admitted must not be held again.
+            let mut is_admitted = true;
             let (mut topic, mut ticket) = (topic, ticket);
-            if topic == Topic::Gate {
+            if topic == EventTopic::Gate {
                 match state.gate_pops(ticket.slot) {
-                    Some(Pending::Event(held, held_ticket)) => (topic, ticket) = (held, held_ticket),
-                    Some(Pending::Wake(waker)) => {
+                    Some(HeldEvent::Event(held, held_ticket)) => (topic, ticket) = (held, held_ticket),
+                    Some(HeldEvent::Wake(waker)) => {
                         drop(state);
                         waker.wake();
                         continue;
@@ -199,41 +200,41 @@ impl<M> World<M> {
                     None => continue,
                 }
             } else if state.is_obstructed() {
-                through = false;
+                is_admitted = false;
                 if state.holds_back(topic, ticket) {
                     continue;
                 }
             }
             let waker = match topic {
-                Topic::Message => {
+                EventTopic::Message => {
                     drop(state);
-                    match self.inner.deliver(ticket, through) {
+                    match self.inner.deliver(ticket, is_admitted) {
                         Some(event) => return Some(event),
                         None => continue,
                     }
                 }
-                Topic::Stream => {
+                EventTopic::Stream => {
                     drop(state);
-                    match self.inner.segment_pops(ticket, through) {
+                    match self.inner.segment_pops(ticket, is_admitted) {
                         Some(event) => return Some(event),
                         None => continue,
                     }
                 }
-                Topic::Step => {
-                    state.step_pops(ticket);
+                EventTopic::Swizzle => {
+                    state.swizzle_action_pops(ticket);
                     continue;
                 }
-                Topic::Gate => unreachable!("nothing waits at a gate for a gate"),
-                Topic::Timer => match state.timer_pops(ticket) {
+                EventTopic::Gate => unreachable!("a gate never holds back another gate event"),
+                EventTopic::Timer => match state.timer_pops(ticket) {
                     Some((at, timer)) => return Some(Event::Timer { at, timer }),
                     None => continue,
                 },
-                Topic::Control => match state.control_pops(ticket) {
+                EventTopic::Control => match state.control_pops(ticket) {
                     Some(what) => return Some(Event::Control(what)),
                     None => continue,
                 },
-                Topic::Sleep => state.sleep_ends(ticket),
-                Topic::Disk => state.disk_pops(ticket),
+                EventTopic::Sleep => state.sleep_ends(ticket),
+                EventTopic::Disk => state.disk_pops(ticket),
             };
             drop(state);
             if let Some(waker) = waker {
@@ -254,9 +255,12 @@ impl<M> World<M> {
     /// If something is due before that, or the time has passed.
     pub fn wait_until(&self, at: Time) {
         let next = self.next_at();
-        assert!(next.is_none_or(|next| at <= next), "nobody waits until {at}: {next:?} comes first");
+        assert!(
+            next.is_none_or(|next| at <= next),
+            "cannot advance the clock to {at}: an event is due at {next:?}"
+        );
         let state = &mut *self.kernel().state.borrow_mut();
-        assert!(at >= state.now, "at {} it is too late to wait until {at}", state.now);
+        assert!(at >= state.now, "cannot move the clock back from {} to {at}", state.now);
         state.now = at;
     }
 
@@ -310,7 +314,7 @@ impl<M> World<M> {
         state.disks[node.slot()].put(image);
         for file in state.disks[node.slot()].tree.files() {
             let file = file.borrow();
-            state.digest.event(Kind::Size, [file.id, file.size()]);
+            state.digest.event(EventKind::Size, [file.id, file.size()]);
         }
     }
 
@@ -361,16 +365,16 @@ impl<M> World<M> {
             words.push(group.len() as u64);
             words.extend(group.iter().map(|node| state.code(state.index((*node).into()))));
         }
-        state.digest.event(Kind::Partition, []);
+        state.digest.event(EventKind::Partition, []);
         state.digest.words(&words);
-        state.trace(|_| format!("partition {}", crate::fault::partition::Listed(groups)));
+        state.trace(|_| format!("partition {}", crate::fault::partition::GroupList(groups)));
         state.block(blocks::between(groups), Blocking::Drop)
     }
 
     /// Blocks all messages over some links. Where blocks overlap, dropping wins over holding.
     pub fn block(&self, links: &[Links], blocking: Blocking) -> PartitionId {
         let state = &mut *self.kernel().state.borrow_mut();
-        state.digest.event(Kind::Partition, [state.now.0, content_hash(links), blocking as u64]);
+        state.digest.event(EventKind::Partition, [state.now.0, content_hash(links), blocking as u64]);
         state.trace(|_| format!("block {}", crate::fault::cut::Cut { links: links.to_vec(), blocking }));
         state.block(links.to_vec(), blocking)
     }
@@ -389,7 +393,7 @@ impl<M> World<M> {
     pub fn heal(&self, partition: PartitionId) {
         let state = &mut *self.kernel().state.borrow_mut();
         state.unblock(partition);
-        state.digest.event(Kind::Heal, [state.now.0]);
+        state.digest.event(EventKind::Heal, [state.now.0]);
         state.trace(|_| "heal".to_owned());
     }
 
@@ -403,7 +407,7 @@ impl<M> World<M> {
     /// Records a caller's event: its words go into the digest, its text into the trace.
     pub fn note(&self, words: &[u64], text: impl FnOnce() -> String) {
         let state = &mut *self.kernel().state.borrow_mut();
-        state.digest.event(Kind::Note, [state.now.0]);
+        state.digest.event(EventKind::Note, [state.now.0]);
         state.digest.words(words);
         state.trace(|_| format!("note {}", text()));
     }
@@ -443,7 +447,7 @@ impl<M> World<M> {
     pub fn break_at_disk_op(&self, node: NodeId, n: u64) {
         let state = &mut *self.kernel().state.borrow_mut();
         let disk = &mut state.disks[node.slot()];
-        assert!(n > disk.operations, "{node} is past its disk operation {n}");
+        assert!(n > disk.operations, "cannot break at disk operation {n}: {node} has already begun it");
         disk.break_at = Some(n);
     }
 

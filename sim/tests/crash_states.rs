@@ -1,4 +1,4 @@
-//! Crash states against crashes that are drawn: neither has an image that the other cannot have.
+//! Enumerated crash states and random crashes must produce the same set of disk images.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -9,27 +9,27 @@ use seedbed_sim::{DiskConfig, Event, Image, Latency, Persistence, SimFs, World, 
 const NODE: NodeId = NodeId(1);
 
 /// All files with their contents.
-type Files = BTreeMap<String, Vec<u8>>;
+type FileContents = BTreeMap<String, Vec<u8>>;
 
 fn world(seed: u64, disk: DiskConfig) -> World<()> {
     World::new(&WorldConfig { seed: Seed(seed), nodes: 1, disk, ..WorldConfig::default() })
 }
 
-/// A slow disk: what is asked of it is under way for a millisecond.
+/// A slow disk: each write and flush takes a millisecond.
 fn disk(persistence: Persistence, torn_unit: u16) -> DiskConfig {
     let slow = Latency::Constant(std::time::Duration::from_millis(1));
-    let ideal = disk_profile("ideal").expect("a known profile");
+    let ideal = disk_profile("ideal").expect("the built-in profile should exist");
     DiskConfig { write: slow, flush: slow, flush_metadata: slow, persistence, torn_unit, ..ideal }
 }
 
-fn files(world: &World<()>) -> Files {
+fn files(world: &World<()>) -> FileContents {
     let fs = world.fs(NODE);
-    let found = std::rc::Rc::new(std::cell::RefCell::new(Files::new()));
+    let found = std::rc::Rc::new(std::cell::RefCell::new(FileContents::new()));
     let out = std::rc::Rc::clone(&found);
     world.env(NODE).spawn(async move {
-        for name in fs.list("").await.expect("the root is there") {
-            let file = fs.open(&name, OpenMode::Existing).await.expect("it was listed");
-            let len = file.len().await.expect("never fails") as usize;
+        for name in fs.list("").await.expect("the root directory should exist") {
+            let file = fs.open(&name, OpenMode::Existing).await.expect("a listed file should open");
+            let len = file.len().await.expect("file I/O should succeed without disk faults") as usize;
             let (read, buf) = file.read_at(0, vec![0; len]).await;
             assert_eq!(read, Ok(len));
             out.borrow_mut().insert(name, buf);
@@ -39,8 +39,8 @@ fn files(world: &World<()>) -> Files {
     found.take()
 }
 
-fn boot(image: Image) -> Files {
-    let world = world(0, disk_profile("ideal").expect("a known profile"));
+fn boot(image: Image) -> FileContents {
+    let world = world(0, disk_profile("ideal").expect("the built-in profile should exist"));
     world.put_disk(NODE, image);
     files(&world)
 }
@@ -54,7 +54,10 @@ fn run_to<W: Future<Output = ()> + 'static>(
 ) {
     world.break_at_disk_op(NODE, n);
     world.env(NODE).spawn(work(world.fs(NODE)));
-    assert!(matches!(world.next(Time::FAR), Some(Event::DiskOp { .. })), "the run has no operation {n}");
+    assert!(
+        matches!(world.next(Time::FAR), Some(Event::DiskOp { .. })),
+        "the workload should reach disk operation {n}"
+    );
     if in_flight {
         world.run_tasks();
     }
@@ -62,28 +65,33 @@ fn run_to<W: Future<Output = ()> + 'static>(
 
 /// A file that is overwritten, cut and grown after a sync, and renamed over another; ten operations.
 async fn work(fs: SimFs) {
-    let file = fs.open("new", OpenMode::Create).await.expect("the root is there");
-    let old = fs.open("old", OpenMode::Create).await.expect("the root is there");
-    old.write_at(0, vec![9; 100]).await.0.expect("never fails");
-    old.sync_data().await.expect("never fails");
-    fs.sync_dir("").await.expect("the root is there");
-    file.write_at(0, vec![1; 700]).await.0.expect("never fails");
-    file.sync_data().await.expect("never fails");
-    file.write_at(512, vec![2; 512]).await.0.expect("never fails");
-    file.set_len(600).await.expect("never fails");
-    file.write_at(0, vec![3; 612]).await.0.expect("never fails");
-    fs.rename("new", "old").await.expect("both are there");
-    fs.remove("old").await.expect("it is there");
+    let file = fs.open("new", OpenMode::Create).await.expect("the root directory should exist");
+    let old = fs.open("old", OpenMode::Create).await.expect("the root directory should exist");
+    old.write_at(0, vec![9; 100]).await.0.expect("file I/O should succeed without disk faults");
+    old.sync_data().await.expect("file I/O should succeed without disk faults");
+    fs.sync_dir("").await.expect("the root directory should exist");
+    file.write_at(0, vec![1; 700]).await.0.expect("file I/O should succeed without disk faults");
+    file.sync_data().await.expect("file I/O should succeed without disk faults");
+    file.write_at(512, vec![2; 512]).await.0.expect("file I/O should succeed without disk faults");
+    file.set_len(600).await.expect("file I/O should succeed without disk faults");
+    file.write_at(0, vec![3; 612]).await.0.expect("file I/O should succeed without disk faults");
+    fs.rename("new", "old").await.expect("renaming over an existing file should succeed");
+    fs.remove("old").await.expect("the test file should exist");
 }
 
-/// The images of all crash states, and what crashes at the same place leave over seeds.
-fn both(disk: DiskConfig, n: u64, in_flight: bool, seeds: u64) -> (BTreeSet<Files>, BTreeSet<Files>) {
+/// The images of all crash states, and those of real crashes at the same operation with many seeds.
+fn enumerated_and_drawn(
+    disk: DiskConfig,
+    n: u64,
+    in_flight: bool,
+    seeds: u64,
+) -> (BTreeSet<FileContents>, BTreeSet<FileContents>) {
     let frozen = world(0, disk);
     run_to(&frozen, work, n, in_flight);
     let before = frozen.digest();
     let states = frozen.crash_states(NODE);
-    let all: Vec<Files> = states.choices().map(|choices| boot(states.image(&choices))).collect();
-    assert_eq!(frozen.digest(), before, "looking changes nothing");
+    let all: Vec<FileContents> = states.choices().map(|choices| boot(states.image(&choices))).collect();
+    assert_eq!(frozen.digest(), before, "building crash images should not change the digest");
     assert_eq!(all.len() as u64, states.count());
     let drawn = (0..seeds).map(|seed| {
         let world = world(seed, disk);
@@ -96,18 +104,18 @@ fn both(disk: DiskConfig, n: u64, in_flight: bool, seeds: u64) -> (BTreeSet<File
 }
 
 /// The images that are drawn of one moment.
-fn drawn_images(disk: DiskConfig, n: u64, in_flight: bool, numbers: u64) -> BTreeSet<Files> {
+fn drawn_images(disk: DiskConfig, n: u64, in_flight: bool, numbers: u64) -> BTreeSet<FileContents> {
     let frozen = world(0, disk);
     run_to(&frozen, work, n, in_flight);
     let before = frozen.digest();
     let images = (0..numbers).map(|number| boot(frozen.image_after_crash(NODE, number))).collect();
-    assert_eq!(frozen.digest(), before, "looking changes nothing");
+    assert_eq!(frozen.digest(), before, "building crash images should not change the digest");
     images
 }
 
-/// A process that dies leaves the page cache: all is there, and the next power loss takes it as any other.
+/// A kill keeps the page cache. Its unflushed data is still exposed to the next power loss.
 #[test]
-fn a_kill_leaves_what_only_a_flush_makes_durable() {
+fn kill_keeps_cached_data_without_making_it_durable() {
     let calm = disk(Persistence::Journalled, 512);
     let mut lost = 0;
     for (n, in_flight) in (4..=10).flat_map(|n| [(n, false), (n, true)]) {
@@ -124,21 +132,21 @@ fn a_kill_leaves_what_only_a_flush_makes_durable() {
         while killed.next(Time::FAR).is_some() {}
         killed.restart(NODE);
         assert_eq!(files(&machine(frozen.image_after_kill(NODE))), files(&killed), "operation {n}");
-        // What the cache holds is no more durable than it was.
+        // The kill must not make the cached data durable.
         let again = machine(frozen.image_after_kill(NODE));
         let barest = |states: seedbed_sim::CrashStates| {
-            let barest = states.choices().next().expect("one image there is");
+            let barest = states.choices().next().expect("there is always at least one crash state");
             boot(states.image(&barest))
         };
         let (then, now) = (barest(frozen.crash_states(NODE)), barest(again.crash_states(NODE)));
         assert_eq!(then, now, "operation {n}");
         lost += u32::from(then != files(&again));
     }
-    assert!(lost > 5, "something was not durable");
+    assert!(lost > 5, "more than 5 crash points should have unflushed data, but {lost} had");
 }
 
 #[test]
-fn crash_states_are_what_crashes_may_leave() {
+fn enumerated_crash_states_match_random_crashes() {
     let journalled =
         [Persistence::Journalled, Persistence::Ext4Ordered, Persistence::Xfs, Persistence::Btrfs];
     let mut most = 0;
@@ -146,13 +154,16 @@ fn crash_states_are_what_crashes_may_leave() {
         journalled.map(|p| (p, 512)).into_iter().chain([(Persistence::Journalled, 4096)])
     {
         for (n, in_flight) in (1..=10).flat_map(|n| [(n, false), (n, true)]) {
-            let (all, drawn) = both(disk(persistence, torn_unit), n, in_flight, 2000);
+            let (all, drawn) = enumerated_and_drawn(disk(persistence, torn_unit), n, in_flight, 2000);
             let images = drawn_images(disk(persistence, torn_unit), n, in_flight, 2000);
-            assert_eq!(images, drawn, "{persistence:?}, operation {n}: an image is what a crash leaves");
+            assert_eq!(
+                images, drawn,
+                "{persistence:?}, operation {n}: image_after_crash should match real crashes"
+            );
             let strange = drawn.difference(&all).next();
             assert_eq!(
                 strange, None,
-                "{persistence:?}: a crash at operation {n} left this, and {all:?} are all"
+                "{persistence:?}: a crash at operation {n} left an image that is not among {all:?}"
             );
             let missed = all.difference(&drawn).count();
             assert_eq!(
@@ -164,18 +175,18 @@ fn crash_states_are_what_crashes_may_leave() {
             most = most.max(all.len());
         }
     }
-    assert!(most > 10, "at most {most} images");
+    assert!(most > 10, "some crash point should have over 10 images, but the maximum is {most}");
 }
 
-/// Names in any subset; garbage, which crash states list apart, is left out by syncing all data.
+/// The files have no data, so no image contains garbage.
 #[test]
-fn without_a_journal_names_survive_in_any_subset() {
+fn posix_weak_keeps_any_subset_of_name_changes() {
     async fn names(fs: SimFs) {
         for name in ["a", "b"] {
-            fs.open(name, OpenMode::Create).await.expect("the root is there");
+            fs.open(name, OpenMode::Create).await.expect("the root directory should exist");
         }
-        fs.rename("a", "c").await.expect("it is there");
-        fs.sync_dir("").await.expect("the root is there");
+        fs.rename("a", "c").await.expect("the test file should exist");
+        fs.sync_dir("").await.expect("the root directory should exist");
     }
     let disk = disk(Persistence::PosixWeak, 512);
     let frozen = world(0, disk);
@@ -183,17 +194,17 @@ fn without_a_journal_names_survive_in_any_subset() {
     let states = frozen.crash_states(NODE);
     let all: BTreeSet<Vec<String>> =
         states.choices().map(|choices| boot(states.image(&choices)).into_keys().collect()).collect();
-    assert_eq!(all.len(), 8, "a, b and c, or any of them: {all:?}");
+    assert_eq!(all.len(), 8, "every subset of a, b and c should be possible: {all:?}");
 }
 
 #[test]
-fn a_torn_unit_is_never_torn() {
+fn writes_tear_only_between_atomic_units() {
     async fn overwrite(fs: SimFs) {
-        let file = fs.open("f", OpenMode::Create).await.expect("the root is there");
-        file.write_at(0, vec![1; 8192]).await.0.expect("never fails");
-        file.sync_data().await.expect("never fails");
-        fs.sync_dir("").await.expect("the root is there");
-        file.write_at(0, vec![2; 8192]).await.0.expect("never fails");
+        let file = fs.open("f", OpenMode::Create).await.expect("the root directory should exist");
+        file.write_at(0, vec![1; 8192]).await.0.expect("file I/O should succeed without disk faults");
+        file.sync_data().await.expect("file I/O should succeed without disk faults");
+        fs.sync_dir("").await.expect("the root directory should exist");
+        file.write_at(0, vec![2; 8192]).await.0.expect("file I/O should succeed without disk faults");
     }
     for (torn_unit, whole_units) in [(1, 0), (512, 16), (4096, 2)] {
         let frozen = world(0, disk(Persistence::Journalled, torn_unit));
@@ -208,15 +219,24 @@ fn a_torn_unit_is_never_torn() {
             run_to(&world, overwrite, 4, true);
             world.crash(NODE);
             world.restart(NODE);
-            let content = files(&world).remove("f").expect("its name was synced");
+            let content =
+                files(&world).remove("f").expect("a file in a synced directory should survive the crash");
             some |= content.iter().any(|byte| *byte != content[0]);
             inside |= torn(&content);
         }
-        assert!(some, "torn between units of {torn_unit}");
-        assert_eq!(inside, torn_unit == 1, "torn inside units of {torn_unit}");
+        assert!(some, "some crash should tear the write between units of {torn_unit} bytes");
+        assert_eq!(
+            inside,
+            torn_unit == 1,
+            "only a torn_unit of 1 should tear within sectors, and it is {torn_unit}"
+        );
         let states = frozen.crash_states(NODE);
         assert_eq!(states.count(), 1 << if torn_unit == 1 { 16 } else { whole_units });
         let spoiled = states.spoiled().count();
-        assert_eq!(spoiled > 0, torn_unit == 1, "{spoiled} torn images");
+        assert_eq!(
+            spoiled > 0,
+            torn_unit == 1,
+            "only a torn_unit of 1 should give torn images, and there are {spoiled}"
+        );
     }
 }

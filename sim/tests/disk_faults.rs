@@ -1,4 +1,4 @@
-//! What each fault of a disk does, what file systems make of a power loss, and how an arm moves.
+//! Disk faults, the crash behaviour of each file system, and hard disk scheduling.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ fn world_with(seed: u64, disk: DiskConfig) -> World<()> {
 }
 
 fn world(seed: u64) -> World<()> {
-    world_with(seed, disk_profile("nvme").expect("a known profile"))
+    world_with(seed, disk_profile("nvme").expect("the built-in profile should exist"))
 }
 
 fn start<T: 'static>(world: &World<()>, future: impl Future<Output = T> + 'static) -> Rc<RefCell<Option<T>>> {
@@ -37,17 +37,17 @@ fn start<T: 'static>(world: &World<()>, future: impl Future<Output = T> + 'stati
 fn run<T: 'static>(world: &World<()>, future: impl Future<Output = T> + 'static) -> T {
     let result = start(world, future);
     assert_eq!(world.next(Time::FAR), None);
-    result.take().expect("nothing is left to wait for")
+    result.take().expect("the task should have finished")
 }
 
 /// A file of flushed bytes, whose name is durable too.
 fn file_of(world: &World<()>, path: &'static str, bytes: Vec<u8>) -> SimFile {
     let fs = world.fs(NODE);
     run(world, async move {
-        let file = fs.open(path, OpenMode::Create).await.expect("the root exists");
-        file.write_at(0, bytes).await.0.expect("nothing is wrong yet");
-        file.sync_data().await.expect("nothing is wrong yet");
-        fs.sync_dir("").await.expect("nothing is wrong yet");
+        let file = fs.open(path, OpenMode::Create).await.expect("the root directory should exist");
+        file.write_at(0, bytes).await.0.expect("file I/O should succeed without disk faults");
+        file.sync_data().await.expect("file I/O should succeed without disk faults");
+        fs.sync_dir("").await.expect("file I/O should succeed without disk faults");
         file
     })
 }
@@ -78,13 +78,13 @@ fn cycle_power(world: &World<()>) {
 }
 
 #[test]
-fn reads_and_writes_fail_and_may_be_tried_again() {
+fn io_errors_are_transient_and_can_be_retried() {
     let world = world(1);
     let file = file_of(&world, "f", vec![1; 4096]);
     let fault = Fault::IoError(IoError { node: NODE, read_ppm: 0, write_ppm: 300_000 });
     let injected = world.inject(&fault);
     let failed = (0..100).filter(|_| write(&world, &file, 0, vec![2; 4096]).is_err()).count();
-    assert!((10..50).contains(&failed), "{failed}");
+    assert!((10..50).contains(&failed), "about 30 of 100 writes should fail, but {failed} did");
     world.recover(injected);
     assert_eq!(write(&world, &file, 0, vec![3; 4096]), Ok(()));
     assert_eq!(sync(&world, &file), Ok(()));
@@ -98,7 +98,7 @@ fn reads_and_writes_fail_and_may_be_tried_again() {
 }
 
 #[test]
-fn unreadable_sectors_stay_so_until_they_are_written() {
+fn bad_sectors_stay_unreadable_until_rewritten() {
     let world = world(1);
     file_of(&world, "f", vec![1; 40_960]);
     let _ = world.inject(&Fault::LatentSector(LatentSector { node: NODE, clusters: 3, sectors: 4 }));
@@ -108,45 +108,60 @@ fn unreadable_sectors_stay_so_until_they_are_written() {
     cycle_power(&world);
     assert!(read(&world, "f", 40_960).is_err());
     let fs = world.fs(NODE);
-    let again = run(&world, async move { fs.open("f", OpenMode::Existing).await.expect("it exists") });
+    let again =
+        run(
+            &world,
+            async move { fs.open("f", OpenMode::Existing).await.expect("the test file should exist") },
+        );
     assert_eq!(write(&world, &again, 0, vec![2; 40_960]), Ok(()));
     assert_eq!(read(&world, "f", 40_960), Ok(vec![2; 40_960]));
 }
 
 #[test]
-fn bits_rot_in_clusters_and_stay_rotten() {
+fn bit_rot_is_clustered_and_survives_a_crash() {
     let world = world(2);
     file_of(&world, "f", vec![1; 409_600]);
     let _ = world.inject(&Fault::BitRot(BitRot { node: NODE, clusters: 2, sectors: 8 }));
-    let rotten = read(&world, "f", 409_600).expect("rot is silent");
+    let rotten = read(&world, "f", 409_600).expect("bit rot should cause no read error");
     let sectors: BTreeSet<usize> =
         rotten.iter().enumerate().filter(|(_, byte)| **byte != 1).map(|(at, _)| at / 512).collect();
-    assert!((2..=16).contains(&sectors.len()), "{sectors:?}");
-    let (first, last) = (sectors.first().expect("some"), sectors.last().expect("some"));
+    assert!((2..=16).contains(&sectors.len()), "2 to 16 sectors should be corrupt: {sectors:?}");
+    let (first, last) = (
+        sectors.first().expect("a sector should be corrupt"),
+        sectors.last().expect("a sector should be corrupt"),
+    );
     assert!(sectors.len() == 2 || last - first >= sectors.len() - 1);
     cycle_power(&world);
     assert_eq!(read(&world, "f", 409_600), Ok(rotten));
 }
 
 #[test]
-fn lost_and_misdirected_writes_are_silent() {
-    for astray in [false, true] {
+fn lost_and_misdirected_writes_report_no_error() {
+    for is_misdirected in [false, true] {
         let world = world(3);
         let file = file_of(&world, "f", vec![1; 4096]);
         file_of(&world, "other", vec![9; 65_536]);
-        let injected = world.inject(&match astray {
+        let injected = world.inject(&match is_misdirected {
             false => Fault::LostWrite(LostWrite { node: NODE, ppm: 1_000_000 }),
             true => Fault::MisdirectedWrite(MisdirectedWrite { node: NODE, ppm: 1_000_000 }),
         });
         for _ in 0..4 {
             assert_eq!(write(&world, &file, 0, vec![2; 1024]), Ok(()));
         }
-        assert_eq!(read(&world, "f", 1024), Ok(vec![2; 1024]), "the cache has it");
+        assert_eq!(
+            read(&world, "f", 1024),
+            Ok(vec![2; 1024]),
+            "the page cache should still hold the lost write"
+        );
         assert_eq!(sync(&world, &file), Ok(()));
-        assert_eq!(read(&world, "f", 1024), Ok(vec![1; 1024]), "the device has not");
+        assert_eq!(
+            read(&world, "f", 1024),
+            Ok(vec![1; 1024]),
+            "the old content should return after the flush"
+        );
         world.recover(injected);
-        let elsewhere = read(&world, "other", 65_536).expect("no error");
-        assert_eq!(elsewhere.contains(&2), astray);
+        let elsewhere = read(&world, "other", 65_536).expect("the fault should cause no read error");
+        assert_eq!(elsewhere.contains(&2), is_misdirected);
         assert_eq!(write(&world, &file, 0, vec![3; 1024]), Ok(()));
         assert_eq!(sync(&world, &file), Ok(()));
         cycle_power(&world);
@@ -175,7 +190,7 @@ fn a_lying_flush_makes_nothing_durable() {
 }
 
 #[test]
-fn a_full_disk_lets_nothing_grow() {
+fn full_disk_refuses_file_growth() {
     let world = world(1);
     let file = file_of(&world, "f", vec![1; 4096]);
     let injected = world.inject(&Fault::NoSpace(NoSpace { node: NODE, left_bytes: 5000 }));
@@ -184,27 +199,29 @@ fn a_full_disk_lets_nothing_grow() {
     assert_eq!(write(&world, &file, 8192, vec![2; 4096]), full);
     let allocating = file.clone();
     assert_eq!(run(&world, async move { allocating.allocate(100_000).await }), full);
-    assert_eq!(write(&world, &file, 0, vec![3; 8192]), Ok(()), "what is there may be overwritten");
+    assert_eq!(write(&world, &file, 0, vec![3; 8192]), Ok(()), "overwriting should need no free space");
     world.recover(injected);
     assert_eq!(write(&world, &file, 8192, vec![2; 4096]), Ok(()));
 }
 
 #[test]
-fn short_reads_return_less() {
+fn short_read_fault_returns_fewer_bytes() {
     let world = world(1);
     file_of(&world, "f", vec![1; 4096]);
     let injected = world.inject(&Fault::ShortRead(ShortRead { node: NODE, ppm: 500_000 }));
-    let lengths: Vec<usize> = (0..100).map(|_| read(&world, "f", 4096).expect("no error").len()).collect();
+    let lengths: Vec<usize> = (0..100)
+        .map(|_| read(&world, "f", 4096).expect("the fault should cause no read error").len())
+        .collect();
     let short = lengths.iter().filter(|len| **len < 4096).count();
-    assert!((30..70).contains(&short), "{short}");
+    assert!((30..70).contains(&short), "about 50 of 100 reads should be short, but {short} were");
     world.recover(injected);
     assert_eq!(read(&world, "f", 4096), Ok(vec![1; 4096]));
 }
 
 #[test]
-fn a_stalled_disk_answers_nothing_and_loses_nothing() {
+fn stalled_requests_complete_after_the_stall() {
     for disk in ["ideal", "nvme", "hdd"] {
-        let world = world_with(1, disk_profile(disk).expect("a known profile"));
+        let world = world_with(1, disk_profile(disk).expect("the built-in profile should exist"));
         let file = file_of(&world, "f", vec![1; 4096]);
         let injected = world.inject(&Fault::DiskStall(DiskStall { node: NODE }));
         let syncing = file.clone();
@@ -216,17 +233,17 @@ fn a_stalled_disk_answers_nothing_and_loses_nothing() {
         assert_eq!(done.take(), None);
         world.recover(injected);
         assert_eq!(world.next(Time::FAR), None);
-        assert_eq!(done.take(), Some(Ok(())), "{disk}");
+        assert_eq!(done.take(), Some(Ok(())), "{disk}: the write should finish after the stall");
         cycle_power(&world);
         assert_eq!(read(&world, "f", 4096), Ok(vec![2; 4096]));
     }
 }
 
 #[test]
-fn a_slow_disk_takes_longer() {
+fn slow_disk_fault_multiplies_latency() {
     for disk in ["nvme", "hdd", "ebs-gp3"] {
         let took = |fault: bool| {
-            let world = world_with(1, disk_profile(disk).expect("a known profile"));
+            let world = world_with(1, disk_profile(disk).expect("the built-in profile should exist"));
             let file = file_of(&world, "f", vec![1; 4096]);
             if fault {
                 let _ = world.inject(&Fault::SlowDisk(SlowDisk { node: NODE, permille: 10_000 }));
@@ -238,16 +255,16 @@ fn a_slow_disk_takes_longer() {
             world.now().since(before).as_nanos() as f64
         };
         let slower = took(true) / took(false);
-        assert!((3.0..15.0).contains(&slower), "{disk}: {slower}");
+        assert!((3.0..15.0).contains(&slower), "{disk}: the slowdown should be 3 to 15, but is {slower}");
     }
 }
 
-/// What is under way when the fault ends goes on as fast as ever, and is done once; so does what waits behind it. And
-/// what is under way when it begins is slow for the rest.
+/// Requests in flight slow down when the fault begins. When it ends, they and the queued requests return to normal
+/// speed, and each completes once.
 #[test]
-fn a_slow_disk_is_slow_no_longer_than_the_fault() {
+fn slow_disk_fault_rescales_requests_in_flight() {
     for disk in ["nvme", "hdd"] {
-        let world = world_with(1, disk_profile(disk).expect("a known profile"));
+        let world = world_with(1, disk_profile(disk).expect("the built-in profile should exist"));
         let file = file_of(&world, "f", vec![1; 4096]);
         let writes = |number: u8| {
             let file = file.clone();
@@ -261,10 +278,18 @@ fn a_slow_disk_is_slow_no_longer_than_the_fault() {
         let injected = slow();
         let late = writes(3);
         assert_eq!(world.next(world.now() + Duration::from_secs(60)), None);
-        assert_eq!((early.take(), late.take()), (None, None), "{disk}");
+        assert_eq!(
+            (early.take(), late.take()),
+            (None, None),
+            "{disk}: no write should finish during the fault"
+        );
         world.recover(injected);
         assert_eq!(world.next(world.now() + Duration::from_secs(1)), None);
-        assert_eq!((early.take(), late.take()), (Some(Ok(())), Some(Ok(()))), "{disk}");
+        assert_eq!(
+            (early.take(), late.take()),
+            (Some(Ok(())), Some(Ok(()))),
+            "{disk}: both writes should finish after the fault"
+        );
         let requests = world.stats().disk_writes + world.stats().disk_flushes;
         assert_eq!(world.next(Time::FAR), None);
         assert_eq!(world.stats().disk_writes + world.stats().disk_flushes, requests);
@@ -273,7 +298,7 @@ fn a_slow_disk_is_slow_no_longer_than_the_fault() {
 
 /// After a sync that failed the pages are clean: a second sync succeeds, and writes nothing.
 #[test]
-fn a_failed_sync_loses_what_it_was_to_write() {
+fn retrying_a_failed_sync_does_not_persist_data() {
     use SyncFailure::{Btrfs, Ext4Data, Ext4Ordered};
     for (manner, errors, cached) in
         [(Ext4Ordered, [true, false], 2), (Ext4Data, [false, true], 2), (Btrfs, [true, false], 1)]
@@ -283,26 +308,35 @@ fn a_failed_sync_loses_what_it_was_to_write() {
             let world = world(seed);
             let file = file_of(&world, "f", vec![1; 4096]);
             let fs = world.fs(NODE);
-            let second =
-                run(&world, async move { fs.open("f", OpenMode::Existing).await.expect("it exists") });
+            let second = run(&world, async move {
+                fs.open("f", OpenMode::Existing).await.expect("the test file should exist")
+            });
             let fault = Fault::SyncError(SyncError { node: NODE, ppm: 1_000_000, manner });
             let injected = world.inject(&fault);
             assert_eq!(write(&world, &file, 0, vec![2; 4096]), Ok(()));
             let now = sync(&world, &file).is_err();
             world.recover(injected);
-            assert_eq!([now, sync(&world, &file).is_err()], errors, "{manner:?}");
-            assert_eq!(sync(&world, &file), Ok(()), "once per open file");
-            assert!(sync(&world, &second).is_err(), "each open file hears of it");
-            assert_eq!(read(&world, "f", 4096), Ok(vec![cached; 4096]), "{manner:?}");
+            assert_eq!(
+                [now, sync(&world, &file).is_err()],
+                errors,
+                "{manner:?}: the wrong sync reported the failure"
+            );
+            assert_eq!(sync(&world, &file), Ok(()), "a handle should report a sync failure only once");
+            assert!(sync(&world, &second).is_err(), "every open handle should report the sync failure");
+            assert_eq!(
+                read(&world, "f", 4096),
+                Ok(vec![cached; 4096]),
+                "{manner:?}: wrong cached content after the failed sync"
+            );
             cycle_power(&world);
             survivors += usize::from(read(&world, "f", 4096) == Ok(vec![2; 4096]));
         }
-        assert!(survivors < 20, "{manner:?}: {survivors}");
+        assert!(survivors < 20, "{manner:?}: the failed write survived {survivors} of 40 crashes");
     }
 }
 
 #[test]
-fn a_new_handle_hears_of_a_failure_that_nobody_heard_of() {
+fn new_handle_reports_an_unreported_sync_failure() {
     let world = world(1);
     let file = file_of(&world, "f", vec![1; 4096]);
     let manner = SyncFailure::Ext4Data;
@@ -312,21 +346,21 @@ fn a_new_handle_hears_of_a_failure_that_nobody_heard_of() {
     world.recover(injected);
     drop(file);
     let fs = world.fs(NODE);
-    let told = run(&world, async move {
-        let mut told = Vec::new();
+    let failed = run(&world, async move {
+        let mut failed = Vec::new();
         for _ in 0..2 {
-            let file = fs.open("f", OpenMode::Existing).await.expect("it exists");
-            told.push(file.sync_data().await.is_err());
+            let file = fs.open("f", OpenMode::Existing).await.expect("the test file should exist");
+            failed.push(file.sync_data().await.is_err());
         }
-        told
+        failed
     });
-    assert_eq!(told, [true, false]);
+    assert_eq!(failed, [true, false]);
 }
 
 /// The contents of a file after a power loss, over seeds.
 fn outcomes(persistence: Persistence, garbage: bool, play: impl Fn(&World<()>)) -> BTreeSet<Option<Vec<u8>>> {
     let outcome = |seed| {
-        let nvme = disk_profile("nvme").expect("a known profile");
+        let nvme = disk_profile("nvme").expect("the built-in profile should exist");
         let world = world_with(seed, DiskConfig { persistence, ..nvme });
         if garbage {
             let _ = world.inject(&Fault::Garbage(Garbage { node: NODE, ppm: 500_000 }));
@@ -339,7 +373,7 @@ fn outcomes(persistence: Persistence, garbage: bool, play: impl Fn(&World<()>)) 
 }
 
 #[test]
-fn garbage_is_what_nobody_wrote() {
+fn garbage_fault_leaves_bytes_that_were_never_written() {
     let overwrite = |world: &World<()>| {
         let file = file_of(world, "f", vec![1; 512]);
         assert_eq!(write(world, &file, 0, vec![2; 512]), Ok(()));
@@ -356,14 +390,18 @@ fn garbage_is_what_nobody_wrote() {
 
 /// An append without a sync: may its size survive without its data?
 #[test]
-fn file_systems_differ_in_what_an_append_leaves() {
+fn unsynced_append_outcome_depends_on_the_file_system() {
     let append = |world: &World<()>| {
         let file = file_of(world, "f", vec![1; 512]);
         assert_eq!(write(world, &file, 512, vec![2; 512]), Ok(()));
     };
     for persistence in [Persistence::Ext4Ordered, Persistence::Xfs, Persistence::Btrfs] {
         let whole = [vec![1; 512], [vec![1; 512], vec![2; 512]].concat()].map(Some);
-        assert_eq!(outcomes(persistence, false, append), BTreeSet::from(whole), "{persistence:?}");
+        assert_eq!(
+            outcomes(persistence, false, append),
+            BTreeSet::from(whole),
+            "{persistence:?}: an append should survive whole or not at all"
+        );
     }
     let tail = |content: &Option<Vec<u8>>, wanted: fn(&u8) -> bool| {
         content.as_ref().is_some_and(|content| content.len() == 1024 && content[512..].iter().all(wanted))
@@ -380,14 +418,14 @@ fn file_systems_differ_in_what_an_append_leaves() {
 
 /// Replaces a file without syncing the new one: is the old or the new content there?
 #[test]
-fn file_systems_differ_in_what_a_rename_leaves() {
+fn unsynced_rename_outcome_depends_on_the_file_system() {
     let replace = |world: &World<()>| {
         file_of(world, "f", vec![1; 512]);
         let fs = world.fs(NODE);
         run(world, async move {
-            let file = fs.open("new", OpenMode::Create).await.expect("the root exists");
-            file.write_at(0, vec![2; 512]).await.0.expect("nothing fails");
-            fs.rename("new", "f").await.expect("both exist");
+            let file = fs.open("new", OpenMode::Create).await.expect("the root directory should exist");
+            file.write_at(0, vec![2; 512]).await.0.expect("file I/O should succeed without disk faults");
+            fs.rename("new", "f").await.expect("renaming over an existing file should succeed");
         });
     };
     let (old, new) = (Some(vec![1; 512]), Some(vec![2; 512]));
@@ -395,13 +433,17 @@ fn file_systems_differ_in_what_a_rename_leaves() {
         assert_eq!(outcomes(persistence, false, replace), BTreeSet::from([old.clone(), new.clone()]));
     }
     let xfs = outcomes(Persistence::Xfs, false, replace);
-    assert_eq!(xfs, BTreeSet::from([Some(Vec::new()), old, new]), "an empty file replaced it");
+    assert_eq!(
+        xfs,
+        BTreeSet::from([Some(Vec::new()), old, new]),
+        "XFS should also be able to leave an empty file"
+    );
     let weak = outcomes(Persistence::PosixWeak, false, replace);
-    assert!(weak.is_superset(&xfs), "{weak:?}");
+    assert!(weak.is_superset(&xfs), "posix-weak should allow every outcome of XFS: {weak:?}");
 }
 
 #[test]
-fn btrfs_tears_no_page() {
+fn btrfs_never_tears_a_page() {
     let overwrite = |world: &World<()>| {
         let file = file_of(world, "f", vec![1; 8192]);
         assert_eq!(write(world, &file, 0, vec![2; 8192]), Ok(()));
@@ -414,32 +456,35 @@ fn btrfs_tears_no_page() {
     assert!(outcomes(Persistence::Ext4Ordered, false, overwrite).iter().any(is_torn));
 }
 
-/// Sixteen requests at once: an elevator serves them in fewer turns than the order in which they came.
+/// The disk gets 64 writes at once.
 #[test]
-fn an_elevator_moves_less() {
+fn elevator_scheduling_is_faster_than_fifo() {
     let took = |schedule| {
-        let hdd = disk_profile("hdd").expect("a known profile");
-        let Mechanics::Arm(arm) = hdd.mechanics else { unreachable!("a hard disk has an arm") };
+        let hdd = disk_profile("hdd").expect("the built-in profile should exist");
+        let Mechanics::Arm(arm) = hdd.mechanics else { unreachable!("the hdd profile has arm mechanics") };
         let mechanics = Mechanics::Arm(Arm { cache_bytes: 0, schedule, ..arm });
         let world = world_with(1, DiskConfig { mechanics, ..hdd });
         let before = world.now();
         for task in 0..64 {
             let fs = world.fs(NODE);
             world.env(NODE).spawn(async move {
-                let file = fs.open(&format!("f{task}"), OpenMode::Create).await.expect("the root exists");
-                file.write_at(0, vec![1; 4096]).await.0.expect("nothing fails");
+                let file = fs
+                    .open(&format!("f{task}"), OpenMode::Create)
+                    .await
+                    .expect("the root directory should exist");
+                file.write_at(0, vec![1; 4096]).await.0.expect("file I/O should succeed without disk faults");
             });
         }
         assert_eq!(world.next(Time::FAR), None);
         world.now().since(before)
     };
     let (fifo, elevator) = (took(Schedule::Fifo), took(Schedule::Elevator));
-    assert!(elevator * 3 < fifo * 2, "{elevator:?} against {fifo:?}");
+    assert!(elevator * 3 < fifo * 2, "the elevator took {elevator:?}, and FIFO {fifo:?}");
 }
 
 /// A disk fault that is over leaves times and contents as if it had never been.
 #[test]
-fn a_disk_fault_that_is_off_changes_nothing() {
+fn ended_disk_fault_has_no_later_effect() {
     let (node, ppm) = (NODE, 1_000_000);
     let run_all = |fault: Option<Fault>| {
         let world = world(7);
@@ -477,6 +522,6 @@ fn a_disk_fault_that_is_off_changes_nothing() {
         Fault::DiskStall(DiskStall { node }),
         Fault::SlowDisk(SlowDisk { node, permille: 5000 }),
     ] {
-        assert!(run_all(Some(fault.clone())) == plain, "{fault} left a trace");
+        assert!(run_all(Some(fault.clone())) == plain, "the ended fault `{fault}` changed the run");
     }
 }

@@ -1,4 +1,4 @@
-//! No shared random stream: what one party does, or what befalls it, shifts no draw of the others.
+//! No random stream is shared: one endpoint's actions and faults shift no draw of the others.
 //!
 //! Four nodes and a client have a fixed traffic: timers, datagrams, streams, sleeping tasks, files that
 //! are written and synced, a power loss and a restart. Then a node, two nodes, a client or any of the
@@ -14,11 +14,11 @@ use seedbed_sim::config::{Bandwidth, Links, NetConfig};
 use seedbed_sim::fault::*;
 use seedbed_sim::{Blocking, Event, Fault, SyncFailure, World, WorldConfig, disk_profile, net_profile};
 
-/// Those whose draws are watched.
+/// The endpoints whose draws are compared.
 const NODES: u16 = 4;
 const CLIENTS: u16 = 1;
-/// A party that comes or goes; faults strike it.
-const STRANGER: NodeId = NodeId(NODES + 1);
+/// An additional node, which is the target of all faults.
+const EXTRA_NODE: NodeId = NodeId(NODES + 1);
 
 #[derive(Clone, Debug, Hash)]
 struct Number(u64);
@@ -58,14 +58,14 @@ fn start(world: &World<Number>, node: NodeId) {
     });
 }
 
-/// Half a second of traffic. The trace's lines about the watched, without numbers that count all.
+/// Runs half a second of traffic. Returns the trace lines of the compared endpoints, without world-wide counters.
 fn watched(nodes: u16, clients: u16, fault: Option<&Fault>) -> Vec<String> {
     let world = World::new(&WorldConfig {
         seed: Seed(7),
         nodes,
         clients,
-        net: NetConfig { loss: 0.05, ..net_profile("lan").expect("a known profile") },
-        disk: disk_profile("nvme").expect("a known profile"),
+        net: NetConfig { loss: 0.05, ..net_profile("lan").expect("the built-in profile should exist") },
+        disk: disk_profile("nvme").expect("the built-in profile should exist"),
         clock_skew: ms(10),
         clock_drift_ppm: 50,
         ..WorldConfig::default()
@@ -82,7 +82,7 @@ fn watched(nodes: u16, clients: u16, fault: Option<&Fault>) -> Vec<String> {
         .chain((1..=clients).map(|client| Address::Client(ClientId(client))))
         .collect();
     let mut injected = None;
-    // Control 0: a power loss of a watched node; 1: its restart; 2: the fault; 3: its end.
+    // Control 0 crashes node 2, and control 1 restarts it. Control 2 injects the fault, and control 3 ends it.
     for (at, what) in [(201, 0), (250, 1), (100, 2), (400, 3)] {
         world.schedule(Time(at * 1_000_000), what);
     }
@@ -90,7 +90,7 @@ fn watched(nodes: u16, clients: u16, fault: Option<&Fault>) -> Vec<String> {
         match event {
             Event::Timer { at, timer } => {
                 world.env(at).set_timer(timer, ms(1)..=ms(7));
-                // The stranger comes first: a stream of draws that were shared would be shifted.
+                // Send to the additional endpoints first. If random streams were shared, that would shift later draws.
                 for to in everybody.iter().rev().filter(|to| **to != at) {
                     world.env(at).send(*to, Number(world.now().0));
                 }
@@ -107,20 +107,19 @@ fn watched(nodes: u16, clients: u16, fault: Option<&Fault>) -> Vec<String> {
                 }
             }
             Event::Message { .. } | Event::Disconnect { .. } => {}
-            other => unreachable!("{other:?}"),
+            other => unreachable!("unexpected event {other:?}"),
         }
     }
     let lines = lines.take();
     let is_of = |line: &str, name: &str| line.split([' ', ':', ',']).any(|word| word == name);
-    let strangers: Vec<String> = (NODES + 1..=nodes.max(NODES + 1))
+    let extras: Vec<String> = (NODES + 1..=nodes.max(NODES + 1))
         .map(|node| format!("n{node}"))
         .chain((CLIENTS + 1..=clients.max(CLIENTS + 1)).map(|client| format!("c{client}")))
         .collect();
     let of_the_test = ["fault ", "control ", "partition ", "block ", "heal", "duplicate "];
     let is_watched = |line: &&String| {
         let what = line.split_once(' ').map_or("", |(_, what)| what);
-        !strangers.iter().any(|name| is_of(line, name))
-            && !of_the_test.iter().any(|word| what.starts_with(word))
+        !extras.iter().any(|name| is_of(line, name)) && !of_the_test.iter().any(|word| what.starts_with(word))
     };
     let without_count = |line: &String| match line.split_once(" disk request ") {
         Some((done, _)) => done.to_owned(),
@@ -129,30 +128,30 @@ fn watched(nodes: u16, clients: u16, fault: Option<&Fault>) -> Vec<String> {
     lines.iter().filter(is_watched).map(without_count).collect()
 }
 
-fn same(what: &str, plain: &[String], found: &[String]) {
+fn assert_same_trace(what: &str, plain: &[String], found: &[String]) {
     let differs = plain.iter().zip(found).find(|(a, b)| a != b);
-    assert_eq!(differs, None, "{what} shifted a draw");
-    assert_eq!(plain.len(), found.len(), "{what} shifted a draw");
+    assert_eq!(differs, None, "{what} changed the random draws of other endpoints");
+    assert_eq!(plain.len(), found.len(), "{what} changed the random draws of other endpoints");
 }
 
 #[test]
-fn neither_a_node_nor_a_client_shifts_a_draw() {
+fn extra_endpoints_leave_other_endpoints_traces_unchanged() {
     let plain = watched(NODES, CLIENTS, None);
     for word in ["arrives", "lost", "deliver", "segment", "timer", "wake", "run", "disk", "done", "crash n2"]
     {
-        assert!(plain.iter().any(|line| line.contains(word)), "no line says `{word}`");
+        assert!(plain.iter().any(|line| line.contains(word)), "no trace line contains `{word}`");
     }
-    assert!(plain.len() > 5_000, "{} lines say little", plain.len());
+    assert!(plain.len() > 5_000, "the trace is too short for a comparison: {} lines", plain.len());
     for (nodes, clients) in [(1, 0), (2, 0), (0, 1), (3, 5)] {
         let found = watched(NODES + nodes, CLIENTS + clients, None);
-        same(&format!("{nodes} more nodes and {clients} more clients"), &plain, &found);
+        assert_same_trace(&format!("{nodes} more nodes and {clients} more clients"), &plain, &found);
     }
 }
 
 #[test]
-fn no_fault_of_another_shifts_a_draw() {
+fn faults_on_one_node_leave_other_traces_unchanged() {
     let plain = watched(NODES + 1, CLIENTS, None);
-    let (node, ppm, permille, by) = (STRANGER, 500_000, 9_000, ms(20));
+    let (node, ppm, permille, by) = (EXTRA_NODE, 500_000, 9_000, ms(20));
     let links = Links::at(node);
     let bandwidth = Bandwidth { bytes_per_second: 10_000, queue_bytes: 1_000 };
     let rest: Vec<NodeId> = (1..=NODES).map(NodeId).collect();
@@ -191,6 +190,6 @@ fn no_fault_of_another_shifts_a_draw() {
         Fault::SlowDisk(SlowDisk { node, permille }),
     ];
     for fault in &faults {
-        same(&fault.to_string(), &plain, &watched(NODES + 1, CLIENTS, Some(fault)));
+        assert_same_trace(&fault.to_string(), &plain, &watched(NODES + 1, CLIENTS, Some(fault)));
     }
 }

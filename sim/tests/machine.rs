@@ -44,23 +44,24 @@ fn world(cores: u16, costs: impl FnOnce(&mut Machine)) -> World<Number> {
 fn arrivals(world: &World<Number>) -> Vec<(u64, u64)> {
     let number = |event| match event {
         Event::Message { message: Number(number), .. } => (number, world.now().0 / 1_000_000),
-        other => panic!("{other:?} is no message"),
+        other => panic!("expected a message, but got {other:?}"),
     };
     std::iter::from_fn(|| world.next(Time::FAR).map(number)).collect()
 }
 
-/// Each node writes so many KiB and flushes them. Returns the nanoseconds at which the flushes end.
+/// Each node writes its share of `kibs` and flushes it. Returns the nanoseconds at which the flushes end.
 fn flushes(world: &World<Number>, kibs: &[u64], allocates: bool) -> Vec<u64> {
     let ends = Rc::<RefCell<Vec<u64>>>::default();
     for (node, kib) in NODES.into_iter().zip(kibs.iter().copied()) {
         let (env, fs, ends) = (world.env(node), world.fs(node), Rc::clone(&ends));
         world.env(node).spawn(async move {
-            let file = fs.open("file", OpenMode::Create).await.expect("it opens");
+            let file =
+                fs.open("file", OpenMode::Create).await.expect("creating the test file should succeed");
             let written = match allocates {
                 true => file.allocate(kib << 10).await,
                 false => file.write_at(0, vec![1; (kib << 10) as usize]).await.0,
             };
-            written.and(file.sync_data().await).expect("nothing fails");
+            written.and(file.sync_data().await).expect("file I/O should succeed without disk faults");
             ends.borrow_mut().push(env.now().0);
         });
     }
@@ -69,7 +70,7 @@ fn flushes(world: &World<Number>, kibs: &[u64], allocates: bool) -> Vec<u64> {
 }
 
 #[test]
-fn threads_take_turns_on_too_few_cores() {
+fn threads_queue_when_cores_are_scarce() {
     let last = |cores| {
         let world = world(cores, |machine| machine.per_packet = MS);
         NODES.into_iter().for_each(|node| world.env(node).send(CLIENTS[0].into(), Number(0)));
@@ -79,21 +80,21 @@ fn threads_take_turns_on_too_few_cores() {
 }
 
 #[test]
-fn all_clients_are_one_thread() {
+fn all_clients_share_one_thread() {
     let world = world(8, |machine| machine.per_packet = MS);
     CLIENTS.into_iter().for_each(|client| world.env(client).send(NODES[0].into(), Number(client.0.into())));
     assert_eq!(arrivals(&world), [(1, 1), (2, 2)]);
 }
 
 #[test]
-fn messages_of_a_turn_share_a_packet_for_each_receiver() {
+fn messages_of_one_turn_are_batched_per_receiver() {
     let world = world(8, |machine| machine.per_packet = MS);
     (0..4).for_each(|number| world.env(NODES[0]).send(NODES[1 + number % 2].into(), Number(number as u64)));
     assert_eq!(arrivals(&world), [(0, 1), (2, 1), (1, 2), (3, 2)]);
 }
 
 #[test]
-fn packets_keep_their_order() {
+fn packets_on_one_link_arrive_in_order() {
     let world = world_of(
         WorldConfig { net: NetConfig::with_latency(SCATTERED), ..WorldConfig::default() },
         2,
@@ -107,12 +108,12 @@ fn packets_keep_their_order() {
 }
 
 #[test]
-fn tasks_wait_for_the_whole_turn_and_delay_its_packets() {
+fn tasks_run_after_queued_events_and_delay_sends() {
     let world = world(2, |machine| machine.per_entry = MS);
     (0..5).for_each(|number| world.env(NODES[0]).send(NODES[1].into(), Number(number)));
     let handled = Rc::new(RefCell::new(0));
     for _ in 0..5 {
-        world.next(Time::FAR).expect("a message");
+        world.next(Time::FAR).expect("a sent message should arrive");
         *handled.borrow_mut() += 1;
         let (env, handled) = (world.env(NODES[1]), Rc::clone(&handled));
         world.env(NODES[1]).spawn(async move {
@@ -135,11 +136,11 @@ fn a_busy_thread_does_not_starve_another() {
         }
         busy.send(to, Number(0));
     }
-    panic!("the other never ran");
+    panic!("the busy thread starved the other thread");
 }
 
 #[test]
-fn only_a_core_that_sleeps_must_wake_up() {
+fn only_a_sleeping_core_adds_wake_up_latency() {
     let world = world(1, |machine| (machine.wake_up, machine.per_switch) = (Latency::Constant(10 * MS), MS));
     let took = |idle: Duration| {
         assert_eq!(world.next(world.now() + idle), None);
@@ -151,20 +152,21 @@ fn only_a_core_that_sleeps_must_wake_up() {
 }
 
 #[test]
-fn cpu_times_vary_in_spells() {
+fn cpu_slowdown_matches_configured_median_and_p99() {
     let world = world(2, |machine| (machine.per_packet, machine.slowdown) = (MS, 4.0));
     let took = |spell: u32| {
         let sent = Time::ZERO + 50 * spell * MS;
         assert_eq!(world.next(sent), None);
         world.env(NODES[0]).send(NODES[1].into(), Number(0));
-        world.next(Time::FAR).expect("it arrives");
+        world.next(Time::FAR).expect("a sent message should arrive");
         world.now().since(sent).as_secs_f64() * 1e3
     };
     let mut factors = Vec::from_iter((0..4000).map(took));
     factors.sort_by(f64::total_cmp);
     assert!(
         (0.95..1.05).contains(&factors[2000]) && (3.5..4.5).contains(&factors[3960]),
-        "{}",
+        "the slowdown should have median 1 and p99 4, but has {} and {}",
+        factors[2000],
         factors[3960]
     );
 }
@@ -181,7 +183,7 @@ fn files_cost_cpu_time_and_queue_for_one_disk() {
 }
 
 #[test]
-fn flushes_that_overlap_are_slow_together() {
+fn overlapping_flushes_finish_together() {
     let config = |seed| {
         let usual = WorldConfig::default();
         WorldConfig { seed: Seed(seed), disk: DiskConfig { flush: SCATTERED, ..usual.disk }, ..usual }
@@ -189,11 +191,14 @@ fn flushes_that_overlap_are_slow_together() {
     let ends =
         (0..20).map(|seed| BTreeSet::from_iter(flushes(&world_of(config(seed), 8, |_| {}), &[0; 3], true)));
     let ends = BTreeSet::from_iter(ends);
-    assert!(ends.len() == 20 && ends.iter().all(|ends| ends.len() == 1), "{ends:?}");
+    assert!(
+        ends.len() == 20 && ends.iter().all(|ends| ends.len() == 1),
+        "each seed's flushes should end together, at a time of their own: {ends:?}"
+    );
 }
 
 #[test]
-fn a_paused_node_takes_no_turn_and_holds_no_core() {
+fn paused_node_does_not_occupy_a_core() {
     let world = world(1, |machine| machine.per_packet = MS);
     let pause = world.inject(&Fault::Pause(Pause { node: NODES[1], clock_stops: false }));
     [1, 2].into_iter().for_each(|to| world.env(NODES[0]).send(NODES[to].into(), Number(to as u64)));

@@ -1,4 +1,4 @@
-//! What each fault of the network does, and that it leaves no trace when it is over.
+//! The effect of each network fault, while it is active and after it has ended.
 
 use std::fmt;
 use std::time::Duration;
@@ -41,7 +41,7 @@ fn world_of(net: NetConfig, links: Vec<LinkRule>) -> World<Number> {
     World::new(&WorldConfig { seed: Seed(5), nodes: 5, clients: 1, net, links, ..WorldConfig::default() })
 }
 
-/// Sends numbers over one link, one every `every`; when which arrived.
+/// Sends numbers over one link, one per `every`. Returns each arrival with its time.
 fn arrivals(world: &World<Number>, count: u64, every: Duration) -> Vec<(u64, Time)> {
     let mut arrived = Vec::new();
     let start = world.now();
@@ -69,9 +69,9 @@ fn about(found: usize, expected: usize) -> bool {
 }
 
 #[test]
-fn loss_duplication_and_corruption_hit_their_share() {
+fn loss_duplication_and_corruption_match_their_rates() {
     let links = Links::one_way(n(1), n(2));
-    let lan = net_profile("lan").expect("a known profile");
+    let lan = net_profile("lan").expect("the built-in profile should exist");
     for (fault, expected) in [
         (Fault::Loss(Loss { links: links.clone(), ppm: 200_000 }), 8_000),
         (Fault::Corrupt(Corrupt { links: links.clone(), ppm: 200_000 }), 8_000),
@@ -80,17 +80,29 @@ fn loss_duplication_and_corruption_hit_their_share() {
         let world = world_of(lan, Vec::new());
         let injected = world.inject(&fault);
         let arrived = arrivals(&world, 10_000, Duration::from_micros(50));
-        assert!(about(arrived.len(), expected), "{fault}: {}", arrived.len());
+        assert!(
+            about(arrived.len(), expected),
+            "{fault}: {} messages arrived, but about {expected} should",
+            arrived.len()
+        );
         let stats = world.stats();
         let counted = stats.messages_lost + stats.messages_corrupted + stats.messages_duplicated;
-        assert_eq!(counted, (arrived.len() as u64).abs_diff(10_000), "{fault}");
+        assert_eq!(
+            counted,
+            (arrived.len() as u64).abs_diff(10_000),
+            "{fault}: the counters should match the arrivals"
+        );
         world.recover(injected);
-        assert_eq!(arrivals(&world, 1000, ms(1)).len(), 1000, "{fault} is over");
+        assert_eq!(
+            arrivals(&world, 1000, ms(1)).len(),
+            1000,
+            "all messages should arrive after `{fault}` has ended"
+        );
     }
 }
 
 #[test]
-fn reordering_holds_up_a_share() {
+fn reorder_fault_lets_messages_overtake_each_other() {
     let overtaken = |world: &World<Number>| {
         let arrived = arrivals(world, 1000, ms(1));
         assert_eq!(arrived.len(), 1000);
@@ -106,14 +118,14 @@ fn reordering_holds_up_a_share() {
 }
 
 #[test]
-fn slow_links_and_nodes_are_slow() {
+fn slow_link_and_slow_node_multiply_latency() {
     let latency = |world: &World<Number>| arrivals(world, 1, ms(1))[0].1;
     let world = world_of(constant(ms(10)), Vec::new());
     let slow = Fault::SlowLink(SlowLink { links: Links::into(n(2)), permille: 3000, extra: ms(5) });
     let injected = world.inject(&slow);
     assert_eq!(latency(&world), Time(35_000_000));
     let node = world.inject(&Fault::SlowNode(SlowNode { node: n(1), permille: 2000 }));
-    assert_eq!(latency(&world), Time(35_000_000) + ms(65), "they multiply");
+    assert_eq!(latency(&world), Time(35_000_000) + ms(65), "overlapping slowdowns should multiply");
     world.recover(injected);
     world.recover(node);
     assert_eq!(latency(&world), Time(100_000_000) + ms(10));
@@ -121,14 +133,18 @@ fn slow_links_and_nodes_are_slow() {
 
 /// Bufferbloat: latency grows with the queue, and then the tail is dropped.
 #[test]
-fn a_narrow_link_queues_and_then_drops() {
+fn throttled_link_queues_and_then_drops_messages() {
     let bandwidth = Bandwidth { bytes_per_second: 1_000_000, queue_bytes: 10_000 };
     let world = world_of(constant(ms(1)), Vec::new());
     let injected = world.inject(&Fault::Throttle(Throttle { links: Links::all(), bandwidth }));
     for i in 0..20 {
         world.env(n(1)).send(n(2).into(), Number(i));
     }
-    assert_eq!(world.queued_bytes(n(1), n(2)), 11_000, "ten wait, one is being sent");
+    assert_eq!(
+        world.queued_bytes(n(1), n(2)),
+        11_000,
+        "ten messages should be queued and one in transmission"
+    );
     let arrived: Vec<_> =
         std::iter::from_fn(|| world.next(Time::FAR).and_then(|event| number(&world, event))).collect();
     let expected: Vec<_> = (0..11).map(|i| (i, Time(2_000_000 + i * 1_000_000))).collect();
@@ -139,7 +155,7 @@ fn a_narrow_link_queues_and_then_drops() {
 }
 
 #[test]
-fn weather_is_a_function_of_link_and_spell() {
+fn bad_spells_do_not_depend_on_traffic() {
     let bad_spells = |every: u64| -> Vec<u64> {
         let weather = Weather { spell: ms(100), bad: 0.2, loss: 0.0, slowdown: 10.0 };
         let world = world_of(NetConfig { weather: Some(weather), ..constant(ms(1)) }, Vec::new());
@@ -153,11 +169,11 @@ fn weather_is_a_function_of_link_and_spell() {
         spells
     };
     let bad = bad_spells(5);
-    assert!((20..80).contains(&bad.len()), "about 40 of 200: {bad:?}");
-    assert_eq!(bad_spells(5), bad_spells(20), "whatever the traffic");
+    assert!((20..80).contains(&bad.len()), "about 40 of 200 spells should be bad: {bad:?}");
+    assert_eq!(bad_spells(5), bad_spells(20), "bad spells should not depend on the traffic");
 }
 
-/// Who of five nodes reaches whom.
+/// The pairs of sender and receiver, among five nodes, whose messages arrive.
 fn reach(world: &World<Number>) -> Vec<(u16, u16)> {
     for (from, to) in (1..=5).flat_map(|from| (1..=5).map(move |to| (from, to))).filter(|(a, b)| a != b) {
         world.env(n(from)).send(n(to).into(), Number(0));
@@ -173,7 +189,7 @@ fn reach(world: &World<Number>) -> Vec<(u16, u16)> {
 }
 
 #[test]
-fn partitions_have_their_shapes() {
+fn partition_shapes_cut_the_expected_links() {
     let nodes: Vec<NodeId> = (1..=5).map(n).collect();
     let neighbours = |joined: &dyn Fn(u16, u16) -> bool| -> Vec<(u16, u16)> {
         let pairs = (1..=5).flat_map(|a| (1..=5).map(move |b| (a, b)));
@@ -189,7 +205,7 @@ fn partitions_have_their_shapes() {
     for (links, expected) in shapes {
         let cut = Fault::Cut(Cut { links, blocking: Blocking::Drop });
         let injected = world.inject(&cut);
-        assert_eq!(reach(&world), expected, "{cut}");
+        assert_eq!(reach(&world), expected, "the wrong links are blocked by `{cut}`");
         world.recover(injected);
     }
     assert_eq!(reach(&world).len(), 20);
@@ -207,7 +223,7 @@ fn partitions_have_their_shapes() {
 }
 
 #[test]
-fn isolation_cuts_off_clients_too() {
+fn blocking_inbound_links_also_blocks_clients() {
     let world = world_of(constant(ms(1)), Vec::new());
     let cut = world.block(&[Links::into(n(1))], Blocking::Drop);
     world.env(ClientId(1)).send(n(1).into(), Number(0));
@@ -217,9 +233,9 @@ fn isolation_cuts_off_clients_too() {
     world.heal(cut);
 }
 
-/// A partition drops what is under way or holds it, by choice; a clog holds what is sent, too.
+/// A partition drops or holds the messages in flight. A clog also holds new messages.
 #[test]
-fn what_is_under_way_is_dropped_or_held() {
+fn blocking_mode_drops_or_holds_messages_in_flight() {
     let arrived = |blocking| -> Vec<(u64, Time)> {
         let world = world_of(constant(ms(10)), Vec::new());
         world.env(n(1)).send(n(2).into(), Number(0));
@@ -236,25 +252,25 @@ fn what_is_under_way_is_dropped_or_held() {
 }
 
 #[test]
-fn a_swizzle_delays_and_loses_nothing() {
+fn swizzle_delays_messages_without_losing_any() {
     let world = world_of(constant(ms(1)), Vec::new());
     let swizzle = Fault::Swizzle(Swizzle { nodes: vec![n(1), n(2), n(3)], over: ms(1000) });
     let injected = world.inject(&swizzle);
     let arrived = arrivals(&world, 1000, ms(2));
     assert_eq!(arrived.len(), 1000);
     let late = arrived.iter().filter(|(number, at)| at.0 > number * 2_000_000 + 1_000_000).count();
-    assert!((100..500).contains(&late), "{late} were held");
+    assert!((100..500).contains(&late), "the swizzle should delay 100 to 500 messages, but delayed {late}");
     assert!(arrived.iter().all(|(number, at)| *number < 500 || at.0 == number * 2_000_000 + 1_000_000));
     world.recover(injected);
     let ended = world.inject(&swizzle);
     assert!(world.next(world.now() + ms(450)).is_none());
     world.recover(ended);
-    assert_eq!(arrivals(&world, 10, ms(2)).len(), 10, "a swizzle that ends early frees all");
+    assert_eq!(arrivals(&world, 10, ms(2)).len(), 10, "a swizzle that ends early should unclog all nodes");
     assert_eq!(world.stats().messages_delivered, 1010);
 }
 
 #[test]
-fn zones_are_far_apart() {
+fn links_between_zones_use_their_own_latency() {
     let zones = [vec![n(1), n(2)], vec![n(3), n(4), n(5)]];
     let world = world_of(constant(ms(1)), LinkRule::zones(&zones, constant(ms(40))));
     for (to, latency) in [(2, 1), (3, 40)] {
@@ -267,7 +283,7 @@ fn zones_are_far_apart() {
 
 /// Traffic of five nodes; every event with its time, from the start of that traffic on.
 fn traffic(prepare: impl FnOnce(&World<Number>), links: Vec<LinkRule>) -> Vec<String> {
-    let lan = NetConfig { loss: 0.02, ..net_profile("lan").expect("a known profile") };
+    let lan = NetConfig { loss: 0.02, ..net_profile("lan").expect("the built-in profile should exist") };
     let world = world_of(lan, links);
     prepare(&world);
     assert_eq!(world.next(Time(1_000_000_000)), None);
@@ -293,10 +309,9 @@ fn traffic(prepare: impl FnOnce(&World<Number>), links: Vec<LinkRule>) -> Vec<St
     seen
 }
 
-/// A fault that is over leaves everything as if it had never been, and rules that say what is so
-/// anyway change nothing.
+/// Also checks that a link rule which repeats the default configuration changes nothing.
 #[test]
-fn a_fault_that_is_off_changes_nothing() {
+fn ended_fault_has_no_effect_on_later_traffic() {
     let plain = traffic(|_| (), Vec::new());
     let bandwidth = Bandwidth { bytes_per_second: 1000, queue_bytes: 10_000 };
     let (links, ppm, node) = (Links::all(), 500_000, n(2));
@@ -319,17 +334,20 @@ fn a_fault_that_is_off_changes_nothing() {
             assert_eq!(world.next(Time(500_000_000)), None);
             world.recover(injected);
         };
-        assert!(traffic(over, Vec::new()) == plain, "{fault} left a trace");
+        assert!(traffic(over, Vec::new()) == plain, "the ended fault `{fault}` changed the run");
     }
-    let lan = NetConfig { loss: 0.02, ..net_profile("lan").expect("a known profile") };
-    assert!(traffic(|_| (), vec![LinkRule { links, net: lan }]) == plain, "a rule that rules nothing");
+    let lan = NetConfig { loss: 0.02, ..net_profile("lan").expect("the built-in profile should exist") };
+    assert!(
+        traffic(|_| (), vec![LinkRule { links, net: lan }]) == plain,
+        "a link rule equal to the default should not change the run"
+    );
 }
 
-/// A fault on one link leaves the latencies of all others, and of its own messages that it spares.
+/// A link fault changes neither the latencies of other links nor those of the messages that it spares.
 #[test]
-fn a_fault_shifts_no_other_draw() {
+fn link_fault_keeps_latencies_of_unaffected_messages() {
     let run = |fault: Option<Fault>| -> Vec<(u64, Time)> {
-        let world = world_of(net_profile("lan").expect("a known profile"), Vec::new());
+        let world = world_of(net_profile("lan").expect("the built-in profile should exist"), Vec::new());
         if let Some(fault) = &fault {
             let _ = world.inject(fault);
         }

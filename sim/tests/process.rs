@@ -28,7 +28,7 @@ fn world(cpu: CpuConfig) -> World<Number> {
         seed: Seed(3),
         nodes: 2,
         net: NetConfig::with_latency(Latency::Constant(ms(1))),
-        disk: disk_profile("nvme").expect("a known profile"),
+        disk: disk_profile("nvme").expect("the built-in profile should exist"),
         cpu,
         ..WorldConfig::default()
     })
@@ -39,34 +39,45 @@ fn free() -> World<Number> {
 }
 
 #[test]
-fn a_clock_drifts_and_its_timers_with_it() {
+fn clock_drift_also_affects_timers() {
     let world = free();
     let injected = world.inject(&Fault::ClockDrift(ClockDrift { node: ONE, ppm: 200 }));
     world.env(ONE).set_timer(TimerId(0), ms(10_000)..=ms(10_000));
     assert!(matches!(world.next(Time::FAR), Some(Event::Timer { .. })));
-    assert_eq!(world.now().0, 9_998_000_399, "10 s of a clock that is 200 ppm fast");
+    assert_eq!(
+        world.now().0,
+        9_998_000_399,
+        "a 10 s timer should fire 2 ms early on a clock that is 200 ppm fast"
+    );
     let hour = Time(3_600_000_000_000);
     assert_eq!(world.next(hour), None);
     assert_eq!(world.env(ONE).now(), hour + ms(720));
     world.recover(injected);
     assert_eq!(world.next(hour + ms(1000)), None);
-    assert_eq!(world.env(ONE).now(), hour + ms(1720), "it is right by then, and stays ahead");
+    assert_eq!(
+        world.env(ONE).now(),
+        hour + ms(1720),
+        "after the fault, the clock should keep its offset and stop drifting"
+    );
     assert_eq!(world.env(TWO).now(), hour + ms(1000));
 }
 
 #[test]
-fn clocks_of_a_drifting_world_differ() {
+fn each_node_draws_its_own_clock_drift() {
     let config = WorldConfig { seed: Seed(1), nodes: 50, clock_drift_ppm: 100, ..WorldConfig::default() };
     let world = World::<Number>::new(&config);
     assert_eq!(world.next(Time(1_000_000_000)), None);
     let shown: Vec<u64> = (1..=50).map(|node| world.env(NodeId(node)).now().0).collect();
     assert!(shown.iter().all(|shown| shown.abs_diff(1_000_000_000) <= 100_000));
     let (min, max) = (shown.iter().min(), shown.iter().max());
-    assert!(min < Some(&999_930_000) && max > Some(&1_000_070_000), "{min:?} {max:?}");
+    assert!(
+        min < Some(&999_930_000) && max > Some(&1_000_070_000),
+        "clocks should drift both ways, but range from {min:?} to {max:?}"
+    );
 }
 
 #[test]
-fn a_clock_jumps_both_ways() {
+fn clock_jumps_forward_and_back_without_moving_timers() {
     let world = free();
     assert_eq!(world.next(Time(5_000_000_000)), None);
     for (by_ns, shown) in [(2_000_000_000, 7_000_000_000), (-3_000_000_000, 4_000_000_000)] {
@@ -74,12 +85,12 @@ fn a_clock_jumps_both_ways() {
         assert_eq!(world.env(ONE).now(), Time(shown));
     }
     world.env(ONE).set_timer(TimerId(0), ms(1)..=ms(1));
-    assert!(world.next(Time(5_001_000_000)).is_some(), "timers do not look at the clock");
+    assert!(world.next(Time(5_001_000_000)).is_some(), "a clock jump should not affect timers");
 }
 
-/// In a pause nothing is taken in; afterwards the timers come first, and then the rest in order.
+/// After the pause, timers fire first. The other events follow in order.
 #[test]
-fn a_pause_holds_everything_back() {
+fn pause_defers_messages_timers_and_wake_ups() {
     for clock_stops in [false, true] {
         let world = free();
         let env = world.env(ONE);
@@ -103,7 +114,7 @@ fn a_pause_holds_everything_back() {
             let what = match event {
                 Event::Timer { timer, .. } => format!("timer {}", timer.0),
                 Event::Message { message, .. } => message.0.to_string(),
-                other => unreachable!("{other:?}"),
+                other => unreachable!("unexpected event {other:?}"),
             };
             seen.push((what, world.now().0 / 1_000_000));
         }
@@ -114,9 +125,12 @@ fn a_pause_holds_everything_back() {
         let expected: Vec<(String, u64)> =
             expected.iter().map(|(what, at)| ((*what).to_owned(), *at)).collect();
         assert_eq!(seen, expected);
-        let shown = if clock_stops { 60 } else { 150 };
         let behind = world.now().0 - world.env(ONE).now().0;
-        assert_eq!(behind, if clock_stops { 90_000_000 } else { 0 }, "{shown}");
+        assert_eq!(
+            behind,
+            if clock_stops { 90_000_000 } else { 0 },
+            "the clock should lag only if it stopped during the pause"
+        );
     }
 }
 
@@ -136,7 +150,7 @@ fn a_crash_ends_a_pause() {
 
 /// One message keeps a node busy for 1 ms and 1 µs per byte: 2 ms each, one after the other.
 #[test]
-fn computing_takes_time() {
+fn cpu_cost_delays_each_message() {
     let cpu = CpuConfig { per_message: ms(1), ps_per_byte: 1_000_000 };
     let arrivals = |world: &World<Number>| -> Vec<u64> {
         let start = world.now();
@@ -148,7 +162,7 @@ fn computing_takes_time() {
         arrived.collect()
     };
     assert_eq!(arrivals(&free()), [1, 1, 1]);
-    assert_eq!(arrivals(&world(cpu)), [3, 5, 7], "the sender computes, too");
+    assert_eq!(arrivals(&world(cpu)), [3, 5, 7], "the sender should also pay CPU time for each message");
     let slow = free();
     let slowed = slow.inject(&Fault::SlowCpu(SlowCpu { node: ONE, permille: 1000, per_message: ms(5) }));
     assert_eq!(arrivals(&slow), [1, 6, 11]);
@@ -157,18 +171,17 @@ fn computing_takes_time() {
     assert_eq!(arrivals(&slow), [1, 1, 1]);
 }
 
-/// Two faults of a kind strike a node, the second before the first has ended: the later is the one in force, and
-/// with both gone all is as it was.
+/// While two faults of one kind overlap, the later one applies. When both have ended, the node is back to normal.
 #[test]
-fn faults_of_a_kind_that_overlap_end_in_any_order() {
+fn overlapping_faults_can_end_in_either_order() {
     let slow = |extra| Fault::SlowCpu(SlowCpu { node: ONE, permille: 1000, per_message: ms(extra) });
     let drift = |ppm| Fault::ClockDrift(ClockDrift { node: ONE, ppm });
-    // What two messages, and a millisecond of the world, take at node 1.
+    // `computing` measures node 1's CPU time per message. `rate` measures how far its clock advances in one second.
     let computing = |world: &World<Number>| {
         world.env(TWO).send(ONE.into(), Number(0));
         world.env(TWO).send(ONE.into(), Number(1));
         let arrived = [(); 2].map(|()| world.next(Time::FAR).map(|_| world.now().0));
-        let [Some(first), Some(second)] = arrived else { panic!("both arrive") };
+        let [Some(first), Some(second)] = arrived else { panic!("both messages should arrive") };
         assert_eq!(world.next(world.now() + ms(50)), None);
         (second - first) / 1_000_000
     };
@@ -177,8 +190,8 @@ fn faults_of_a_kind_that_overlap_end_in_any_order() {
         assert_eq!(world.next(world.now() + ms(1000)), None);
         world.env(ONE).now().since(before).as_millis() as u64
     };
-    type Measure<'a> = &'a dyn Fn(&World<Number>) -> u64;
-    let kinds: [(_, _, Measure<'_>, _); 2] = [
+    type Probe<'a> = &'a dyn Fn(&World<Number>) -> u64;
+    let kinds: [(_, _, Probe<'_>, _); 2] = [
         (slow(5), slow(9), &computing, [0, 5, 9]),
         (drift(100_000), drift(-50_000), &rate, [1000, 1100, 950]),
     ];
@@ -187,13 +200,17 @@ fn faults_of_a_kind_that_overlap_end_in_any_order() {
             let world = free();
             let one = world.inject(&first);
             let two = world.inject(&second);
-            assert_eq!(measure(&world), of_second, "{second} came later");
+            assert_eq!(measure(&world), of_second, "the later fault `{second}` should apply");
             let (sooner, later, left) =
                 if first_ends_first { (one, two, of_second) } else { (two, one, of_first) };
             world.recover(sooner);
-            assert_eq!(measure(&world), left, "one of them is still in force");
+            assert_eq!(measure(&world), left, "the remaining fault should apply");
             world.recover(later);
-            assert_eq!(measure(&world), none, "{first} and {second} are both over");
+            assert_eq!(
+                measure(&world),
+                none,
+                "neither `{first}` nor `{second}` should apply after both have ended"
+            );
         }
     }
 }
@@ -203,13 +220,13 @@ fn survives(seed: u64, end: impl Fn(&World<Number>)) -> bool {
     let world = World::<Number>::new(&WorldConfig {
         seed: Seed(seed),
         nodes: 1,
-        disk: disk_profile("nvme").expect("a known profile"),
+        disk: disk_profile("nvme").expect("the built-in profile should exist"),
         ..WorldConfig::default()
     });
     let fs = world.fs(ONE);
     world.env(ONE).spawn(async move {
-        let file = fs.open("f", OpenMode::Create).await.expect("the root exists");
-        file.write_at(0, vec![7; 40_000]).await.0.expect("nothing fails");
+        let file = fs.open("f", OpenMode::Create).await.expect("the root directory should exist");
+        file.write_at(0, vec![7; 40_000]).await.0.expect("file I/O should succeed without disk faults");
     });
     assert_eq!(world.next(Time::FAR), None);
     end(&world);
@@ -227,7 +244,7 @@ fn survives(seed: u64, end: impl Fn(&World<Number>)) -> bool {
 }
 
 #[test]
-fn a_killed_process_leaves_its_page_cache() {
+fn page_cache_survives_a_process_kill() {
     let kill = |world: &World<Number>| {
         assert_eq!(world.inject(&Fault::Kill(Kill { node: ONE })), Injected::Crash(ONE));
     };
@@ -241,13 +258,13 @@ fn a_killed_process_leaves_its_page_cache() {
 }
 
 #[test]
-fn what_a_killed_process_had_asked_of_its_disk_is_done() {
+fn write_in_flight_completes_after_a_kill() {
     let world = free();
     let fs = world.fs(ONE);
     world.env(ONE).spawn(async move {
-        let file = fs.open("f", OpenMode::Create).await.expect("the root exists");
-        file.write_at(0, vec![7; 4096]).await.0.expect("nothing fails");
-        unreachable!("the process dies before");
+        let file = fs.open("f", OpenMode::Create).await.expect("the root directory should exist");
+        file.write_at(0, vec![7; 4096]).await.0.expect("file I/O should succeed without disk faults");
+        unreachable!("the process is killed before its write completes");
     });
     assert_eq!(world.next(Time(1_000)), None);
     world.kill(ONE);
@@ -255,8 +272,11 @@ fn what_a_killed_process_had_asked_of_its_disk_is_done() {
     world.restart(ONE);
     let (fs, env) = (world.fs(ONE), world.env(ONE));
     env.clone().spawn(async move {
-        let file = fs.open("f", OpenMode::Existing).await.expect("it was created");
-        env.send(Address::Node(TWO), Number(file.len().await.expect("nothing fails")));
+        let file = fs.open("f", OpenMode::Existing).await.expect("the file should survive the kill");
+        env.send(
+            Address::Node(TWO),
+            Number(file.len().await.expect("file I/O should succeed without disk faults")),
+        );
     });
     assert!(matches!(world.next(Time::FAR), Some(Event::Message { message: Number(4096), .. })));
 }

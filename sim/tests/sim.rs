@@ -3,6 +3,7 @@
 mod crash_states;
 mod disk;
 mod disk_faults;
+mod disk_model;
 mod keyed;
 mod machine;
 mod network;

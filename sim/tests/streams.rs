@@ -1,4 +1,4 @@
-//! What streams promise: order, no gap within an epoch, and news of its end.
+//! The guarantees of streams: order, no gap within a connection, and notice of a disconnection.
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ fn all(world: &World<Number>, until: Time) -> Vec<Event<Number>> {
     std::iter::from_fn(|| world.next(until)).collect()
 }
 
-fn told(at: NodeId, peer: NodeId) -> Event<Number> {
+fn disconnect(at: NodeId, peer: NodeId) -> Event<Number> {
     Event::Disconnect { at: at.into(), peer: peer.into(), stream: StreamId(0) }
 }
 
@@ -56,9 +56,9 @@ fn numbers(events: &[Event<Number>], to: NodeId) -> Vec<u64> {
     events.iter().filter_map(number).collect()
 }
 
-/// Whatever links do, what is sent both ways arrives in order and once.
+/// Messages in both directions arrive once and in order, although links lose, reorder and duplicate.
 #[test]
-fn a_stream_is_in_order_and_complete() {
+fn stream_delivers_all_messages_in_order() {
     for seed in 0..20 {
         let world = world(seed, 0.2);
         let mut events = Vec::new();
@@ -75,10 +75,10 @@ fn a_stream_is_in_order_and_complete() {
     }
 }
 
-/// Three later segments tell of a lost one, which then takes some round trips more and not 200 ms: the
-/// last segment of all, of which nothing tells, may take that.
+/// Three later segments reveal a loss, which then costs a few round trips instead of 200 ms. The last segments have
+/// too few successors, so they may wait for the timeout.
 #[test]
-fn later_segments_tell_of_a_lost_one() {
+fn fast_retransmit_avoids_the_retransmission_timeout() {
     let mut slow = 0;
     for seed in 0..20 {
         let world = world(seed, 0.1);
@@ -104,7 +104,7 @@ fn later_segments_tell_of_a_lost_one() {
 }
 
 #[test]
-fn a_short_partition_delays_and_a_long_one_disconnects() {
+fn short_partition_delays_and_long_partition_disconnects() {
     let world = world(1, 0.0);
     world.env(ONE).send_stream(TWO.into(), Number(0));
     assert_eq!(numbers(&all(&world, Time(1_000_000_000)), TWO), [0]);
@@ -112,21 +112,29 @@ fn a_short_partition_delays_and_a_long_one_disconnects() {
     world.env(ONE).send_stream(TWO.into(), Number(1));
     assert_eq!(all(&world, Time(2_000_000_000)), []);
     world.heal(cut);
-    assert_eq!(numbers(&all(&world, Time(5_000_000_000)), TWO), [1], "it was sent again");
+    assert_eq!(
+        numbers(&all(&world, Time(5_000_000_000)), TWO),
+        [1],
+        "the segment should be retransmitted after the partition heals"
+    );
 
     let cut = world.block(&[Links::at(ONE)], Blocking::Drop);
     world.env(ONE).send_stream(TWO.into(), Number(2));
     world.env(ONE).send_stream(TWO.into(), Number(3));
-    assert_eq!(all(&world, Time(60_000_000_000)), [told(ONE, TWO)], "once, after ten seconds");
+    assert_eq!(
+        all(&world, Time(60_000_000_000)),
+        [disconnect(ONE, TWO)],
+        "the sender should get exactly one disconnect"
+    );
     world.heal(cut);
     world.env(ONE).send_stream(TWO.into(), Number(4));
     let events = all(&world, Time::FAR);
-    assert_eq!(events[0], told(TWO, ONE), "the new connection tells of the old one's end");
-    assert_eq!(numbers(&events, TWO), [4], "what the old one carried never comes");
+    assert_eq!(events[0], disconnect(TWO, ONE), "a new connection should first disconnect the old one");
+    assert_eq!(numbers(&events, TWO), [4], "messages of the old connection should never arrive");
 }
 
 #[test]
-fn a_killed_process_resets_and_a_power_loss_is_silent() {
+fn kill_resets_connections_but_power_loss_does_not() {
     for power_loss in [false, true] {
         let world = world(2, 0.0);
         world.env(ONE).send_stream(TWO.into(), Number(0));
@@ -137,27 +145,31 @@ fn a_killed_process_resets_and_a_power_loss_is_silent() {
             world.kill(TWO)
         }
         let events = all(&world, Time(2_000_000_000));
-        assert_eq!(events, if power_loss { vec![] } else { vec![told(ONE, TWO)] });
+        assert_eq!(events, if power_loss { vec![] } else { vec![disconnect(ONE, TWO)] });
         world.restart(TWO);
         world.env(ONE).send_stream(TWO.into(), Number(1));
         let events = all(&world, Time(4_000_000_000));
-        // After the power loss the old connection's segment is refused.
-        assert_eq!(events.contains(&told(ONE, TWO)), power_loss);
+        // After a power loss, the sender still uses the old connection. The restarted node resets that connection.
+        assert_eq!(events.contains(&disconnect(ONE, TWO)), power_loss);
         assert_eq!(numbers(&events, TWO), if power_loss { vec![] } else { vec![1] });
         world.env(ONE).send_stream(TWO.into(), Number(2));
         assert_eq!(numbers(&all(&world, Time::FAR), TWO), [2]);
     }
 }
 
-/// Who breaks a stream itself is not told; the peer is, once, before anything of the next connection.
+/// The closing side gets no disconnect. Its peer gets one, before any message of the next connection.
 #[test]
-fn a_stream_that_is_closed_begins_anew() {
+fn closed_stream_reconnects_on_the_next_send() {
     for (seed, reset_is_lost) in (0..40).map(|seed| (seed, seed % 2 == 1)) {
         let world = world(seed, 0.0);
         let (one, two) = (world.env(ONE), world.env(TWO));
         one.close_stream(TWO.into(), StreamId(0));
         one.send_stream(TWO.into(), Number(0));
-        assert_eq!(numbers(&all(&world, Time(1_000_000_000)), TWO), [0], "nothing was there to close");
+        assert_eq!(
+            numbers(&all(&world, Time(1_000_000_000)), TWO),
+            [0],
+            "closing an unopened stream should have no effect"
+        );
         one.send_stream(TWO.into(), Number(1));
         two.send_stream(ONE.into(), Number(10));
         let cut = reset_is_lost.then(|| world.block(&[Links::one_way(ONE, TWO)], Blocking::Drop));
@@ -166,17 +178,19 @@ fn a_stream_that_is_closed_begins_anew() {
         cut.into_iter().for_each(|cut| world.heal(cut));
         one.send_stream(TWO.into(), Number(2));
         let events = all(&world, Time::FAR);
-        let told_at = events.iter().position(|event| *event == told(TWO, ONE)).expect("the peer is told");
-        assert!(numbers(&events[..told_at], TWO).iter().all(|number| *number == 1), "seed {seed}");
-        assert_eq!(numbers(&events[told_at..], TWO), [2], "seed {seed}");
-        assert!(numbers(&events, ONE).is_empty(), "what the peer had sent is lost");
+        let disconnect_at = events
+            .iter()
+            .position(|event| *event == disconnect(TWO, ONE))
+            .expect("the peer should get a disconnect");
+        assert!(numbers(&events[..disconnect_at], TWO).iter().all(|number| *number == 1), "seed {seed}");
+        assert_eq!(numbers(&events[disconnect_at..], TWO), [2], "seed {seed}");
+        assert!(numbers(&events, ONE).is_empty(), "the peer's messages in flight should be lost");
         assert_eq!(world.stats().disconnects, 1, "seed {seed}");
     }
 }
 
-/// Two endpoints may have several streams: who breaks one loses nothing of another.
 #[test]
-fn streams_end_each_by_itself() {
+fn closing_one_stream_leaves_the_others_intact() {
     for seed in 0..20 {
         let world = world(seed, 0.2);
         let (one, two) = (world.env(ONE), world.env(TWO));
@@ -195,15 +209,15 @@ fn streams_end_each_by_itself() {
             events
                 .iter()
                 .filter(|event| matches!(event, Event::Disconnect { .. }))
-                .all(|e| *e == told(TWO, ONE))
+                .all(|e| *e == disconnect(TWO, ONE))
         );
     }
 }
 
-/// What a paused process sends before it is told that its stream has ended goes nowhere, though its peer has opened
-/// another one. Once it is told, or breaks the stream itself, that is the one it writes to.
+/// A paused process's messages are lost until it learns of the disconnect, even if its peer has opened a new
+/// connection. It uses the new connection after the notice, or after it closes the stream itself.
 #[test]
-fn what_is_sent_to_a_stream_that_has_ended_is_lost() {
+fn messages_sent_before_the_disconnect_notice_are_lost() {
     for (seed, gives_up) in (0..40).map(|seed| (seed, seed % 2 == 1)) {
         let world = world(seed, 0.0);
         let one = world.env(ONE);
@@ -213,7 +227,7 @@ fn what_is_sent_to_a_stream_that_has_ended_is_lost() {
         world.kill(TWO);
         world.restart(TWO);
         world.env(TWO).send_stream(ONE.into(), Number(10));
-        assert!(all(&world, Time(2_000_000_000)).is_empty(), "the pause holds it all");
+        assert!(all(&world, Time(2_000_000_000)).is_empty(), "a paused node should receive no events");
         one.send_stream(TWO.into(), Number(1));
         if gives_up {
             one.close_stream(TWO.into(), StreamId(0));
@@ -223,17 +237,16 @@ fn what_is_sent_to_a_stream_that_has_ended_is_lost() {
         let events = all(&world, Time(3_000_000_000));
         assert_eq!(numbers(&events, TWO), if gives_up { vec![2] } else { vec![] }, "seed {seed}");
         assert_eq!(numbers(&events, ONE), [10], "seed {seed}");
-        assert_eq!(events.first() == Some(&told(ONE, TWO)), !gives_up, "seed {seed}");
+        assert_eq!(events.first() == Some(&disconnect(ONE, TWO)), !gives_up, "seed {seed}");
         assert_eq!(world.stats().disconnects, u64::from(!gives_up), "seed {seed}");
         one.send_stream(TWO.into(), Number(3));
         assert_eq!(numbers(&all(&world, Time::FAR), TWO), [3], "seed {seed}");
     }
 }
 
-/// Crashes, kills and cuts at random: within what one side takes for one connection, the numbers that
-/// arrive have no gap.
+/// Mixes crashes, kills and cuts. The numbers that arrive between two disconnects must be consecutive.
 #[test]
-fn an_epoch_has_no_gap() {
+fn messages_within_one_connection_have_no_gaps() {
     for seed in 0..50 {
         let world = world(seed, 0.1);
         let (mut expected, mut arrived) = (None, 0);
@@ -256,19 +269,19 @@ fn an_epoch_has_no_gap() {
                     Event::Message { message: Number(number), .. } => {
                         assert!(
                             expected.is_none_or(|next| next == number),
-                            "seed {seed}: {number}, not {expected:?}"
+                            "seed {seed}: received {number}, but expected {expected:?}"
                         );
                         expected = Some(number + 1);
                         arrived += 1;
                     }
                     Event::Disconnect { .. } => expected = None,
-                    other => unreachable!("{other:?}"),
+                    other => unreachable!("unexpected event {other:?}"),
                 }
             }
             if !world.is_up(TWO) {
                 expected = None;
             }
         }
-        assert!(arrived > 20, "seed {seed}: {arrived}");
+        assert!(arrived > 20, "seed {seed}: only {arrived} messages arrived");
     }
 }

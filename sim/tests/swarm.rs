@@ -1,4 +1,4 @@
-//! All faults together, at random: a seed is still a run.
+//! A run stays deterministic under a random mix of all faults.
 
 use std::time::Duration;
 
@@ -29,28 +29,28 @@ impl WireSize for Number {
 
 const NODES: u16 = 5;
 
-/// Parameters somewhere in the ranges that the table of faults says.
-struct Drawn<'a> {
-    row: &'a Row,
+/// Parameters within the ranges of the fault table.
+struct RandomParameters<'a> {
+    kind: &'a Row,
     unit: f64,
     word: usize,
     lasts: Duration,
 }
 
-impl Parameters for Drawn<'_> {
+impl Parameters for RandomParameters<'_> {
     fn measure(&self, measure: Measure) -> f64 {
-        // Messages are small here: links must be, too.
+        // This test's messages are small, so only a tiny bandwidth and queue make a link overflow.
         if let Measure::Bandwidth | Measure::Queue = measure {
             return 2e3;
         }
-        let range = self.row.measures.iter().find(|(known, ..)| *known == measure);
-        let (_, least, most) = range.expect("a fault asks for its own measures");
+        let range = self.kind.measures.iter().find(|(known, ..)| *known == measure);
+        let (_, least, most) = range.expect("a fault should read only the measures in its table entry");
         least + self.unit * (most - least)
     }
 
     fn setting(&self, setting: Setting) -> Word {
-        let words = self.row.settings.iter().find(|(known, _)| *known == setting);
-        let (_, words) = words.expect("a fault asks for its own settings");
+        let words = self.kind.settings.iter().find(|(known, _)| *known == setting);
+        let (_, words) = words.expect("a fault should read only the settings in its table entry");
         words[self.word % words.len()]
     }
 
@@ -59,18 +59,18 @@ impl Parameters for Drawn<'_> {
     }
 }
 
-fn faults(row: &Row, dice: &mut ChaCha8Rng) -> Planned {
-    let node = NodeId(dice.random_range(1..=NODES));
+fn faults(kind: &Row, rng: &mut ChaCha8Rng) -> Planned {
+    let node = NodeId(rng.random_range(1..=NODES));
     let other = NodeId(node.0 % NODES + 1);
     let links = [Links::all(), Links::at(node), Links::one_way(node, other)];
-    let struck = match row.scope {
+    let struck = match kind.scope {
         Scope::Nodes => Struck::Nodes(vec![node]),
-        Scope::Links => Struck::Links(links.choose(dice).expect("three").clone()),
-        Scope::Groups if dice.random() => Struck::Shape(vec![Links::one_way(node, other)]),
+        Scope::Links => Struck::Links(links.choose(rng).expect("the list of link sets is not empty").clone()),
+        Scope::Groups if rng.random() => Struck::Shape(vec![Links::one_way(node, other)]),
         Scope::Groups => Struck::Groups(vec![vec![node], vec![other]]),
     };
-    let lasts = Duration::from_millis(dice.random_range(0..100));
-    row.faults(struck, &Drawn { row, unit: dice.random(), word: dice.random_range(0..100), lasts })
+    let lasts = Duration::from_millis(rng.random_range(0..100));
+    kind.faults(struck, &RandomParameters { kind, unit: rng.random(), word: rng.random_range(0..100), lasts })
 }
 
 /// Gossip over datagrams and streams, and files that are written, synced and read, whatever fails.
@@ -95,7 +95,7 @@ fn start(world: &World<Number>, node: NodeId) {
 }
 
 fn run(seed: u64, traced: bool) -> (Digest, WorldStats) {
-    let mut dice = ChaCha8Rng::seed_from_u64(seed);
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let persistence = [
         Persistence::Journalled,
         Persistence::PosixWeak,
@@ -104,12 +104,12 @@ fn run(seed: u64, traced: bool) -> (Digest, WorldStats) {
         Persistence::Btrfs,
     ][seed as usize % 5];
     let disk = disk_profile(["nvme", "hdd", "ebs-gp3", "sata-ssd", "ideal"][seed as usize / 5 % 5]);
-    let mut disk = disk.expect("a known profile");
+    let mut disk = disk.expect("the built-in profile should exist");
     disk.persistence = persistence;
     let world = World::new(&WorldConfig {
         seed: Seed(seed),
         nodes: NODES,
-        net: NetConfig { loss: 0.01, ..net_profile("lan").expect("a known profile") },
+        net: NetConfig { loss: 0.01, ..net_profile("lan").expect("the built-in profile should exist") },
         disk,
         clock_skew: Duration::from_millis(100),
         clock_drift_ppm: 100,
@@ -121,8 +121,8 @@ fn run(seed: u64, traced: bool) -> (Digest, WorldStats) {
     }
     (1..=NODES).for_each(|node| start(&world, NodeId(node)));
     let mut in_force: Vec<Injected> = Vec::new();
-    for step in 1..=60_u64 {
-        while let Some(event) = world.next(Time(step * 20_000_000)) {
+    for round in 1..=60_u64 {
+        while let Some(event) = world.next(Time(round * 20_000_000)) {
             match event {
                 Event::Timer { at, timer } => {
                     let env = world.env(at);
@@ -132,13 +132,13 @@ fn run(seed: u64, traced: bool) -> (Digest, WorldStats) {
                     }
                 }
                 Event::Message { .. } | Event::Disconnect { .. } => {}
-                other => unreachable!("{other:?}"),
+                other => unreachable!("unexpected event {other:?}"),
             }
         }
-        let row = &FAULTS[(step * 7 + seed) as usize % FAULTS.len()];
-        in_force.extend(faults(row, &mut dice).iter().map(|(fault, _)| world.inject(fault)));
+        let kind = &FAULTS[(round * 7 + seed) as usize % FAULTS.len()];
+        in_force.extend(faults(kind, &mut rng).iter().map(|(fault, _)| world.inject(fault)));
         if in_force.len() > 4 {
-            let over = in_force.remove(dice.random_range(0..in_force.len()));
+            let over = in_force.remove(rng.random_range(0..in_force.len()));
             if let Some(node) = world.recover(over) {
                 start(&world, node);
             }
@@ -148,7 +148,7 @@ fn run(seed: u64, traced: bool) -> (Digest, WorldStats) {
 }
 
 #[test]
-fn every_fault_together_is_still_a_function_of_the_seed() {
+fn run_with_all_faults_is_deterministic() {
     let runs: Vec<_> = (0..50).map(|seed| run(seed, false)).collect();
     for (seed, found) in runs.iter().enumerate().rev() {
         assert_eq!(run(seed as u64, true), *found, "seed {seed}");
@@ -166,5 +166,5 @@ fn every_fault_together_is_still_a_function_of_the_seed() {
         sum(|stats| stats.kills),
         sum(|stats| stats.lost.sectors_garbage),
     ];
-    assert!(seen.iter().all(|count| *count > 0), "{seen:?}");
+    assert!(seen.iter().all(|count| *count > 0), "every fault counter should be above zero: {seen:?}");
 }

@@ -1,4 +1,4 @@
-//! What a world promises of its queue, network, clocks, timers and tasks.
+//! The guarantees of a world's queue, network, clocks, timers and tasks.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -26,9 +26,10 @@ impl WireSize for Number {
 }
 
 fn config(seed: u64, nodes: u16, clients: u16) -> WorldConfig {
-    let net = net_profile("lan").expect("a known profile");
-    // Sectors are torn too, so that a power loss has all its outcomes.
-    let disk = DiskConfig { torn_unit: 1, ..disk_profile("nvme").expect("a known profile") };
+    let net = net_profile("lan").expect("the built-in profile should exist");
+    // Let sectors tear too, so that a power loss can produce every outcome.
+    let disk =
+        DiskConfig { torn_unit: 1, ..disk_profile("nvme").expect("the built-in profile should exist") };
     let clock_skew = Duration::from_millis(100);
     WorldConfig { seed: Seed(seed), nodes, clients, net, disk, clock_skew, ..WorldConfig::default() }
 }
@@ -47,11 +48,11 @@ fn exactly(duration: Duration) -> std::ops::RangeInclusive<Duration> {
 
 /// A bit of everything: gossip with lost messages, timers that are put off, journals, sleepers on
 /// clients, crashes, restarts and a partition.
-struct Mix {
+struct MixedWorkload {
     world: World<Number>,
 }
 
-impl Mix {
+impl MixedWorkload {
     const NODES: u16 = 5;
 
     fn new(config: &WorldConfig) -> Self {
@@ -80,13 +81,19 @@ impl Mix {
         for task in 0..3_u64 {
             let (env, fs) = (env.clone(), fs.clone());
             env.clone().spawn(async move {
-                let file = fs.open(&format!("file{task}"), OpenMode::Create).await.expect("the root exists");
-                fs.sync_dir("").await.expect("the root exists");
+                let file = fs
+                    .open(&format!("file{task}"), OpenMode::Create)
+                    .await
+                    .expect("the root directory should exist");
+                fs.sync_dir("").await.expect("the root directory should exist");
                 for i in 0_u64.. {
                     let data = vec![i as u8; 100 + (i * 331 % 3000) as usize];
-                    file.write_at(i * 700, data).await.0.expect("never fails");
+                    file.write_at(i * 700, data)
+                        .await
+                        .0
+                        .expect("file I/O should succeed without disk faults");
                     if i % 3 == task {
-                        file.sync_data().await.expect("never fails");
+                        file.sync_data().await.expect("file I/O should succeed without disk faults");
                     }
                     env.sleep(Duration::from_micros(300)).await;
                 }
@@ -116,16 +123,18 @@ impl Mix {
                     partition = Some(self.world.partition(&vec![vec![n(1), n(2)], vec![n(3), n(4)]]));
                 }
                 Event::Control(second) if second % 3 == 2 => {
-                    self.world.heal(partition.take().expect("it was cut before"));
+                    self.world.heal(
+                        partition.take().expect("an earlier control event should have started a partition"),
+                    );
                     down = Some(n(second as u16 / 3 + 1));
                     self.world.crash(n(second as u16 / 3 + 1));
                 }
                 Event::Control(_) => {
-                    let node = down.take().expect("it crashed before");
+                    let node = down.take().expect("an earlier control event should have crashed a node");
                     self.world.restart(node);
                     self.start(node);
                 }
-                other => unreachable!("{other:?}"),
+                other => unreachable!("unexpected event {other:?}"),
             }
         }
     }
@@ -134,10 +143,10 @@ impl Mix {
 /// Same seed, same digest; with and without a trace; in debug and in release (the digest is fixed
 /// here, and both builds compare with it). Another seed, another digest.
 #[test]
-fn a_seed_is_a_run() {
+fn seed_determines_the_digest_with_or_without_tracing() {
     let lines = Rc::new(RefCell::new(Vec::new()));
     let digest = |seed, traced| {
-        let mix = Mix::new(&config(seed, Mix::NODES, 3));
+        let mix = MixedWorkload::new(&config(seed, MixedWorkload::NODES, 3));
         if traced {
             let sink = Rc::clone(&lines);
             mix.world.set_trace(Box::new(move |line| sink.borrow_mut().push(line.to_owned())));
@@ -160,17 +169,17 @@ fn a_seed_is_a_run() {
     for kind in
         ["send n1 > n2", "deliver", "cut", "down", "timer", "run n1 task", "crash n2", "note second 1"]
     {
-        assert!(lines.iter().any(|line| line.contains(kind)), "the trace never says `{kind}`");
+        assert!(lines.iter().any(|line| line.contains(kind)), "no trace line contains `{kind}`");
     }
 }
 
-/// Nothing that was added to the world since shows where it is off: this digest stood before faults
-/// of links, streams, drift, computing and the mechanics of disks were there, but for the order of
-/// controls at one moment.
+/// Link faults, streams, drift, CPU costs and disk mechanics are off in this run. A feature that is off must not change
+/// the pinned digest.
 #[test]
-fn what_is_off_is_as_if_it_did_not_exist() {
-    let disk = DiskConfig { torn_unit: 1, ..disk_profile("ideal").expect("a known profile") };
-    let mix = Mix::new(&WorldConfig { disk, ..config(1, Mix::NODES, 3) });
+fn disabled_features_do_not_change_the_digest() {
+    let disk =
+        DiskConfig { torn_unit: 1, ..disk_profile("ideal").expect("the built-in profile should exist") };
+    let mix = MixedWorkload::new(&WorldConfig { disk, ..config(1, MixedWorkload::NODES, 3) });
     mix.run(Time(1_000_000_000));
     assert_eq!(mix.world.digest().to_string(), "04bfb0b2b0a89697675c29011f4920c8");
 }
@@ -207,9 +216,9 @@ fn arrivals(nodes: u16, clients: u16) -> Vec<(Time, Address, String)> {
 }
 
 #[test]
-fn more_endpoints_shift_no_draw() {
+fn extra_endpoints_do_not_change_arrival_times() {
     let alone = arrivals(3, 1);
-    assert_eq!(alone.len(), 200 * 5 + 199, "each message arrives, and each timer fires");
+    assert_eq!(alone.len(), 200 * 5 + 199, "every message should arrive and every timer should fire");
     assert_eq!(alone, arrivals(5, 1));
     assert_eq!(alone, arrivals(3, 9));
 }
@@ -231,7 +240,7 @@ fn clocks_are_skewed_and_survive_a_restart() {
 fn receivers(world: &World<Number>) -> Vec<Address> {
     let receiver = |event| match event {
         Event::Message { to, .. } => to,
-        other => unreachable!("{other:?}"),
+        other => unreachable!("unexpected event {other:?}"),
     };
     let mut receivers: Vec<_> = std::iter::from_fn(|| world.next(Time::FAR)).map(receiver).collect();
     receivers.sort();
@@ -253,7 +262,7 @@ fn partitions_overlap_and_heal() {
     let second = world.partition(&vec![vec![n(1), n(4)], vec![n(3)]]);
     assert_eq!(broadcast(n(1).into()), [n(4).into(), ClientId(1).into()]);
     assert_eq!(broadcast(n(2).into()), [n(3).into(), n(4).into(), ClientId(1).into()]);
-    assert_eq!(broadcast(ClientId(1).into()).len(), 4, "clients reach everyone");
+    assert_eq!(broadcast(ClientId(1).into()).len(), 4, "a partition should not cut off clients");
     world.heal(first);
     assert_eq!(broadcast(n(1).into()), [n(2).into(), n(4).into(), ClientId(1).into()]);
     world.heal(second);
@@ -261,13 +270,13 @@ fn partitions_overlap_and_heal() {
 
     world.env(n(1)).send(n(2).into(), Number(0));
     let late = world.inject(&Fault::Partition(Partition { groups: vec![vec![n(1)], vec![n(2)]] }));
-    assert_eq!(receivers(&world), [], "what is under way is cut as well");
+    assert_eq!(receivers(&world), [], "a partition should drop messages in flight");
     assert_eq!(world.recover(late), None);
     assert_eq!(world.stats().messages_partitioned, 3 + 1 + 1);
 }
 
 #[test]
-fn a_message_to_oneself_arrives_at_once() {
+fn loopback_message_arrives_without_delay() {
     let world = World::<Number>::new(&config(1, 1, 0));
     world.env(n(1)).send(n(1).into(), Number(5));
     assert_eq!(receivers(&world), [n(1).into()]);
@@ -275,7 +284,7 @@ fn a_message_to_oneself_arrives_at_once() {
 }
 
 #[test]
-fn a_timer_put_off_fires_once_and_late() {
+fn rearmed_timer_fires_once_at_its_new_deadline() {
     let world = World::<Number>::new(&config(1, 1, 0));
     let env = world.env(n(1));
     let (a, b, c) = (TimerId(0), TimerId(1), TimerId(2));
@@ -293,17 +302,17 @@ fn a_timer_put_off_fires_once_and_late() {
     assert_eq!(world.stats().timers_fired, 2);
 }
 
-/// A future that sets a flag when it is dropped.
-struct Flag(Rc<Cell<u32>>);
+/// Increments a counter when it is dropped.
+struct DropCounter(Rc<Cell<u32>>);
 
-impl Drop for Flag {
+impl Drop for DropCounter {
     fn drop(&mut self) {
         self.0.set(self.0.get() + 1);
     }
 }
 
 #[test]
-fn a_dead_incarnation_is_inert() {
+fn handles_of_a_crashed_incarnation_do_nothing() {
     let world = World::<Number>::new(&config(1, 2, 0));
     let (old, fs) = (world.env(n(1)), world.fs(n(1)));
     let (dropped, done) = (Rc::new(Cell::new(0)), Rc::new(Cell::new(0)));
@@ -311,11 +320,11 @@ fn a_dead_incarnation_is_inert() {
     let write = {
         let fs = fs.clone();
         async move {
-            let file = fs.open("f", OpenMode::Create).await.expect("the root exists");
-            file.write_at(0, vec![1; 10]).await.0.expect("never fails");
+            let file = fs.open("f", OpenMode::Create).await.expect("the root directory should exist");
+            file.write_at(0, vec![1; 10]).await.0.expect("file I/O should succeed without disk faults");
         }
     };
-    // Tasks of another node, polled before the crash, that wait for the dying one.
+    // Await node 1's futures in tasks of node 2, so that the futures outlive node 1's crash.
     let spawn_elsewhere = |future: std::pin::Pin<Box<dyn Future<Output = ()>>>| {
         let done = Rc::clone(&done);
         world.env(n(2)).spawn(async move {
@@ -325,11 +334,11 @@ fn a_dead_incarnation_is_inert() {
     };
     spawn_elsewhere(Box::pin(sleep));
     spawn_elsewhere(Box::pin(write));
-    let (env, flag) = (old.clone(), Flag(Rc::clone(&dropped)));
+    let (env, counter) = (old.clone(), DropCounter(Rc::clone(&dropped)));
     old.spawn(async move {
         env.sleep(ms(1)).await;
-        drop(flag);
-        unreachable!("the task dies before");
+        drop(counter);
+        unreachable!("the crash drops the task before its sleep ends");
     });
     old.set_timer(TimerId(0), exactly(ms(1)));
     world.env(n(2)).send(n(1).into(), Number(1));
@@ -338,7 +347,7 @@ fn a_dead_incarnation_is_inert() {
     let crashed = world.inject(&Fault::Crash(Crash { node: n(1) }));
     assert_eq!(crashed, Injected::Crash(n(1)));
     assert_eq!(world.inject(&Fault::Crash(Crash { node: n(1) })), Injected::Nothing);
-    assert_eq!(dropped.get(), 1, "its tasks are dropped");
+    assert_eq!(dropped.get(), 1, "a crash should drop the node's tasks");
     let while_down = world.env(n(1));
     assert_eq!(world.recover(crashed), Some(n(1)));
     assert!(world.is_up(n(1)));
@@ -346,18 +355,18 @@ fn a_dead_incarnation_is_inert() {
     for dead in [&old, &while_down] {
         dead.send(n(2).into(), Number(2));
         dead.set_timer(TimerId(1), exactly(ms(1)));
-        let flag = Flag(Rc::clone(&dropped));
+        let counter = DropCounter(Rc::clone(&dropped));
         dead.spawn(async move {
-            drop(flag);
-            unreachable!("nothing runs for the dead");
+            drop(counter);
+            unreachable!("a crashed incarnation cannot run tasks");
         });
     }
     assert_eq!(dropped.get(), 3);
     spawn_elsewhere(Box::pin(async move {
-        fs.exists("f").await.expect("never fails");
+        fs.exists("f").await.expect("file I/O should succeed without disk faults");
     }));
     assert_eq!(world.next(Time::FAR), None);
-    assert_eq!(done.get(), 0, "nothing of the dead completes");
+    assert_eq!(done.get(), 0, "futures of a crashed incarnation should never complete");
     let stats = world.stats();
     assert_eq!((stats.messages_sent, stats.messages_to_down, stats.timers_fired), (1, 1, 0));
 }
@@ -366,25 +375,25 @@ fn a_dead_incarnation_is_inert() {
 fn a_task_may_crash_its_own_node() {
     let world = World::<Number>::new(&config(1, 1, 0));
     let dropped = Rc::new(Cell::new(0));
-    let (suicidal, flag) = (world.clone(), Flag(Rc::clone(&dropped)));
+    let (handle, counter) = (world.clone(), DropCounter(Rc::clone(&dropped)));
     world.env(n(1)).spawn(async move {
-        let env = suicidal.env(n(1));
-        suicidal.crash(n(1));
+        let env = handle.env(n(1));
+        handle.crash(n(1));
         env.sleep(ms(1)).await;
-        drop(flag);
+        drop(counter);
     });
     assert_eq!(world.next(Time::FAR), None);
     assert_eq!(dropped.get(), 1);
 }
 
 #[test]
-fn tasks_go_with_the_last_world() {
+fn dropping_the_world_drops_its_tasks() {
     let world = World::<Number>::new(&config(1, 1, 0));
     let dropped = Rc::new(Cell::new(0));
-    let (env, flag) = (world.env(n(1)), Flag(Rc::clone(&dropped)));
+    let (env, counter) = (world.env(n(1)), DropCounter(Rc::clone(&dropped)));
     env.clone().spawn(async move {
         env.sleep(ms(1)).await;
-        drop(flag);
+        drop(counter);
     });
     world.run_tasks();
     drop(world);
@@ -412,7 +421,7 @@ fn the_seed_orders_ready_tasks() {
 }
 
 #[test]
-fn controls_come_back_on_time() {
+fn control_events_fire_at_their_scheduled_times() {
     let world = World::<Number>::new(&config(1, 1, 0));
     world.schedule(Time(20), 2);
     world.schedule(Time(10), 1);

@@ -34,7 +34,7 @@ pub struct DiskConfig {
     pub persistence: Persistence,
     /// The atomic write size in bytes: a power loss tears only between aligned blocks of this size. It is a power of
     /// two up to 4096. Below 512, sectors can be torn too.
-    #[serde(default = "a_byte")]
+    #[serde(default = "default_torn_unit")]
     pub torn_unit: u16,
     /// How requests get to the device.
     #[serde(default)]
@@ -65,7 +65,7 @@ pub enum Submission {
 impl Submission {
     /// A read or write by a system call: 1 to 2 us (an assumption).
     pub const BLOCKING: Self = Self::Blocking { syscall: Duration::from_nanos(1_500) };
-    /// A ring of 128 places, at 0.2 us for each request of a batch (an assumption).
+    /// A ring of 128 entries, at 0.2 us for each request of a batch (an assumption).
     pub const RING: Self = Self::Ring { syscall: Duration::from_nanos(200), depth: 128 };
     /// Nothing is charged.
     pub const FREE: Self = Self::Blocking { syscall: Duration::ZERO };
@@ -78,7 +78,7 @@ impl Default for Submission {
 }
 
 /// The default for saved plans that name no torn unit: their replays need sectors that can tear anywhere.
-fn a_byte() -> u16 {
+fn default_torn_unit() -> u16 {
     1
 }
 
@@ -213,7 +213,7 @@ const fn micros(number: u64) -> Latency {
     Latency::Constant(Duration::from_micros(number))
 }
 
-const fn nanoseconds(number: u64) -> Latency {
+const fn fsync_with_mean_ns(number: u64) -> Latency {
     Latency::fsync(Duration::from_nanos(number))
 }
 
@@ -243,8 +243,8 @@ const NVME_FLASH: Flash = Flash {
 const NVME: DiskConfig = DiskConfig {
     read: Latency::LogNormal { median: Duration::from_micros(70), p99: Duration::from_micros(200) },
     write: Latency::LogNormal { median: Duration::from_micros(20), p99: Duration::from_micros(60) },
-    flush: nanoseconds(1_643_000),
-    flush_metadata: nanoseconds(5_636_000),
+    flush: fsync_with_mean_ns(1_643_000),
+    flush_metadata: fsync_with_mean_ns(5_636_000),
     transfer_ps_per_byte: 286,
     parallel: 32,
     mechanics: Mechanics::Flash(NVME_FLASH),
@@ -290,8 +290,8 @@ pub const DISK_PROFILES: [(&str, DiskConfig); 6] = [
         DiskConfig {
             read: Latency::LogNormal { median: Duration::from_micros(100), p99: Duration::from_micros(300) },
             write: Latency::LogNormal { median: Duration::from_micros(60), p99: Duration::from_micros(180) },
-            flush: nanoseconds(2_000_000),
-            flush_metadata: nanoseconds(4_000_000),
+            flush: fsync_with_mean_ns(2_000_000),
+            flush_metadata: fsync_with_mean_ns(4_000_000),
             transfer_ps_per_byte: 1_887,
             parallel: 8,
             mechanics: Mechanics::Flash(Flash {

@@ -47,7 +47,7 @@ impl fmt::Display for Latency {
 }
 
 /// How many points a [`Quantiles`] may have.
-const POINTS: usize = 12;
+const POINTS_MAX: usize = 12;
 
 /// The points of an inverse distribution function. The first is at 0, the last at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -55,7 +55,7 @@ const POINTS: usize = 12;
 pub struct Quantiles {
     len: u8,
     /// Quantile, and delay in nanoseconds.
-    points: [(f64, u64); POINTS],
+    points: [(f64, u64); POINTS_MAX],
 }
 
 /// The points do not form an inverse distribution function.
@@ -73,12 +73,12 @@ impl Quantiles {
     pub fn new(points: &[(f64, Duration)]) -> Result<Self, NotQuantiles> {
         let rises = points.windows(2).all(|pair| pair[0].0 < pair[1].0 && pair[0].1 <= pair[1].1);
         let (Some(first), Some(last)) = (points.first(), points.last()) else { return Err(NotQuantiles) };
-        if points.len() > POINTS || !rises || first.0 != 0.0 || last.0 != 1.0 {
+        if points.len() > POINTS_MAX || !rises || first.0 != 0.0 || last.0 != 1.0 {
             return Err(NotQuantiles);
         }
-        let mut table = [(1.0, 0); POINTS];
-        for (place, (quantile, delay)) in table.iter_mut().zip(points) {
-            *place = (*quantile, delay.as_nanos() as u64);
+        let mut table = [(1.0, 0); POINTS_MAX];
+        for (point, (quantile, delay)) in table.iter_mut().zip(points) {
+            *point = (*quantile, delay.as_nanos() as u64);
         }
         Ok(Self { len: points.len() as u8, points: table })
     }
@@ -96,7 +96,7 @@ impl Quantiles {
             (0.999, 15_795_000),
             (1.0, 20_000_000),
         ];
-        let mut points = [(1.0, 0); POINTS];
+        let mut points = [(1.0, 0); POINTS_MAX];
         let mut at = 0;
         while at < shape.len() {
             points[at] = (shape[at].0, shape[at].1 * mean_ns / 1_273_000);

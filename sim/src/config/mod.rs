@@ -60,7 +60,7 @@ impl Default for WorldConfig {
             nodes: 0,
             clients: 0,
             net: NetConfig::default(),
-            disk: disk_profile("ideal").expect("a known profile"),
+            disk: disk_profile("ideal").expect("the built-in profile should exist"),
             clock_skew: Duration::ZERO,
             links: Vec::new(),
             streams: StreamConfig::default(),

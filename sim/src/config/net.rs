@@ -156,7 +156,7 @@ impl Links {
         Self::all_but(nodes, |a, b| b - a == 1 || b - a == nodes.len() - 1)
     }
 
-    /// A partial partition: each of `nodes` reaches only its neighbours in a row.
+    /// A partial partition: each of `nodes` reaches only its neighbours in a chain.
     pub fn chained(nodes: &[NodeId]) -> Vec<Self> {
         Self::all_but(nodes, |a, b| b - a == 1)
     }

@@ -10,26 +10,26 @@ use std::collections::BTreeMap;
 
 use contract::Time;
 
-use super::device::{Access, Pace};
+use super::device::{Access, SpeedChange};
 use crate::config::{Arm, Schedule};
 use crate::latency::nanos;
-use crate::slab::Ticket;
+use crate::slab::SlabTicket;
 
 /// The command overhead before the arm moves, in nanoseconds (an assumption). Without it, a write could follow the
 /// previous one into the next sector with no delay.
-const COMMAND: u64 = 20_000;
+const COMMAND_OVERHEAD_NS: u64 = 20_000;
 
 /// A request for the arm.
 #[derive(Clone, Copy, Debug)]
-struct Job {
+struct ArmJob {
     access: Access,
-    place: u64,
+    position: u64,
     bytes: u64,
     /// Time on top of the mechanics, in nanoseconds.
     extra: u64,
     slow_permille: u64,
     tie: u32,
-    ticket: Ticket,
+    ticket: SlabTicket,
 }
 
 #[derive(Debug)]
@@ -37,9 +37,9 @@ pub(crate) struct ArmState {
     arm: Arm,
     seek: [f64; 3],
     cylinder: u64,
-    current: Option<Ticket>,
+    current: Option<SlabTicket>,
     /// In arrival order. Only the first `depth` can be scheduled.
-    waiting: Vec<Job>,
+    waiting: Vec<ArmJob>,
     depth: usize,
     /// The cached byte ranges, from start to end.
     dirty: BTreeMap<u64, u64>,
@@ -47,7 +47,7 @@ pub(crate) struct ArmState {
 }
 
 impl ArmState {
-    /// `depth`: among how many requests the arm chooses.
+    /// `depth` is the number of queued requests that the scheduler can choose from.
     pub(crate) fn new(arm: Arm, depth: usize) -> Self {
         let [min, mean, max] = [arm.seek_min, arm.seek_mean, arm.seek_max].map(|time| nanos(time) as f64);
         let n = f64::from(arm.cylinders);
@@ -75,17 +75,17 @@ impl ArmState {
     }
 
     /// Whether the cache takes a write at once.
-    pub(crate) fn caches(&mut self, place: u64, bytes: u64) -> bool {
+    pub(crate) fn caches(&mut self, position: u64, bytes: u64) -> bool {
         let fits = self.dirty_bytes + bytes <= self.arm.cache_bytes;
         if fits {
-            self.remember(place, bytes);
+            self.add_dirty(position, bytes);
         }
         fits
     }
 
-    /// Adjacent and overlapping pieces become one.
-    fn remember(&mut self, place: u64, bytes: u64) {
-        let (mut from, mut to) = (place, place + bytes);
+    /// Adds a dirty range, merging it with adjacent and overlapping ranges.
+    fn add_dirty(&mut self, position: u64, bytes: u64) {
+        let (mut from, mut to) = (position, position + bytes);
         while let Some((&start, &end)) = self.dirty.range(..=to).next_back().filter(|(_, end)| **end >= from)
         {
             self.dirty.remove(&start);
@@ -100,11 +100,11 @@ impl ArmState {
     pub(crate) fn submit(
         &mut self,
         now: Time,
-        (access, place, bytes): (Access, u64, u64),
+        (access, position, bytes): (Access, u64, u64),
         (extra, slow_permille, tie): (u64, u64, u32),
-        ticket: Ticket,
+        ticket: SlabTicket,
     ) -> Option<Time> {
-        self.waiting.push(Job { access, place, bytes, extra, slow_permille, tie, ticket });
+        self.waiting.push(ArmJob { access, position, bytes, extra, slow_permille, tie, ticket });
         if self.current.is_some() {
             return None;
         }
@@ -112,7 +112,7 @@ impl ArmState {
     }
 
     /// Completes a request. If the arm was serving it, returns the next job and its completion time.
-    pub(crate) fn finished(&mut self, now: Time, ticket: Ticket) -> Option<(Ticket, Time, u32)> {
+    pub(crate) fn finished(&mut self, now: Time, ticket: SlabTicket) -> Option<(SlabTicket, Time, u32)> {
         if self.current != Some(ticket) {
             return None;
         }
@@ -120,40 +120,42 @@ impl ArmState {
         self.start(now)
     }
 
-    fn start(&mut self, now: Time) -> Option<(Ticket, Time, u32)> {
+    fn start(&mut self, now: Time) -> Option<(SlabTicket, Time, u32)> {
         if self.waiting.is_empty() {
             return None;
         }
         let here = self.cylinder * self.cylinder_bytes();
         let next = match self.arm.schedule {
             Schedule::Fifo => 0,
-            // Upward from here, and then from the lowest; of equals the first that came.
+            // Serve positions upward from the arm, then wrap around to the lowest. Arrival order breaks ties.
             Schedule::Elevator => {
-                let rank = |at: &usize| (self.waiting[*at].place < here, self.waiting[*at].place, *at);
-                (0..self.waiting.len().min(self.depth)).min_by_key(rank).expect("something waits")
+                let rank = |at: &usize| (self.waiting[*at].position < here, self.waiting[*at].position, *at);
+                (0..self.waiting.len().min(self.depth))
+                    .min_by_key(rank)
+                    .expect("the arm's queue is not empty")
             }
         };
         let job = self.waiting.remove(next);
-        let done = self.work(now.0 + COMMAND, &job);
+        let done = self.work(now.0 + COMMAND_OVERHEAD_NS, &job);
         let took = (done - now.0 + job.extra) * job.slow_permille / 1000;
         self.current = Some(job.ticket);
         Some((job.ticket, Time(now.0 + took.max(1)), job.tie))
     }
 
-    fn work(&mut self, now: u64, job: &Job) -> u64 {
+    fn work(&mut self, now: u64, job: &ArmJob) -> u64 {
         match job.access {
-            Access::Read => self.reach(now, job.place, job.bytes),
-            Access::Write if self.arm.cache_bytes == 0 => self.reach(now, job.place, job.bytes),
-            // The cache was full: it is emptied first.
+            Access::Read => self.access_extent(now, job.position, job.bytes),
+            Access::Write if self.arm.cache_bytes == 0 => self.access_extent(now, job.position, job.bytes),
+            // A write reaches the arm only if the cache was full, so destage the cache first.
             Access::Write => {
                 let done = self.destage(now);
-                self.remember(job.place, job.bytes);
+                self.add_dirty(job.position, job.bytes);
                 done
             }
             Access::Flush => self.destage(now),
             Access::FlushMetadata => {
                 let done = self.destage(now);
-                self.reach(done, 0, 4096)
+                self.access_extent(done, 0, 4096)
             }
         }
     }
@@ -163,19 +165,19 @@ impl ArmState {
         let dirty = std::mem::take(&mut self.dirty);
         self.dirty_bytes = 0;
         let pieces = dirty.range(here..).chain(dirty.range(..here));
-        pieces.fold(now, |now, (from, to)| self.reach(now, *from, to - from))
+        pieces.fold(now, |now, (from, to)| self.access_extent(now, *from, to - from))
     }
 
     /// The completion time of one extent, after seek, rotation and transfer.
-    fn reach(&mut self, now: u64, place: u64, bytes: u64) -> u64 {
-        let cylinder = place / self.cylinder_bytes();
+    fn access_extent(&mut self, now: u64, position: u64, bytes: u64) -> u64 {
+        let cylinder = position / self.cylinder_bytes();
         let arrived = now + self.seek_time(self.cylinder.abs_diff(cylinder));
         let turn = nanos(self.arm.turn);
         let of_turn =
             |bytes: u64| (u128::from(bytes) * u128::from(turn) / u128::from(self.arm.track_bytes)) as u64;
-        let angle = of_turn(place % self.arm.track_bytes);
+        let angle = of_turn(position % self.arm.track_bytes);
         let rotation = (angle + turn - arrived % turn) % turn;
-        self.cylinder = (place + bytes) / self.cylinder_bytes();
+        self.cylinder = (position + bytes) / self.cylinder_bytes();
         arrived + rotation + of_turn(bytes)
     }
 
@@ -189,9 +191,9 @@ impl ArmState {
     }
 
     /// Rescales the waiting jobs. The kernel reschedules the current one.
-    pub(crate) fn changes_pace(&mut self, pace: Pace) {
+    pub(crate) fn change_speed(&mut self, speed: SpeedChange) {
         for job in &mut self.waiting {
-            job.slow_permille = pace.stretch(job.slow_permille);
+            job.slow_permille = speed.stretch(job.slow_permille);
         }
     }
 

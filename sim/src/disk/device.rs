@@ -24,14 +24,14 @@ use contract::Time;
 
 use super::arm::ArmState;
 use crate::config::{DiskConfig, Flash, Mechanics, Submission, Volume};
-use crate::latency::{Sampler, nanos};
+use crate::latency::{LatencySampler, nanos};
 use crate::rng::{philox, unit, wide};
-use crate::slab::Ticket;
+use crate::slab::SlabTicket;
 
 /// A spell, in nanoseconds.
-const SPELL: u64 = 100_000_000;
+const SPELL_NS: u64 = 100_000_000;
 /// The capacity of a volume's token buckets, in nanoseconds of refill.
-const BUCKET: u64 = 100_000_000;
+const BUCKET_NS: u64 = 100_000_000;
 
 /// The kind of a device request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,21 +48,21 @@ pub enum Access {
 
 /// When a request will be done.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Due {
+pub(crate) enum Completion {
     At(Time, u32),
     /// It depends on the arm: see [`Device::queue_for_arm`].
-    Arm(ForArm),
+    Arm(ArmRequest),
 }
 
 /// A request that the arm must serve.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ForArm {
+pub(crate) struct ArmRequest {
     job: (Access, u64, u64),
     cost: (u64, u64, u32),
 }
 
 #[derive(Debug)]
-enum Machine {
+enum MechanicsState {
     Units,
     Arm(ArmState),
     Flash(FlashState),
@@ -89,13 +89,13 @@ struct FlashState {
 
 /// A change of a device's speed, in thousandths of its normal service time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
+pub(crate) struct SpeedChange {
     pub(crate) now: Time,
     pub(crate) from: u64,
     pub(crate) to: u64,
 }
 
-impl Pace {
+impl SpeedChange {
     /// Rescales a duration.
     pub(crate) fn stretch(self, nanos: u64) -> u64 {
         (u128::from(nanos) * u128::from(self.to) / u128::from(self.from)) as u64
@@ -109,64 +109,65 @@ impl Pace {
 
 /// The flush that was begun or planned last.
 #[derive(Clone, Copy, Debug, Default)]
-struct FlushLine {
+struct FlushInterval {
     start: u64,
     done: u64,
 }
 
 #[derive(Debug)]
 pub(crate) struct Device {
-    submitter: Submitter,
+    submitter: SubmissionQueue,
     /// In the order of [`Access`].
-    latency: [Sampler; 4],
+    latency: [LatencySampler; 4],
     transfer_ps_per_byte: u64,
     parallel: usize,
     /// When each unit that was ever busy is free.
     units: BinaryHeap<Reverse<u64>>,
     bus_free: u64,
-    flushes: [FlushLine; 2],
-    machine: Machine,
+    flushes: [FlushInterval; 2],
+    mechanics: MechanicsState,
     pub(super) key: u64,
     /// Requests so far. The count survives crashes, so that no draw repeats.
     requests: u64,
     spell_key: u64,
     slow_ppm: u32,
-    /// The spell that was looked at last, and how slow it is, in thousandths.
+    /// The most recently drawn spell, and its slowdown, in thousandths.
     spell: (u64, u64),
 }
 
 impl Device {
     pub(crate) fn new(config: &DiskConfig, key: u64, spell_key: u64) -> Self {
-        assert!(config.parallel > 0, "a disk without units never answers");
+        assert!(config.parallel > 0, "a disk needs at least one parallel unit");
         let torn_unit = config.torn_unit;
         assert!(
             torn_unit.is_power_of_two() && torn_unit <= 4096,
-            "no device writes {torn_unit} bytes at once"
+            "torn_unit must be a power of two up to 4096, but is {torn_unit}"
         );
-        let latency = [config.read, config.write, config.flush, config.flush_metadata].map(Sampler::new);
+        let latency =
+            [config.read, config.write, config.flush, config.flush_metadata].map(LatencySampler::new);
         let depth = match config.submission {
             Submission::Ring { depth, .. } => depth.into(),
             Submission::Blocking { .. } => usize::MAX,
         };
         let mut parallel = usize::from(config.parallel);
-        let machine = match config.mechanics {
-            Mechanics::Units => Machine::Units,
-            Mechanics::Arm(arm) => Machine::Arm(ArmState::new(arm, depth)),
+        let mechanics = match config.mechanics {
+            Mechanics::Units => MechanicsState::Units,
+            Mechanics::Arm(arm) => MechanicsState::Arm(ArmState::new(arm, depth)),
             Mechanics::Flash(flash) => {
                 parallel = parallel.min(flash.queue_depth.into());
-                Machine::Flash(FlashState::new(flash))
+                MechanicsState::Flash(FlashState::new(flash))
             }
-            Mechanics::Volume(volume) => Machine::Volume { volume, operations_free: 0, bytes_free: 0 },
+            Mechanics::Volume(volume) => MechanicsState::Volume { volume, operations_free: 0, bytes_free: 0 },
         };
         Self {
-            submitter: Submitter::new(config.submission),
+            submitter: SubmissionQueue::new(config.submission),
             latency,
             transfer_ps_per_byte: config.transfer_ps_per_byte,
             parallel,
             units: BinaryHeap::new(),
             bus_free: 0,
-            flushes: [FlushLine::default(); 2],
-            machine,
+            flushes: [FlushInterval::default(); 2],
+            mechanics,
             key,
             requests: 0,
             spell_key,
@@ -177,15 +178,15 @@ impl Device {
 
     /// The capacity in bytes, if position affects latency.
     pub(crate) fn capacity(&self) -> Option<u64> {
-        match &self.machine {
-            Machine::Arm(arm) => Some(arm.capacity()),
+        match &self.mechanics {
+            MechanicsState::Arm(arm) => Some(arm.capacity()),
             _ => None,
         }
     }
 
     /// How slow the present spell is, in thousandths.
     fn slowness(&mut self, now: Time) -> u64 {
-        let spell = now.0 / SPELL;
+        let spell = now.0 / SPELL_NS;
         if self.slow_ppm > 0 && self.spell.0 != spell {
             let draw = philox(self.spell_key, 0, spell);
             let slow = u64::from(draw[0]) * 1_000_000 < u64::from(self.slow_ppm) << 32;
@@ -201,40 +202,44 @@ impl Device {
         &mut self,
         now: Time,
         access: Access,
-        (place, bytes): (u64, usize),
+        (position, bytes): (u64, usize),
         slow_permille: u64,
-    ) -> Due {
+    ) -> Completion {
         let draw = philox(self.key, 0, self.requests);
         self.requests += 1;
         let slow = self.slowness(now) * slow_permille / 1000;
         let latency = self.latency[access as usize].sample(wide(draw[1], draw[2])) * slow / 1000;
         let transfer = (bytes as u64).saturating_mul(self.transfer_ps_per_byte) / 1000;
         let issued = self.submitter.issue(now.0);
-        if let Machine::Arm(arm) = &mut self.machine
-            && !(access == Access::Write && arm.caches(place, bytes as u64))
+        if let MechanicsState::Arm(arm) = &mut self.mechanics
+            && !(access == Access::Write && arm.caches(position, bytes as u64))
         {
             let extra = if access == Access::Write { 0 } else { latency } + (issued - now.0);
-            return Due::Arm(ForArm { job: (access, place, bytes as u64), cost: (extra, slow, draw[3]) });
+            return Completion::Arm(ArmRequest {
+                job: (access, position, bytes as u64),
+                cost: (extra, slow, draw[3]),
+            });
         }
         let done = match access {
+            // Fast path: an ideal disk completes a request at once, without occupying a unit.
             _ if latency == 0
                 && transfer == 0
                 && self.units.is_empty()
-                && matches!(self.machine, Machine::Units) =>
+                && matches!(self.mechanics, MechanicsState::Units) =>
             {
                 issued
             }
             Access::Flush | Access::FlushMetadata => self.flush(issued, access, latency),
             Access::Read | Access::Write => {
-                let start = self.admit(issued, access, (place, bytes as u64), draw[0]);
+                let start = self.admit(issued, access, (position, bytes as u64), draw[0]);
                 self.occupy(start, transfer, latency)
             }
         };
         self.submitter.completes(done);
-        Due::At(Time(done), draw[3])
+        Completion::At(Time(done), draw[3])
     }
 
-    /// A request crosses the bus and takes a unit: when it is done.
+    /// Sends a request over the bus to a unit. Returns its completion time.
     fn occupy(&mut self, mut start: u64, transfer: u64, latency: u64) -> u64 {
         if transfer > 0 {
             self.bus_free = self.bus_free.max(start) + transfer;
@@ -256,23 +261,23 @@ impl Device {
         let line = &mut self.flushes[usize::from(access == Access::FlushMetadata)];
         if line.start <= now {
             let start = line.done.max(now);
-            *line = FlushLine { start, done: start + latency };
+            *line = FlushInterval { start, done: start + latency };
         }
         line.done
     }
 
     /// When a read or write may begin.
-    fn admit(&mut self, now: u64, access: Access, (place, bytes): (u64, u64), word: u32) -> u64 {
+    fn admit(&mut self, now: u64, access: Access, (position, bytes): (u64, u64), word: u32) -> u64 {
         let units = self.parallel as u64;
-        match &mut self.machine {
-            Machine::Units | Machine::Arm(_) => now,
-            Machine::Flash(state) => {
-                state.admit(now, access, (place, bytes), (u64::from(word) * units) >> 32 == 0)
+        match &mut self.mechanics {
+            MechanicsState::Units | MechanicsState::Arm(_) => now,
+            MechanicsState::Flash(state) => {
+                state.admit(now, access, (position, bytes), (u64::from(word) * units) >> 32 == 0)
             }
-            Machine::Volume { volume, operations_free, bytes_free } => {
+            MechanicsState::Volume { volume, operations_free, bytes_free } => {
                 let operations = bytes.div_ceil(volume.unit_bytes).max(1);
                 let admit = |free: &mut u64, amount: u64, per_second: u64| {
-                    let earliest = (*free).max(now.saturating_sub(BUCKET));
+                    let earliest = (*free).max(now.saturating_sub(BUCKET_NS));
                     *free = earliest + (u128::from(amount) * 1_000_000_000 / u128::from(per_second)) as u64;
                     now.max(*free)
                 };
@@ -283,68 +288,75 @@ impl Device {
     }
 
     /// Gives the arm a request that [`Device::submit`] returned. When it will be done, if that is known.
-    pub(crate) fn queue_for_arm(&mut self, now: Time, job: ForArm, ticket: Ticket) -> Option<(Time, u32)> {
-        let Machine::Arm(arm) = &mut self.machine else { unreachable!("no arm was asked for") };
+    pub(crate) fn queue_for_arm(
+        &mut self,
+        now: Time,
+        job: ArmRequest,
+        ticket: SlabTicket,
+    ) -> Option<(Time, u32)> {
+        let MechanicsState::Arm(arm) = &mut self.mechanics else {
+            unreachable!("only a hard disk queues requests for an arm")
+        };
         arm.submit(now, job.job, job.cost, ticket).map(|done| (done, job.cost.2))
     }
 
     /// Completes a request. Returns the arm's next job and its completion time.
-    pub(crate) fn finished(&mut self, now: Time, ticket: Ticket) -> Option<(Ticket, Time, u32)> {
-        match &mut self.machine {
-            Machine::Arm(arm) => arm.finished(now, ticket),
+    pub(crate) fn finished(&mut self, now: Time, ticket: SlabTicket) -> Option<(SlabTicket, Time, u32)> {
+        match &mut self.mechanics {
+            MechanicsState::Arm(arm) => arm.finished(now, ticket),
             _ => None,
         }
     }
 
     /// Rescales the remaining time of queued and in-flight requests.
-    pub(crate) fn changes_pace(&mut self, pace: Pace) {
+    pub(crate) fn change_speed(&mut self, speed: SpeedChange) {
         let of_heap = |times: &mut BinaryHeap<Reverse<u64>>| {
-            *times = times.drain().map(|Reverse(time)| Reverse(pace.of(Time(time)).0)).collect();
+            *times = times.drain().map(|Reverse(time)| Reverse(speed.of(Time(time)).0)).collect();
         };
         of_heap(&mut self.units);
-        of_heap(&mut self.submitter.under_way);
+        of_heap(&mut self.submitter.in_flight);
         let lines = self.flushes.iter_mut().flat_map(|line| [&mut line.start, &mut line.done]);
         for time in lines.chain([&mut self.bus_free]) {
-            *time = pace.of(Time(*time)).0;
+            *time = speed.of(Time(*time)).0;
         }
-        if let Machine::Arm(arm) = &mut self.machine {
-            arm.changes_pace(pace);
+        if let MechanicsState::Arm(arm) = &mut self.mechanics {
+            arm.change_speed(speed);
         }
     }
 
     /// Forgets what was queued.
     pub(crate) fn power_loss(&mut self) {
-        self.submitter = Submitter::new(self.submitter.submission);
+        self.submitter = SubmissionQueue::new(self.submitter.submission);
         self.units.clear();
         self.bus_free = 0;
-        self.flushes = [FlushLine::default(); 2];
-        match &mut self.machine {
-            Machine::Arm(arm) => arm.power_loss(),
-            Machine::Flash(state) => {
+        self.flushes = [FlushInterval::default(); 2];
+        match &mut self.mechanics {
+            MechanicsState::Arm(arm) => arm.power_loss(),
+            MechanicsState::Flash(state) => {
                 (state.cached, state.backlog, state.reclaims_until) = (0, 0, 0);
             }
-            Machine::Units | Machine::Volume { .. } => {}
+            MechanicsState::Units | MechanicsState::Volume { .. } => {}
         }
     }
 }
 
 /// How requests reach the device.
 #[derive(Debug)]
-struct Submitter {
+struct SubmissionQueue {
     submission: Submission,
     /// When a ring takes the next request.
     free: u64,
     /// The completion times of the ring's requests in flight.
-    under_way: BinaryHeap<Reverse<u64>>,
+    in_flight: BinaryHeap<Reverse<u64>>,
 }
 
-impl Submitter {
+impl SubmissionQueue {
     fn new(submission: Submission) -> Self {
         assert!(
             !matches!(submission, Submission::Ring { depth: 0, .. }),
-            "a ring without places takes nothing"
+            "a submission ring needs a depth of at least 1"
         );
-        Self { submission, free: 0, under_way: BinaryHeap::new() }
+        Self { submission, free: 0, in_flight: BinaryHeap::new() }
     }
 
     /// When the device gets a request that is made now.
@@ -354,8 +366,8 @@ impl Submitter {
             Submission::Ring { syscall, depth } => {
                 self.free = self.free.max(now) + nanos(syscall);
                 let mut start = self.free;
-                while self.under_way.len() >= depth.into() {
-                    let Reverse(done) = self.under_way.pop().expect("a ring has places");
+                while self.in_flight.len() >= depth.into() {
+                    let Reverse(done) = self.in_flight.pop().expect("a full ring has a request in flight");
                     start = start.max(done);
                 }
                 start
@@ -365,7 +377,7 @@ impl Submitter {
 
     fn completes(&mut self, done: u64) {
         if matches!(self.submission, Submission::Ring { .. }) {
-            self.under_way.push(Reverse(done));
+            self.in_flight.push(Reverse(done));
         }
     }
 }
@@ -385,9 +397,9 @@ impl FlashState {
     }
 
     /// The bytes programmed for a write, after amplification.
-    fn programmed(&mut self, place: u64, bytes: u64) -> u64 {
-        let end = place + bytes;
-        if let Some(stream) = self.ends.iter_mut().find(|end| **end == place) {
+    fn programmed(&mut self, position: u64, bytes: u64) -> u64 {
+        let end = position + bytes;
+        if let Some(stream) = self.ends.iter_mut().find(|end| **end == position) {
             *stream = end;
             return bytes;
         }
@@ -396,16 +408,22 @@ impl FlashState {
         bytes * self.flash.amplification_permille() / 1000
     }
 
-    /// `meets`: the request is for the unit that reclaims a block, if one does.
-    fn admit(&mut self, now: u64, access: Access, (place, bytes): (u64, u64), meets: bool) -> u64 {
+    /// When a request may begin. `hits_erasing_unit` is set if the request goes to the unit that erases blocks.
+    fn admit(
+        &mut self,
+        now: u64,
+        access: Access,
+        (position, bytes): (u64, u64),
+        hits_erasing_unit: bool,
+    ) -> u64 {
         let mut start = now;
         if access == Access::Write {
-            let programmed = self.programmed(place, bytes);
+            let programmed = self.programmed(position, bytes);
             start = self.cache(now, bytes, programmed);
             self.reclaim(start, programmed);
         }
         // Only requests that reach the cells can hit a stalled unit. A cached write does not.
-        if meets && (access == Access::Read || self.flash.cache_bytes == 0) {
+        if hits_erasing_unit && (access == Access::Read || self.flash.cache_bytes == 0) {
             start = start.max(self.reclaims_until);
         }
         start
@@ -458,7 +476,7 @@ mod tests {
 
     fn device(parallel: u16, transfer_ps_per_byte: u64) -> Device {
         let latency = Latency::Constant(Duration::from_nanos(100));
-        let ideal = disk_profile("ideal").expect("a known profile");
+        let ideal = disk_profile("ideal").expect("the built-in profile should exist");
         let (read, write, flush, flush_metadata) = (latency, latency, latency, latency);
         let config =
             DiskConfig { read, write, flush, flush_metadata, transfer_ps_per_byte, parallel, ..ideal };
@@ -467,13 +485,13 @@ mod tests {
 
     fn done(device: &mut Device, now: u64, access: Access, bytes: usize) -> u64 {
         match device.submit(Time(now), access, (0, bytes), 1000) {
-            Due::At(Time(done), _) => done,
-            Due::Arm(_) => unreachable!("there is no arm"),
+            Completion::At(Time(done), _) => done,
+            Completion::Arm(_) => unreachable!("the test device is not a hard disk"),
         }
     }
 
     #[test]
-    fn throughput_is_units_by_latency() {
+    fn throughput_is_unit_count_divided_by_latency() {
         for parallel in [1, 4, 32] {
             let mut device = device(parallel, 0);
             let last = (0..6400).map(|_| done(&mut device, 7, Access::Write, 4096)).max();
@@ -482,23 +500,27 @@ mod tests {
     }
 
     #[test]
-    fn the_bus_is_shared() {
+    fn concurrent_transfers_queue_for_one_bus() {
         let mut device = device(1000, 1000);
         let times: Vec<u64> = (0..3).map(|_| done(&mut device, 0, Access::Read, 4096)).collect();
         assert_eq!(times, [4196, 8292, 12388]);
-        assert_eq!(done(&mut device, 5, Access::Flush, 0), 105, "a flush carries no bytes");
+        assert_eq!(done(&mut device, 5, Access::Flush, 0), 105, "a flush should not wait for the bus");
     }
 
     #[test]
-    fn flushes_that_wait_share_the_next() {
+    fn waiting_flushes_merge_into_one() {
         let mut device = device(4, 0);
         let times = [0, 10, 99, 100, 150].map(|now| done(&mut device, now, Access::Flush, 0));
-        assert_eq!(times, [100, 200, 200, 300, 300], "the second began at 100");
+        assert_eq!(
+            times,
+            [100, 200, 200, 300, 300],
+            "flushes that arrive during a flush should share the next one"
+        );
     }
 
-    /// A full cache takes writes as fast as the cells do; a unit that reclaims keeps reads waiting.
+    /// A full cache accepts writes at the drain rate. A unit that erases a block delays reads.
     #[test]
-    fn flash_drains_and_reclaims() {
+    fn full_cache_and_block_erasure_delay_flash_requests() {
         let mut device = device(4, 0);
         let flash = Flash {
             queue_depth: 64,
@@ -508,17 +530,19 @@ mod tests {
             reclaim: Duration::from_micros(50),
             over_provisioning_permille: 0,
         };
-        device.machine = Machine::Flash(FlashState::new(flash));
+        device.mechanics = MechanicsState::Flash(FlashState::new(flash));
         let times: Vec<u64> = (0..4).map(|_| done(&mut device, 0, Access::Write, 4096)).collect();
         assert_eq!(times, [100, 100, 4196, 8292]);
         let reads: Vec<u64> = (0..64).map(|_| done(&mut device, 20_000, Access::Read, 4096)).collect();
-        assert!(reads.contains(&20_100) && reads.iter().any(|done| *done > 200_000), "{reads:?}");
+        assert!(
+            reads.contains(&20_100) && reads.iter().any(|done| *done > 200_000),
+            "an erasure should delay some reads, but not all: {reads:?}"
+        );
     }
 
-    /// The cells of a full drive spend (1 + OP)/(2 OP) programs on a byte written at random, and one on a
-    /// byte that goes on where another ended.
+    /// A full drive programs a randomly written byte (1 + OP)/(2 OP) times, and a sequentially written byte once.
     #[test]
-    fn random_writes_are_amplified() {
+    fn flash_amplifies_only_random_writes() {
         let seconds = |over_provisioning_permille, stride: u64| {
             let mut device = device(4, 0);
             let flash = Flash {
@@ -529,39 +553,44 @@ mod tests {
                 reclaim: Duration::ZERO,
                 over_provisioning_permille,
             };
-            device.machine = Machine::Flash(FlashState::new(flash));
+            device.mechanics = MechanicsState::Flash(FlashState::new(flash));
             let mut last = 0;
             for number in 0..10_000_u64 {
-                let place = (number * stride % 10_000, 4096);
-                let Due::At(Time(done), _) =
-                    device.submit(Time(last), Access::Write, (place.0 * 4096, place.1), 1000)
+                let position = (number * stride % 10_000, 4096);
+                let Completion::At(Time(done), _) =
+                    device.submit(Time(last), Access::Write, (position.0 * 4096, position.1), 1000)
                 else {
-                    unreachable!("there is no arm")
+                    unreachable!("the test device is not a hard disk")
                 };
                 last = done;
             }
             last as f64 / 1e9
         };
         let once = seconds(0, 7);
-        assert!((once - 10.0).abs() < 0.01, "{once}");
+        assert!((once - 10.0).abs() < 0.01, "unamplified writes should take 10 s, but took {once}");
         for (op, amplification) in [(70, 7.64), (280, 2.29)] {
             let measured = seconds(op, 7) / once;
-            assert!((measured - amplification).abs() < 0.02, "{op}: {measured}");
-            assert!((seconds(op, 1) - once).abs() < 0.01, "appends are programmed once");
+            assert!(
+                (measured - amplification).abs() < 0.02,
+                "wrong amplification {measured} at an over-provisioning of {op} permille"
+            );
+            assert!((seconds(op, 1) - once).abs() < 0.01, "sequential writes should not be amplified");
         }
     }
 
-    /// A ring keeps so many requests under way, and they are done out of order.
     #[test]
-    fn a_ring_has_places() {
+    fn ring_depth_limits_requests_in_flight() {
         let latency = Latency::Uniform { min: Duration::from_micros(50), max: Duration::from_micros(150) };
         let submission = Submission::Ring { syscall: Duration::from_nanos(200), depth: 8 };
-        let ideal = disk_profile("ideal").expect("a known profile");
+        let ideal = disk_profile("ideal").expect("the built-in profile should exist");
         let mut device = Device::new(&DiskConfig { write: latency, submission, ..ideal }, 1, 2);
         let times: Vec<u64> = (0..8000).map(|_| done(&mut device, 0, Access::Write, 4096)).collect();
-        assert!(!times.is_sorted(), "completions come in the order of requests");
-        let last = times.iter().max().expect("there are some");
-        assert!((98_000_000..104_000_000).contains(last), "{last} ns for 1000 rounds of 8 at 100 us");
+        assert!(!times.is_sorted(), "requests should complete out of order");
+        let last = times.iter().max().expect("the list of completion times is not empty");
+        assert!(
+            (98_000_000..104_000_000).contains(last),
+            "1000 rounds of 100 us should take about 100 ms, but took {last} ns"
+        );
         let submission = Submission::Blocking { syscall: Duration::from_micros(1) };
         let mut device = Device::new(&DiskConfig { submission, ..ideal }, 1, 2);
         assert_eq!([7, 7, 9].map(|now| done(&mut device, now, Access::Write, 1)), [1007, 1007, 1009]);

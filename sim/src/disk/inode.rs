@@ -20,41 +20,41 @@ pub(crate) const PAGE: usize = 4096;
 pub(crate) const SECTOR: usize = 512;
 pub(super) const SECTORS: usize = PAGE / SECTOR;
 
-pub(super) type Content = Arc<[u8; PAGE]>;
+pub(super) type PageContent = Arc<[u8; PAGE]>;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Page {
     /// `None`: zeros.
-    pub(super) content: Option<Content>,
+    pub(super) content: Option<PageContent>,
     /// The number of its latest undo record, whether or not that is still there.
     pub(super) record: u64,
     /// Not in the page cache: the first read goes to the device.
     pub(super) cold: bool,
 }
 
-/// What some sectors of a page held before a generation changed them.
+/// The content of some sectors of a page before a generation changed them.
 #[derive(Clone, Debug)]
-pub(super) struct Undo {
+pub(super) struct UndoRecord {
     pub(super) generation: u64,
     pub(super) page: usize,
     /// Which sectors, one bit each.
     pub(super) sectors: u8,
-    pub(super) before: Before,
+    pub(super) before: OldContent,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Before {
-    Page(Content),
+pub(super) enum OldContent {
+    Page(PageContent),
     /// Sectors not listed were zeros. Most writes are small and need not save a whole page.
     Sectors(Vec<(u8, [u8; SECTOR])>),
 }
 
-impl Undo {
-    /// What one of its sectors held. `None`: zeros.
+impl UndoRecord {
+    /// The old content of one of its sectors. `None`: zeros.
     pub(super) fn before(&self, sector: usize) -> Option<&[u8; SECTOR]> {
         match &self.before {
-            Before::Page(content) => Some(&sectors(content)[sector]),
-            Before::Sectors(list) => {
+            OldContent::Page(content) => Some(&sectors(content)[sector]),
+            OldContent::Sectors(list) => {
                 list.iter().find(|(own, _)| usize::from(*own) == sector).map(|(_, content)| content)
             }
         }
@@ -80,25 +80,28 @@ pub(crate) struct Inode {
     pub(super) size: u64,
     pub(super) pages: Vec<Page>,
     generation: u64,
-    pub(super) undo: VecDeque<Undo>,
+    pub(super) undo: VecDeque<UndoRecord>,
     /// How many undo records were dropped; the first record has number 1.
     pub(super) undo_dropped: u64,
     pub(super) sizes: VecDeque<SizeChange>,
     pub(super) size_changed: bool,
     /// Its position on a hard disk.
-    pub(crate) place: u64,
+    pub(crate) position: u64,
     pub(super) sector_faults: Option<Box<SectorFaults>>,
 }
 
 /// The bits of the sectors that a part of a page touches.
 #[inline]
 fn sectors_of(bytes: &Range<usize>) -> u8 {
-    assert!(!bytes.is_empty() && bytes.end <= PAGE, "{bytes:?} is not a part of a page");
+    assert!(
+        !bytes.is_empty() && bytes.end <= PAGE,
+        "the byte range {bytes:?} must be non-empty and within one page"
+    );
     let (first, last) = (bytes.start / SECTOR, (bytes.end - 1) / SECTOR);
     (0xff << first) & (0xff >> (SECTORS - 1 - last))
 }
 
-pub(super) fn zeros() -> Content {
+pub(super) fn zeros() -> PageContent {
     Arc::new([0; PAGE])
 }
 
@@ -113,7 +116,7 @@ impl Inode {
             undo_dropped: 0,
             sizes: VecDeque::new(),
             size_changed: false,
-            place: 0,
+            position: 0,
             sector_faults: None,
         }
     }
@@ -209,25 +212,25 @@ impl Inode {
     /// moved, not copied.
     fn save(&mut self, number: usize, bytes: Range<usize>) {
         let page = &mut self.pages[number];
-        let place = page.record.checked_sub(self.undo_dropped + 1).map(|place| place as usize);
-        let latest = place.and_then(|place| self.undo.get_mut(place));
+        let index = page.record.checked_sub(self.undo_dropped + 1).map(|index| index as usize);
+        let latest = index.and_then(|index| self.undo.get_mut(index));
         let record = match latest.filter(|record| record.generation == self.generation) {
             Some(record) => record,
             None => {
                 let generation = self.generation;
-                let before = Before::Sectors(Vec::new());
-                self.undo.push_back(Undo { generation, page: number, sectors: 0, before });
+                let before = OldContent::Sectors(Vec::new());
+                self.undo.push_back(UndoRecord { generation, page: number, sectors: 0, before });
                 page.record = self.undo_dropped + self.undo.len() as u64;
-                self.undo.back_mut().expect("a record was just put there")
+                self.undo.back_mut().expect("the undo log is not empty after a push")
             }
         };
         let new = sectors_of(&bytes) & !record.sectors;
         record.sectors |= new;
         if new == u8::MAX && bytes == (0..PAGE) {
             if let Some(content) = page.content.take() {
-                record.before = Before::Page(content);
+                record.before = OldContent::Page(content);
             }
-        } else if let (Some(content), Before::Sectors(list)) = (&page.content, &mut record.before) {
+        } else if let (Some(content), OldContent::Sectors(list)) = (&page.content, &mut record.before) {
             let saved = (0_u8..).zip(sectors(content)).filter(|(sector, _)| new & 1 << sector != 0);
             list.reserve_exact(new.count_ones() as usize);
             list.extend(saved.map(|(sector, content)| (sector, *content)));

@@ -8,14 +8,14 @@
 //! A unit is the device's atomic write size: a sector, or an aligned block of several. A sector can be torn only if the
 //! device promises less than that.
 //!
-//! [`Lots`] makes the decisions. A [crash](crate::World::crash) draws them from the seed, and [crash
+//! [`LossDecider`] makes the decisions. A [crash](crate::World::crash) draws them from the seed, and [crash
 //! states](crate::CrashStates) enumerate them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::inode::{Content, Inode, PAGE, Page, SECTOR, SECTORS, SizeChange, Undo, sectors, zeros};
+use super::inode::{Inode, PAGE, Page, PageContent, SECTOR, SECTORS, SizeChange, UndoRecord, sectors, zeros};
 use crate::config::Persistence;
 use crate::rng::{philox, up_to, wide};
 use crate::stats::CrashReport;
@@ -35,7 +35,7 @@ pub enum Fate {
 
 /// The rules for the un-flushed parts of a file.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Semantics {
+pub(crate) struct CrashSemantics {
     pub(crate) persistence: Persistence,
     /// The atomic write size, in bytes.
     pub(crate) torn_unit: usize,
@@ -43,10 +43,10 @@ pub(crate) struct Semantics {
     pub(crate) garbage_ppm: u32,
 }
 
-impl Semantics {
+impl CrashSemantics {
     /// How many sectors share a fate.
     fn sectors_of_unit(self) -> usize {
-        // Btrfs writes whole pages elsewhere.
+        // Btrfs is copy-on-write, so it replaces a whole page atomically.
         let whole_pages = self.persistence == Persistence::Btrfs;
         if whole_pages { SECTORS } else { (self.torn_unit / SECTOR).max(1) }
     }
@@ -60,18 +60,18 @@ impl Semantics {
 
 /// A unit whose content after a power loss is undecided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct OpenUnit {
+pub(crate) struct UndecidedUnit {
     /// Its first sector in the file.
     pub(crate) first: u64,
     /// How many contents beside its durable one it may have, oldest first.
     pub(crate) contents: u64,
-    /// Nothing but zeros is durable in it.
+    /// Whether its durable content is all zeros.
     pub(crate) fresh: bool,
 }
 
 /// The decision for one unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Lot {
+pub(crate) struct UnitOutcome {
     pub(crate) fate: Fate,
     /// Which of its contents, from 1, if it is kept or torn.
     pub(crate) content: u64,
@@ -80,81 +80,81 @@ pub(crate) struct Lot {
 }
 
 /// Decides which parts of a file survive a power loss.
-pub(crate) trait Lots {
-    /// How many of so many unsynced size changes survive.
+pub(crate) trait LossDecider {
+    /// How many of the `changes` unsynced size changes survive.
     fn sizes(&mut self, changes: u64) -> u64;
     /// What becomes of a unit.
-    fn unit(&mut self, open: OpenUnit) -> Lot;
+    fn unit(&mut self, open: UndecidedUnit) -> UnitOutcome;
     /// Whether a sector that is dropped is garbage, with a share in parts per million.
-    fn spoils(&mut self, sector: u64, share: u32) -> bool;
+    fn is_garbage(&mut self, sector: u64, share: u32) -> bool;
 }
 
-/// Lots drawn from the seed.
-pub(crate) struct Drawn<D> {
+/// Draws the decisions from the seed.
+pub(crate) struct RandomDecider<D> {
     draw: D,
-    odds: Odds,
+    odds: SurvivalOdds,
     sizes: [u32; 3],
 }
 
-impl<D: Fn(Option<u64>) -> [u32; 4]> Drawn<D> {
+impl<D: Fn(Option<u64>) -> [u32; 4]> RandomDecider<D> {
     /// `draw` gives 128 random bits per sector, and `None` stands for the file as a whole.
     pub(crate) fn new(draw: D) -> Self {
         let [keep, tear, high, low] = draw(None);
-        Self { draw, odds: Odds::new(keep, tear), sizes: [tear, high, low] }
+        Self { draw, odds: SurvivalOdds::new(keep, tear), sizes: [tear, high, low] }
     }
 }
 
-impl<D: Fn(Option<u64>) -> [u32; 4]> Lots for Drawn<D> {
+impl<D: Fn(Option<u64>) -> [u32; 4]> LossDecider for RandomDecider<D> {
     fn sizes(&mut self, changes: u64) -> u64 {
         let [tear, high, low] = self.sizes;
         if tear.is_multiple_of(2) { 0 } else { up_to(changes, wide(high, low)) }
     }
 
-    fn unit(&mut self, open: OpenUnit) -> Lot {
+    fn unit(&mut self, open: UndecidedUnit) -> UnitOutcome {
         let bits = (self.draw)(Some(open.first));
         let fate = self.odds.fate(bits[0], bits[3]);
         let content = 1 + up_to(open.contents - 1, wide(bits[1], bits[2]));
         let bits = if fate == Fate::Torn { bits[2].into() } else { wide(bits[0], bits[1]) };
-        Lot { fate, content, bits }
+        UnitOutcome { fate, content, bits }
     }
 
-    fn spoils(&mut self, sector: u64, share: u32) -> bool {
+    fn is_garbage(&mut self, sector: u64, share: u32) -> bool {
         u64::from((self.draw)(Some(sector | 1 << 39))[0]) * 1_000_000 < u64::from(share) << 32
     }
 }
 
 impl Inode {
-    /// Applies a power loss. Calls `tell` with the fate of each un-flushed sector.
+    /// Applies a power loss. Calls `on_effect` with the fate of each un-flushed sector.
     pub(crate) fn power_loss(
         &mut self,
-        semantics: Semantics,
-        lots: &mut impl Lots,
-        mut tell: impl FnMut(u64, Fate),
+        semantics: CrashSemantics,
+        decider: &mut impl LossDecider,
+        mut on_effect: impl FnMut(u64, Fate),
     ) -> CrashReport {
-        let survive = lots.sizes(self.sizes.len() as u64);
+        let survive = decider.sizes(self.sizes.len() as u64);
         let size = self.sizes.get(survive as usize).map_or(self.size, |change| change.before);
         let durable_size = self.sizes.front().map_or(self.size, |change| change.before);
         let cuts = self.cuts(survive);
         self.pages.resize_with((size.max(self.size) as usize).div_ceil(PAGE), Default::default);
 
-        let mut by_page: BTreeMap<usize, Vec<Undo>> = BTreeMap::new();
+        let mut by_page: BTreeMap<usize, Vec<UndoRecord>> = BTreeMap::new();
         for record in std::mem::take(&mut self.undo) {
             by_page.entry(record.page).or_default().push(record);
         }
         let forgotten = self.sector_faults_at_power_loss(&mut by_page);
-        let rules = Rules { semantics, size, durable_size, forgotten };
+        let rules = FileRules { semantics, size, durable_size, forgotten };
         let mut report = CrashReport::default();
         for (number, records) in &by_page {
-            // A page beyond both sizes was extended and cut again: nothing of it can be seen.
+            // Skip a page beyond both the current and the surviving size: it was appended and then truncated.
             let Some(page) = self.pages.get_mut(*number) else { continue };
             let newest = page.content.clone();
             let after = page.content.get_or_insert_with(zeros);
             for at in (0..SECTORS).step_by(semantics.sectors_of_unit()) {
                 let sectors = at..at + semantics.sectors_of_unit();
-                let unit = Unit::new(*number, sectors, records, &newest, &cuts);
-                unit.settle(&rules, lots, after, |sector, fate| {
+                let unit = WriteUnit::new(*number, sectors, records, &newest, &cuts);
+                unit.settle(&rules, decider, after, |sector, fate| {
                     report.count(fate);
-                    tell(sector, fate);
+                    on_effect(sector, fate);
                 });
             }
         }
@@ -163,13 +163,13 @@ impl Inode {
     }
 
     /// The unsynced cuts, of which those among the first `survive` size changes survive.
-    fn cuts(&self, survive: u64) -> Cuts {
+    fn cuts(&self, survive: u64) -> Truncations {
         let after = self.sizes.iter().skip(1).map(|change| change.before).chain([self.size]);
         let cut = |(number, (change, to)): (u64, (&SizeChange, u64))| {
             let (generation, survives) = (change.generation, number < survive);
-            (to < change.before).then_some(Cut { generation, to, survives })
+            (to < change.before).then_some(Truncation { generation, to, survives })
         };
-        Cuts((0..).zip(self.sizes.iter().zip(after)).filter_map(cut).collect())
+        Truncations((0..).zip(self.sizes.iter().zip(after)).filter_map(cut).collect())
     }
 
     /// Makes the current content durable and uncached.
@@ -190,15 +190,15 @@ impl Inode {
 }
 
 /// The rules for all units of one file at one power loss.
-struct Rules {
-    semantics: Semantics,
+struct FileRules {
+    semantics: CrashSemantics,
     size: u64,
     durable_size: u64,
     /// Sectors that the device acknowledged and never wrote.
     forgotten: BTreeSet<u64>,
 }
 
-impl Rules {
+impl FileRules {
     /// What a sector's fate must be, if the rules leave no choice.
     fn forced(&self, sector: u64) -> Option<Fate> {
         let start = sector * SECTOR as u64;
@@ -223,29 +223,30 @@ impl Rules {
 }
 
 /// Sectors of a page that share a fate.
-struct Unit<'a> {
+struct WriteUnit<'a> {
     /// The number of the page's first sector.
     base: u64,
     /// Relative to the page.
     sectors: Range<usize>,
     /// The records that concern it.
-    records: Vec<&'a Undo>,
+    records: Vec<&'a UndoRecord>,
     /// Per sector.
-    versions: Vec<Versions<'a>>,
+    versions: Vec<SectorVersions<'a>>,
 }
 
-impl<'a> Unit<'a> {
+impl<'a> WriteUnit<'a> {
     fn new(
         page: usize,
         sectors: Range<usize>,
-        records: &'a [Undo],
-        newest: &'a Option<Content>,
-        cuts: &Cuts,
+        records: &'a [UndoRecord],
+        newest: &'a Option<PageContent>,
+        cuts: &Truncations,
     ) -> Self {
         let base = (page * SECTORS) as u64;
         let mask = sectors.clone().fold(0_u8, |mask, sector| mask | 1 << sector);
-        let records: Vec<&Undo> = records.iter().filter(|record| record.sectors & mask != 0).collect();
-        let versions = |sector| Versions::new(&records, newest, sector, cuts.around(base + sector as u64));
+        let records: Vec<&UndoRecord> = records.iter().filter(|record| record.sectors & mask != 0).collect();
+        let versions =
+            |sector| SectorVersions::new(&records, newest, sector, cuts.around(base + sector as u64));
         let versions = if records.is_empty() { Vec::new() } else { sectors.clone().map(versions).collect() };
         Self { base, sectors, records, versions }
     }
@@ -266,12 +267,12 @@ impl<'a> Unit<'a> {
     /// Decides the unit's surviving content.
     fn settle(
         &self,
-        rules: &Rules,
-        lots: &mut impl Lots,
-        after: &mut Content,
-        mut tell: impl FnMut(u64, Fate),
+        rules: &FileRules,
+        decider: &mut impl LossDecider,
+        after: &mut PageContent,
+        mut on_effect: impl FnMut(u64, Fate),
     ) {
-        let open = |versions: &Versions<'_>| versions.newest > versions.base;
+        let open = |versions: &SectorVersions<'_>| versions.newest > versions.base;
         if !self.versions.iter().any(open) {
             for (sector, versions) in self.sectors.clone().zip(&self.versions) {
                 versions.put(versions.base, after, sector);
@@ -279,17 +280,17 @@ impl<'a> Unit<'a> {
             return;
         }
         let contents = self.contents();
-        let is_open = |(sector, versions): (usize, &Versions<'_>)| {
+        let is_open = |(sector, versions): (usize, &SectorVersions<'_>)| {
             open(versions) && rules.forced(self.base + sector as u64).is_none()
         };
-        // Nothing is asked where there is no choice.
-        let lot = match self.sectors.clone().zip(&self.versions).any(is_open) {
-            true => lots.unit(OpenUnit {
+        // Skip the decider if every sector's fate is forced, so that crash states list only real choices.
+        let outcome = match self.sectors.clone().zip(&self.versions).any(is_open) {
+            true => decider.unit(UndecidedUnit {
                 first: self.base + self.sectors.start as u64,
                 contents: contents.len() as u64,
                 fresh: self.versions.iter().all(|versions| versions.is_zero(versions.base)),
             }),
-            false => Lot { fate: Fate::Dropped, content: 1, bits: 0 },
+            false => UnitOutcome { fate: Fate::Dropped, content: 1, bits: 0 },
         };
         for (sector, versions) in self.sectors.clone().zip(&self.versions) {
             let absolute = self.base + sector as u64;
@@ -298,18 +299,18 @@ impl<'a> Unit<'a> {
                 continue;
             }
             let forced = rules.forced(absolute);
-            let mut fate = match forced.unwrap_or(lot.fate) {
+            let mut fate = match forced.unwrap_or(outcome.fate) {
                 Fate::Torn if rules.semantics.tears_sectors_at().is_none() => Fate::Dropped,
                 fate => fate,
             };
             let share = if fate == Fate::Dropped { rules.garbage_ppm(absolute) } else { 0 };
-            if share > 0 && lots.spoils(absolute, share) {
+            if share > 0 && decider.is_garbage(absolute, share) {
                 fate = Fate::Garbage;
             }
             let chosen = match forced {
                 Some(_) => versions.newest,
                 None => {
-                    let applied = contents.start + lot.content as usize;
+                    let applied = contents.start + outcome.content as usize;
                     self.version(sector, applied).clamp(versions.base, versions.newest)
                 }
             };
@@ -317,8 +318,11 @@ impl<'a> Unit<'a> {
                 Fate::Dropped => versions.put(versions.base, after, sector),
                 Fate::Kept => versions.put(chosen, after, sector),
                 Fate::Torn => {
-                    let unit = rules.semantics.tears_sectors_at().expect("else it is dropped");
-                    let torn_at = unit * (1 + lot.bits as usize % (SECTOR / unit - 1));
+                    let unit = rules
+                        .semantics
+                        .tears_sectors_at()
+                        .expect("a sector is torn only if the device can tear sectors");
+                    let torn_at = unit * (1 + outcome.bits as usize % (SECTOR / unit - 1));
                     versions.put(versions.base, after, sector);
                     let target = &mut Arc::make_mut(after)[sector * SECTOR..][..torn_at];
                     versions.copy(chosen, target);
@@ -329,9 +333,9 @@ impl<'a> Unit<'a> {
                     versions.copy(versions.newest, &mut written);
                     let target = &mut Arc::make_mut(after)[sector * SECTOR..(sector + 1) * SECTOR];
                     for (at, part) in (0..).zip(target.as_chunks_mut::<4>().0) {
-                        *part = philox(lot.bits, absolute, at)[0].to_le_bytes();
+                        *part = philox(outcome.bits, absolute, at)[0].to_le_bytes();
                     }
-                    // Garbage spares the bytes that the writes did not change.
+                    // Restore the bytes that no write changed: garbage must not damage durable data in the same sector.
                     for (byte, (old, new)) in target.iter_mut().zip(durable.iter().zip(&written)) {
                         if old == new {
                             *byte = *old;
@@ -339,23 +343,24 @@ impl<'a> Unit<'a> {
                     }
                 }
             }
-            tell(absolute, fate);
+            on_effect(absolute, fate);
         }
     }
 }
 
 /// The odds for one file's sectors at a power loss. They are drawn for each file and crash, for variety: a quarter keep
 /// nothing, an eighth keep everything, and half tear nothing.
-struct Odds {
+struct SurvivalOdds {
     /// The chance that a unit is kept, out of 2^32.
     keep: u64,
     /// The chance that a unit not kept is torn, out of 2^32.
     tear: u64,
 }
 
-impl Odds {
+impl SurvivalOdds {
     fn new(keep: u32, tear: u32) -> Self {
-        // Spreads what lies between `none` and 8 - `all` eighths over the whole range.
+        // Maps the lowest `none` eighths of the draws to probability 0, and the highest `all` eighths to 1. The draws
+        // between them scale linearly.
         let spread = |bits: u32, none: u64, all: u64| {
             (u64::from(bits).saturating_sub(none << 29) * 8 / (8 - none - all)).min(1 << 32)
         };
@@ -374,16 +379,16 @@ impl Odds {
 }
 
 /// The unsynced cuts of a file, and whether they survive.
-struct Cuts(Vec<Cut>);
+struct Truncations(Vec<Truncation>);
 
-struct Cut {
+struct Truncation {
     generation: u64,
     to: u64,
     survives: bool,
 }
 
-impl Cuts {
-    /// The last surviving and the first lost cut that took a sector, by their generations.
+impl Truncations {
+    /// The last surviving and the first lost cut that removed a sector, as generations.
     fn around(&self, sector: u64) -> (Option<u64>, Option<u64>) {
         let mut took = self.0.iter().filter(|cut| cut.to < (sector + 1) * SECTOR as u64);
         let survivor = took.clone().rfind(|cut| cut.survives).map(|cut| cut.generation);
@@ -392,7 +397,7 @@ impl Cuts {
 }
 
 /// What one sector contained, from its durable content to its newest. `None`: zeros.
-struct Versions<'a> {
+struct SectorVersions<'a> {
     list: Vec<Option<&'a [u8; SECTOR]>>,
     /// The version that a dropped sector has.
     base: usize,
@@ -400,19 +405,19 @@ struct Versions<'a> {
     newest: usize,
 }
 
-impl<'a> Versions<'a> {
+impl<'a> SectorVersions<'a> {
     fn new(
-        records: &[&'a Undo],
-        now: &'a Option<Content>,
+        records: &[&'a UndoRecord],
+        now: &'a Option<PageContent>,
         sector: usize,
         (survivor, lost): (Option<u64>, Option<u64>),
     ) -> Self {
         let changes = || records.iter().copied().filter(|record| record.sectors & 1 << sector != 0);
-        // The first version whose change came at or after a generation.
+        // Counts the sector's changes before `generation`. That count indexes the sector's content at that point.
         let since = |generation| changes().take_while(|record| record.generation < generation).count();
         let base = survivor.map_or(0, |cut| since(cut + 1));
         let newest = lost.map_or(changes().count(), since);
-        assert!(base <= newest, "size changes survive in order");
+        assert!(base <= newest, "a surviving truncation must precede every lost truncation");
         let now = now.as_ref().map(|content| &sectors(content)[sector]);
         let list = changes().map(|record| record.before(sector)).chain([now]).collect();
         Self { list, base, newest }
@@ -430,8 +435,8 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// Puts a version into a page that holds the newest of all.
-    fn put(&self, version: usize, after: &mut Content, sector: usize) {
+    /// Writes a version into a page. The page holds the current content, so that version needs no copy.
+    fn put(&self, version: usize, after: &mut PageContent, sector: usize) {
         if version + 1 < self.list.len() {
             self.copy(version, &mut Arc::make_mut(after)[sector * SECTOR..(sector + 1) * SECTOR]);
         }

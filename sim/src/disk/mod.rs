@@ -4,13 +4,13 @@
 
 mod arm;
 pub(crate) mod device;
+pub(crate) mod faults;
 pub(crate) mod inode;
 mod locks;
 pub(crate) mod loss;
-mod requests;
+pub(crate) mod requests;
 mod sector_faults;
 pub(crate) mod tree;
-pub(crate) mod trouble;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,23 +20,23 @@ use std::task::Waker;
 use contract::Time;
 
 use self::device::Device;
+use self::faults::{DiskFaults, DrawKind, SyncFailure};
 use self::inode::{Inode, SECTOR};
-use self::locks::Locks;
-use self::loss::{Drawn, Fate, Semantics};
-use self::tree::{SharedInode, Tree};
-use self::trouble::{Chance, SyncFailure, Troubles};
+use self::locks::DirectoryLocks;
+use self::loss::{CrashSemantics, Fate, RandomDecider};
+use self::tree::{NameTree, SharedInode};
 use crate::config::{DiskConfig, Persistence};
 use crate::crash_states::{CrashStates, Image};
 use crate::digest::bytes_hash;
 use crate::rng::{Keys, Purpose, philox, up_to, wide};
-use crate::slab::Ticket;
+use crate::slab::SlabTicket;
 use crate::stats::CrashReport;
 
 #[derive(Debug)]
 pub(crate) struct Disk {
     pub(crate) device: Device,
-    pub(crate) tree: Tree,
-    pub(crate) locks: Locks,
+    pub(crate) tree: NameTree,
+    pub(crate) locks: DirectoryLocks,
     /// Operations that changed something, since the world's start.
     pub(crate) operations: u64,
     /// Stop the world before this operation.
@@ -49,17 +49,17 @@ pub(crate) struct Disk {
     torn_unit: usize,
     /// Reads bypass the page cache.
     pub(crate) reads_directly: bool,
-    pub(crate) troubles: Troubles,
+    pub(crate) faults: DiskFaults,
     /// Requests that were done while the device was stalled.
-    pub(crate) stalled: Vec<Ticket>,
+    pub(crate) stalled: Vec<SlabTicket>,
 }
 
 impl Disk {
     pub(crate) fn new(config: &DiskConfig, keys: &Keys, node: u64) -> Self {
         Self {
             device: Device::new(config, keys.key(Purpose::DISK, node), keys.key(Purpose::SPELL, node)),
-            tree: Tree::default(),
-            locks: Locks::default(),
+            tree: NameTree::default(),
+            locks: DirectoryLocks::default(),
             operations: 0,
             break_at: None,
             files: 0,
@@ -69,7 +69,7 @@ impl Disk {
             persistence: config.persistence,
             torn_unit: config.torn_unit.into(),
             reads_directly: false,
-            troubles: Troubles::new(keys.key(Purpose::TROUBLE, node)),
+            faults: DiskFaults::new(keys.key(Purpose::TROUBLE, node)),
             stalled: Vec::new(),
         }
     }
@@ -77,7 +77,7 @@ impl Disk {
     pub(crate) fn reseed(&mut self, keys: &Keys, node: u64) {
         self.device.key = keys.key(Purpose::DISK, node);
         self.power_loss_key = keys.key(Purpose::POWER_LOSS, node);
-        self.troubles.key = keys.key(Purpose::TROUBLE, node);
+        self.faults.key = keys.key(Purpose::TROUBLE, node);
     }
 
     pub(crate) fn new_file(&mut self) -> SharedInode {
@@ -85,36 +85,36 @@ impl Disk {
         let mut file = Inode::new(self.files);
         if let Some(capacity) = self.device.capacity() {
             let draw = philox(self.place_key, 0, self.files);
-            file.place = up_to(capacity / 4096 - 1, wide(draw[0], draw[1])) * 4096;
+            file.position = up_to(capacity / 4096 - 1, wide(draw[0], draw[1])) * 4096;
         }
         Rc::new(RefCell::new(file))
     }
 
     /// Where on the device a part of a file begins.
-    pub(crate) fn place(&self, file: &SharedInode, offset: u64) -> u64 {
+    pub(crate) fn position(&self, file: &SharedInode, offset: u64) -> u64 {
         let file = file.borrow();
-        // Where it does not matter, files lie apart.
-        self.device.capacity().map_or(file.id << 40 | offset, |capacity| (file.place + offset) % capacity)
+        // Without an arm, positions only identify sequential writes. So give each file a range of its own.
+        self.device.capacity().map_or(file.id << 40 | offset, |capacity| (file.position + offset) % capacity)
     }
 
     /// The images that a power loss now may leave. `in_flight` holds the incomplete requests, in issue order.
-    pub(crate) fn crash_states(&self, in_flight: &[&Request]) -> CrashStates {
+    pub(crate) fn crash_states(&self, in_flight: &[&DiskRequest]) -> CrashStates {
         CrashStates::new(&self.frozen(in_flight), self.semantics(), self.files)
     }
 
     /// The crash state that `power_loss` draws. With `None`, the whole disk including the page cache.
-    pub(crate) fn image(&self, in_flight: &[&Request], power_loss: Option<u64>) -> Image {
+    pub(crate) fn image(&self, in_flight: &[&DiskRequest], power_loss: Option<u64>) -> Image {
         let mut tree = self.frozen(in_flight);
         if let Some(number) = power_loss {
             let draw = philox(self.power_loss_key, u64::MAX, number);
-            let lots = Lottery { key: wide(draw[0], draw[1]), slot: 0 };
-            let _ = lots.power_loss(&mut tree, self.semantics(), |_| ());
+            let draws = PowerLossDraws { key: wide(draw[0], draw[1]), slot: 0 };
+            let _ = draws.power_loss(&mut tree, self.semantics(), |_| ());
         }
         Image { tree, files: self.files }
     }
 
     /// A copy of all files, with the writes in flight applied.
-    fn frozen(&self, in_flight: &[&Request]) -> Tree {
+    fn frozen(&self, in_flight: &[&DiskRequest]) -> NameTree {
         let mut frozen = BTreeMap::new();
         let tree = self.tree.with_files(|file| {
             let copy = Rc::new(RefCell::new(file.borrow().clone()));
@@ -122,7 +122,7 @@ impl Disk {
             copy
         });
         for (file, offset, data) in in_flight.iter().filter_map(|request| request.unfinished_write()) {
-            // A file that no name can reach does not survive a power loss.
+            // Skip writes to unlinked files, because those files do not survive a power loss.
             if let Some(file) = frozen.get(&file.borrow().id) {
                 file.borrow_mut().write_in_flight(offset, data);
             }
@@ -135,25 +135,25 @@ impl Disk {
     /// # Panics
     /// If it is not fresh.
     pub(crate) fn put(&mut self, image: Image) {
-        assert!(self.files == 0 && self.operations == 0, "only a fresh disk is exchanged");
+        assert!(self.files == 0 && self.operations == 0, "an image can be installed only on an unused disk");
         self.tree = image.tree;
         self.files = image.files;
     }
 
     /// Empties the disk. Draw positions are kept, so that no draw repeats.
     pub(crate) fn wipe(&mut self) {
-        self.tree = Tree::default();
+        self.tree = NameTree::default();
     }
 
     /// Whether the device answers nothing.
     #[inline]
     pub(crate) fn is_stalled(&self) -> bool {
-        self.troubles.sum().is_some_and(|trouble| trouble.stalled)
+        self.faults.sum().is_some_and(|disk_fault| disk_fault.stalled)
     }
 
     /// The slowdown from faults, in thousandths.
     pub(crate) fn slow_permille(&self) -> u64 {
-        self.troubles.sum().map_or(1000, |trouble| match trouble.slow_permille {
+        self.faults.sum().map_or(1000, |disk_fault| match disk_fault.slow_permille {
             0 => 1000,
             permille => permille.into(),
         })
@@ -161,33 +161,33 @@ impl Disk {
 
     /// Draws the fate of a write.
     pub(crate) fn write_fate(&mut self, bytes: usize) -> WriteFate {
-        let Some(trouble) = self.troubles.sum() else { return WriteFate::Done };
-        let (error, lost, astray) =
-            (trouble.write_error_ppm, trouble.lost_write_ppm, trouble.misdirected_ppm);
-        if self.troubles.happens(Chance::WriteError, error).is_some() {
+        let Some(disk_fault) = self.faults.sum() else { return WriteFate::Done };
+        let (error, lost, misdirected) =
+            (disk_fault.write_error_ppm, disk_fault.lost_write_ppm, disk_fault.misdirected_ppm);
+        if self.faults.happens(DrawKind::WriteError, error).is_some() {
             return WriteFate::Fails;
         }
-        if self.troubles.happens(Chance::LostWrite, lost).is_some() {
+        if self.faults.happens(DrawKind::LostWrite, lost).is_some() {
             return WriteFate::Lost(None);
         }
-        match self.troubles.happens(Chance::Misdirected, astray) {
-            Some([high, low, _]) if bytes > 0 => WriteFate::Lost(self.somewhere(wide(high, low))),
+        match self.faults.happens(DrawKind::Misdirected, misdirected) {
+            Some([high, low, _]) if bytes > 0 => WriteFate::Lost(self.random_sector(wide(high, low))),
             _ => WriteFate::Done,
         }
     }
 
     /// Draws the fate of a flush.
     pub(crate) fn flush_fate(&mut self) -> FlushFate {
-        let Some(trouble) = self.troubles.sum() else { return FlushFate::Done };
-        if trouble.lying_flush {
+        let Some(disk_fault) = self.faults.sum() else { return FlushFate::Done };
+        if disk_fault.lying_flush {
             return FlushFate::Lies;
         }
-        let Some((ppm, manner)) = trouble.sync_error else { return FlushFate::Done };
-        self.troubles.happens(Chance::SyncError, ppm).map_or(FlushFate::Done, |_| FlushFate::Fails(manner))
+        let Some((ppm, manner)) = disk_fault.sync_error else { return FlushFate::Done };
+        self.faults.happens(DrawKind::SyncError, ppm).map_or(FlushFate::Done, |_| FlushFate::Fails(manner))
     }
 
-    /// A sector of some file, if any has content.
-    fn somewhere(&self, bits: u64) -> Option<(SharedInode, u64)> {
+    /// A random sector of a written page, if any file has one.
+    fn random_sector(&self, bits: u64) -> Option<(SharedInode, u64)> {
         let pages: u64 = self.tree.files().map(|file| file.borrow().written_pages().count() as u64).sum();
         let sector = up_to((pages * 8).checked_sub(1)?, bits);
         let mut page = sector / 8;
@@ -206,8 +206,8 @@ impl Disk {
     pub(crate) fn damage(&mut self, clusters: u32, sectors: u32, unreadable: bool) -> u64 {
         let mut hit = 0;
         for _ in 0..clusters {
-            let draw = self.troubles.draw(Chance::Damage);
-            let Some((file, first)) = self.somewhere(wide(draw[0], draw[1])) else { continue };
+            let draw = self.faults.draw(DrawKind::Damage);
+            let Some((file, first)) = self.random_sector(wide(draw[0], draw[1])) else { continue };
             let mut file = file.borrow_mut();
             let id = file.id;
             for sector in first..first + 1 + u64::from(draw[2] % sectors.max(1)) {
@@ -222,14 +222,18 @@ impl Disk {
     }
 
     /// The rules for what is not flushed.
-    pub(crate) fn semantics(&self) -> Semantics {
-        let garbage_ppm = self.troubles.sum().map_or(0, |trouble| trouble.garbage_ppm);
-        Semantics { persistence: self.persistence, torn_unit: self.torn_unit, garbage_ppm }
+    pub(crate) fn semantics(&self) -> CrashSemantics {
+        let garbage_ppm = self.faults.sum().map_or(0, |disk_fault| disk_fault.garbage_ppm);
+        CrashSemantics { persistence: self.persistence, torn_unit: self.torn_unit, garbage_ppm }
     }
 
-    /// Applies a power loss: draws the surviving names and contents, and reports them to `tell`. `in_flight` holds the
-    /// incomplete requests, in issue order.
-    pub(crate) fn power_loss(&mut self, in_flight: &[Request], tell: impl FnMut(Aftermath)) -> CrashReport {
+    /// Applies a power loss: draws the surviving names and contents, and reports them to `on_effect`. `in_flight`
+    /// holds the incomplete requests, in issue order.
+    pub(crate) fn power_loss(
+        &mut self,
+        in_flight: &[DiskRequest],
+        on_effect: impl FnMut(PowerLossEffect),
+    ) -> CrashReport {
         self.crashes += 1;
         self.device.power_loss();
         for request in in_flight {
@@ -238,26 +242,26 @@ impl Disk {
             }
         }
         self.stalled.clear();
-        let lots = Lottery { key: self.power_loss_key, slot: self.crashes << 40 };
+        let draws = PowerLossDraws { key: self.power_loss_key, slot: self.crashes << 40 };
         let semantics = self.semantics();
-        lots.power_loss(&mut self.tree, semantics, tell)
+        draws.power_loss(&mut self.tree, semantics, on_effect)
     }
 }
 
-/// Draws what a power loss leaves. Position: the crash in the upper 24 bits of the slot, then the file
-/// (0: the tree); sector + 1.
+/// The random draws of one power loss. A draw's slot has the crash number in its upper 24 bits, and below it the file
+/// id (0 for the name tree). Its ordinal is the sector number plus one.
 #[derive(Clone, Copy)]
-struct Lottery {
+struct PowerLossDraws {
     key: u64,
     slot: u64,
 }
 
-impl Lottery {
+impl PowerLossDraws {
     fn power_loss(
         self,
-        tree: &mut Tree,
-        semantics: Semantics,
-        mut tell: impl FnMut(Aftermath),
+        tree: &mut NameTree,
+        semantics: CrashSemantics,
+        mut on_effect: impl FnMut(PowerLossEffect),
     ) -> CrashReport {
         let Self { key, slot } = self;
         let draw = philox(key, slot, 0);
@@ -274,42 +278,42 @@ impl Lottery {
             let mut file = file.borrow_mut();
             let id = file.id;
             let draw = |sector: Option<u64>| philox(key, slot | id, sector.map_or(0, |sector| sector + 1));
-            report.add(&file.power_loss(semantics, &mut Drawn::new(draw), |sector, fate| {
-                tell(Aftermath::Sector { file: id, sector, fate })
+            report.add(&file.power_loss(semantics, &mut RandomDecider::new(draw), |sector, fate| {
+                on_effect(PowerLossEffect::Sector { file: id, sector, fate })
             }));
-            tell(Aftermath::Size { file: id, size: file.size() });
+            on_effect(PowerLossEffect::Size { file: id, size: file.size() });
         }
         report
     }
 }
 
 /// A sector's fate or a file's size after a power loss.
-pub(crate) enum Aftermath {
+pub(crate) enum PowerLossEffect {
     Sector { file: u64, sector: u64, fate: Fate },
     Size { file: u64, size: u64 },
 }
 
 /// A request that a device works on, or whose issuer has not yet seen that it is done.
 #[derive(Debug)]
-pub(crate) struct Request {
+pub(crate) struct DiskRequest {
     /// The node that owns the disk.
     pub(crate) node: u32,
     /// In the order of issue over all disks.
     pub(crate) number: u64,
-    pub(crate) work: Work,
+    pub(crate) work: DiskOperation,
     /// The completion time, if known. An event for any other time is stale.
     pub(crate) due: Time,
     pub(crate) done: bool,
-    /// Nobody waits for it any more.
+    /// Whether its future was dropped, or its process was killed.
     pub(crate) abandoned: bool,
     pub(crate) waker: Option<Waker>,
 }
 
-impl Request {
+impl DiskRequest {
     /// File, offset and bytes of a write that may reach the disk in parts if the power fails now.
     fn unfinished_write(&self) -> Option<(&SharedInode, u64, &[u8])> {
         match &self.work {
-            Work::Write { file, offset, data, fate: WriteFate::Done } if !self.done => {
+            DiskOperation::Write { file, offset, data, fate: WriteFate::Done } if !self.done => {
                 Some((file, *offset, data))
             }
             _ => None,
@@ -319,7 +323,7 @@ impl Request {
 
 /// What takes effect when a request completes.
 #[derive(Debug)]
-pub(crate) enum Work {
+pub(crate) enum DiskOperation {
     Read { file: SharedInode, offset: u64, len: usize },
     Write { file: SharedInode, offset: u64, data: Vec<u8>, fate: WriteFate },
     Flush { file: SharedInode, generation: u64, fate: FlushFate },
@@ -353,10 +357,10 @@ fn rot(file: u64, sector: u64, content: &mut [u8]) {
     }
 }
 
-impl Work {
+impl DiskOperation {
     /// The request is done: it takes effect.
     #[inline]
-    pub(crate) fn take_effect(&self, tree: &mut Tree) {
+    pub(crate) fn take_effect(&self, tree: &mut NameTree) {
         match self {
             Self::Read { file, offset, len } => {
                 let mut file = file.borrow_mut();

@@ -1,32 +1,34 @@
 //! Disk requests in flight: their completion, and rescheduling under faults.
 
-use std::task::Waker;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
 
 use contract::{NodeId, Time};
 
-use super::device::{Due, Pace};
-use super::trouble::{Trouble, TroubleId, Troubles};
-use super::{Request, Work};
-use crate::digest::Kind;
-use crate::gate::Pending;
-use crate::kernel::State;
-use crate::queue::Topic;
-use crate::slab::Ticket;
+use super::device::{Completion, SpeedChange};
+use super::faults::{DiskFault, DiskFaultId, DiskFaults};
+use super::{DiskOperation, DiskRequest};
+use crate::digest::EventKind;
+use crate::gate::HeldEvent;
+use crate::kernel::{Kernel, KernelState};
+use crate::queue::EventTopic;
+use crate::slab::SlabTicket;
 use crate::tap::Sight;
 
-impl State {
+impl KernelState {
     /// Queues a request at a device.
-    pub(crate) fn request(&mut self, node: u32, work: Work, due: Due) -> Ticket {
+    pub(crate) fn request(&mut self, node: u32, work: DiskOperation, due: Completion) -> SlabTicket {
         self.requests_made += 1;
         let number = self.requests_made;
         // The completion time is unknown while a request waits for the arm.
         let unknown = Time::ZERO;
         let request =
-            Request { node, number, work, due: unknown, done: false, abandoned: false, waker: None };
+            DiskRequest { node, number, work, due: unknown, done: false, abandoned: false, waker: None };
         let ticket = self.requests.insert(request);
         let due = match due {
-            Due::At(done, tie) => Some((done, tie)),
-            Due::Arm(job) => self.disks[node as usize].device.queue_for_arm(self.now, job, ticket),
+            Completion::At(done, tie) => Some((done, tie)),
+            Completion::Arm(job) => self.disks[node as usize].device.queue_for_arm(self.now, job, ticket),
         };
         if let Some((done, tie)) = due {
             self.request_is_due(done, tie, ticket);
@@ -35,15 +37,15 @@ impl State {
     }
 
     /// Sets a request's completion time, replacing any earlier one.
-    fn request_is_due(&mut self, at: Time, tie: u32, ticket: Ticket) {
+    fn request_is_due(&mut self, at: Time, tie: u32, ticket: SlabTicket) {
         if let Some(request) = self.requests.get_mut(ticket) {
             request.due = at;
-            self.queue.push(at, tie, Topic::Disk, ticket);
+            self.queue.push(at, tie, EventTopic::Disk, ticket);
         }
     }
 
     /// Completes a request. Returns the waker of the task that awaits it.
-    pub(crate) fn disk_pops(&mut self, ticket: Ticket) -> Option<Waker> {
+    pub(crate) fn disk_pops(&mut self, ticket: SlabTicket) -> Option<Waker> {
         let request =
             self.requests.get_mut(ticket).filter(|request| request.due == self.now && !request.done)?;
         let disk = &mut self.disks[request.node as usize];
@@ -53,7 +55,7 @@ impl State {
         }
         request.done = true;
         let (node, number, waker) = (request.node, request.number, request.waker.take());
-        let is_flush = matches!(request.work, Work::Flush { .. } | Work::SyncDir { .. });
+        let is_flush = matches!(request.work, DiskOperation::Flush { .. } | DiskOperation::SyncDir { .. });
         request.work.take_effect(&mut disk.tree);
         if request.abandoned {
             self.requests.remove(ticket);
@@ -62,13 +64,13 @@ impl State {
             self.request_is_due(done, tie, next);
         }
         self.stats.events += 1;
-        self.digest.event(Kind::DiskDone, [self.now.0, self.code(node), number]);
+        self.digest.event(EventKind::DiskDone, [self.now.0, self.code(node), number]);
         self.trace(|state| format!("done {} disk request {number}", state.address(node)));
         self.show(|state| Sight::DiskDone(state.address(node)));
         if self.gates.any() && self.gates.is_shut(node, self.now) {
             match waker {
                 Some(waker) if is_flush && self.machine.is_some() => self.flushed(node, waker),
-                Some(waker) => self.hold(node, Pending::Wake(waker)),
+                Some(waker) => self.hold(node, HeldEvent::Wake(waker)),
                 None => {}
             }
             return None;
@@ -77,13 +79,13 @@ impl State {
     }
 
     /// Starts a disk fault.
-    pub(crate) fn begin_trouble(&mut self, node: NodeId, trouble: Trouble) -> TroubleId {
-        self.change_trouble(node, |troubles| troubles.begin(trouble))
+    pub(crate) fn begin_disk_fault(&mut self, node: NodeId, disk_fault: DiskFault) -> DiskFaultId {
+        self.change_disk_faults(node, |faults| faults.begin(disk_fault))
     }
 
     /// Ends a disk fault. Stalled requests complete now, unless another fault stalls them.
-    pub(crate) fn end_trouble(&mut self, node: NodeId, id: TroubleId) {
-        self.change_trouble(node, |troubles| troubles.end(id));
+    pub(crate) fn end_disk_fault(&mut self, node: NodeId, id: DiskFaultId) {
+        self.change_disk_faults(node, |faults| faults.end(id));
         let disk = &mut self.disks[node.slot()];
         if !disk.is_stalled() {
             for ticket in std::mem::take(&mut disk.stalled) {
@@ -93,27 +95,69 @@ impl State {
     }
 
     /// Changes a disk's faults, and reschedules the requests in flight if its speed changes.
-    fn change_trouble<T>(&mut self, node: NodeId, change: impl FnOnce(&mut Troubles) -> T) -> T {
+    fn change_disk_faults<T>(&mut self, node: NodeId, change: impl FnOnce(&mut DiskFaults) -> T) -> T {
         let (now, index) = (self.now, self.index(node.into()));
         let disk = &mut self.disks[node.slot()];
         let before = disk.slow_permille();
-        let changed = change(&mut disk.troubles);
-        let pace = Pace { now, from: before, to: disk.slow_permille() };
-        if pace.from == pace.to {
+        let changed = change(&mut disk.faults);
+        let speed = SpeedChange { now, from: before, to: disk.slow_permille() };
+        if speed.from == speed.to {
             return changed;
         }
-        disk.device.changes_pace(pace);
-        let under_way = |(_, request): &(Ticket, &mut Request)| request.node == index && request.due > now;
-        let moved: Vec<(Ticket, Time, u64)> = self
+        disk.device.change_speed(speed);
+        let in_flight =
+            |(_, request): &(SlabTicket, &mut DiskRequest)| request.node == index && request.due > now;
+        let moved: Vec<(SlabTicket, Time, u64)> = self
             .requests
             .iter_mut()
-            .filter(under_way)
-            .map(|(ticket, request)| (ticket, pace.of(request.due), request.number))
+            .filter(in_flight)
+            .map(|(ticket, request)| (ticket, speed.of(request.due), request.number))
             .collect();
         for (ticket, due, number) in moved {
             self.request_is_due(due, 0, ticket);
             self.trace(|_| format!("disk {node} request {number}, now until {due}"));
         }
         changed
+    }
+}
+
+/// Waits for a disk request. Dropping it abandons the request.
+pub(crate) struct RequestFuture {
+    pub(crate) kernel: Rc<Kernel>,
+    pub(crate) ticket: SlabTicket,
+}
+
+impl Future for RequestFuture {
+    type Output = DiskOperation;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<DiskOperation> {
+        let state = &mut *self.kernel.state.borrow_mut();
+        // A missing or abandoned request belongs to a crashed incarnation, so this future never completes.
+        let Some(request) = state.requests.get_mut(self.ticket).filter(|request| !request.abandoned) else {
+            return Poll::Pending;
+        };
+        if !request.done {
+            request.waker = Some(context.waker().clone());
+            return Poll::Pending;
+        }
+        let request = state
+            .requests
+            .remove(self.ticket)
+            .expect("a completed request stays stored until its future removes it");
+        Poll::Ready(request.work)
+    }
+}
+
+impl Drop for RequestFuture {
+    fn drop(&mut self) {
+        let mut state = self.kernel.state.borrow_mut();
+        if let Some(request) = state.requests.get_mut(self.ticket) {
+            request.abandoned = true;
+            // Release the borrow before dropping the waker, because its destructor may access the kernel state.
+            let waker = request.waker.take();
+            let finished = if request.done { state.requests.remove(self.ticket) } else { None };
+            drop(state);
+            drop((waker, finished));
+        }
     }
 }

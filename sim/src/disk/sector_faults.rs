@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::inode::{Before, Inode, PAGE, SECTOR, SECTORS, Undo, zeros};
-use super::trouble::SyncFailure;
+use super::faults::SyncFailure;
+use super::inode::{Inode, OldContent, PAGE, SECTOR, SECTORS, UndoRecord, zeros};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SectorFaults {
@@ -17,7 +17,7 @@ pub(crate) struct SectorFaults {
     bad: BTreeSet<u64>,
     /// The number of sync failures, and whether the latest was reported.
     failures: u64,
-    told: bool,
+    is_reported: bool,
 }
 
 /// The sectors that a part of a file touches.
@@ -57,24 +57,24 @@ impl Inode {
     }
 
     /// The number of sync failures already reported. A new handle does not see these.
-    pub(crate) fn failures_told(&self) -> u64 {
+    pub(crate) fn reported_failures(&self) -> u64 {
         self.sector_faults
             .as_ref()
-            .map_or(0, |faults| faults.failures - u64::from(faults.failures > 0 && !faults.told))
+            .map_or(0, |faults| faults.failures - u64::from(faults.failures > 0 && !faults.is_reported))
     }
 
     /// Whether there are more failures than a handle knows of. Marks them as reported.
-    pub(crate) fn tell_failure(&mut self, known: &mut u64) -> bool {
+    pub(crate) fn report_failure(&mut self, known: &mut u64) -> bool {
         let Some(faults) = self.sector_faults.as_mut().filter(|faults| faults.failures > *known) else {
             return false;
         };
         *known = faults.failures;
-        faults.told = true;
+        faults.is_reported = true;
         true
     }
 
     /// Reverts the lost writes in an undo record that a completed flush has dropped.
-    pub(super) fn settle_sector_faults(&mut self, flushed: &Undo) {
+    pub(super) fn settle_sector_faults(&mut self, flushed: &UndoRecord) {
         for bit in 0..SECTORS {
             let sector = (flushed.page * SECTORS + bit) as u64;
             let Some(faults) = self.sector_faults.as_mut().filter(|_| flushed.sectors & 1 << bit != 0) else {
@@ -121,7 +121,7 @@ impl Inode {
         }
         let faults = self.sector_faults.get_or_insert_default();
         faults.failures += 1;
-        faults.told = false;
+        faults.is_reported = false;
     }
 
     /// Whether a sector has content that no flush has covered.
@@ -161,19 +161,20 @@ impl Inode {
     /// sectors of lost writes.
     pub(super) fn sector_faults_at_power_loss(
         &mut self,
-        by_page: &mut BTreeMap<usize, Vec<Undo>>,
+        by_page: &mut BTreeMap<usize, Vec<UndoRecord>>,
     ) -> BTreeSet<u64> {
         let Some(faults) = &mut self.sector_faults else { return BTreeSet::new() };
         for (sector, before) in std::mem::take(&mut faults.stuck) {
             let (page, bit) = (sector as usize / SECTORS, sector as usize % SECTORS);
-            let before = Before::Sectors(before.into_iter().map(|content| (bit as u8, content)).collect());
+            let before =
+                OldContent::Sectors(before.into_iter().map(|content| (bit as u8, content)).collect());
             by_page
                 .entry(page)
                 .or_default()
-                .insert(0, Undo { generation: 0, page, sectors: 1 << bit, before });
+                .insert(0, UndoRecord { generation: 0, page, sectors: 1 << bit, before });
         }
         std::mem::take(&mut faults.lost)
     }
 }
 
-const _: () = assert!(PAGE == SECTORS * SECTOR);
+const _: () = assert!(PAGE == SECTORS * SECTOR, "a page must be a whole number of sectors");

@@ -15,29 +15,29 @@ use super::inode::Inode;
 pub(crate) type SharedInode = Rc<RefCell<Inode>>;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Node {
+pub(crate) enum DirEntry {
     Directory,
     File(SharedInode),
 }
 
 /// One atomic change of names.
 #[derive(Clone, Debug)]
-struct Change {
+struct NameChange {
     /// The directories whose entries changed.
     directories: [Rc<str>; 2],
     /// The names' previous targets, in the order of their change.
-    before: Vec<(Rc<str>, Option<Node>)>,
+    before: Vec<(Rc<str>, Option<DirEntry>)>,
     /// Their new targets.
-    after: Vec<(Rc<str>, Option<Node>)>,
+    after: Vec<(Rc<str>, Option<DirEntry>)>,
     /// A file and generation that the file system flushes before this change.
-    carries: Option<(SharedInode, u64)>,
+    flushes_first: Option<(SharedInode, u64)>,
 }
 
 /// One node's names. The root is the empty path.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tree {
-    nodes: BTreeMap<Rc<str>, Node>,
-    unsynced: VecDeque<Change>,
+pub(crate) struct NameTree {
+    nodes: BTreeMap<Rc<str>, DirEntry>,
+    unsynced: VecDeque<NameChange>,
     /// How many changes are durable.
     synced: u64,
 }
@@ -47,9 +47,9 @@ pub(crate) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(directory, _)| directory)
 }
 
-impl Tree {
+impl NameTree {
     pub(crate) fn is_directory(&self, path: &str) -> bool {
-        path.is_empty() || matches!(self.nodes.get(path), Some(Node::Directory))
+        path.is_empty() || matches!(self.nodes.get(path), Some(DirEntry::Directory))
     }
 
     pub(crate) fn exists(&self, path: &str) -> bool {
@@ -58,7 +58,7 @@ impl Tree {
 
     pub(crate) fn file(&self, path: &str) -> Option<SharedInode> {
         match self.nodes.get(path) {
-            Some(Node::File(inode)) => Some(Rc::clone(inode)),
+            Some(DirEntry::File(inode)) => Some(Rc::clone(inode)),
             _ => None,
         }
     }
@@ -79,11 +79,11 @@ impl Tree {
     }
 
     /// Binds or removes names in one atomic change.
-    fn change(&mut self, names: Vec<(Rc<str>, Option<Node>)>, carries: Option<(SharedInode, u64)>) {
+    fn change(&mut self, names: Vec<(Rc<str>, Option<DirEntry>)>, flushes_first: Option<(SharedInode, u64)>) {
         let after = names.clone();
         let directory = |at: usize| Rc::from(parent(&names[at].0));
         let directories = [directory(0), directory(names.len() - 1)];
-        let set = |(path, node): (Rc<str>, Option<Node>)| {
+        let set = |(path, node): (Rc<str>, Option<DirEntry>)| {
             let before = match node {
                 Some(node) => self.nodes.insert(Rc::clone(&path), node),
                 None => self.nodes.remove(&path),
@@ -91,10 +91,10 @@ impl Tree {
             (path, before)
         };
         let before = names.into_iter().map(set).collect();
-        self.unsynced.push_back(Change { directories, before, after, carries });
+        self.unsynced.push_back(NameChange { directories, before, after, flushes_first });
     }
 
-    pub(crate) fn create(&mut self, path: &str, node: Node) {
+    pub(crate) fn create(&mut self, path: &str, node: DirEntry) {
         self.change(vec![(path.into(), Some(node))], None);
     }
 
@@ -102,14 +102,14 @@ impl Tree {
         self.change(vec![(path.into(), None)], None);
     }
 
-    /// With `carries`, a rename over a file is durable only after the new content.
-    pub(crate) fn rename(&mut self, from: &str, to: &str, file: SharedInode, carries: bool) {
-        let generation = (carries && self.exists(to)).then(|| file.borrow_mut().mark());
-        let carries = generation.map(|generation| (Rc::clone(&file), generation));
-        self.change(vec![(from.into(), None), (to.into(), Some(Node::File(file)))], carries);
+    /// With `flushes_first`, a rename over a file is durable only after the new content.
+    pub(crate) fn rename(&mut self, from: &str, to: &str, file: SharedInode, flushes_first: bool) {
+        let generation = (flushes_first && self.exists(to)).then(|| file.borrow_mut().mark());
+        let flushes_first = generation.map(|generation| (Rc::clone(&file), generation));
+        self.change(vec![(from.into(), None), (to.into(), Some(DirEntry::File(file)))], flushes_first);
     }
 
-    /// A sync of a directory is issued: which changes it covers, counted from the first ever made.
+    /// Issues a directory sync. Returns the number of changes that it covers, counted from the first ever made.
     pub(crate) fn sync_begins(&self, directory: &str) -> u64 {
         let last =
             self.unsynced.iter().rposition(|change| change.directories.iter().any(|d| **d == *directory));
@@ -119,8 +119,8 @@ impl Tree {
     /// A sync completed.
     pub(crate) fn sync_ends(&mut self, covered: u64) {
         while self.synced < covered {
-            let change = self.unsynced.pop_front().expect("a sync covers changes that were made");
-            if let Some((file, generation)) = change.carries {
+            let change = self.unsynced.pop_front().expect("a directory sync covers only recorded changes");
+            if let Some((file, generation)) = change.flushes_first {
                 file.borrow_mut().flush_ends(generation);
             }
             self.synced += 1;
@@ -132,10 +132,10 @@ impl Tree {
         self.unsynced.len() as u64
     }
 
-    /// The power fails, and only the first `survive` of the unsynced changes are there.
+    /// Applies a power loss that keeps only the first `survive` unsynced changes.
     pub(crate) fn power_loss(&mut self, survive: u64) {
         while self.unsynced() > survive {
-            let change = self.unsynced.pop_back().expect("more changes than survive");
+            let change = self.unsynced.pop_back().expect("an unsynced change remains to be undone");
             for (path, before) in change.before.into_iter().rev() {
                 match before {
                     Some(node) => self.nodes.insert(path, node),
@@ -153,8 +153,8 @@ impl Tree {
         self.power_loss(0);
         let mut undone = 0;
         for (number, (path, node)) in (0..).zip(after) {
-            let has_place = node.is_none() || self.is_directory(parent(&path));
-            if !survives(number) || !has_place {
+            let has_parent = node.is_none() || self.is_directory(parent(&path));
+            if !survives(number) || !has_parent {
                 undone += 1;
                 continue;
             }
@@ -163,7 +163,7 @@ impl Tree {
                 None => self.nodes.remove(&path),
             };
         }
-        // Removing a directory also removes entries whose own removal was lost.
+        // A directory's removal may survive while the removal of its entries is lost. Drop those orphaned entries.
         let lost: Vec<_> =
             self.nodes.keys().filter(|path| !self.is_directory(parent(path))).cloned().collect();
         lost.iter().for_each(|path| drop(self.nodes.remove(path)));
@@ -177,8 +177,8 @@ impl Tree {
             let id = old.borrow().id;
             Rc::clone(others.entry(id).or_insert_with(|| other(old)))
         };
-        let mut node = |node: &mut Node| {
-            if let Node::File(inode) = node {
+        let mut node = |node: &mut DirEntry| {
+            if let DirEntry::File(inode) = node {
                 *inode = file(inode);
             }
         };
@@ -192,7 +192,7 @@ impl Tree {
                 .filter_map(|(_, n)| n.as_mut())
                 .for_each(&mut node);
         }
-        for (inode, _) in tree.unsynced.iter_mut().filter_map(|change| change.carries.as_mut()) {
+        for (inode, _) in tree.unsynced.iter_mut().filter_map(|change| change.flushes_first.as_mut()) {
             *inode = file(inode);
         }
         tree
@@ -203,16 +203,16 @@ impl Tree {
         self.unsynced.iter().map(|change| change.after.len() as u64).sum()
     }
 
-    /// Every file that has a name, with its first name, once, however many it has.
+    /// Each linked file once, with its first name.
     pub(crate) fn named_files(&self) -> impl Iterator<Item = (&Rc<str>, &SharedInode)> {
         let mut seen = BTreeSet::new();
         self.nodes.iter().filter_map(move |(path, node)| match node {
-            Node::File(inode) => seen.insert(inode.borrow().id).then_some((path, inode)),
-            Node::Directory => None,
+            DirEntry::File(inode) => seen.insert(inode.borrow().id).then_some((path, inode)),
+            DirEntry::Directory => None,
         })
     }
 
-    /// Every file that has a name, once, however many it has.
+    /// Each linked file once.
     pub(crate) fn files(&self) -> impl Iterator<Item = &SharedInode> {
         self.named_files().map(|(_, inode)| inode)
     }

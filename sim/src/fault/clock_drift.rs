@@ -6,7 +6,7 @@ use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::parameters::{Measure, Parameters};
-use super::{Held, Injected};
+use super::{Injected, NodeProperty};
 use crate::world::World;
 
 /// A node's clock runs at another rate. So do the timers armed from now on.
@@ -24,7 +24,7 @@ impl ClockDrift {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        let drift = Held::Drift(i64::from(self.ppm) * 1000);
+        let drift = NodeProperty::Drift(i64::from(self.ppm) * 1000);
         world.kernel().state.borrow_mut().begin_setting(self.node, drift)
     }
 }

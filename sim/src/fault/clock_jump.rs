@@ -20,7 +20,8 @@ pub struct ClockJump {
 
 impl ClockJump {
     pub(super) fn planned(node: NodeId, with: &dyn Parameters) -> Self {
-        let ahead = i64::try_from(with.by().as_nanos()).expect("a jump fits 64 bits");
+        let ahead =
+            i64::try_from(with.by().as_nanos()).expect("a clock jump must fit in an i64 of nanoseconds");
         Self { node, by_ns: if with.setting(Setting::Way) == Word::Back { -ahead } else { ahead } }
     }
 

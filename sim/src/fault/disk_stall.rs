@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::Parameters;
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// Disk requests, including those in flight, complete only after the fault ends.
@@ -23,7 +23,7 @@ impl DiskStall {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { stalled: true, ..Trouble::default() })
+        world.disk_fault(self.node, DiskFault { stalled: true, ..DiskFault::default() })
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::Parameters;
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// At a power loss a share of the un-flushed sectors that did not survive holds garbage.
@@ -25,7 +25,7 @@ impl Garbage {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { garbage_ppm: self.ppm, ..Trouble::default() })
+        world.disk_fault(self.node, DiskFault { garbage_ppm: self.ppm, ..DiskFault::default() })
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::{Parameters, Setting, Word};
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// Operations fail at times, and may be tried again.
@@ -29,9 +29,13 @@ impl IoError {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(
+        world.disk_fault(
             self.node,
-            Trouble { read_error_ppm: self.read_ppm, write_error_ppm: self.write_ppm, ..Trouble::default() },
+            DiskFault {
+                read_error_ppm: self.read_ppm,
+                write_error_ppm: self.write_ppm,
+                ..DiskFault::default()
+            },
         )
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::Parameters;
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// Writes are lost. The old content reappears once a flush evicts them from the cache.
@@ -25,7 +25,7 @@ impl LostWrite {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { lost_write_ppm: self.ppm, ..Trouble::default() })
+        world.disk_fault(self.node, DiskFault { lost_write_ppm: self.ppm, ..DiskFault::default() })
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::Parameters;
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// Syncs take their time, return without an error, and make nothing durable.
@@ -23,7 +23,7 @@ impl LyingFlush {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { lying_flush: true, ..Trouble::default() })
+        world.disk_fault(self.node, DiskFault { lying_flush: true, ..DiskFault::default() })
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::Parameters;
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// Writes miss their target and overwrite another part of the disk.
@@ -25,7 +25,7 @@ impl MisdirectedWrite {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { misdirected_ppm: self.ppm, ..Trouble::default() })
+        world.disk_fault(self.node, DiskFault { misdirected_ppm: self.ppm, ..DiskFault::default() })
     }
 }
 

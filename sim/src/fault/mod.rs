@@ -1,9 +1,9 @@
 //! Faults, as plain values that a plan can carry and a replay can fire again.
 //!
 //! To add one, write a file here with `planned`, which builds it from a plan, and `apply`, which injects it. Then add
-//! its `mod`, and a row at the end of the [table](crate::faults). `Undo` lists the ways to end a fault. The table
-//! generates the kinds that scenarios and plans accept, with their keys, usual ranges and reference. A fault that is
-//! never injected costs nothing and shifts no draw.
+//! its `mod`, and an entry at the end of the [table](crate::faults). `UndoAction` lists the ways to end a fault. The
+//! table generates the kinds that scenarios and plans accept, with their keys, usual ranges and reference. A fault that
+//! is never injected costs nothing and shifts no draw.
 
 pub(crate) mod bit_rot;
 pub(crate) mod clock_drift;
@@ -42,23 +42,23 @@ use std::fmt;
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
-use self::parameters::Whom;
+use self::parameters::Target;
 pub use self::parameters::{Harm, Length, Measure, Parameters, Scope, Setting, Struck, Unit, Word};
 use crate::config::Links;
-use crate::digest::{Kind, content_hash};
-use crate::disk::trouble::{Trouble, TroubleId};
-use crate::kernel::{Incarnation, State};
+use crate::digest::{EventKind, content_hash};
+use crate::disk::faults::{DiskFault, DiskFaultId};
+use crate::kernel::{Incarnation, KernelState};
 use crate::network::PartitionId;
-use crate::network::blocks::{Blocking, Parked};
+use crate::network::blocks::{Blocking, ParkedMessage};
 use crate::network::disturb::{Disturbance, DisturbanceId};
-use crate::queue::Topic;
+use crate::queue::EventTopic;
 use crate::rng::Keys;
 use crate::tap::Sight;
 use crate::world::World;
 
-/// The table of faults. Calls the named macro with the rows, followed by any further arguments.
+/// The table of faults. Calls the named macro with the entries, followed by any further arguments.
 ///
-/// A row lists:
+/// An entry lists:
 ///
 /// - the kind, its name, its file and its type;
 /// - its scope, length and harm;
@@ -70,7 +70,7 @@ use crate::world::World;
 /// are wide enough to expose bugs, and surround known figures (disks fail and rot in clusters: Bairavasundaram and
 /// others, FAST'08; crystals drift by up to 200 ppm).
 ///
-/// Add new rows at the end: digests depend on a fault's position.
+/// Add new entries at the end: digests depend on a fault's position.
 #[macro_export]
 macro_rules! faults {
     ($with:ident $($more:tt)*) => {
@@ -148,7 +148,7 @@ macro_rules! faults {
     };
 }
 
-/// One fault's row in the [table](crate::faults).
+/// One fault's entry in the [table](crate::faults).
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Row {
@@ -178,22 +178,22 @@ impl Row {
     /// Builds the concrete faults for these targets and parameters.
     pub fn faults(&self, struck: Struck, with: &dyn Parameters) -> Planned {
         let mut faults = (self.planned)(struck, with);
-        // Between groups or in a shape there may be no link that could be cut.
+        // Drop cuts that have no links. A partition of too few nodes produces those.
         faults.retain(|(fault, _)| !matches!(fault, Fault::Cut(cut) if cut.links.is_empty()));
         faults
     }
 }
 
-fn planned<W: Whom, F: Into<Fault>>(
+fn planned<W: Target, F: Into<Fault>>(
     one: impl Fn(W, &dyn Parameters) -> F,
     struck: Struck,
     with: &dyn Parameters,
 ) -> Planned {
-    let each = W::among(struck).into_iter().map(|whom| (whom.node(), one(whom, with).into()));
+    let each = W::among(struck).into_iter().map(|target| (target.node(), one(target, with).into()));
     each.map(|(node, fault)| (fault, node)).collect()
 }
 
-const fn is_of_several<W: Whom, F>(_: fn(W, &dyn Parameters) -> F) -> bool {
+const fn is_of_several<W: Target, F>(_: fn(W, &dyn Parameters) -> F) -> bool {
     W::SEVERAL
 }
 
@@ -230,7 +230,7 @@ macro_rules! world {
             }
         }
 
-        /// The rows of the [table](crate::faults).
+        /// The entries of the [table](crate::faults).
         pub const FAULTS: &[Row] = &[$(Row {
             name: $name,
             about: $about,
@@ -267,24 +267,24 @@ pub struct FaultId(u64);
 
 /// How a fault is undone.
 #[derive(Debug)]
-pub(crate) enum Undo {
-    Calm(DisturbanceId),
+pub(crate) enum UndoAction {
+    RemoveDisturbance(DisturbanceId),
     Swizzle(u64),
     Resume(Incarnation),
-    Set(u32, Held),
-    Trouble(NodeId, TroubleId),
+    Set(u32, NodeProperty),
+    DiskFault(NodeId, DiskFaultId),
 }
 
 /// A node property that a fault overrides, with a value.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Held {
+pub(crate) enum NodeProperty {
     /// The CPU cost; see [`crate::gate`].
     Computing(Option<(u64, u64)>),
     /// How far its clock's rate is off, in parts per billion.
     Drift(i64),
 }
 
-impl Held {
+impl NodeProperty {
     fn is_same_kind(self, other: Self) -> bool {
         std::mem::discriminant(&self) == std::mem::discriminant(&other)
     }
@@ -292,28 +292,28 @@ impl Held {
 
 /// The faults in force.
 #[derive(Debug)]
-pub(crate) struct Faults {
+pub(crate) struct ActiveFaults {
     pub(crate) keys: Keys,
-    in_force: BTreeMap<u64, Undo>,
+    in_force: BTreeMap<u64, UndoAction>,
     begun: u64,
-    swizzles: BTreeMap<u64, swizzle::Going>,
+    swizzles: BTreeMap<u64, swizzle::CloggedNodes>,
 }
 
-impl Faults {
+impl ActiveFaults {
     pub(crate) fn new(keys: Keys) -> Self {
         Self { keys, in_force: BTreeMap::new(), begun: 0, swizzles: BTreeMap::new() }
     }
 
-    fn begin(&mut self, undo: impl FnOnce(u64) -> Undo) -> (Injected, u64) {
+    fn begin(&mut self, undo: impl FnOnce(u64) -> UndoAction) -> (Injected, u64) {
         self.begun += 1;
         self.in_force.insert(self.begun, undo(self.begun));
         (Injected::Fault(FaultId(self.begun)), self.begun)
     }
 }
 
-impl State {
+impl KernelState {
     fn fault_event(&mut self, what: u64, text: impl FnOnce() -> String) {
-        self.digest.event(Kind::Fault, [self.now.0, what]);
+        self.digest.event(EventKind::Fault, [self.now.0, what]);
         self.trace(|_| format!("fault {}", text()));
     }
 
@@ -325,37 +325,37 @@ impl State {
     /// Removes a block. Messages that no other block holds arrive now, in order.
     pub(crate) fn unblock(&mut self, id: PartitionId) {
         let addresses = self.network.addresses().to_vec();
-        for Parked { is_stream, ticket, .. } in self.network.blocks.remove(id, &addresses) {
-            let topic = if is_stream { Topic::Stream } else { Topic::Message };
+        for ParkedMessage { is_stream, ticket, .. } in self.network.blocks.remove(id, &addresses) {
+            let topic = if is_stream { EventTopic::Stream } else { EventTopic::Message };
             self.queue.push(self.now, 0, topic, ticket);
         }
     }
 
     /// Sets a node property and returns its previous value.
-    fn set(&mut self, node: u32, to: Held) -> Held {
+    fn set(&mut self, node: u32, to: NodeProperty) -> NodeProperty {
         match to {
-            Held::Computing(slow) => Held::Computing(self.gates.slow(node, slow)),
-            Held::Drift(ppb) => {
+            NodeProperty::Computing(slow) => NodeProperty::Computing(self.gates.slow(node, slow)),
+            NodeProperty::Drift(ppb) => {
                 let clock = &mut self.endpoints[node as usize].clock;
                 let before = clock.drift_ppb();
                 clock.set_drift(self.now, ppb);
-                Held::Drift(before)
+                NodeProperty::Drift(before)
             }
         }
     }
 
     /// Begins a fault that overrides a node property.
-    fn begin_setting(&mut self, node: NodeId, to: Held) -> Injected {
+    fn begin_setting(&mut self, node: NodeId, to: NodeProperty) -> Injected {
         let node = self.index(node.into());
         let before = self.set(node, to);
-        self.faults.begin(|_| Undo::Set(node, before)).0
+        self.faults.begin(|_| UndoAction::Set(node, before)).0
     }
 
     /// Restores a node property. If a later active fault overrides the same property, its value stays, and it restores
     /// `before` when it ends.
-    fn set_back(&mut self, number: u64, node: u32, before: Held) {
+    fn set_back(&mut self, number: u64, node: u32, before: NodeProperty) {
         let later = self.faults.in_force.range_mut(number..).find_map(|(_, later)| match later {
-            Undo::Set(other, found) if *other == node && found.is_same_kind(before) => Some(found),
+            UndoAction::Set(other, found) if *other == node && found.is_same_kind(before) => Some(found),
             _ => None,
         });
         match later {
@@ -364,13 +364,13 @@ impl State {
         }
     }
 
-    fn undo(&mut self, number: u64, undo: Undo) {
+    fn undo(&mut self, number: u64, undo: UndoAction) {
         match undo {
-            Undo::Calm(id) => self.network.calm(id),
-            Undo::Swizzle(number) => self.end_swizzle(number),
-            Undo::Resume(paused) => self.resume(paused),
-            Undo::Set(node, before) => self.set_back(number, node, before),
-            Undo::Trouble(node, id) => self.end_trouble(node, id),
+            UndoAction::RemoveDisturbance(id) => self.network.remove_disturbance(id),
+            UndoAction::Swizzle(number) => self.end_swizzle(number),
+            UndoAction::Resume(paused) => self.resume(paused),
+            UndoAction::Set(node, before) => self.set_back(number, node, before),
+            UndoAction::DiskFault(node, id) => self.end_disk_fault(node, id),
         }
     }
 }
@@ -378,7 +378,7 @@ impl State {
 impl<M> World<M> {
     /// Injects a fault now.
     pub fn inject(&self, fault: &Fault) -> Injected {
-        // These faults record their own events.
+        // Skip the fault kinds that write their own digest and trace events when they are applied.
         if !matches!(fault, Fault::Partition(_) | Fault::Cut(_) | Fault::Crash(_) | Fault::Kill(_)) {
             let state = &mut *self.kernel().state.borrow_mut();
             state.fault_event(content_hash(fault), || fault.to_string());
@@ -405,7 +405,7 @@ impl<M> World<M> {
             Injected::Fault(FaultId(number)) => {
                 let state = &mut *self.kernel().state.borrow_mut();
                 if let Some(undo) = state.faults.in_force.remove(&number) {
-                    state.digest.event(Kind::FaultEnds, [state.now.0, number]);
+                    state.digest.event(EventKind::FaultEnds, [state.now.0, number]);
                     state.trace(|_| format!("fault {number} ends"));
                     state.undo(number, undo);
                 }
@@ -424,13 +424,13 @@ impl<M> World<M> {
     fn disturb(&self, links: &Links, disturbance: Disturbance) -> Injected {
         let state = &mut *self.kernel().state.borrow_mut();
         let id = state.network.disturb(links.clone(), disturbance);
-        state.faults.begin(|_| Undo::Calm(id)).0
+        state.faults.begin(|_| UndoAction::RemoveDisturbance(id)).0
     }
 
-    fn trouble(&self, node: NodeId, trouble: Trouble) -> Injected {
+    fn disk_fault(&self, node: NodeId, disk_fault: DiskFault) -> Injected {
         let state = &mut *self.kernel().state.borrow_mut();
-        let id = state.begin_trouble(node, trouble);
-        state.faults.begin(|_| Undo::Trouble(node, id)).0
+        let id = state.begin_disk_fault(node, disk_fault);
+        state.faults.begin(|_| UndoAction::DiskFault(node, id)).0
     }
 
     fn damage(&self, node: NodeId, clusters: u32, sectors: u32, unreadable: bool) {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::{Measure, Parameters};
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// Files can grow only by the remaining space. Space freed during the fault does not count.
@@ -25,7 +25,7 @@ impl NoSpace {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { space_left: Some(self.left_bytes), ..Trouble::default() })
+        world.disk_fault(self.node, DiskFault { space_left: Some(self.left_bytes), ..DiskFault::default() })
     }
 }
 

@@ -231,7 +231,7 @@ pub enum Struck {
 }
 
 /// The target of one concrete fault: a single node, or everything struck.
-pub(super) trait Whom: Sized {
+pub(super) trait Target: Sized {
     /// Whether it is several nodes.
     const SEVERAL: bool = false;
 
@@ -243,7 +243,7 @@ pub(super) trait Whom: Sized {
     }
 }
 
-impl Whom for NodeId {
+impl Target for NodeId {
     fn among(struck: Struck) -> Vec<Self> {
         Vec::<Self>::among(struck).concat()
     }
@@ -253,28 +253,28 @@ impl Whom for NodeId {
     }
 }
 
-impl Whom for Vec<NodeId> {
+impl Target for Vec<NodeId> {
     const SEVERAL: bool = true;
 
     fn among(struck: Struck) -> Vec<Self> {
         match struck {
             Struck::Nodes(nodes) if nodes.is_empty() => Vec::new(),
             Struck::Nodes(nodes) => vec![nodes],
-            other => unreachable!("a fault of nodes struck {other:?}"),
+            other => unreachable!("a node fault needs nodes as its target, but got {other:?}"),
         }
     }
 }
 
-impl Whom for Links {
+impl Target for Links {
     fn among(struck: Struck) -> Vec<Self> {
         match struck {
             Struck::Links(links) => vec![links],
-            other => unreachable!("a fault of links struck {other:?}"),
+            other => unreachable!("a link fault needs links as its target, but got {other:?}"),
         }
     }
 }
 
-impl Whom for Struck {
+impl Target for Struck {
     fn among(struck: Struck) -> Vec<Self> {
         vec![struck]
     }

@@ -6,7 +6,7 @@ use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::parameters::{Parameters, Setting, Word};
-use super::{Injected, Undo};
+use super::{Injected, UndoAction};
 use crate::world::World;
 
 /// The node's events wait until it resumes. Its disk requests continue.
@@ -28,7 +28,7 @@ impl Pause {
         let state = &mut *world.kernel().state.borrow_mut();
         let node = state.index(self.node.into());
         match state.pause(node, self.clock_stops) {
-            Some(paused) => state.faults.begin(|_| Undo::Resume(paused)).0,
+            Some(paused) => state.faults.begin(|_| UndoAction::Resume(paused)).0,
             None => Injected::Nothing,
         }
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::Parameters;
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// Reads return a part of what was asked for, and no error.
@@ -25,7 +25,7 @@ impl ShortRead {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { short_read_ppm: self.ppm, ..Trouble::default() })
+        world.disk_fault(self.node, DiskFault { short_read_ppm: self.ppm, ..DiskFault::default() })
     }
 }
 

@@ -7,7 +7,7 @@ use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::parameters::Parameters;
-use super::{Held, Injected};
+use super::{Injected, NodeProperty};
 use crate::latency::nanos;
 use crate::world::World;
 
@@ -29,7 +29,7 @@ impl SlowCpu {
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
         let slow = Some((self.permille.into(), nanos(self.per_message)));
-        world.kernel().state.borrow_mut().begin_setting(self.node, Held::Computing(slow))
+        world.kernel().state.borrow_mut().begin_setting(self.node, NodeProperty::Computing(slow))
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::Parameters;
-use crate::disk::trouble::Trouble;
+use crate::disk::faults::DiskFault;
 use crate::world::World;
 
 /// Disk requests take longer. Requests in flight slow down when the fault begins, and return to normal speed when it
@@ -26,7 +26,7 @@ impl SlowDisk {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { slow_permille: self.permille, ..Trouble::default() })
+        world.disk_fault(self.node, DiskFault { slow_permille: self.permille, ..DiskFault::default() })
     }
 }
 

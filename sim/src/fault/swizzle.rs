@@ -8,15 +8,15 @@ use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::parameters::Parameters;
-use super::{Injected, Undo};
+use super::{Injected, UndoAction};
 use crate::config::Links;
-use crate::kernel::State;
+use crate::kernel::KernelState;
 use crate::latency::nanos;
 use crate::network::PartitionId;
 use crate::network::blocks::Blocking;
-use crate::queue::Topic;
+use crate::queue::EventTopic;
 use crate::rng::{Purpose, philox};
-use crate::slab::Ticket;
+use crate::slab::SlabTicket;
 use crate::world::World;
 
 /// Clogs nodes one by one in the first half of its duration, and frees them in the second. Both orders and all times
@@ -29,9 +29,9 @@ pub struct Swizzle {
     pub over: Duration,
 }
 
-/// One step of a swizzle.
+/// A scheduled clog or release of one node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Step {
+pub(crate) struct SwizzleAction {
     swizzle: u64,
     node: NodeId,
     clogs: bool,
@@ -39,7 +39,7 @@ pub(crate) struct Step {
 
 /// The nodes that an active swizzle has clogged.
 #[derive(Debug, Default)]
-pub(crate) struct Going(Vec<(NodeId, PartitionId)>);
+pub(crate) struct CloggedNodes(Vec<(NodeId, PartitionId)>);
 
 impl Swizzle {
     pub(super) fn planned(nodes: Vec<NodeId>, with: &dyn Parameters) -> Self {
@@ -48,8 +48,8 @@ impl Swizzle {
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
         let state = &mut *world.kernel().state.borrow_mut();
-        let (injected, swizzle) = state.faults.begin(Undo::Swizzle);
-        state.faults.swizzles.insert(swizzle, Going::default());
+        let (injected, swizzle) = state.faults.begin(UndoAction::Swizzle);
+        state.faults.swizzles.insert(swizzle, CloggedNodes::default());
         let key = state.faults.keys.key(Purpose::SWIZZLE, swizzle);
         let half = (nanos(self.over) / 2).max(1);
         for node in &self.nodes {
@@ -57,8 +57,9 @@ impl Swizzle {
             for (clogs, word) in [(true, draw[0]), (false, draw[1])] {
                 let within = (u64::from(word) * half) >> 32;
                 let at = state.now.0 + within + if clogs { 0 } else { half };
-                let ticket: Ticket = state.steps.insert(Step { swizzle, node: *node, clogs });
-                state.queue.push(contract::Time(at), draw[3], Topic::Step, ticket);
+                let ticket: SlabTicket =
+                    state.swizzle_actions.insert(SwizzleAction { swizzle, node: *node, clogs });
+                state.queue.push(contract::Time(at), draw[3], EventTopic::Swizzle, ticket);
             }
         }
         injected
@@ -73,10 +74,12 @@ impl fmt::Display for Swizzle {
     }
 }
 
-impl State {
-    /// A step of a swizzle is due; nothing happens if it was ended.
-    pub(crate) fn step_pops(&mut self, ticket: Ticket) {
-        let Some(Step { swizzle, node, clogs }) = self.steps.remove(ticket) else { return };
+impl KernelState {
+    /// Carries out a scheduled action, unless its swizzle has ended.
+    pub(crate) fn swizzle_action_pops(&mut self, ticket: SlabTicket) {
+        let Some(SwizzleAction { swizzle, node, clogs }) = self.swizzle_actions.remove(ticket) else {
+            return;
+        };
         if !self.faults.swizzles.contains_key(&swizzle) {
             return;
         }
@@ -85,15 +88,15 @@ impl State {
             let id = self.block(vec![Links::at(node)], Blocking::Hold);
             self.faults.swizzles.entry(swizzle).or_default().0.push((node, id));
         } else {
-            let going = &mut self.faults.swizzles.entry(swizzle).or_default().0;
-            if let Some(at) = going.iter().position(|(other, _)| *other == node) {
-                let (_, id) = going.remove(at);
+            let clogged = &mut self.faults.swizzles.entry(swizzle).or_default().0;
+            if let Some(at) = clogged.iter().position(|(other, _)| *other == node) {
+                let (_, id) = clogged.remove(at);
                 self.unblock(id);
             }
         }
     }
 
-    /// Ends a swizzle where it stands.
+    /// Ends a swizzle and frees the nodes that it still clogs.
     pub(super) fn end_swizzle(&mut self, swizzle: u64) {
         for (_, id) in self.faults.swizzles.remove(&swizzle).unwrap_or_default().0 {
             self.unblock(id);

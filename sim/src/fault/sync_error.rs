@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Injected;
 use super::parameters::{Parameters, Setting, Word};
-use crate::disk::trouble::{SyncFailure, Trouble};
+use crate::disk::faults::{DiskFault, SyncFailure};
 use crate::world::World;
 
 /// Some syncs fail. The pages are always marked clean, so the next sync does not retry them (Rebello and others,
@@ -33,7 +33,10 @@ impl SyncError {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.trouble(self.node, Trouble { sync_error: Some((self.ppm, self.manner)), ..Trouble::default() })
+        world.disk_fault(
+            self.node,
+            DiskFault { sync_error: Some((self.ppm, self.manner)), ..DiskFault::default() },
+        )
     }
 }
 

@@ -21,7 +21,7 @@ impl Wipe {
         Self { node }
     }
 
-    /// A node that is down already belongs to another fault, which may not be healed by a wipe.
+    /// Skips a node that is already down: another fault owns its restart.
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
         if !world.is_up(self.node) {
             return Injected::Nothing;

@@ -9,17 +9,17 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::config::{Latency, Machine};
-use crate::latency::{Sampler, nanos};
+use crate::latency::{LatencySampler, nanos};
 use crate::rng::{Keys, Purpose, philox, wide};
 
 /// A core that idles for longer goes to sleep, in nanoseconds (A).
-const POLLS: u64 = 100_000;
-/// Slow wake-ups come in bursts, when a hypervisor is busy. On average, so many in a row take equally long (A).
-const ALIKE: u32 = 4;
+const IDLE_BEFORE_SLEEP_NS: u64 = 100_000;
+/// Slow wake-ups come in bursts, when a hypervisor is busy. This is the mean length of a burst (A).
+const WAKE_UP_BURST: u32 = 4;
 /// How long a speed lasts, in nanoseconds (A).
-const SPELL: u64 = 50_000_000;
-/// The factor 1 in `Cores::slowness`.
-const USUAL: Duration = Duration::from_millis(1);
+const SPELL_NS: u64 = 50_000_000;
+/// The factor 1 in `CoreScheduler::slowness`.
+const UNIT_FACTOR: Duration = Duration::from_millis(1);
 
 #[derive(Debug)]
 struct Core {
@@ -28,29 +28,29 @@ struct Core {
 }
 
 #[derive(Debug)]
-pub(super) struct Cores {
+pub(super) struct CoreScheduler {
     cores: Vec<Core>,
     /// For each thread: its last core, and how often it has woken one.
     threads: Vec<(usize, u64)>,
-    wake_up: Sampler,
+    wake_up: LatencySampler,
     wake_key: u64,
     last_wake_up: Option<u64>,
-    slowness: Sampler,
+    slowness: LatencySampler,
     spell_key: u64,
 }
 
-impl Cores {
+impl CoreScheduler {
     pub(super) fn new(machine: &Machine, threads: usize, keys: &Keys) -> Self {
         let idle = |_| Core { idle_since: Some(0), ready: VecDeque::new() };
         Self {
             cores: (0..threads.min(machine.cores.into())).map(idle).collect(),
             threads: vec![(0, 0); threads],
-            wake_up: Sampler::new(machine.wake_up),
+            wake_up: LatencySampler::new(machine.wake_up),
             last_wake_up: None,
             wake_key: keys.key(Purpose::WAKE_UP, 0),
-            slowness: Sampler::new(Latency::LogNormal {
-                median: USUAL,
-                p99: USUAL.mul_f64(machine.slowdown),
+            slowness: LatencySampler::new(Latency::LogNormal {
+                median: UNIT_FACTOR,
+                p99: UNIT_FACTOR.mul_f64(machine.slowdown),
             }),
             spell_key: keys.key(Purpose::SPEED, 0),
         }
@@ -62,10 +62,10 @@ impl Cores {
 
     /// How long some CPU time takes now.
     pub(super) fn time_for(&self, now: u64, cost: u64) -> u64 {
-        let draw = philox(self.spell_key, 0, now / SPELL);
-        // The sampler rounds down, also where it has no spread.
+        let draw = philox(self.spell_key, 0, now / SPELL_NS);
+        // Round to the nearest value. The sampler truncates, so a factor of exactly 1 could come out just below 1.
         let factor = (self.slowness.sample(wide(draw[1], draw[2])) + 500) / 1000;
-        cost.saturating_mul(factor) / (nanos(USUAL) / 1000)
+        cost.saturating_mul(factor) / (nanos(UNIT_FACTOR) / 1000)
     }
 
     /// Places a thread that has woken. Returns when it has its core, unless it must queue.
@@ -77,12 +77,12 @@ impl Cores {
             self.cores[*core].ready.push_back(thread);
             return None;
         };
-        if now - since <= POLLS {
+        if now - since <= IDLE_BEFORE_SLEEP_NS {
             return Some(now);
         }
         *woken += 1;
         let draw = philox(self.wake_key, thread.into(), *woken);
-        if draw[0].is_multiple_of(ALIKE) || self.last_wake_up.is_none() {
+        if draw[0].is_multiple_of(WAKE_UP_BURST) || self.last_wake_up.is_none() {
             self.last_wake_up = Some(self.wake_up.sample(wide(draw[1], draw[2])));
         }
         self.last_wake_up.map(|delay| now.saturating_add(delay))

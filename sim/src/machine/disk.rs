@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use contract::Time;
 
-use crate::disk::device::{Access, Due};
-use crate::kernel::State;
+use crate::disk::device::{Access, Completion};
+use crate::kernel::KernelState;
 use crate::latency::nanos;
 
 #[derive(Debug, Default)]
-pub(super) struct Disk {
+pub(super) struct SharedDisk {
     /// The bytes written since the last flush, by node and file.
     unflushed: BTreeMap<(u32, u64), u64>,
     /// When it has taken all bytes that were flushed.
@@ -19,7 +19,7 @@ pub(super) struct Disk {
     leading: (u64, u64),
 }
 
-impl Disk {
+impl SharedDisk {
     /// Data flushes that overlap are slow together, so a quorum does not hide a slow disk. A flush that joins another
     /// ends no sooner than that one, and takes no longer.
     fn latency(&mut self, now: u64, drawn: u64) -> u64 {
@@ -37,7 +37,7 @@ fn by_size(per_kib: Duration, bytes: u64) -> u64 {
 }
 
 /// All of these require a machine.
-impl State {
+impl KernelState {
     /// A node has put bytes into the page cache.
     #[cold]
     pub(crate) fn wrote(&mut self, (node, file): (u32, u64), bytes: u64) {
@@ -53,19 +53,25 @@ impl State {
     }
 
     /// Accounts for a disk request, and returns when it is due. A flush also waits until the disk has taken its file's
-    /// bytes, behind those of earlier flushes.
+    /// bytes, after those of earlier flushes.
     #[cold]
-    pub(crate) fn share_disk(&mut self, file: (u32, u64), access: Access, bytes: usize, due: Due) -> Due {
+    pub(crate) fn share_disk(
+        &mut self,
+        file: (u32, u64),
+        access: Access,
+        bytes: usize,
+        due: Completion,
+    ) -> Completion {
         match (access, due) {
             (Access::Write, _) => self.wrote(file, bytes as u64),
-            (Access::Flush | Access::FlushMetadata, Due::At(done, tie)) => {
+            (Access::Flush | Access::FlushMetadata, Completion::At(done, tie)) => {
                 let (now, shared) = (self.now.0, self.shared());
                 let (disk, drawn) = (&mut shared.disk, done.0 - now);
                 let transfer =
                     by_size(shared.costs.per_flushed_kib, disk.unflushed.remove(&file).unwrap_or(0));
                 disk.free = disk.free.max(now).saturating_add(transfer);
                 let latency = if access == Access::Flush { disk.latency(now, drawn) } else { drawn };
-                return Due::At(Time(disk.free.saturating_add(latency)), tie);
+                return Completion::At(Time(disk.free.saturating_add(latency)), tie);
             }
             _ => {}
         }

@@ -18,27 +18,27 @@ use std::task::Waker;
 
 use contract::Time;
 
-use self::cores::Cores;
-use self::disk::Disk;
+use self::cores::CoreScheduler;
+use self::disk::SharedDisk;
 use crate::config::Machine;
-use crate::gate::Pending;
-use crate::kernel::State;
+use crate::gate::HeldEvent;
+use crate::kernel::KernelState;
 use crate::latency::nanos;
-use crate::queue::Topic;
+use crate::queue::EventTopic;
 use crate::rng::Keys;
-use crate::slab::Ticket;
+use crate::slab::SlabTicket;
 use crate::world::World;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Phase {
+enum ThreadPhase {
     #[default]
     Asleep,
     /// It waits for a core.
     Ready,
-    /// It has just got one.
+    /// It has just got a core.
     Switched,
     BetweenTurns,
-    /// So many events of this turn are left.
+    /// The number of events left in this turn.
     Handling(usize),
     /// The tasks run, and then the turn is paid for.
     Closing,
@@ -46,14 +46,14 @@ enum Phase {
 
 #[derive(Debug, Default)]
 struct Thread {
-    phase: Phase,
+    phase: ThreadPhase,
     /// The nanoseconds of work whose time has not passed yet.
-    debt: u64,
-    outbox: Vec<Departure>,
-    /// What a node has yet to hand over, or a helper has yet to do.
-    jobs: VecDeque<Job>,
+    pending_cpu_ns: u64,
+    outbox: Vec<OutgoingMessage>,
+    /// The flush jobs that a node has not handed over yet, or that a helper has not run yet.
+    jobs: VecDeque<FlushJob>,
     /// The job of a helper's last turn.
-    done: Option<Job>,
+    done: Option<FlushJob>,
 }
 
 /// A third of a helper's work for a flush, with the task that flushes.
@@ -61,7 +61,7 @@ struct Thread {
 /// `fdatasync` waits twice: for its data, then for the device's cache (`ext4_sync_file` in Linux). Both waits are drawn
 /// as one here, but the thread still needs a core three times.
 #[derive(Debug)]
-enum Job {
+enum FlushJob {
     Begin(Waker),
     Continue(Waker),
     End(Waker),
@@ -69,19 +69,19 @@ enum Job {
 
 /// A message that waits for the end of its sender's turn.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Departure {
+pub(crate) struct OutgoingMessage {
     /// The sending and the receiving endpoint.
     pub(crate) link: (u32, u32),
     pub(crate) latency: u64,
-    pub(crate) topic: Topic,
-    pub(crate) ticket: Ticket,
+    pub(crate) topic: EventTopic,
+    pub(crate) ticket: SlabTicket,
 }
 
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct SharedMachine {
     costs: Machine,
-    cores: Cores,
-    disk: Disk,
+    cores: CoreScheduler,
+    disk: SharedDisk,
     nodes: u32,
     /// The nodes, the clients, then each node's helper. The first two kinds are numbered like their gates.
     threads: Vec<Thread>,
@@ -91,7 +91,7 @@ pub(crate) struct Shared {
     arrivals: BTreeMap<(u32, u32), u64>,
 }
 
-impl Shared {
+impl SharedMachine {
     fn thread_of(&self, endpoint: u32) -> u32 {
         endpoint.min(self.nodes)
     }
@@ -128,15 +128,15 @@ impl<M> World<M> {
     }
 }
 
-impl State {
+impl KernelState {
     pub(crate) fn install_machine(&mut self, machine: Machine) {
         assert!(machine.is_valid(), "invalid machine: {machine:?}");
         let (nodes, threads) = (self.disks.len() as u32, 2 * self.disks.len() + 1);
         self.gates.shut_all();
-        self.machine = Some(Box::new(Shared {
+        self.machine = Some(Box::new(SharedMachine {
             costs: machine,
-            cores: Cores::new(&machine, threads, &self.faults.keys),
-            disk: Disk::default(),
+            cores: CoreScheduler::new(&machine, threads, &self.faults.keys),
+            disk: SharedDisk::default(),
             nodes,
             threads: (0..threads).map(|_| Thread::default()).collect(),
             handling: 0,
@@ -146,9 +146,9 @@ impl State {
 }
 
 /// All of these require a machine.
-impl State {
-    fn shared(&mut self) -> &mut Shared {
-        self.machine.as_mut().expect("the world has a machine")
+impl KernelState {
+    fn shared(&mut self) -> &mut SharedMachine {
+        self.machine.as_mut().expect("this method requires a shared machine")
     }
 
     fn thread(&mut self, thread: u32) -> &mut Thread {
@@ -159,35 +159,35 @@ impl State {
     #[cold]
     pub(crate) fn spend(&mut self, endpoint: u32, cost: impl FnOnce(&Machine) -> u64) {
         let (thread, cost) = (self.shared().thread_of(endpoint), cost(&self.shared().costs));
-        self.thread(thread).debt = self.thread(thread).debt.saturating_add(cost);
+        self.thread(thread).pending_cpu_ns = self.thread(thread).pending_cpu_ns.saturating_add(cost);
     }
 
     /// Sends a message at the end of its sender's turn.
     #[cold]
-    pub(crate) fn depart(&mut self, departure: Departure) {
+    pub(crate) fn depart(&mut self, departure: OutgoingMessage) {
         let thread = self.shared().thread_of(departure.link.0);
         self.thread(thread).outbox.push(departure);
-        self.rouse(thread);
+        self.wake_thread(thread);
     }
 
     /// Wakes a task once the node's helper has begun its flush.
     #[cold]
     pub(crate) fn hand_over(&mut self, node: u32, task: Waker) {
-        self.thread(node).jobs.push_back(Job::Begin(task));
-        self.rouse(node);
+        self.thread(node).jobs.push_back(FlushJob::Begin(task));
+        self.wake_thread(node);
     }
 
     /// The disk has finished a flush. Its task learns of that through the node's helper.
     pub(crate) fn flushed(&mut self, node: u32, task: Waker) {
         let helper = self.shared().helper_of(node);
-        self.thread(helper).jobs.push_back(Job::Continue(task));
-        self.rouse(helper);
+        self.thread(helper).jobs.push_back(FlushJob::Continue(task));
+        self.wake_thread(helper);
     }
 
-    /// Something may wait at an endpoint's gate.
-    pub(crate) fn knock(&mut self, endpoint: u32) {
+    /// Wakes an endpoint's thread if events wait at its gate.
+    pub(crate) fn wake_endpoint(&mut self, endpoint: u32) {
         let thread = self.shared().thread_of(endpoint);
-        self.rouse(thread);
+        self.wake_thread(thread);
     }
 
     fn has_work(&mut self, thread: u32) -> bool {
@@ -195,9 +195,9 @@ impl State {
         !own.outbox.is_empty() || !own.jobs.is_empty() || self.gates.admissible(thread) > 0
     }
 
-    fn rouse(&mut self, thread: u32) {
-        if self.thread(thread).phase == Phase::Asleep && self.has_work(thread) {
-            self.thread(thread).phase = Phase::Ready;
+    fn wake_thread(&mut self, thread: u32) {
+        if self.thread(thread).phase == ThreadPhase::Asleep && self.has_work(thread) {
+            self.thread(thread).phase = ThreadPhase::Ready;
             let now = self.now.0;
             if let Some(from) = self.shared().cores.enter(thread, now) {
                 self.switch_to(thread, from);
@@ -208,37 +208,39 @@ impl State {
     fn switch_to(&mut self, thread: u32, from: u64) {
         let shared = self.shared();
         let runs = from.saturating_add(shared.cores.time_for(from, nanos(shared.costs.per_switch)));
-        self.proceed(thread, Phase::Switched, runs);
+        self.proceed(thread, ThreadPhase::Switched, runs);
     }
 
-    fn proceed(&mut self, thread: u32, phase: Phase, at: u64) {
+    fn proceed(&mut self, thread: u32, phase: ThreadPhase, at: u64) {
         self.thread(thread).phase = phase;
-        self.queue.push(Time(at), 0, Topic::Gate, Ticket { slot: thread, generation: 0 });
+        self.queue.push(Time(at), 0, EventTopic::Gate, SlabTicket { slot: thread, generation: 0 });
     }
 
-    /// The next step of a thread that has a core. Returns the event that it handles, if any.
-    pub(crate) fn step(&mut self, thread: u32) -> Option<Pending> {
+    /// Moves a thread that has a core to its next phase. Returns the event that it handles, if any.
+    pub(crate) fn advance_thread(&mut self, thread: u32) -> Option<HeldEvent> {
         let now = self.now.0;
         match self.thread(thread).phase {
-            Phase::Switched => self.begin_turn(thread),
-            Phase::BetweenTurns => {
+            ThreadPhase::Switched => self.begin_turn(thread),
+            ThreadPhase::BetweenTurns => {
                 let begun = self.pass_jobs_on(thread);
                 self.begin_turn(thread);
-                return begun.map(Pending::Wake);
+                return begun.map(HeldEvent::Wake);
             }
-            Phase::Handling(0) => {
+            ThreadPhase::Handling(0) => {
                 self.shared().handling -= 1;
-                self.proceed(thread, Phase::Closing, now);
+                self.proceed(thread, ThreadPhase::Closing, now);
             }
-            Phase::Handling(left) => {
-                self.proceed(thread, Phase::Handling(left - 1), now);
+            ThreadPhase::Handling(left) => {
+                self.proceed(thread, ThreadPhase::Handling(left - 1), now);
                 return self.gates.admit(thread);
             }
-            Phase::Closing => {
+            ThreadPhase::Closing => {
                 let sent = self.close_turn(thread);
-                self.proceed(thread, Phase::BetweenTurns, sent);
+                self.proceed(thread, ThreadPhase::BetweenTurns, sent);
             }
-            Phase::Asleep | Phase::Ready => unreachable!("a thread without a core takes no step"),
+            ThreadPhase::Asleep | ThreadPhase::Ready => {
+                unreachable!("only a thread that has a core is scheduled to run")
+            }
         }
         None
     }
@@ -247,14 +249,14 @@ impl State {
     fn pass_jobs_on(&mut self, thread: u32) -> Option<Waker> {
         if let Some(node) = self.shared().helped_by(thread) {
             match self.thread(thread).done.take()? {
-                Job::Begin(task) if self.endpoints[node as usize].paused.is_none() => return Some(task),
-                Job::Continue(task) => self.thread(thread).jobs.push_back(Job::End(task)),
-                Job::Begin(task) | Job::End(task) => self.hold(node, Pending::Wake(task)),
+                FlushJob::Begin(task) if self.endpoints[node as usize].paused.is_none() => return Some(task),
+                FlushJob::Continue(task) => self.thread(thread).jobs.push_back(FlushJob::End(task)),
+                FlushJob::Begin(task) | FlushJob::End(task) => self.hold(node, HeldEvent::Wake(task)),
             }
         } else if !self.thread(thread).jobs.is_empty() {
             let (jobs, helper) = (take(&mut self.thread(thread).jobs), self.shared().helper_of(thread));
             self.thread(helper).jobs.extend(jobs);
-            self.rouse(helper);
+            self.wake_thread(helper);
         }
         None
     }
@@ -264,16 +266,16 @@ impl State {
         let (now, has_work, events) = (self.now.0, self.has_work(thread), self.gates.admissible(thread));
         let shared = self.shared();
         let (is_helper, own) = (shared.helped_by(thread).is_some(), &mut shared.threads[thread as usize]);
-        let is_first = own.phase == Phase::Switched;
+        let is_first = own.phase == ThreadPhase::Switched;
         if has_work && (is_first || !shared.cores.is_contested(thread)) {
             if is_helper {
                 own.done = own.jobs.pop_front();
-                own.debt += nanos(shared.costs.per_flush) / 3;
+                own.pending_cpu_ns += nanos(shared.costs.per_flush) / 3;
             }
             shared.handling += 1;
-            return self.proceed(thread, Phase::Handling(events), now);
+            return self.proceed(thread, ThreadPhase::Handling(events), now);
         }
-        own.phase = if has_work { Phase::Ready } else { Phase::Asleep };
+        own.phase = if has_work { ThreadPhase::Ready } else { ThreadPhase::Asleep };
         if let Some(next) = shared.cores.leave(thread, has_work, now) {
             self.switch_to(next, now);
         }
@@ -281,14 +283,15 @@ impl State {
 
     /// Pays for the turn and sends its packets. Returns when the last has left.
     fn close_turn(&mut self, thread: u32) -> u64 {
-        let (now, shared) = (self.now.0, self.machine.as_mut().expect("the world has a machine"));
+        let (now, shared) =
+            (self.now.0, self.machine.as_mut().expect("this method requires a shared machine"));
         let own = &mut shared.threads[thread as usize];
-        let mut time = now.saturating_add(shared.cores.time_for(now, take(&mut own.debt)));
+        let mut time = now.saturating_add(shared.cores.time_for(now, take(&mut own.pending_cpu_ns)));
         let per_packet = shared.cores.time_for(now, nanos(shared.costs.per_packet));
         // A packet has the latency of its last message, which waits longest where bandwidth is limited.
         let mut latencies = BTreeMap::new();
         latencies.extend(own.outbox.iter().map(|message| (message.link, message.latency)));
-        for Departure { link, topic, ticket, .. } in own.outbox.drain(..) {
+        for OutgoingMessage { link, topic, ticket, .. } in own.outbox.drain(..) {
             let arrival = shared.arrivals.entry(link).or_default();
             if let Some(latency) = latencies.remove(&link) {
                 time = time.saturating_add(per_packet);

@@ -4,7 +4,7 @@ use contract::{Address, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::config::Links;
-use crate::slab::Ticket;
+use crate::slab::SlabTicket;
 
 /// A partition or a clog that is in force. Returned by
 /// [`World::partition`](crate::World::partition).
@@ -24,9 +24,9 @@ pub enum Blocking {
     Hold,
 }
 
-/// How many blocks treat a link in which way.
+/// How many active blocks drop or hold the messages of one link.
 #[derive(Clone, Copy, Debug, Default)]
-struct Counts {
+struct BlockCounts {
     lost_when_sent: u16,
     lost_on_arrival: u16,
     held: u16,
@@ -34,11 +34,11 @@ struct Counts {
 
 /// A message, or a stream's segment, that a clog holds.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Parked {
+pub(crate) struct ParkedMessage {
     pub(crate) from: u32,
     pub(crate) to: u32,
     pub(crate) is_stream: bool,
-    pub(crate) ticket: Ticket,
+    pub(crate) ticket: SlabTicket,
 }
 
 #[derive(Debug)]
@@ -47,10 +47,10 @@ pub(crate) struct Blocks {
     in_force: Vec<(PartitionId, Vec<Links>, Blocking)>,
     made: u64,
     /// By sender * `width` + receiver. Empty: nothing is blocked.
-    counts: Vec<Counts>,
+    counts: Vec<BlockCounts>,
     /// How many endpoints the table covers: the nodes, or all.
     width: usize,
-    parked: Vec<Parked>,
+    parked: Vec<ParkedMessage>,
 }
 
 impl Blocks {
@@ -63,9 +63,9 @@ impl Blocks {
         self.counts.is_empty()
     }
 
-    fn counts(&self, from: usize, to: usize) -> Counts {
+    fn counts(&self, from: usize, to: usize) -> BlockCounts {
         let covered = from < self.width && to < self.width;
-        if covered { self.counts[from * self.width + to] } else { Counts::default() }
+        if covered { self.counts[from * self.width + to] } else { BlockCounts::default() }
     }
 
     /// Whether a message sent over the link now is lost.
@@ -81,8 +81,8 @@ impl Blocks {
     }
 
     /// Holds an arriving message if its link is clogged. Returns whether it did.
-    pub(crate) fn park(&mut self, parked: Parked) -> bool {
-        let Counts { lost_on_arrival, held, .. } = self.counts(parked.from as usize, parked.to as usize);
+    pub(crate) fn park(&mut self, parked: ParkedMessage) -> bool {
+        let BlockCounts { lost_on_arrival, held, .. } = self.counts(parked.from as usize, parked.to as usize);
         let clogged = held > 0 && lost_on_arrival == 0;
         if clogged {
             self.parked.push(parked);
@@ -105,12 +105,12 @@ impl Blocks {
     }
 
     /// Removes a block. Returns the messages that no other block holds, in arrival order.
-    pub(crate) fn remove(&mut self, id: PartitionId, addresses: &[Address]) -> Vec<Parked> {
+    pub(crate) fn remove(&mut self, id: PartitionId, addresses: &[Address]) -> Vec<ParkedMessage> {
         let at = self.in_force.iter().position(|(other, ..)| *other == id);
-        self.in_force.remove(at.expect("a partition heals once"));
+        self.in_force.remove(at.expect("a partition must not be healed twice"));
         self.count(addresses);
         let parked = std::mem::take(&mut self.parked);
-        let is_held = |parked: &Parked| self.counts(parked.from as usize, parked.to as usize).held > 0;
+        let is_held = |parked: &ParkedMessage| self.counts(parked.from as usize, parked.to as usize).held > 0;
         let (held, free) = parked.into_iter().partition(is_held);
         self.parked = held;
         free
@@ -127,7 +127,7 @@ impl Blocks {
         let links = || self.in_force.iter().flat_map(|(_, links, _)| links);
         let nodes_only = links().all(|links| among_nodes(&links.from) && among_nodes(&links.to));
         self.width = if nodes_only { self.nodes } else { addresses.len() };
-        self.counts.resize(self.width * self.width, Counts::default());
+        self.counts.resize(self.width * self.width, BlockCounts::default());
         let everyone: Vec<usize> = (0..self.width).collect();
         let index = |address: &Address| match address {
             Address::Node(node) => node.slot(),
@@ -137,7 +137,7 @@ impl Blocks {
             if list.is_empty() { everyone.clone() } else { list.iter().map(index).collect() }
         };
         for (_, links, blocking) in &self.in_force {
-            // A link that several parts of one block name is blocked once: counts are per block.
+            // Deduplicate the links, so that each block counts only once for a link.
             let mut own = std::collections::BTreeSet::new();
             for links in links {
                 let (from, to) = (indices(&links.from), indices(&links.to));
@@ -150,8 +150,8 @@ impl Blocks {
                     }
                 }
             }
-            for place in own {
-                let counts = &mut self.counts[place];
+            for link in own {
+                let counts = &mut self.counts[link];
                 counts.lost_when_sent += u16::from(*blocking != Blocking::Hold);
                 counts.lost_on_arrival += u16::from(*blocking == Blocking::Drop);
                 counts.held += u16::from(*blocking != Blocking::Drop);

@@ -12,17 +12,17 @@
 
 pub(crate) mod blocks;
 pub(crate) mod disturb;
-mod passage;
+mod effects;
 pub(crate) mod stream;
 
 use contract::{Address, Time};
 
 use self::blocks::Blocks;
 use self::disturb::{Disturbance, DisturbanceId};
-use self::passage::Special;
-pub(crate) use self::passage::{Fate, Passage};
+use self::effects::LinkEffects;
+pub(crate) use self::effects::{MessageFate, SendOutcome};
 use crate::config::{LinkRule, Links, NetConfig};
-use crate::latency::Sampler;
+use crate::latency::LatencySampler;
 use crate::rng::{Keys, Purpose, philox, wide};
 
 pub use self::blocks::PartitionId;
@@ -32,14 +32,14 @@ pub(crate) const SLOT: u64 = 1_000_000;
 
 /// A position in the draws of a link.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Draws {
+pub(crate) struct DrawPosition {
     /// 0: not known yet.
     key: u64,
     slot: u64,
     ordinal: u64,
 }
 
-impl Draws {
+impl DrawPosition {
     #[inline]
     pub(crate) fn next(&mut self, now: Time) -> (u64, u64, [u32; 4]) {
         let slot = now.0 / SLOT;
@@ -54,15 +54,15 @@ impl Draws {
 
 #[derive(Debug, Default)]
 struct Link {
-    datagrams: Draws,
+    datagrams: DrawPosition,
     /// State for effects beyond loss and delay, allocated on demand.
-    special: Option<Box<Special>>,
+    effects: Option<Box<LinkEffects>>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Network {
     config: NetConfig,
-    latency: Sampler,
+    latency: LatencySampler,
     /// Word 0 of a draw below this: lost.
     loss_below: u64,
     /// Whether all links are alike, and only lose and delay.
@@ -70,7 +70,7 @@ pub(crate) struct Network {
     keys: Keys,
     addresses: Vec<Address>,
     rules: Vec<LinkRule>,
-    /// Indexed by sender and receiver. Rows grow on demand.
+    /// Indexed by sender and receiver. Each sender's list grows on demand.
     links: Vec<Vec<Link>>,
     pub(crate) blocks: Blocks,
     disturbances: Vec<(DisturbanceId, Links, Disturbance)>,
@@ -79,7 +79,7 @@ pub(crate) struct Network {
 
 /// A share of 2^32.
 pub(crate) fn of_2_32(share: f64) -> u64 {
-    assert!((0.0..=1.0).contains(&share), "a share of {share}");
+    assert!((0.0..=1.0).contains(&share), "a probability must be between 0 and 1, but is {share}");
     (share * 4_294_967_296.0) as u64
 }
 
@@ -96,7 +96,7 @@ impl Network {
         let nodes = addresses.iter().filter(|address| matches!(address, Address::Node(_))).count();
         let mut network = Self {
             config: *config,
-            latency: Sampler::new(config.latency),
+            latency: LatencySampler::new(config.latency),
             loss_below: of_2_32(config.loss),
             plain: true,
             keys,
@@ -108,7 +108,7 @@ impl Network {
             addresses,
         };
         network.links.resize_with(network.addresses.len(), Vec::new);
-        network.find_plain();
+        network.update_plain();
         network
     }
 
@@ -119,75 +119,79 @@ impl Network {
                 let entity = self.entity(from, to);
                 let link = &mut self.links[from][to];
                 link.datagrams.key = 0;
-                link.special.iter_mut().for_each(|special| special.reseed(&keys, entity));
+                link.effects.iter_mut().for_each(|effects| effects.reseed(&keys, entity));
             }
         }
     }
 
-    fn find_plain(&mut self) {
+    fn update_plain(&mut self) {
         let NetConfig { latency, loss, .. } = self.config;
         let basic = NetConfig { loss, ..NetConfig::with_latency(latency) };
         self.plain = self.config == basic && self.rules.is_empty() && self.disturbances.is_empty();
     }
 
-    /// Draws the passage of a message.
+    /// Draws the outcome of sending a message.
     #[inline]
-    pub(crate) fn draw(&mut self, now: Time, from: usize, to: usize, bytes: usize) -> Passage {
+    pub(crate) fn draw(&mut self, now: Time, from: usize, to: usize, bytes: usize) -> SendOutcome {
         if self.links[from].len() <= to || self.links[from][to].datagrams.key == 0 {
-            self.meet(from, to);
+            self.init_link(from, to);
         }
         let link = &mut self.links[from][to];
         let (slot, ordinal, draw) = link.datagrams.next(now);
         if self.plain {
-            return Passage {
-                fate: if u64::from(draw[0]) < self.loss_below { Fate::Lost } else { Fate::Arrives },
+            return SendOutcome {
+                fate: if u64::from(draw[0]) < self.loss_below {
+                    MessageFate::Lost
+                } else {
+                    MessageFate::Arrives
+                },
                 latency: self.latency.sample(wide(draw[1], draw[2])),
                 tie: draw[3],
                 copy: None,
             };
         }
-        let special = self.special(from, to);
-        special.pass(now, bytes, draw, (slot, ordinal))
+        let effects = self.effects(from, to);
+        effects.pass(now, bytes, draw, (slot, ordinal))
     }
 
-    /// Draws the passage of one attempt of a stream to get a message across.
-    pub(crate) fn draw_stream(&mut self, now: Time, from: usize, to: usize, bytes: usize) -> Passage {
-        let special = self.special(from, to);
-        let (slot, ordinal, draw) = special.stream.next(now);
-        Passage { copy: None, ..special.pass(now, bytes, draw, (slot, 1 << 62 | ordinal)) }
+    /// Draws the outcome of one transmission of a stream's segment.
+    pub(crate) fn draw_stream(&mut self, now: Time, from: usize, to: usize, bytes: usize) -> SendOutcome {
+        let effects = self.effects(from, to);
+        let (slot, ordinal, draw) = effects.stream.next(now);
+        SendOutcome { copy: None, ..effects.pass(now, bytes, draw, (slot, 1 << 62 | ordinal)) }
     }
 
     /// Initialises a link for its first message.
     #[cold]
-    fn meet(&mut self, from: usize, to: usize) {
+    fn init_link(&mut self, from: usize, to: usize) {
         let entity = self.entity(from, to);
-        let row = &mut self.links[from];
-        if row.len() <= to {
-            row.resize_with(to + 1, Link::default);
+        let outgoing = &mut self.links[from];
+        if outgoing.len() <= to {
+            outgoing.resize_with(to + 1, Link::default);
         }
-        // Key 0 means uninitialised. One in 2^64 links is initialised again, which is harmless.
-        row[to].datagrams.key = self.keys.key(Purpose::LINK, entity);
+        // Key 0 marks an uninitialised link. A link whose real key is 0 is initialised repeatedly, which is harmless.
+        outgoing[to].datagrams.key = self.keys.key(Purpose::LINK, entity);
     }
 
     fn entity(&self, from: usize, to: usize) -> u64 {
         code(self.addresses[from]) << 32 | code(self.addresses[to])
     }
 
-    fn special(&mut self, from: usize, to: usize) -> &mut Special {
+    fn effects(&mut self, from: usize, to: usize) -> &mut LinkEffects {
         if self.links[from].len() <= to {
-            self.meet(from, to);
+            self.init_link(from, to);
         }
         let (entity, ends) = (self.entity(from, to), (self.addresses[from], self.addresses[to]));
-        let special = &mut self.links[from][to].special;
-        let special = special.get_or_insert_with(|| Box::new(Special::new(&self.keys, entity)));
-        if special.version != self.disturbances_made {
+        let effects = &mut self.links[from][to].effects;
+        let effects = effects.get_or_insert_with(|| Box::new(LinkEffects::new(&self.keys, entity)));
+        if effects.version != self.disturbances_made {
             let rule = self.rules.iter().rfind(|rule| rule.links.covers(ends.0, ends.1));
             let base = rule.map_or(&self.config, |rule| &rule.net);
             let disturbances = self.disturbances.iter().filter(|(_, links, _)| links.covers(ends.0, ends.1));
-            special.rule(base, disturbances.map(|(_, _, disturbance)| disturbance));
-            special.version = self.disturbances_made;
+            effects.rule(base, disturbances.map(|(_, _, disturbance)| disturbance));
+            effects.version = self.disturbances_made;
         }
-        special
+        effects
     }
 
     /// Makes links worse.
@@ -195,20 +199,20 @@ impl Network {
         self.disturbances_made += 1;
         let id = DisturbanceId(self.disturbances_made);
         self.disturbances.push((id, links, disturbance));
-        self.find_plain();
+        self.update_plain();
         id
     }
 
-    /// Takes back what [`Network::disturb`] did.
-    pub(crate) fn calm(&mut self, id: DisturbanceId) {
+    /// Removes a disturbance.
+    pub(crate) fn remove_disturbance(&mut self, id: DisturbanceId) {
         self.disturbances_made += 1;
         self.disturbances.retain(|(other, ..)| *other != id);
-        self.find_plain();
+        self.update_plain();
     }
 
     /// How many bytes wait for a link, whose bandwidth is limited.
     pub(crate) fn queued_bytes(&mut self, now: Time, from: usize, to: usize) -> u64 {
-        self.special(from, to).queued_bytes(now)
+        self.effects(from, to).queued_bytes(now)
     }
 
     pub(crate) fn addresses(&self) -> &[Address] {

@@ -1,16 +1,16 @@
-//! How one message gets over one link that does more than lose and delay.
+//! Link effects beyond loss and delay: duplication, corruption, reordering, bandwidth and weather.
 
 use contract::Time;
 
 use super::disturb::Disturbance;
-use super::{Draws, of_2_32};
+use super::{DrawPosition, of_2_32};
 use crate::config::{Bandwidth, Latency, NetConfig};
-use crate::latency::{Sampler, nanos};
+use crate::latency::{LatencySampler, nanos};
 use crate::rng::{Keys, Purpose, philox, up_to, wide};
 
 /// What becomes of a message. The numbers are part of the digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum MessageFate {
     Arrives = 0,
     Cut = 1,
     Lost = 2,
@@ -21,8 +21,8 @@ pub(crate) enum Fate {
 
 /// What the network does to one message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Passage {
-    pub(crate) fate: Fate,
+pub(crate) struct SendOutcome {
+    pub(crate) fate: MessageFate,
     /// In nanoseconds.
     pub(crate) latency: u64,
     pub(crate) tie: u32,
@@ -35,22 +35,22 @@ pub(crate) struct Passage {
 struct Transmitter {
     ps_per_byte: u64,
     /// The longest wait before the queue overflows, in nanoseconds.
-    wait_most: u64,
+    wait_max: u64,
 }
 
 impl From<Bandwidth> for Transmitter {
     fn from(bandwidth: Bandwidth) -> Self {
-        assert!(bandwidth.bytes_per_second > 0, "a link without bandwidth is a cut link");
+        assert!(bandwidth.bytes_per_second > 0, "a link's bandwidth must be above zero");
         let ps_per_byte = 1_000_000_000_000 / bandwidth.bytes_per_second;
         let wait = u128::from(bandwidth.queue_bytes) * u128::from(ps_per_byte) / 1000;
-        Self { ps_per_byte, wait_most: u64::try_from(wait).unwrap_or(u64::MAX) }
+        Self { ps_per_byte, wait_max: u64::try_from(wait).unwrap_or(u64::MAX) }
     }
 }
 
 /// A link's behaviour, in the units of draws.
 #[derive(Debug)]
-struct Rules {
-    latency: Sampler,
+struct LinkParameters {
+    latency: LatencySampler,
     loss: u64,
     duplicate: u64,
     corrupt: u64,
@@ -65,24 +65,24 @@ struct Rules {
 
 /// A link that does more than lose and delay.
 #[derive(Debug)]
-pub(crate) struct Special {
+pub(crate) struct LinkEffects {
     /// The version of the world's disturbances that `rules` reflects. Initially it matches none.
     pub(crate) version: u32,
-    rules: Rules,
-    pub(crate) stream: Draws,
+    rules: LinkParameters,
+    pub(crate) stream: DrawPosition,
     key: u64,
     weather_key: u64,
     /// When the transmitter is free.
     free: u64,
 }
 
-impl Special {
+impl LinkEffects {
     pub(crate) fn new(keys: &Keys, entity: u64) -> Self {
         let plain = NetConfig::with_latency(Latency::Constant(std::time::Duration::ZERO));
         Self {
             version: u32::MAX,
-            rules: Rules::new(&plain),
-            stream: Draws { key: keys.key(Purpose::STREAM, entity), slot: 0, ordinal: 0 },
+            rules: LinkParameters::new(&plain),
+            stream: DrawPosition { key: keys.key(Purpose::STREAM, entity), slot: 0, ordinal: 0 },
             key: keys.key(Purpose::LINK_MORE, entity),
             weather_key: keys.key(Purpose::WEATHER, entity),
             free: 0,
@@ -96,7 +96,7 @@ impl Special {
 
     /// Rebuilds the rules from a configuration and its disturbances.
     pub(crate) fn rule<'a>(&mut self, base: &NetConfig, disturbances: impl Iterator<Item = &'a Disturbance>) {
-        self.rules = Rules::new(base);
+        self.rules = LinkParameters::new(base);
         for disturbance in disturbances {
             self.rules.disturb(disturbance);
         }
@@ -108,14 +108,14 @@ impl Special {
             .is_some_and(|(slots, bad, ..)| u64::from(philox(self.weather_key, slot / slots, 0)[0]) < bad)
     }
 
-    /// The passage of a message sent now. `draw` is the basic block that every link draws.
+    /// The outcome of a message sent now. `draw` is the basic block that every link draws.
     pub(crate) fn pass(
         &mut self,
         now: Time,
         bytes: usize,
         draw: [u32; 4],
         (slot, ordinal): (u64, u64),
-    ) -> Passage {
+    ) -> SendOutcome {
         let wait = self.transmit(now, bytes);
         let is_bad = self.is_bad(slot);
         let rules = &self.rules;
@@ -132,22 +132,22 @@ impl Special {
             latency.saturating_mul(rules.latency_permille) / 1000 + rules.latency_extra
         };
         let fate = match wait {
-            None => Fate::Overflow,
-            Some(_) if below(draw[0], rules.loss) || is_bad && below(a[3], weather_loss) => Fate::Lost,
-            Some(_) if below(a[1], rules.corrupt) => Fate::Corrupt,
-            Some(_) => Fate::Arrives,
+            None => MessageFate::Overflow,
+            Some(_) if below(draw[0], rules.loss) || is_bad && below(a[3], weather_loss) => MessageFate::Lost,
+            Some(_) if below(a[1], rules.corrupt) => MessageFate::Corrupt,
+            Some(_) => MessageFate::Arrives,
         };
         let wait = wait.unwrap_or(0);
         let held_up = if below(a[2], rules.reorder) { up_to(rules.reorder_by, wide(b[0], a[3])) } else { 0 };
         let copy = below(a[0], rules.duplicate).then(|| (wait + latency(wide(b[1], b[2])), b[3]));
-        Passage { fate, latency: wait + held_up + latency(wide(draw[1], draw[2])), tie: draw[3], copy }
+        SendOutcome { fate, latency: wait + held_up + latency(wide(draw[1], draw[2])), tie: draw[3], copy }
     }
 
     /// Queues a message. Returns the time until it has left, or `None` if the queue is full.
     fn transmit(&mut self, now: Time, bytes: usize) -> Option<u64> {
         let Some(transmitter) = self.rules.transmitter else { return Some(0) };
         let start = self.free.max(now.0);
-        if start - now.0 > transmitter.wait_most {
+        if start - now.0 > transmitter.wait_max {
             return None;
         }
         self.free = start + bytes as u64 * transmitter.ps_per_byte / 1000;
@@ -162,14 +162,14 @@ impl Special {
     }
 }
 
-impl Rules {
+impl LinkParameters {
     fn new(net: &NetConfig) -> Self {
         let weather = net.weather.map(|weather| {
             let slots = (nanos(weather.spell) / super::SLOT).max(1);
             (slots, of_2_32(weather.bad), of_2_32(weather.loss), weather.slowdown)
         });
         Self {
-            latency: Sampler::new(net.latency),
+            latency: LatencySampler::new(net.latency),
             loss: of_2_32(net.loss),
             duplicate: of_2_32(net.duplicate),
             corrupt: of_2_32(net.corrupt),
@@ -209,21 +209,20 @@ mod tests {
     use contract::Seed;
     use std::time::Duration;
 
-    /// Over all links, spells are bad in their share.
     #[test]
-    fn bad_spells_have_their_share() {
+    fn bad_spells_occur_at_the_configured_rate() {
         let mut bad = Vec::new();
         for entity in 0..100 {
-            let mut special = Special::new(&Keys::new(Seed(5)), 1 << 32 | entity);
+            let mut effects = LinkEffects::new(&Keys::new(Seed(5)), 1 << 32 | entity);
             let weather = Weather { spell: Duration::from_millis(100), bad: 0.2, loss: 0.0, slowdown: 10.0 };
             let net = NetConfig {
                 weather: Some(weather),
                 ..NetConfig::with_latency(Latency::Constant(Duration::ZERO))
             };
-            special.rule(&net, std::iter::empty());
-            bad.push((0..200).filter(|spell| special.is_bad(spell * 100)).count());
+            effects.rule(&net, std::iter::empty());
+            bad.push((0..200).filter(|spell| effects.is_bad(spell * 100)).count());
         }
         let sum: usize = bad.iter().sum();
-        assert!(sum.abs_diff(4000) < 200, "{sum}: {bad:?}");
+        assert!(sum.abs_diff(4000) < 200, "about 4000 spells should be bad, but {sum} were: {bad:?}");
     }
 }

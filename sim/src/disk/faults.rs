@@ -1,15 +1,15 @@
-//! The active faults (*troubles*) of a disk.
+//! The active faults of a disk.
 //!
-//! Draws are keyed by node, kind of trouble and a counter per kind. So one kind never shifts another's draws, and a
+//! Draws are keyed by node, kind of fault and a counter per kind. So one kind never shifts another's draws, and a
 //! healthy disk draws nothing.
 
 use serde::{Deserialize, Serialize};
 
 use crate::rng::philox;
 
-/// Names a trouble that is in force.
+/// Identifies an active disk fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct TroubleId(u64);
+pub(crate) struct DiskFaultId(u64);
 
 /// How a file system handles a write that fails during a sync (Rebello and others, ATC'20). All mark the pages clean,
 /// so no later sync writes them.
@@ -25,9 +25,9 @@ pub enum SyncFailure {
     Btrfs,
 }
 
-/// Shares are in parts per million.
+/// The effects of a disk fault. Shares are in parts per million.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Trouble {
+pub(crate) struct DiskFault {
     pub(crate) read_error_ppm: u32,
     pub(crate) write_error_ppm: u32,
     pub(crate) short_read_ppm: u32,
@@ -42,7 +42,7 @@ pub(crate) struct Trouble {
     pub(crate) sync_error: Option<(u32, SyncFailure)>,
 }
 
-impl Trouble {
+impl DiskFault {
     fn add(&mut self, other: &Self) {
         self.read_error_ppm += other.read_error_ppm;
         self.write_error_ppm += other.write_error_ppm;
@@ -58,72 +58,72 @@ impl Trouble {
     }
 }
 
-/// The kinds of chances. Their numbers are positions of draws.
+/// The decision that a draw is for. The discriminants select the draws, so their order affects digests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Chance {
+pub(crate) enum DrawKind {
     ReadError,
     WriteError,
     ShortRead,
     LostWrite,
     Misdirected,
     SyncError,
-    /// Where something is damaged.
+    /// The position of damaged sectors.
     Damage,
 }
 
-/// The troubles of one disk.
+/// The active faults of one disk.
 #[derive(Debug)]
-pub(crate) struct Troubles {
+pub(crate) struct DiskFaults {
     pub(super) key: u64,
-    chances: [u64; 7],
-    in_force: Vec<(TroubleId, Trouble)>,
+    draw_counts: [u64; 7],
+    in_force: Vec<(DiskFaultId, DiskFault)>,
     begun: u64,
-    sum: Option<Box<Trouble>>,
+    sum: Option<Box<DiskFault>>,
 }
 
-impl Troubles {
+impl DiskFaults {
     pub(crate) fn new(key: u64) -> Self {
-        Self { key, chances: [0; 7], in_force: Vec::new(), begun: 0, sum: None }
+        Self { key, draw_counts: [0; 7], in_force: Vec::new(), begun: 0, sum: None }
     }
 
-    /// All of them together, if there are any.
+    /// The combined effects of the active faults, if there are any.
     #[inline]
-    pub(crate) fn sum(&self) -> Option<&Trouble> {
+    pub(crate) fn sum(&self) -> Option<&DiskFault> {
         self.sum.as_deref()
     }
 
-    pub(crate) fn begin(&mut self, trouble: Trouble) -> TroubleId {
+    pub(crate) fn begin(&mut self, disk_fault: DiskFault) -> DiskFaultId {
         self.begun += 1;
-        let id = TroubleId(self.begun);
-        self.in_force.push((id, trouble));
-        self.find_sum();
+        let id = DiskFaultId(self.begun);
+        self.in_force.push((id, disk_fault));
+        self.combine();
         id
     }
 
-    pub(crate) fn end(&mut self, id: TroubleId) {
+    pub(crate) fn end(&mut self, id: DiskFaultId) {
         self.in_force.retain(|(other, _)| *other != id);
-        self.find_sum();
+        self.combine();
     }
 
-    fn find_sum(&mut self) {
+    fn combine(&mut self) {
         self.sum = None;
-        for (_, trouble) in &self.in_force {
-            self.sum.get_or_insert_default().add(trouble);
+        for (_, disk_fault) in &self.in_force {
+            self.sum.get_or_insert_default().add(disk_fault);
         }
     }
 
-    pub(crate) fn draw(&mut self, chance: Chance) -> [u32; 4] {
-        let position = &mut self.chances[chance as usize];
+    pub(crate) fn draw(&mut self, kind: DrawKind) -> [u32; 4] {
+        let position = &mut self.draw_counts[kind as usize];
         *position += 1;
-        philox(self.key, chance as u64, *position)
+        philox(self.key, kind as u64, *position)
     }
 
-    /// Draws whether the trouble strikes. If so, returns three more random words.
-    pub(crate) fn happens(&mut self, chance: Chance, ppm: u32) -> Option<[u32; 3]> {
+    /// Draws whether the fault strikes. If so, returns three more random words.
+    pub(crate) fn happens(&mut self, kind: DrawKind, ppm: u32) -> Option<[u32; 3]> {
         if ppm == 0 {
             return None;
         }
-        let [word, a, b, c] = self.draw(chance);
+        let [word, a, b, c] = self.draw(kind);
         (u64::from(word) * 1_000_000 < u64::from(ppm) << 32).then_some([a, b, c])
     }
 
