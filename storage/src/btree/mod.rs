@@ -59,6 +59,7 @@
 //! - `commit`, `rollback`, `wal`: groups, and the files that make them durable
 //! - `recovery`, `maintain`, `vacuum`, `verify`
 
+mod bugs;
 mod cell;
 mod commit;
 mod copy;

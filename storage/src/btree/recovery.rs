@@ -22,7 +22,7 @@ use super::pool::Pool;
 use super::rollback::{self, Before, Found, Rollback};
 use super::vacuum::Sweep;
 use super::wal::{self, Recorded, Wals};
-use super::{BTree, BTreeOptions, FORMAT, Mode, Shared, State};
+use super::{BTree, BTreeOptions, FORMAT, Mode, Shared, State, bugs};
 use crate::log::{LogReader, read_whole};
 use crate::paths::{self, NEW, numbered};
 use crate::poison::Poison;
@@ -337,15 +337,17 @@ async fn replay<F: Fs>(
         Err(what) if images.is_empty() => return Err(data.corrupt(PageNo(0), SMALLEST, what)),
         _ => {}
     }
-    let unvouched = if bugs.has(Bug::RecoveryNotDurable) { Vec::new() } else { unvouched };
-    for (number, bytes) in unvouched {
-        paths::rewrite(fs, &wal::path(dir, number), &bytes).await?;
+    if !bugs.has(Bug::RecoveryNotDurable) {
+        // These logs may be only in the page cache. They must be durable before the data file is overwritten.
+        for (number, bytes) in unvouched {
+            paths::rewrite(fs, &wal::path(dir, number), &bytes).await?;
+        }
     }
     let mut images: Vec<Page> = images.into_values().collect();
     if let Some(header) = images.first().and_then(Header::begin) {
         images.retain(|page| page.no().0 < header.pages());
         if bugs.has(Bug::TornPageBelieved) {
-            leave_out_what_looks_copied(data, &mut images).await?;
+            bugs::skip_pages_that_look_copied(data, &mut images).await?;
         }
         tracing::info!(target: "btree", pages = images.len(), "restores pages from its log");
         data.write(&images).await?;
@@ -359,20 +361,6 @@ async fn replay<F: Fs>(
     }
     let told = |Place { log, offset, what }| TornTail { file: wal::path(dir, log).into(), offset, what };
     Ok(torn.into_iter().map(told).collect())
-}
-
-/// Planted: [`Bug::TornPageBelieved`].
-async fn leave_out_what_looks_copied<F: Fs>(
-    data: &DataFile<F>,
-    images: &mut Vec<Page>,
-) -> Result<(), EngineError> {
-    for i in (0..images.len()).rev() {
-        let offset = u64::from(images[i].no().0) * images[i].size() as u64;
-        if read_at(data, offset + 8, 8).await? == images[i].group().to_le_bytes() {
-            images.remove(i);
-        }
-    }
-    Ok(())
 }
 
 impl Replay {

@@ -22,6 +22,7 @@
 //! Each open starts a segment. Its number is the journal's epoch, and enters every record's checksum. Records never
 //! change: a later record's payload revokes a stream's suffix.
 
+mod bugs;
 mod commit;
 mod recovery;
 

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use contract::{Bug, Bugs, File, Fs, FsError, OpenMode, TornTail};
 
-use super::{JournalEntry, JournalError, JournalRecovery, SegmentId};
+use super::{JournalEntry, JournalError, JournalRecovery, SegmentId, bugs};
 use crate::log::{Flaw, LogReader, read_whole};
 use crate::paths;
 
@@ -99,29 +99,12 @@ pub(super) async fn recover<F: Fs>(
 /// Reads a whole segment, unless a planted bug cuts the read short.
 async fn read_segment(file: &impl File, bugs: Bugs) -> Result<Vec<u8>, FsError> {
     if bugs.has(Bug::ShortReadAsEnd) {
-        let len = usize::try_from(file.len().await?).expect("a segment is below 4 GiB");
-        let (read, mut bytes) = file.read_at(0, vec![0; len]).await;
-        bytes.truncate(read?);
-        return Ok(bytes);
+        return bugs::read_with_one_request(file).await;
     }
     match read_whole(file).await {
-        Err(_) if bugs.has(Bug::ReadErrorAsEnd) => read_up_to_error(file).await,
+        Err(_) if bugs.has(Bug::ReadErrorAsEnd) => bugs::read_up_to_error(file).await,
         read => read,
     }
-}
-
-/// Planted: [`Bug::ReadErrorAsEnd`]. Returns the bytes before the first read error.
-async fn read_up_to_error(file: &impl File) -> Result<Vec<u8>, FsError> {
-    const STEP: usize = 512;
-    let len = file.len().await?;
-    let mut bytes = Vec::new();
-    while (bytes.len() as u64) < len {
-        match file.read_at(bytes.len() as u64, vec![0; STEP]).await {
-            (Ok(read), buffer) if read > 0 => bytes.extend_from_slice(&buffer[..read]),
-            _ => break,
-        }
-    }
-    Ok(bytes)
 }
 
 /// The end of a segment must be where its successor's header says.

@@ -205,8 +205,9 @@ impl<F: Fs> Lsm<F> {
         let before = manifest.bytes();
         // This edit's record confirms the earlier edits, so the logs they replaced can go.
         let mut unneeded = std::mem::take(&mut upkeep.replaced_logs);
-        let goes = |_: &&Generation<F>| !self.0.options.bugs.has(Bug::LogRemovedBeforeManifest);
-        let replaced = flushed.filter(goes).map(|flushed| Rc::clone(&flushed.wal));
+        let mut replaced = flushed.map(|flushed| Rc::clone(&flushed.wal));
+        // With this planted bug, `flush` has already removed the log.
+        replaced.take_if(|_| self.0.options.bugs.has(Bug::LogRemovedBeforeManifest));
         if manifest.is_full(&edit) {
             self.0.poison.guard(self.replace_manifest(manifest, &version, edit)).await?;
             self.count(|stats| stats.bytes_written_to_files += manifest.bytes());
