@@ -16,7 +16,7 @@
 
 use contract::{Batch, Change, Family};
 
-use crate::encoding::{Input, put_bytes, put_varint};
+use crate::encoding::{Decoder, put_bytes, put_varint};
 
 /// A key with its value. `None` deletes the key.
 pub(crate) type KeyChange = (Vec<u8>, Option<Vec<u8>>);
@@ -79,14 +79,14 @@ pub(crate) fn inner_range(family: Family, from: &[u8], to: Option<&[u8]>) -> (Ve
         (None, LAST) => vec![LAST, 1],
         (None, family) => vec![family + 1],
     };
-    assert!(end[0] >= family.0, "a range does not end before its family");
+    assert!(end[0] >= family.0, "a range must not end before its family begins");
     (inner(family, from), end)
 }
 
 /// The key without its family prefix.
 pub(crate) fn outer(family: Family, key: &[u8]) -> &[u8] {
     let (prefix, key) = key.split_at(if family.0 == LAST { 2 } else { 1 });
-    assert_eq!(prefix[0], family.0, "a key stands behind its family");
+    assert_eq!(prefix[0], family.0, "the key must start with its family's prefix");
     key
 }
 
@@ -105,7 +105,7 @@ pub(crate) fn mutations(batch: Batch) -> Mutations {
 
 /// Appends a batch to a payload. Calls `values` with each value's offset in `buffer`.
 pub(crate) fn encode(buffer: &mut Vec<u8>, seq: u64, batch: &Mutations, mut values: impl FnMut(usize)) {
-    assert!(seq > 0, "batches are numbered from 1");
+    assert!(seq > 0, "batch sequence numbers start at 1");
     buffer.extend_from_slice(&seq.to_le_bytes());
     for mutation in batch {
         match mutation {
@@ -120,7 +120,7 @@ pub(crate) fn encode(buffer: &mut Vec<u8>, seq: u64, batch: &Mutations, mut valu
                 buffer.extend_from_slice(value);
             }
             Mutation::Range((from, to)) => {
-                assert!(from < to, "a range that is deleted holds a key");
+                assert!(from < to, "a deleted range must not be empty");
                 put_bytes(buffer, from);
                 put_varint(buffer, RANGE_DELETION);
                 put_bytes(buffer, to);
@@ -135,7 +135,7 @@ pub(crate) fn decode(
     payload: &[u8],
     mut values: impl FnMut(usize),
 ) -> Option<(u64, Mutations)> {
-    let mut input = Input::new(payload, 0);
+    let mut input = Decoder::new(payload, 0);
     let seq = input.u64()?;
     let mut batch = Mutations::new();
     for _ in 0..changes {
@@ -153,6 +153,6 @@ pub(crate) fn decode(
             }
         });
     }
-    assert_eq!(batch.len(), changes as usize, "a batch has as many changes as its tag says");
+    assert_eq!(batch.len(), changes as usize, "the decoded change count must equal the record's tag");
     input.is_empty().then_some((seq, batch))
 }

@@ -19,12 +19,12 @@ pub(crate) fn put_bytes(buffer: &mut Vec<u8>, bytes: &[u8]) {
 
 /// Decodes numbers and byte strings. The input may be damaged, so reads return `None` if it ends too early.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Input<'a> {
+pub(crate) struct Decoder<'a> {
     bytes: &'a [u8],
     at: usize,
 }
 
-impl<'a> Input<'a> {
+impl<'a> Decoder<'a> {
     #[inline]
     pub(crate) fn new(bytes: &'a [u8], at: usize) -> Self {
         Self { bytes, at }
@@ -80,12 +80,16 @@ impl<'a> Input<'a> {
 
     #[inline]
     pub(crate) fn u32(&mut self) -> Option<u32> {
-        self.take(4).map(|bytes| u32::from_le_bytes(bytes.try_into().expect("four bytes")))
+        self.take(4).map(|bytes| {
+            u32::from_le_bytes(bytes.try_into().expect("a 4-byte slice should convert to an array"))
+        })
     }
 
     #[inline]
     pub(crate) fn u64(&mut self) -> Option<u64> {
-        self.take(8).map(|bytes| u64::from_le_bytes(bytes.try_into().expect("eight bytes")))
+        self.take(8).map(|bytes| {
+            u64::from_le_bytes(bytes.try_into().expect("an 8-byte slice should convert to an array"))
+        })
     }
 }
 
@@ -94,13 +98,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_come_back() {
+    fn varints_round_trip_and_reject_truncation() {
         for bits in 0..64 {
             for number in [(1u64 << bits) - 1, 1 << bits, u64::MAX >> bits] {
                 let mut buffer = Vec::new();
                 put_varint(&mut buffer, number);
-                assert_eq!(Input::new(&buffer, 0).varint(), Some(number));
-                assert_eq!(Input::new(&buffer[..buffer.len() - 1], 0).varint(), None, "{number} cut short");
+                assert_eq!(Decoder::new(&buffer, 0).varint(), Some(number));
+                assert_eq!(
+                    Decoder::new(&buffer[..buffer.len() - 1], 0).varint(),
+                    None,
+                    "a truncated varint of {number} must not decode"
+                );
             }
         }
     }

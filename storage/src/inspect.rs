@@ -59,7 +59,7 @@ fn dump_log(format: &LogFormat, bytes: &[u8]) -> Dump {
     let mut reader = LogReader::new(identity, bytes);
     loop {
         let at = reader.position();
-        assert!(at as usize >= HEADER_BYTES, "records stand behind the header");
+        assert!(at as usize >= HEADER_BYTES, "a record must start after the log's header");
         let Some(record) = reader.next() else { break };
         let length = reader.position() - at;
         let text = (format.describe)(record.tag, record.payload);
@@ -83,16 +83,20 @@ pub(crate) fn describe_batch(changes: u32, payload: &[u8]) -> Option<String> {
     let mut text = format!("batch {seq}:");
     for mutation in mutations {
         let _ = match mutation {
-            Mutation::Key((key, Some(value))) => write!(text, " {} = {} bytes;", shown(&key), value.len()),
-            Mutation::Key((key, None)) => write!(text, " delete {};", shown(&key)),
-            Mutation::Range((from, to)) => write!(text, " delete {} to {};", shown(&from), shown(&to)),
+            Mutation::Key((key, Some(value))) => {
+                write!(text, " {} = {} bytes;", display_key(&key), value.len())
+            }
+            Mutation::Key((key, None)) => write!(text, " delete {};", display_key(&key)),
+            Mutation::Range((from, to)) => {
+                write!(text, " delete {} to {};", display_key(&from), display_key(&to))
+            }
         };
     }
     Some(text.trim_end_matches([';', ':']).to_owned())
 }
 
 /// Formats a family-prefixed key for display.
-pub(crate) fn shown(key: &[u8]) -> String {
+pub(crate) fn display_key(key: &[u8]) -> String {
     match key.split_first() {
         None => "\"\"".to_owned(),
         Some((family, key)) => format!("{family}/\"{}\"", key.escape_ascii()),

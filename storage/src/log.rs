@@ -82,12 +82,12 @@ fn checksum(salt: u32, offset: u64, checked: &[u8]) -> u32 {
 }
 
 fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
+    u32::from_le_bytes(bytes[at..at + 4].try_into().expect("a 4-byte slice should convert to an array"))
 }
 
 /// The write buffer of a log: bytes that are encoded but not yet written.
 #[derive(Debug)]
-pub(crate) struct Tail {
+pub(crate) struct LogTail {
     salt: u32,
     /// Where in the file `buffer` belongs.
     offset: u64,
@@ -97,10 +97,13 @@ pub(crate) struct Tail {
     durable: u64,
 }
 
-impl Tail {
+impl LogTail {
     /// The tail of a log that has no bytes yet. Its header is the first thing to write.
     pub(crate) fn new(identity: LogIdentity, previous_end: u32) -> Self {
-        assert!(previous_end == 0 || previous_end as usize >= HEADER_BYTES, "a log ends behind its header");
+        assert!(
+            previous_end == 0 || previous_end as usize >= HEADER_BYTES,
+            "a log must not end inside its header"
+        );
         Self {
             salt: identity.salt(),
             offset: 0,
@@ -113,7 +116,7 @@ impl Tail {
     /// Replaces the header, unless it was already taken for writing.
     pub(crate) fn set_header(&mut self, header: [u8; HEADER_BYTES]) {
         if self.offset == 0 {
-            assert!(self.buffer[..8] == header[..8], "a log's kind does not change");
+            assert!(self.buffer[..8] == header[..8], "a new header must keep the log's magic");
             self.buffer[..HEADER_BYTES].copy_from_slice(&header);
         }
     }
@@ -130,7 +133,7 @@ impl Tail {
 
     /// The tail of a log that ends at `offset` and gets no more records.
     pub(crate) fn ended(identity: LogIdentity, offset: u64) -> Self {
-        assert!(offset >= HEADER_BYTES as u64, "a log ends behind its header");
+        assert!(offset >= HEADER_BYTES as u64, "a log must not end inside its header");
         Self { offset, buffer: Vec::new(), ..Self::new(identity, 0) }
     }
 
@@ -143,14 +146,17 @@ impl Tail {
     /// Encodes a record; `payload` appends its bytes.
     pub(crate) fn push(&mut self, tag: u32, payload: impl FnOnce(&mut Vec<u8>)) {
         let (start, offset) = (self.buffer.len(), self.position());
-        assert!(offset >= HEADER_BYTES as u64, "a record stands behind its log's header");
-        assert!(self.durable <= offset, "what is not written yet cannot be durable");
+        assert!(offset >= HEADER_BYTES as u64, "a record must start after the log's header");
+        assert!(self.durable <= offset, "the durable offset must not exceed the end of the log");
         self.buffer.extend_from_slice(&[0; RECORD_HEADER_BYTES]);
         payload(&mut self.buffer);
-        assert!(self.buffer.len() >= start + RECORD_HEADER_BYTES, "a payload is appended, and cuts nothing");
+        assert!(
+            self.buffer.len() >= start + RECORD_HEADER_BYTES,
+            "the payload callback must not shrink the buffer"
+        );
         let record = &mut self.buffer[start..];
-        let length = u32::try_from(record.len()).expect("a record is below 4 GiB");
-        let durable = u32::try_from(self.durable).expect("a log is below 4 GiB");
+        let length = u32::try_from(record.len()).expect("a record must be smaller than 4 GiB");
+        let durable = u32::try_from(self.durable).expect("a log must be smaller than 4 GiB");
         record[4..8].copy_from_slice(&length.to_le_bytes());
         record[8..12].copy_from_slice(&durable.to_le_bytes());
         record[12..16].copy_from_slice(&tag.to_le_bytes());
@@ -167,7 +173,10 @@ impl Tail {
 
     /// Hands back the buffer of a finished write, to be used again.
     pub(crate) fn recycle(&mut self, mut buffer: Vec<u8>) {
-        assert!(buffer.len() as u64 <= self.offset, "what comes back was taken");
+        assert!(
+            buffer.len() as u64 <= self.offset,
+            "the recycled buffer is longer than all bytes taken so far"
+        );
         buffer.clear();
         if buffer.capacity() > self.spare.capacity() {
             self.spare = buffer;
@@ -176,7 +185,7 @@ impl Tail {
 
     /// Records that a successful flush covered everything below `position`.
     pub(crate) fn set_durable(&mut self, position: u64) {
-        assert!(position <= self.offset, "a flush covers only what was written before it");
+        assert!(position <= self.offset, "the flushed offset must not exceed the written offset");
         self.durable = self.durable.max(position);
     }
 }
@@ -196,14 +205,14 @@ pub(crate) struct LogReader<'a> {
     salt: u32,
     at: usize,
     durable: u64,
-    credulous: bool,
+    ignores_checksums: bool,
 }
 
 impl<'a> LogReader<'a> {
     /// A reader of the log's whole content, header included. The header is not looked at: see
     /// [`LogReader::header`].
     pub(crate) fn new(identity: LogIdentity, bytes: &'a [u8]) -> Self {
-        Self { bytes, salt: identity.salt(), at: HEADER_BYTES, durable: 0, credulous: false }
+        Self { bytes, salt: identity.salt(), at: HEADER_BYTES, durable: 0, ignores_checksums: false }
     }
 
     /// Checks the header and returns its `previous_end`.
@@ -232,13 +241,13 @@ impl<'a> LogReader<'a> {
 
     /// A reader of a log whose header is bad: it has no records, only an end.
     pub(crate) fn headless(identity: LogIdentity, bytes: &'a [u8]) -> Self {
-        Self { bytes, salt: identity.salt(), at: 0, durable: 0, credulous: false }
+        Self { bytes, salt: identity.salt(), at: 0, durable: 0, ignores_checksums: false }
     }
 
     /// Planted: [`contract::Bug::ChecksumIgnored`]. A record whose last byte was written counts as
     /// whole: writes are taken to reach the disk from front to back.
-    pub(crate) fn credulous(self) -> Self {
-        Self { credulous: true, ..self }
+    pub(crate) fn ignoring_checksums(self) -> Self {
+        Self { ignores_checksums: true, ..self }
     }
 
     fn record_at(&self, at: usize) -> Result<LogRecord<'a>, &'static str> {
@@ -252,7 +261,7 @@ impl<'a> LogReader<'a> {
         }
         let record = &rest[..length];
         let intact = checksum(self.salt, at as u64, &record[4..]) == u32_at(record, 0);
-        if !(intact || self.credulous && record[length - 1] != 0) {
+        if !(intact || self.ignores_checksums && record[length - 1] != 0) {
             return Err("record checksum does not match");
         }
         let durable = u64::from(u32_at(record, 8));
@@ -286,22 +295,24 @@ impl<'a> LogReader<'a> {
     pub(crate) fn end(&self) -> Result<Option<Flaw>, Flaw> {
         let rest = self.bytes.get(self.at..).unwrap_or_default();
         let used = rest.len() - trailing_zeros(rest);
-        assert!(used == 0 || rest[used - 1] != 0, "behind the used bytes there are zeros alone");
+        assert!(used == 0 || rest[used - 1] != 0, "the last used byte must not be zero");
         if used == 0 {
             return Ok(None);
         }
-        let strict = Self { credulous: false, ..*self };
-        let what = strict.record_at(self.at).expect_err("reading stopped at a record that is not intact");
+        let strict = Self { ignores_checksums: false, ..*self };
+        let what =
+            strict.record_at(self.at).expect_err("end must only be called after the last intact record");
         let flaw = Flaw { offset: self.at as u64, what };
         assert!(
-            self.credulous || self.durable <= self.at as u64,
-            "a record that is intact vouches for what stands before it"
+            self.ignores_checksums || self.durable <= self.at as u64,
+            "an intact record claims a durable offset beyond the intact records"
         );
-        let vouched = (self.at + 1..self.at + used).any(|at| {
+        // Search every later offset for an intact record which says that the bad position was durable.
+        let was_durable = (self.at + 1..self.at + used).any(|at| {
             let claim = self.bytes.get(at + 8..at + 12).map_or(0, |field| u32_at(field, 0));
             claim as usize > self.at && claim as usize <= at && strict.record_at(at).is_ok()
         });
-        if vouched { Err(flaw) } else { Ok(Some(flaw)) }
+        if was_durable { Err(flaw) } else { Ok(Some(flaw)) }
     }
 }
 
@@ -312,7 +323,7 @@ impl<'a> Iterator for LogReader<'a> {
         let record = self.record_at(self.at).ok()?;
         self.at += RECORD_HEADER_BYTES + record.payload.len();
         self.durable = self.durable.max(record.durable);
-        assert!(self.at <= self.bytes.len(), "an intact record is inside its file");
+        assert!(self.at <= self.bytes.len(), "an intact record must end inside its file");
         Some(record)
     }
 }
@@ -329,9 +340,9 @@ fn trailing_zeros(bytes: &[u8]) -> usize {
 
 /// A file's whole content.
 pub(crate) async fn read_whole(file: &impl File) -> Result<Vec<u8>, FsError> {
-    let len = usize::try_from(file.len().await?).expect("a log fits into memory");
+    let len = usize::try_from(file.len().await?).expect("a log's length must fit into usize");
     let bytes = read_at(file, 0, len).await?;
-    assert!(bytes.len() <= len, "a read fills no more than was asked for");
+    assert!(bytes.len() <= len, "a read returned more bytes than requested");
     Ok(bytes)
 }
 
@@ -343,7 +354,7 @@ mod tests {
 
     /// Three records; all before the third is known to be durable when it is written.
     fn sample() -> (Vec<u8>, Vec<usize>) {
-        let mut tail = Tail::new(IDENTITY, 0);
+        let mut tail = LogTail::new(IDENTITY, 0);
         let mut starts = Vec::new();
         let mut bytes = Vec::new();
         for (tag, payload) in [(1, &b"one"[..]), (2, b""), (3, b"three")] {
@@ -366,23 +377,26 @@ mod tests {
     }
 
     #[test]
-    fn reads_back_what_was_written() {
+    fn reader_returns_the_written_records() {
         let (bytes, starts) = sample();
         assert_eq!(LogReader::header(IDENTITY, &bytes), Ok(0));
         let mut reader = LogReader::new(IDENTITY, &bytes);
-        let third = reader.by_ref().last().expect("three records");
+        let third = reader.by_ref().last().expect("the sample log should have records");
         assert_eq!(third, LogRecord { tag: 3, durable: starts[2] as u64, payload: b"three" });
         assert_eq!(reader.end(), Ok(None));
     }
 
-    /// Whatever bit is flipped: what is read is a prefix, and the flaw is told where there is one.
+    /// After any bit flip, the reader returns a prefix of the records and reports the flaw.
     #[test]
-    fn every_flipped_bit_ends_the_log() {
+    fn any_bit_flip_is_detected_by_the_reader() {
         let (bytes, starts) = sample();
         for bit in HEADER_BYTES * 8..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            let hit = starts.iter().rposition(|start| *start <= bit / 8).expect("behind the header");
+            let hit = starts
+                .iter()
+                .rposition(|start| *start <= bit / 8)
+                .expect("the flipped bit should lie after the header");
             let (tags, end) = tags(&flipped);
             let data_end = starts[2] + RECORD_HEADER_BYTES + 5;
             if bit / 8 >= data_end {
@@ -390,13 +404,13 @@ mod tests {
                 continue;
             }
             assert_eq!(tags.len(), hit, "bit {bit}");
-            // The third record vouches for the first two, and nothing for the third.
+            // The third record confirms that the first two were durable. No record confirms the third.
             assert_eq!(end.is_err(), hit < 2, "bit {bit}: {end:?}");
         }
     }
 
     #[test]
-    fn a_record_holds_only_in_its_place() {
+    fn record_is_invalid_in_another_log_or_offset() {
         let (bytes, starts) = sample();
         let other = LogIdentity { number: 8, ..IDENTITY };
         assert_eq!(LogReader::new(other, &bytes).count(), 0);
@@ -407,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_write_before_a_durable_one_is_corruption() {
+    fn lost_record_below_durable_offset_is_corruption() {
         let (mut bytes, starts) = sample();
         bytes[starts[1]..starts[2]].fill(0);
         let (tags, end) = tags(&bytes);

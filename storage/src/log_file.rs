@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use contract::{Durability, EngineError, File, Fs, FsError, OpenMode};
 
-use crate::log::{HEADER_BYTES, LogIdentity, LogReader, Tail};
+use crate::log::{HEADER_BYTES, LogIdentity, LogReader, LogTail};
 use crate::read::read_at;
 
 /// Space is reserved in steps of this size, or of a block for logs that stay small.
@@ -25,7 +25,7 @@ pub(crate) struct LogFile<F: Fs> {
 }
 
 struct State<F: Fs> {
-    tail: Tail,
+    tail: LogTail,
     /// `None` until the first batches are written out.
     file: Option<F::File>,
     named: bool,
@@ -37,7 +37,7 @@ struct State<F: Fs> {
 impl<F: Fs> LogFile<F> {
     /// A log of this name in `dir`, which has no bytes yet.
     pub(crate) fn new(identity: LogIdentity, dir: &str, name: &str) -> Self {
-        let tail = Tail::new(identity, 0);
+        let tail = LogTail::new(identity, 0);
         let state = State { tail, file: None, named: false, reserved: 0, written: 0, flushed: 0 };
         Self {
             identity,
@@ -51,14 +51,14 @@ impl<F: Fs> LogFile<F> {
     /// Limits the preallocation step, for a log expected to hold about `bytes` bytes.
     #[must_use]
     pub(crate) fn with_extent(self, bytes: u64) -> Self {
-        assert!(bytes > 0, "a log that is to have nothing is not begun");
+        assert!(bytes > 0, "a log's expected size must be positive");
         Self { extent: bytes.next_multiple_of(BLOCK_BYTES).min(EXTENT_BYTES), ..self }
     }
 
     /// A log that ends at `end` and gets no more records; all of it is in `file`, and durable.
     pub(crate) fn ended(identity: LogIdentity, dir: &str, name: &str, file: F::File, end: u64) -> Self {
         let state = State {
-            tail: Tail::ended(identity, end),
+            tail: LogTail::ended(identity, end),
             file: Some(file),
             named: true,
             reserved: end,
@@ -77,7 +77,10 @@ impl<F: Fs> LogFile<F> {
     /// Switches to a rewritten copy of the file.
     pub(crate) fn set_file(&self, file: F::File) {
         let mut state = self.state.borrow_mut();
-        assert!(state.flushed == state.tail.position(), "only a log that has ended changes its file");
+        assert!(
+            state.flushed == state.tail.position(),
+            "a log must be fully flushed before its file is replaced"
+        );
         state.file = Some(file);
     }
 
@@ -109,8 +112,8 @@ impl<F: Fs> LogFile<F> {
     /// Records in the header, if it is still unwritten, that the previous log is durable and ends at `end`. Damage at
     /// that end is then not mistaken for a torn tail.
     pub(crate) fn follows(&self, end: u64) {
-        assert!(end >= HEADER_BYTES as u64, "a log ends behind its header");
-        let end = u32::try_from(end).expect("a log is below 4 GiB");
+        assert!(end >= HEADER_BYTES as u64, "a log must not end inside its header");
+        let end = u32::try_from(end).expect("a log must be smaller than 4 GiB");
         self.state.borrow_mut().tail.set_header(self.identity.header(end));
     }
 
@@ -155,7 +158,7 @@ impl<F: Fs> LogFile<F> {
             (state.tail.take(), state.reserved)
         };
         let end = offset + buffer.len() as u64;
-        assert!(offset > 0 || buffer.len() >= HEADER_BYTES, "a log begins with its header");
+        assert!(offset > 0 || buffer.len() >= HEADER_BYTES, "a log must begin with its header");
         if end > reserved {
             let reserved = end.next_multiple_of(self.extent);
             file.allocate(reserved).await?;
@@ -164,8 +167,8 @@ impl<F: Fs> LogFile<F> {
         let (written, buffer) = file.write_at(offset, buffer).await;
         written?;
         let mut state = self.state.borrow_mut();
-        assert_eq!(state.written, offset, "a log is written without gaps");
-        assert!(end <= state.reserved, "a log is written where space is reserved");
+        assert_eq!(state.written, offset, "a log write must start where the previous one ended");
+        assert!(end <= state.reserved, "a log must be written inside its reserved space");
         state.written = end;
         state.tail.recycle(buffer);
         Ok(end - offset)
@@ -184,11 +187,15 @@ impl<F: Fs> LogFile<F> {
     pub(crate) async fn sync(&self, fs: &F) -> Result<(), FsError> {
         let (file, written, named) = {
             let state = self.state.borrow();
-            assert!(state.flushed <= state.written, "a flush covers only what was written before it");
+            assert!(state.flushed <= state.written, "the flushed offset must not exceed the written offset");
             if state.flushed == state.written {
                 return Ok(());
             }
-            (state.file.clone().expect("what was written is in a file"), state.written, state.named)
+            (
+                state.file.clone().expect("a log with written bytes must have a file"),
+                state.written,
+                state.named,
+            )
         };
         file.sync_data().await?;
         if !named {
@@ -214,7 +221,8 @@ impl<F: Fs> LogFile<F> {
         };
         let Some(file) = file.filter(|_| written > 0) else { return Ok(0) };
         let corrupt = |offset, what| EngineError::Corrupt { file: Rc::clone(path), offset, what };
-        let bytes = read_at(&file, 0, usize::try_from(written).expect("a log fits into memory")).await?;
+        let bytes =
+            read_at(&file, 0, usize::try_from(written).expect("a log's length must fit into usize")).await?;
         LogReader::header(self.identity, &bytes).map_err(|flaw| corrupt(flaw.offset, flaw.what))?;
         let mut reader = LogReader::new(self.identity, &bytes);
         while reader.position() < written {
@@ -224,7 +232,7 @@ impl<F: Fs> LogFile<F> {
                 return Err(corrupt(offset, "record is malformed"));
             }
         }
-        assert_eq!(reader.position(), written, "a log is handed to its file record by record");
+        assert_eq!(reader.position(), written, "the written bytes must end on a record boundary");
         Ok(written)
     }
 }
@@ -243,7 +251,7 @@ pub(crate) async fn write_out<F: Fs>(
     let mut before: Option<&LogFile<F>> = None;
     for log in oldest_first {
         if let Some(before) = before {
-            assert!(before.number() < log.number(), "logs are written in their order");
+            assert!(before.number() < log.number(), "logs must be written oldest first");
             if before.is_flushed() {
                 log.follows(before.bytes());
             }

@@ -8,18 +8,19 @@ use std::ops::Bound;
 
 /// A key with an inline prefix. Prefixes sort like their keys, and the full keys break ties.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Ordered<'a> {
+struct PrefixedKey<'a> {
     /// The first 16 bytes, filled with zeros.
     head: [u64; 2],
     key: Cow<'a, [u8]>,
 }
 
-impl<'a> Ordered<'a> {
+impl<'a> PrefixedKey<'a> {
     fn new(key: Cow<'a, [u8]>) -> Self {
         let mut head = [0; 16];
         let len = key.len().min(16);
         head[..len].copy_from_slice(&key[..len]);
-        let [high, low] = [0, 8].map(|at| head[at..].first_chunk().expect("eight bytes are left"));
+        let [high, low] =
+            [0, 8].map(|at| head[at..].first_chunk().expect("each half of the 16-byte prefix has 8 bytes"));
         Self { head: [u64::from_be_bytes(*high), u64::from_be_bytes(*low)], key }
     }
 
@@ -30,7 +31,7 @@ impl<'a> Ordered<'a> {
 
 /// The map.
 #[derive(Clone, Debug)]
-pub(crate) struct OrderedMap<V>(BTreeMap<Ordered<'static>, V>);
+pub(crate) struct OrderedMap<V>(BTreeMap<PrefixedKey<'static>, V>);
 
 impl<V> Default for OrderedMap<V> {
     fn default() -> Self {
@@ -40,26 +41,26 @@ impl<V> Default for OrderedMap<V> {
 
 impl<V> OrderedMap<V> {
     pub(crate) fn get<'a>(&'a self, key: &'a [u8]) -> Option<&'a V> {
-        self.0.get(&Ordered::new(key.into()))
+        self.0.get(&PrefixedKey::new(key.into()))
     }
 
     /// Changes the value of a key, or puts one in.
     pub(crate) fn upsert(&mut self, key: Vec<u8>, value: V, change: impl FnOnce(&mut V, V)) {
-        match self.0.entry(Ordered::new(key.into())) {
-            Entry::Occupied(mut there) => change(there.get_mut(), value),
-            Entry::Vacant(place) => {
-                place.insert(value);
+        match self.0.entry(PrefixedKey::new(key.into())) {
+            Entry::Occupied(mut occupied) => change(occupied.get_mut(), value),
+            Entry::Vacant(vacant) => {
+                vacant.insert(value);
             }
         }
     }
 
     /// Inserts a value and returns the previous one.
     pub(crate) fn insert(&mut self, key: Vec<u8>, value: V) -> Option<V> {
-        self.0.insert(Ordered::new(key.into()), value)
+        self.0.insert(PrefixedKey::new(key.into()), value)
     }
 
     pub(crate) fn remove(&mut self, key: &[u8]) -> Option<V> {
-        self.0.remove(&Ordered::new(key.to_vec().into()))
+        self.0.remove(&PrefixedKey::new(key.to_vec().into()))
     }
 
     /// All entries, in order.
@@ -73,13 +74,13 @@ impl<V> OrderedMap<V> {
         from: Bound<&'a [u8]>,
         to: Bound<&'a [u8]>,
     ) -> impl DoubleEndedIterator<Item = (&'a [u8], &'a V)> {
-        let entries = self.0.range((Ordered::bound(from), Ordered::bound(to)));
+        let entries = self.0.range((PrefixedKey::bound(from), PrefixedKey::bound(to)));
         entries.map(|(key, value)| (&*key.key, value))
     }
 
     /// The values of the keys in `from..to`.
     pub(crate) fn values_between(&mut self, from: &[u8], to: &[u8]) -> impl Iterator<Item = &mut V> {
-        let owned = |key: &[u8]| Ordered::new(key.to_vec().into());
+        let owned = |key: &[u8]| PrefixedKey::new(key.to_vec().into());
         self.0.range_mut(owned(from)..owned(to)).map(|(_, value)| value)
     }
 }
@@ -88,7 +89,7 @@ impl<V> OrderedMap<V> {
 mod tests {
     use super::*;
 
-    /// Keys of all lengths over two bytes, zeros among them, which also fill what keys lack.
+    /// The keys have many lengths and consist of the bytes 0 and 1. Zeros matter, because they also pad the prefix.
     #[test]
     fn keys_are_ordered_as_byte_strings() {
         let keys: Vec<Vec<u8>> = (0..3_000_u32)
@@ -104,9 +105,9 @@ mod tests {
         assert!(map.iter().eq(model.iter().map(|(key, value)| (key.as_slice(), value))));
         for key in &keys {
             assert_eq!(map.get(key), model.get(key));
-            let behind = map.range(Bound::Excluded(key), Bound::Unbounded).next();
+            let next = map.range(Bound::Excluded(key), Bound::Unbounded).next();
             let expected = model.range::<[u8], _>((Bound::Excluded(&key[..]), Bound::Unbounded)).next();
-            assert_eq!(behind, expected.map(|(key, value)| (key.as_slice(), value)));
+            assert_eq!(next, expected.map(|(key, value)| (key.as_slice(), value)));
         }
         for key in keys.iter().step_by(2) {
             assert_eq!(map.remove(key), model.remove(key));

@@ -42,14 +42,17 @@ pub(crate) async fn create_dir_durably<F: Fs>(fs: &F, dir: &str) -> Result<(), F
 
 /// Creates the folder of an engine's store if it is missing, and locks it by a file of the name `lock`. Returns
 /// the names of the store's files, too.
-pub(crate) async fn enter<F: Fs>(
+pub(crate) async fn open_folder<F: Fs>(
     fs: &F,
     dir: &str,
     lock: &str,
     bugs: Bugs,
     is_ours: impl Fn(&str) -> bool,
 ) -> Result<(DirLock, Vec<String>), EngineError> {
-    assert!(is_ours(lock), "a version that knows no locks takes the lock file for one of the store's");
+    assert!(
+        is_ours(lock),
+        "the lock file must be named like a store file, or versions without locking refuse the store"
+    );
     create_dir_durably(fs, dir).await?;
     // Check before locking: another engine would refuse its own store if it found this engine's lock file there.
     refuse_others(dir, &fs.list(dir).await?, &is_ours)?;
@@ -78,7 +81,10 @@ pub(crate) async fn lock<F: Fs>(
 /// Makes a file's content durable by writing a copy and renaming it over the file. A flush is not enough. Pages whose
 /// flush failed are marked clean, so readers see them but no later flush writes them (Rebello et al., ATC'20).
 pub(crate) async fn rewrite<F: Fs>(fs: &F, path: &str, content: &[u8]) -> Result<F::File, FsError> {
-    assert!(!content.is_empty() && !path.ends_with(NEW), "what is written anew is a file in use");
+    assert!(
+        !content.is_empty() && !path.ends_with(NEW),
+        "a rewrite needs content, and a target that is not a temporary file"
+    );
     let fresh = format!("{path}{NEW}");
     let file = fs.open(&fresh, OpenMode::Truncate).await?;
     file.write_at(0, content.to_vec()).await.0?;
@@ -111,7 +117,7 @@ async fn copy<F: Fs>(fs: &F, source: &F::File, to: &str) -> Result<(), FsError> 
         if read == 0 {
             return target.sync_data().await;
         }
-        assert!(read <= bytes.len(), "a read fills no more than its buffer");
+        assert!(read <= bytes.len(), "a read reported more bytes than its buffer holds");
         bytes.truncate(read);
         let (written, mut bytes) = target.write_at(at, bytes).await;
         written?;

@@ -10,18 +10,18 @@ use std::rc::Rc;
 use contract::{EngineError, FsError};
 
 /// Set by the first failure.
-pub(crate) struct Poison {
+pub(crate) struct PoisonFlag {
     dir: Rc<str>,
     cause: RefCell<Option<EngineError>>,
 }
 
 /// Sets the flag if the guarded future is dropped before it completes.
-struct Guard<'a> {
-    poison: &'a Poison,
+struct PoisonGuard<'a> {
+    poison: &'a PoisonFlag,
     ended: bool,
 }
 
-impl Drop for Guard<'_> {
+impl Drop for PoisonGuard<'_> {
     fn drop(&mut self) {
         if !self.ended {
             self.poison.set(&EngineError::Fs(FsError::Io {
@@ -33,7 +33,7 @@ impl Drop for Guard<'_> {
     }
 }
 
-impl Poison {
+impl PoisonFlag {
     /// A clear flag for the store in `dir`.
     pub(crate) fn new(dir: &str) -> Self {
         Self { dir: dir.into(), cause: RefCell::new(None) }
@@ -53,7 +53,7 @@ impl Poison {
         &self,
         writing: impl Future<Output = Result<T, EngineError>>,
     ) -> Result<T, EngineError> {
-        let mut guard = Guard { poison: self, ended: false };
+        let mut guard = PoisonGuard { poison: self, ended: false };
         let outcome = writing.await;
         guard.ended = true;
         outcome.inspect_err(|error| self.set(error))

@@ -13,7 +13,7 @@ pub async fn read_at(file: &impl File, offset: u64, len: usize) -> Result<Vec<u8
     while done < len {
         let (read, more) = file.read_at(offset + done as u64, vec![0; len - done]).await;
         let read = read?;
-        assert!(read <= len - done, "a read fills no more than its buffer");
+        assert!(read <= len - done, "a read reported more bytes than its buffer holds");
         if read == 0 {
             break;
         }

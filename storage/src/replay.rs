@@ -14,7 +14,7 @@ use crate::log::{LogIdentity, LogReader, RECORD_HEADER_BYTES, read_whole};
 use crate::paths;
 
 /// A batch, and where it was found.
-pub(crate) struct Found {
+pub(crate) struct ReplayedBatch {
     pub(crate) seq: u64,
     pub(crate) batch: Mutations,
     /// Where in the log each value begins.
@@ -22,46 +22,46 @@ pub(crate) struct Found {
 }
 
 /// A log to be read.
-pub(crate) struct Log {
+pub(crate) struct LogLocation {
     pub(crate) identity: LogIdentity,
     pub(crate) path: Rc<str>,
 }
 
-/// What a log held.
-pub(crate) struct Read<F: Fs> {
+/// The result of reading one log.
+pub(crate) struct LogReadResult<F: Fs> {
     pub(crate) file: F::File,
     /// Where its last accepted batch ends, if it has one.
     pub(crate) end: Option<u64>,
 }
 
 /// The end of a log that was read.
-struct End {
+struct LogEnd {
     path: Rc<str>,
     offset: u64,
     torn: Option<TornTail>,
 }
 
 /// Reads the batches after batch `last`, up to the first that is missing.
-pub(crate) struct Replay {
+pub(crate) struct BatchReplay {
     last: u64,
     /// The end of the previous log.
-    before: Option<End>,
+    before: Option<LogEnd>,
     /// Where the first batch is missing.
     gap: Option<TornTail>,
     /// Where each log was cut, from the gap on.
     torn: Vec<TornTail>,
     /// The logs with accepted batches that are not confirmed durable to their end, with their bytes.
-    unvouched: Vec<(Rc<str>, Vec<u8>)>,
+    unconfirmed: Vec<(Rc<str>, Vec<u8>)>,
     bytes_read: u64,
 }
 
-fn corrupt(place: &TornTail) -> EngineError {
-    EngineError::Corrupt { file: Rc::clone(&place.file), offset: place.offset, what: place.what }
+fn corrupt(flaw: &TornTail) -> EngineError {
+    EngineError::Corrupt { file: Rc::clone(&flaw.file), offset: flaw.offset, what: flaw.what }
 }
 
-impl Replay {
+impl BatchReplay {
     pub(crate) fn new(last: u64) -> Self {
-        Self { last, before: None, gap: None, torn: Vec::new(), unvouched: Vec::new(), bytes_read: 0 }
+        Self { last, before: None, gap: None, torn: Vec::new(), unconfirmed: Vec::new(), bytes_read: 0 }
     }
 
     /// The last batch so far.
@@ -100,7 +100,7 @@ impl Replay {
         if bugs.has(Bug::RecoveryNotDurable) {
             return Ok(files);
         }
-        for (path, bytes) in &self.unvouched {
+        for (path, bytes) in &self.unconfirmed {
             files.push((Rc::clone(path), paths::rewrite(fs, path, bytes).await?));
         }
         Ok(files)
@@ -110,19 +110,19 @@ impl Replay {
     pub(crate) async fn read<F: Fs>(
         &mut self,
         fs: &F,
-        log: &Log,
-        mut apply: impl FnMut(Found),
-    ) -> Result<Read<F>, EngineError> {
+        log: &LogLocation,
+        mut apply: impl FnMut(ReplayedBatch),
+    ) -> Result<LogReadResult<F>, EngineError> {
         let file = fs.open(&log.path, OpenMode::Existing).await?;
         let bytes = read_whole(&file).await?;
         self.bytes_read += bytes.len() as u64;
         let at = |offset, what| TornTail { file: Rc::clone(&log.path), offset, what };
-        let (mut reader, vouched) = match LogReader::header(log.identity, &bytes) {
+        let (mut reader, previous_end) = match LogReader::header(log.identity, &bytes) {
             Ok(before) => (LogReader::new(log.identity, &bytes), u64::from(before)),
             Err(_) => (LogReader::headless(log.identity, &bytes), 0),
         };
-        if vouched > 0 {
-            self.check_before(vouched)?;
+        if previous_end > 0 {
+            self.check_before(previous_end)?;
         }
         let (mut end, mut cut) = (None, None);
         loop {
@@ -136,17 +136,20 @@ impl Replay {
                 return Err(corrupt(&at(offset, "batches are out of order")));
             }
             if seq == self.last + 1 {
-                assert!(end.is_none() || self.gap.is_none(), "a log has no gap inside its intact records");
+                assert!(
+                    end.is_none() || self.gap.is_none(),
+                    "a log's intact records must have consecutive sequence numbers"
+                );
                 (self.gap, self.last) = (None, seq);
                 self.torn.clear();
                 end = Some(reader.position());
-                apply(Found { seq, batch, values });
+                apply(ReplayedBatch { seq, batch, values });
                 continue;
             }
             let here = at(offset, "batches before this one are missing");
             let gap = self.gap.get_or_insert_with(|| here.clone());
-            // A log is flushed only after those before it.
-            if record.durable > 0 || vouched > 0 {
+            // Logs are flushed in order. Later data was durable, so the gap is corruption and not a torn tail.
+            if record.durable > 0 || previous_end > 0 {
                 return Err(corrupt(gap));
             }
             cut.get_or_insert(here);
@@ -159,15 +162,15 @@ impl Replay {
             cut.get_or_insert_with(|| flaw.clone());
         }
         self.torn.extend(cut);
-        assert!(self.torn.is_empty() || self.gap.is_some(), "nothing is cut where nothing is missing");
-        if vouched > 0 || reader.durable() > 0 {
-            self.unvouched.clear();
+        assert!(self.torn.is_empty() || self.gap.is_some(), "a torn tail must be recorded as a gap");
+        if previous_end > 0 || reader.durable() > 0 {
+            self.unconfirmed.clear();
         }
         if end.is_some_and(|end| end > reader.durable()) {
-            self.unvouched.push((Rc::clone(&log.path), reader.used().to_vec()));
+            self.unconfirmed.push((Rc::clone(&log.path), reader.used().to_vec()));
         }
-        self.before = Some(End { path: Rc::clone(&log.path), offset, torn });
-        Ok(Read { file, end })
+        self.before = Some(LogEnd { path: Rc::clone(&log.path), offset, torn });
+        Ok(LogReadResult { file, end })
     }
 
     /// Checks a header's claim that the previous log was durable up to `durable`, and all earlier logs entirely.
@@ -177,7 +180,7 @@ impl Replay {
             let what = before.torn.as_ref().map_or("records are missing at the log's end", |torn| torn.what);
             return Err(corrupt(&TornTail { file: Rc::clone(&before.path), offset: before.offset, what }));
         }
-        // An earlier recovery cut its torn tail and continued in the next log.
+        // A gap is harmless only if it is the previous log's torn tail, which an earlier recovery cut off.
         match &self.gap {
             Some(gap) if before.torn.as_ref() != Some(gap) => Err(corrupt(gap)),
             _ => {

@@ -9,8 +9,8 @@ use contract::{Engine, Fs, TornTail};
 
 use crate::any::AnyEngine;
 pub use crate::any::Kind;
+pub use crate::std_fs::consistent_copy::copy;
 pub use crate::std_fs::lock_file::holder;
-pub use crate::std_fs::still_copy::copy;
 use crate::{Journal, JournalOptions, StdFs};
 
 impl Kind {

@@ -18,22 +18,22 @@ use crate::term::{Out, Style, Term};
 
 /// The condition of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Finding {
+enum StoreCondition {
     Intact,
     /// The tail of a log is invalid. This is expected after a power loss. Otherwise the last write is damaged. The
     /// files alone cannot distinguish the two.
     Cut,
     /// The files kept changing, so no consistent copy could be made.
-    Restless,
+    Changing,
     Damaged,
 }
 
-impl Finding {
+impl StoreCondition {
     fn name(self) -> &'static str {
         match self {
             Self::Intact => "intact",
             Self::Cut => "intact up to a cut",
-            Self::Restless => "not judged",
+            Self::Changing => "not judged",
             Self::Damaged => "damaged",
         }
     }
@@ -41,27 +41,29 @@ impl Finding {
     fn style(self) -> Style {
         match self {
             Self::Intact => Style::Green,
-            Self::Cut | Self::Restless => Style::Yellow,
+            Self::Cut | Self::Changing => Style::Yellow,
             Self::Damaged => Style::Red,
         }
     }
 }
 
-/// The condition of a store, with details.
-struct Found {
-    finding: Finding,
-    said: Vec<String>,
+/// The condition of a store, with details for the user.
+struct StoreReport {
+    condition: StoreCondition,
+    details: Vec<String>,
 }
 
-impl From<Result<Sound, Box<dyn Error>>> for Found {
+impl From<Result<Sound, Box<dyn Error>>> for StoreReport {
     fn from(verified: Result<Sound, Box<dyn Error>>) -> Self {
         let Sound { torn, records } = match verified {
             Ok(sound) => sound,
-            Err(error) => return Self { finding: Finding::Damaged, said: vec![error.to_string()] },
+            Err(error) => {
+                return Self { condition: StoreCondition::Damaged, details: vec![error.to_string()] };
+            }
         };
-        let finding = if torn.is_empty() { Finding::Intact } else { Finding::Cut };
+        let condition = if torn.is_empty() { StoreCondition::Intact } else { StoreCondition::Cut };
         let records = records.map(|records| format!("{records} records"));
-        Self { finding, said: torn.iter().map(ToString::to_string).chain(records).collect() }
+        Self { condition, details: torn.iter().map(ToString::to_string).chain(records).collect() }
     }
 }
 
@@ -70,30 +72,30 @@ pub(crate) fn verify(args: &VerifyArgs, term: &Term) -> Result<Exit, Problem> {
     let mut stores = Vec::new();
     for folder in &args.folders {
         let before = stores.len();
-        find(folder, &mut stores)?;
+        find_stores(folder, &mut stores)?;
         if stores.len() == before {
             return Err(Problem::NoStore(folder.clone()));
         }
     }
-    let mut findings = Vec::new();
+    let mut conditions = Vec::new();
     let mut documents = Vec::new();
     for (path, kind) in stores {
-        let Found { finding, said } = one(&path, kind)?;
-        let verdict = term.paint(Term::people(args.json), finding.style(), finding.name());
-        let colon = if said.is_empty() { "" } else { ": " };
+        let StoreReport { condition, details } = verify_copy(&path, kind)?;
+        let verdict = term.paint(Term::people(args.json), condition.style(), condition.name());
+        let colon = if details.is_empty() { "" } else { ": " };
         term.write(
             Term::people(args.json),
-            &format!("{}: {}, {verdict}{colon}{}\n", path.display(), kind.name(), said.join("; ")),
+            &format!("{}: {}, {verdict}{colon}{}\n", path.display(), kind.name(), details.join("; ")),
         );
         documents.push(json!({
-            "store": path, "kind": kind.name(), "finding": finding.name(), "said": said,
+            "store": path, "kind": kind.name(), "finding": condition.name(), "said": details,
         }));
-        findings.push(finding);
+        conditions.push(condition);
     }
-    let worst = match findings.into_iter().max() {
-        None | Some(Finding::Intact) => Exit::Holds,
-        Some(Finding::Cut | Finding::Restless) => Exit::Inconclusive,
-        Some(Finding::Damaged) => Exit::Violation,
+    let worst = match conditions.into_iter().max() {
+        None | Some(StoreCondition::Intact) => Exit::Holds,
+        Some(StoreCondition::Cut | StoreCondition::Changing) => Exit::Inconclusive,
+        Some(StoreCondition::Damaged) => Exit::Violation,
     };
     if args.json {
         term.json(&json!({ "stores": documents }));
@@ -101,7 +103,7 @@ pub(crate) fn verify(args: &VerifyArgs, term: &Term) -> Result<Exit, Problem> {
     Ok(worst)
 }
 
-fn find(folder: &Path, stores: &mut Vec<(PathBuf, Kind)>) -> Result<(), Problem> {
+fn find_stores(folder: &Path, stores: &mut Vec<(PathBuf, Kind)>) -> Result<(), Problem> {
     let refuse = |error| Problem::Read(folder.to_owned(), error);
     let mut names = Vec::new();
     let mut below = Vec::new();
@@ -115,23 +117,23 @@ fn find(folder: &Path, stores: &mut Vec<(PathBuf, Kind)>) -> Result<(), Problem>
     }
     stores.extend(Kind::of(&names).map(|kind| (folder.to_owned(), kind)));
     below.sort();
-    below.iter().try_for_each(|folder| find(folder, stores))
+    below.iter().try_for_each(|folder| find_stores(folder, stores))
 }
 
 /// Opens a copy of a store and reads all of it.
-fn one(path: &Path, kind: Kind) -> Result<Found, Problem> {
+fn verify_copy(path: &Path, kind: Kind) -> Result<StoreReport, Problem> {
     let copy = std::env::temp_dir().join(format!("seedbed-verify-{}", std::process::id()));
     let _ = fs::remove_dir_all(&copy);
     let copied = verify::copy(path, &copy.join("store"));
-    let done = copied.map_err(|error| Problem::Read(path.to_owned(), error)).map(|still| {
-        let mut found = if still {
-            Found::from(verify::verify(&copy, "store", kind))
+    let done = copied.map_err(|error| Problem::Read(path.to_owned(), error)).map(|is_consistent| {
+        let mut report = if is_consistent {
+            StoreReport::from(verify::verify(&copy, "store", kind))
         } else {
-            let said = "its files change while they are read; close the store first";
-            Found { finding: Finding::Restless, said: vec![said.to_owned()] }
+            let details = "its files change while they are read; close the store first";
+            StoreReport { condition: StoreCondition::Changing, details: vec![details.to_owned()] }
         };
-        found.said.extend(verify::holder(path).map(|holder| format!("open in {holder}")));
-        found
+        report.details.extend(verify::holder(path).map(|holder| format!("open in {holder}")));
+        report
     });
     let _ = fs::remove_dir_all(&copy);
     done
@@ -156,12 +158,12 @@ pub(crate) fn dump(args: &DumpArgs, term: &Term) -> Result<Exit, Problem> {
         match (&dump.flaw, &holder) {
             (None, _) => {}
             (Some(_), None) => worst = Exit::Violation,
-            // The flaw may be a write in flight.
+            // A process has the store open, so the flaw may be a write in flight.
             (Some(_), Some(_)) if worst == Exit::Holds => worst = Exit::Inconclusive,
             (Some(_), Some(_)) => {}
         }
         let people = Term::people(args.json);
-        term.write(people, &text(path, &dump, holder.as_deref(), term, people));
+        term.write(people, &render(path, &dump, holder.as_deref(), term, people));
         documents.push(json!({
             "file": path, "kind": dump.kind, "lines": dump.lines, "flaw": dump.flaw, "open_in": holder,
         }));
@@ -172,7 +174,7 @@ pub(crate) fn dump(args: &DumpArgs, term: &Term) -> Result<Exit, Problem> {
     Ok(worst)
 }
 
-fn text(path: &Path, dump: &Dump, holder: Option<&str>, term: &Term, out: Out) -> String {
+fn render(path: &Path, dump: &Dump, holder: Option<&str>, term: &Term, out: Out) -> String {
     let open = holder.map_or_else(String::new, |holder| format!(", open in {holder}"));
     let mut text = format!("{}: {}{open}\n", term.paint(out, Style::Bold, path.display()), dump.kind);
     for line in &dump.lines {

@@ -16,7 +16,7 @@
 //! | 0 | 4 | next page, or 0 |
 //! | 4 | … | as many remaining bytes as fit |
 
-use crate::encoding::{Input, put_varint};
+use crate::encoding::{Decoder, put_varint};
 
 use super::page::{HEADER_BYTES, PageNo};
 
@@ -48,7 +48,7 @@ impl<'a> Cell<'a> {
     /// The cell at the beginning of `bytes`.
     #[inline]
     pub(super) fn decode(leaf: bool, bytes: &'a [u8], page_bytes: usize) -> Option<Self> {
-        let mut input = Input::new(bytes, 0);
+        let mut input = Decoder::new(bytes, 0);
         let child = if leaf { PageNo::NONE } else { PageNo(input.u32()?) };
         let key_len = input.length()?;
         let value_len = if leaf { input.length()? } else { 0 };
@@ -76,8 +76,8 @@ impl<'a> Cell<'a> {
 }
 
 fn length(buffer: &mut Vec<u8>, bytes: usize) {
-    // Lengths take five bytes at most, as `max_local` counts them.
-    let bytes = u32::try_from(bytes).expect("keys and values are below 4 GiB");
+    // `max_local` reserves five bytes per length, which is enough for a `u32` varint.
+    let bytes = u32::try_from(bytes).expect("keys and values must be smaller than 4 GiB");
     put_varint(buffer, u64::from(bytes));
 }
 
@@ -93,7 +93,7 @@ pub(super) fn encode(
     let most = max_local(page_bytes);
     let mut cell = Vec::with_capacity(14 + most.min(key.len() + value.len()));
     if let Some(child) = child {
-        assert!(child.exists() && value.is_empty(), "a branch's cell has a child and no value");
+        assert!(child.exists() && value.is_empty(), "a branch cell must have a child and no value");
         cell.extend_from_slice(&child.0.to_le_bytes());
     }
     length(&mut cell, key.len());
@@ -105,18 +105,21 @@ pub(super) fn encode(
         cell.extend_from_slice(value);
         return cell;
     }
-    assert!(cell.len() + most + 4 + 2 <= (page_bytes - HEADER_BYTES) / 4, "four cells fit into a page");
+    assert!(
+        cell.len() + most + 4 + 2 <= (page_bytes - HEADER_BYTES) / 4,
+        "a cell must fit into a quarter of a page"
+    );
     let payload = [key, value].concat();
     cell.extend_from_slice(&payload[..most]);
     let first = spill(&payload[most..]);
-    assert!(first.exists(), "a chain begins somewhere");
+    assert!(first.exists(), "an overflow chain must have a first page");
     cell.extend_from_slice(&first.0.to_le_bytes());
     cell
 }
 
 /// A branch's cell with the same key and another child.
 pub(super) fn with_child(cell: &[u8], child: PageNo) -> Vec<u8> {
-    assert!(child.exists() && cell.len() > 4, "a branch's cell has a child");
+    assert!(child.exists() && cell.len() > 4, "a branch cell must have a child page");
     let mut cell = cell.to_vec();
     cell[..4].copy_from_slice(&child.0.to_le_bytes());
     cell
@@ -124,7 +127,7 @@ pub(super) fn with_child(cell: &[u8], child: PageNo) -> Vec<u8> {
 
 /// The first cell of a branch: it has no key.
 pub(super) fn first(child: PageNo) -> Vec<u8> {
-    assert!(child.exists(), "a branch's cell has a child");
+    assert!(child.exists(), "a branch cell must have a child page");
     let mut cell = child.0.to_le_bytes().to_vec();
     cell.push(0);
     cell
@@ -132,9 +135,12 @@ pub(super) fn first(child: PageNo) -> Vec<u8> {
 
 /// The shortest key greater than `left` and at most `right`.
 pub(super) fn separator<'a>(left: &[u8], right: &'a [u8]) -> &'a [u8] {
-    assert!(left < right, "keys of a tree ascend");
+    assert!(left < right, "the left key must sort before the right key");
     let shared = left.iter().zip(right).take_while(|(a, b)| a == b).count();
     let separator = &right[..=shared];
-    assert!(left < separator && separator <= right, "a separator leads each key to its side");
+    assert!(
+        left < separator && separator <= right,
+        "the separator must sort after the left key and not after the right key"
+    );
     separator
 }

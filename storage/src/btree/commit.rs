@@ -10,7 +10,7 @@ use contract::{Durability, EngineError, Fs};
 use futures::lock::MutexGuard;
 
 use super::page::{Page, PageNo};
-use super::rollback::Rollback;
+use super::rollback::RollbackJournal;
 use super::{BTree, Mode};
 
 /// Pages that become durable together.
@@ -27,11 +27,11 @@ pub(super) struct Group {
 /// Wakes all waiters at once when a flush ends. If they woke one by one, the first would write again and start its own
 /// flush before the second ran.
 #[derive(Default)]
-pub(super) struct Bell(RefCell<Vec<Waker>>);
+pub(super) struct FlushWaiters(RefCell<Vec<Waker>>);
 
-impl Bell {
-    /// Waits until it rings.
-    pub(super) async fn next(&self) {
+impl FlushWaiters {
+    /// Waits until the next flush ends.
+    pub(super) async fn wait(&self) {
         let mut waited = false;
         poll_fn(|cx| {
             if std::mem::replace(&mut waited, true) {
@@ -43,40 +43,40 @@ impl Bell {
         .await;
     }
 
-    fn ring(&self) {
+    fn wake_all(&self) {
         self.0.take().into_iter().for_each(Waker::wake);
     }
 }
 
-/// The right to write groups.
-pub(super) struct Committing<'a, F: Fs> {
-    rollback: MutexGuard<'a, Rollback<F>>,
-    bell: &'a Bell,
+/// The exclusive right to write groups. Dropping it wakes the waiters.
+pub(super) struct CommitGuard<'a, F: Fs> {
+    rollback: MutexGuard<'a, RollbackJournal<F>>,
+    flush_waiters: &'a FlushWaiters,
 }
 
-impl<F: Fs> Drop for Committing<'_, F> {
+impl<F: Fs> Drop for CommitGuard<'_, F> {
     fn drop(&mut self) {
-        self.bell.ring();
+        self.flush_waiters.wake_all();
     }
 }
 
 impl<F: Fs> BTree<F> {
-    pub(super) async fn committing(&self) -> Committing<'_, F> {
-        Committing { rollback: self.0.committing.lock().await, bell: &self.0.bell }
+    pub(super) async fn committing(&self) -> CommitGuard<'_, F> {
+        CommitGuard { rollback: self.0.committing.lock().await, flush_waiters: &self.0.flush_waiters }
     }
 
-    pub(super) fn try_committing(&self) -> Option<Committing<'_, F>> {
-        Some(Committing { rollback: self.0.committing.try_lock()?, bell: &self.0.bell })
+    pub(super) fn try_committing(&self) -> Option<CommitGuard<'_, F>> {
+        Some(CommitGuard { rollback: self.0.committing.try_lock()?, flush_waiters: &self.0.flush_waiters })
     }
 
     /// Writes the changed pages as a group, and flushes if `durability` requires it. Mode `Rollback` always flushes.
     pub(super) async fn commit(
         &self,
-        committing: &mut Committing<'_, F>,
+        committing: &mut CommitGuard<'_, F>,
         durability: Durability,
     ) -> Result<(), EngineError> {
         let (seq, group) = {
-            // Between two batches.
+            // Take the write lock, so that the group holds only whole batches.
             let _writing = self.0.writing.lock().await;
             self.take_group()?
         };
@@ -108,7 +108,10 @@ impl<F: Fs> BTree<F> {
                 if durability == Durability::Synced || self.0.options.mode == Mode::Rollback {
                     state.durable = state.durable.max(seq);
                 }
-                assert!(state.durable <= state.seq, "what is durable was written");
+                assert!(
+                    state.durable <= state.seq,
+                    "the durable sequence number must not exceed the last applied one"
+                );
                 Ok(())
             })
             .await
@@ -127,15 +130,18 @@ impl<F: Fs> BTree<F> {
         pages.iter_mut().for_each(|page| page.seal(number));
         pages.extend(std::mem::take(&mut state.dirty).into_iter().map(|no| state.pool.take_for(number, no)));
         pages.sort_unstable_by_key(Page::no);
-        assert!(pages.is_sorted_by(|a, b| a.no() < b.no()), "a group has a page once");
-        assert_eq!(pages[0].no(), PageNo(0), "every group has the meta page");
+        assert!(pages.is_sorted_by(|a, b| a.no() < b.no()), "a commit group must not contain a page twice");
+        assert_eq!(pages[0].no(), PageNo(0), "every commit group must contain the meta page");
         let originals = state.originals.as_mut().map(std::mem::take).unwrap_or_default();
         state.grouped = Rc::clone(&state.header);
         let store_pages = state.header.pages();
-        assert!(pages.iter().all(|page| page.group() == number), "every page of a group is sealed with it");
+        assert!(
+            pages.iter().all(|page| page.group() == number),
+            "every page must carry its commit group's number"
+        );
         assert!(
             pages.last().is_some_and(|page| page.no().0 < store_pages),
-            "a group is of pages of the store"
+            "a commit group has a page beyond the end of the store"
         );
         Ok((state.seq, Some(Group { number, pages, originals, store_pages })))
     }

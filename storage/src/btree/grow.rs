@@ -10,7 +10,7 @@ use contract::{EngineError, Family, Fs};
 use super::cell;
 use super::page::{Page, PageNo};
 use super::search::key_of;
-use super::txn::{Step, Txn};
+use super::txn::{PathEntry, Txn};
 
 impl<F: Fs> Txn<'_, F> {
     pub(super) async fn put(&mut self, family: Family, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
@@ -26,7 +26,7 @@ impl<F: Fs> Txn<'_, F> {
             return Ok(());
         }
         let (path, leaf, found) = self.descend(family, key).await?;
-        let at = *path.last().expect("a way ends at a leaf");
+        let at = *path.last().expect("a search path must end at a leaf");
         if found {
             self.free_chain(&leaf, at.index).await?;
             drop(leaf);
@@ -43,17 +43,20 @@ impl<F: Fs> Txn<'_, F> {
     pub(super) async fn insert(
         &mut self,
         family: Family,
-        mut path: Vec<Step>,
+        mut path: Vec<PathEntry>,
         mut cell: Vec<u8>,
     ) -> Result<(), EngineError> {
         loop {
             let at_the_end = path.iter().all(|step| step.last);
-            let step = path.pop().expect("a cell is inserted into a page");
+            let step = path.pop().expect("the insertion path must not be empty");
             if self.change(step.no).await?.insert(step.index, &cell) {
                 return Ok(());
             }
             let (level, separator) = self.split(family, step, &cell, at_the_end).await?;
-            assert!(path.is_empty() == (step.no == self.header.root(family)), "a root alone has no parent");
+            assert!(
+                path.is_empty() == (step.no == self.header.root(family)),
+                "the root, and only the root, must have no parent"
+            );
             cell = separator;
             if let Some(parent) = path.last_mut() {
                 parent.index += 1;
@@ -75,7 +78,7 @@ impl<F: Fs> Txn<'_, F> {
     async fn split(
         &mut self,
         family: Family,
-        step: Step,
+        step: PathEntry,
         cell: &[u8],
         at_the_end: bool,
     ) -> Result<(u8, Vec<u8>), EngineError> {
@@ -83,7 +86,7 @@ impl<F: Fs> Txn<'_, F> {
         let mut cells: Vec<&[u8]> = (0..full.cells()).map(|i| full.cell_bytes(i)).collect();
         cells.insert(step.index, cell);
         let leaf = full.is_leaf();
-        // A branch has two children at least.
+        // At the tree's right edge, move as few cells as possible: one for a leaf, two for a branch.
         let middle = if at_the_end { cells.len() - if leaf { 1 } else { 2 } } else { halve(&cells) };
         let separator = self.distribute(family, &full, None, &cells, middle).await?;
         Ok((full.level(), separator))
@@ -99,27 +102,34 @@ impl<F: Fs> Txn<'_, F> {
         cells: &[&[u8]],
         middle: usize,
     ) -> Result<Vec<u8>, EngineError> {
-        assert!((1..cells.len()).contains(&middle), "each half has a cell");
+        assert!((1..cells.len()).contains(&middle), "each half of a split must get at least one cell");
         let page_bytes = self.page_bytes();
         let mut low = left.emptied();
         cells[..middle].iter().for_each(|cell| low.push(cell));
         let mut high = Page::node(page_bytes, right.map_or(PageNo(1), Page::no), family, left.level());
         let keyless;
-        let (first, rest) = cells[middle..].split_first().expect("the right half has a cell");
+        let (first, rest) =
+            cells[middle..].split_first().expect("the right half of a split must not be empty");
         if left.is_leaf() {
             high.push(first);
         } else {
-            // The key moves up.
-            keyless = cell::first(PageNo(u32::from_le_bytes(first[..4].try_into().expect("four bytes"))));
+            // The first cell's key moves up to the parent, so the right page keeps only its child pointer.
+            keyless = cell::first(PageNo(u32::from_le_bytes(
+                first[..4].try_into().expect("a 4-byte slice should convert to an array"),
+            )));
             high.push(&keyless);
         }
         rest.iter().for_each(|cell| high.push(cell));
-        assert_eq!(low.cells() + high.cells(), cells.len(), "a distribution loses no cell");
+        assert_eq!(
+            low.cells() + high.cells(),
+            cells.len(),
+            "redistributing cells must not change their count"
+        );
         let separator = if left.is_leaf() {
             let last = key_of(self, &low, low.cells() - 1).await?;
             let next = key_of(self, &high, 0).await?;
             if last >= next {
-                return Err(super::search::Pages::corrupt(self, left.no(), "keys are out of order"));
+                return Err(super::search::PageSource::corrupt(self, left.no(), "keys are out of order"));
             }
             Some(cell::separator(&last, &next).to_vec())
         } else {
@@ -153,8 +163,9 @@ pub(super) fn halve(cells: &[&[u8]]) -> usize {
         before += cell.len() + 2;
         before * 2 >= bytes
     };
-    assert!(cells.len() > 1, "what is divided has two cells at least");
-    let middle = cells.iter().position(enough).expect("all cells have all bytes") + 1;
-    assert!(middle < cells.len(), "a page that is full has several cells");
+    assert!(cells.len() > 1, "a split needs at least two cells");
+    let middle =
+        cells.iter().position(enough).expect("the running total must reach half of the cells' bytes") + 1;
+    assert!(middle < cells.len(), "the split point must leave a cell for the right half");
     middle
 }

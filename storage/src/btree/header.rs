@@ -16,7 +16,7 @@ use std::rc::Rc;
 
 use contract::Family;
 
-use super::page::{HEADER_BYTES, Kind, Page, PageNo, is_page_size};
+use super::page::{HEADER_BYTES, Page, PageKind, PageNo, is_page_size};
 
 const MAGIC: [u8; 8] = *b"SBbtree1";
 const FAMILIES: usize = 256;
@@ -27,7 +27,7 @@ pub(super) struct Header {
     /// How many pages the store has, free ones included.
     pages: u32,
     roots: Rc<[PageNo; FAMILIES]>,
-    map: Vec<Rc<Bits>>,
+    map: Vec<Rc<Bitmap>>,
     /// No page before this one is free.
     lowest: u32,
     free: u32,
@@ -35,24 +35,25 @@ pub(super) struct Header {
 
 /// One map page: a bit for each page, set if it is in use.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Bits(Box<[u8]>);
+struct Bitmap(Box<[u8]>);
 
 /// The page size in the bytes of a meta page, if they look like one.
 pub(super) fn page_size_in(meta: &[u8]) -> Option<usize> {
     let field = meta.get(HEADER_BYTES + 8..HEADER_BYTES + 12)?;
-    let bytes = u32::from_le_bytes(field.try_into().expect("four bytes")) as usize;
+    let bytes =
+        u32::from_le_bytes(field.try_into().expect("a 4-byte slice should convert to an array")) as usize;
     (meta[HEADER_BYTES..HEADER_BYTES + 8] == MAGIC && is_page_size(bytes)).then_some(bytes)
 }
 
 impl Header {
     /// The header of an empty store.
     pub(super) fn new(page_bytes: usize) -> Self {
-        assert!(is_page_size(page_bytes), "page_bytes is a power of two from 512 to 32768");
+        assert!(is_page_size(page_bytes), "page_bytes must be a power of two from 512 to 32768");
         let mut header = Self {
             page_bytes,
             pages: 0,
             roots: Rc::new([PageNo::NONE; FAMILIES]),
-            map: vec![Rc::new(Bits(vec![0; page_bytes - HEADER_BYTES].into()))],
+            map: vec![Rc::new(Bitmap(vec![0; page_bytes - HEADER_BYTES].into()))],
             lowest: 0,
             free: 0,
         };
@@ -103,7 +104,7 @@ impl Header {
     }
 
     pub(super) fn set_root(&mut self, family: Family, root: PageNo) {
-        assert!(!root.exists() || self.is_used(root), "a root is a page in use");
+        assert!(!root.exists() || self.is_used(root), "a root page must be allocated");
         Rc::make_mut(&mut self.roots)[usize::from(family.0)] = root;
     }
 
@@ -113,8 +114,8 @@ impl Header {
     }
 
     fn set(&mut self, no: PageNo, used: bool) {
-        assert!(no.0 < self.pages, "a page that is used or freed is in the store");
-        assert_ne!(self.is_used(no), used, "a page is taken while it is free, and freed while it is not");
+        assert!(no.0 < self.pages, "the page number is beyond the end of the store");
+        assert_ne!(self.is_used(no), used, "a page was allocated twice or freed twice");
         let (map, bit) = (no.0 / self.bits(), no.0 % self.bits());
         Rc::make_mut(&mut self.map[map as usize]).0[bit as usize / 8] ^= 1 << (bit % 8);
     }
@@ -127,42 +128,42 @@ impl Header {
         let mut no = self.lowest;
         while self.is_used(PageNo(no)) {
             let (map, bit) = (no / self.bits(), no % self.bits());
-            // Eight at a time where all are in use.
+            // Skip a whole bitmap byte if all eight of its pages are in use.
             let full = bit % 8 == 0 && self.map[map as usize].0[bit as usize / 8] == 0xff;
             no += if full { 8 } else { 1 };
         }
-        assert!(no < self.pages, "a free page is in the store");
+        assert!(no < self.pages, "the lowest free page must be inside the store");
         Some(PageNo(no))
     }
 
     /// Takes the lowest free page, or one at the end.
     pub(super) fn allocate(&mut self) -> PageNo {
         if let Some(no) = self.lowest_free() {
-            assert!(!self.is_fixed(no), "pages of fixed places are never free");
+            assert!(!self.is_fixed(no), "a fixed page must never be free");
             self.set(no, true);
             self.free -= 1;
             self.lowest = no.0 + 1;
             return no;
         }
         if self.pages.is_multiple_of(self.bits()) {
-            self.map.push(Rc::new(Bits(vec![0; self.page_bytes - HEADER_BYTES].into())));
+            self.map.push(Rc::new(Bitmap(vec![0; self.page_bytes - HEADER_BYTES].into())));
             self.append();
         }
         let no = self.append();
-        assert!(!self.is_fixed(no), "what is taken at the end is behind the map page");
+        assert!(!self.is_fixed(no), "an appended page must not take a map page's position");
         no
     }
 
     fn append(&mut self) -> PageNo {
         let no = PageNo(self.pages);
-        self.pages = self.pages.checked_add(1).expect("a store has fewer than 2^32 pages");
+        self.pages = self.pages.checked_add(1).expect("a store must have fewer than 2^32 pages");
         self.set(no, true);
         self.lowest = self.pages;
         no
     }
 
     pub(super) fn release(&mut self, no: PageNo) {
-        assert!(!self.is_fixed(no), "pages of fixed places are never freed");
+        assert!(!self.is_fixed(no), "a fixed page must never be freed");
         self.set(no, false);
         self.free += 1;
         self.lowest = self.lowest.min(no.0);
@@ -187,12 +188,15 @@ impl Header {
             self.pages = no.0;
         }
         self.lowest = self.lowest.min(self.pages);
-        assert!(self.pages > self.first_map().0, "pages of fixed places at the beginning stay");
+        assert!(
+            self.pages > self.first_map().0,
+            "truncation must keep the fixed pages at the start of the file"
+        );
     }
 
     /// Encodes the header as pages, omitting those unchanged since `before`. The meta page always comes first.
     pub(super) fn encode(&self, before: Option<&Self>) -> Vec<Page> {
-        let mut meta = Page::new(self.page_bytes, PageNo(0), Kind::Meta);
+        let mut meta = Page::new(self.page_bytes, PageNo(0), PageKind::Meta);
         let body = &mut meta.bytes_mut()[HEADER_BYTES..];
         body[..8].copy_from_slice(&MAGIC);
         body[8..12].copy_from_slice(&(self.page_bytes as u32).to_le_bytes());
@@ -200,7 +204,7 @@ impl Header {
         let mut pages = vec![meta];
         if before.is_none_or(|before| !Rc::ptr_eq(&before.roots, &self.roots)) {
             for (no, roots) in (1..).zip(self.roots.chunks(self.roots_per_page())) {
-                let mut page = Page::new(self.page_bytes, PageNo(no), Kind::Roots);
+                let mut page = Page::new(self.page_bytes, PageNo(no), PageKind::Roots);
                 let body = page.bytes_mut()[HEADER_BYTES..].as_chunks_mut::<4>().0;
                 body.iter_mut().zip(roots).for_each(|(slot, root)| *slot = root.0.to_le_bytes());
                 pages.push(page);
@@ -209,13 +213,13 @@ impl Header {
         for (number, bits) in self.map.iter().enumerate() {
             let same = |before: &Self| before.map.get(number).is_some_and(|old| Rc::ptr_eq(old, bits));
             if !before.is_some_and(same) {
-                let mut page = Page::new(self.page_bytes, self.map_page(number), Kind::Map);
+                let mut page = Page::new(self.page_bytes, self.map_page(number), PageKind::Map);
                 page.bytes_mut()[HEADER_BYTES..].copy_from_slice(&bits.0);
                 pages.push(page);
             }
         }
-        assert_eq!(pages[0].no(), PageNo(0), "the meta page is first, always");
-        assert!(pages.iter().all(|page| self.is_fixed(page.no())), "a header stands in fixed places");
+        assert_eq!(pages[0].no(), PageNo(0), "the encoded header must start with the meta page");
+        assert!(pages.iter().all(|page| self.is_fixed(page.no())), "the header must occupy only fixed pages");
         pages
     }
 
@@ -224,7 +228,7 @@ impl Header {
         let page_bytes = page_size_in(meta.bytes()).filter(|bytes| *bytes == meta.size())?;
         let mut header = Self::new(page_bytes);
         let pages = meta.u32(HEADER_BYTES + 12);
-        if meta.kind() != Some(Kind::Meta) || pages < header.pages {
+        if meta.kind() != Some(PageKind::Meta) || pages < header.pages {
             return None;
         }
         header.pages = pages;
@@ -242,7 +246,7 @@ impl Header {
     pub(super) fn add(&mut self, page: &Page) -> Result<(), &'static str> {
         let body = &page.bytes()[HEADER_BYTES..];
         if page.no() < self.first_map() {
-            if page.kind() != Some(Kind::Roots) {
+            if page.kind() != Some(PageKind::Roots) {
                 return Err("page is not one of roots");
             }
             let first = (page.no().index() - 1) * self.roots_per_page();
@@ -252,11 +256,11 @@ impl Header {
             }
             return Ok(());
         }
-        if page.kind() != Some(Kind::Map) {
+        if page.kind() != Some(PageKind::Map) {
             return Err("page is not a map");
         }
-        assert_eq!(page.no(), self.map_page(self.map.len()), "map pages are added in order");
-        self.map.push(Rc::new(Bits(body.into())));
+        assert_eq!(page.no(), self.map_page(self.map.len()), "map pages must be added in order");
+        self.map.push(Rc::new(Bitmap(body.into())));
         Ok(())
     }
 
@@ -269,7 +273,11 @@ impl Header {
             return Err("a root is not a page in use");
         }
         let free = || (0..self.pages).filter(|no| !self.is_used(PageNo(*no)));
-        assert_eq!(self.map.len(), self.pages.div_ceil(self.bits()) as usize, "every page has its bit");
+        assert_eq!(
+            self.map.len(),
+            self.pages.div_ceil(self.bits()) as usize,
+            "the allocation map must cover every page"
+        );
         (self.free, self.lowest) = (free().count() as u32, free().next().unwrap_or(self.pages));
         Ok(())
     }

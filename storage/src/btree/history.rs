@@ -8,36 +8,39 @@ use std::collections::{BTreeMap, VecDeque};
 use super::page::{Page, PageNo};
 
 #[derive(Default)]
-pub(super) struct History {
+pub(super) struct PageHistory {
     /// The number of open snapshots per batch, oldest first. There are few, and each scan creates one.
     snapshots: VecDeque<(u64, usize)>,
     /// Contents with the batch that replaced them, oldest first.
     pages: BTreeMap<PageNo, VecDeque<(u64, Page)>>,
 }
 
-impl History {
+impl PageHistory {
     pub(super) fn pin(&mut self, seq: u64) {
         match self.snapshots.back_mut() {
             Some((last, count)) if *last == seq => *count += 1,
             last => {
-                assert!(last.is_none_or(|(last, _)| *last < seq), "a snapshot is of now");
+                assert!(
+                    last.is_none_or(|(last, _)| *last < seq),
+                    "a new snapshot must not be older than an open one"
+                );
                 self.snapshots.push_back((seq, 1));
             }
         }
     }
 
     pub(super) fn unpin(&mut self, seq: u64) {
-        let place = self.snapshots.binary_search_by_key(&seq, |(of, _)| *of);
-        let place = place.expect("a snapshot is let go of once");
-        let (_, count) = &mut self.snapshots[place];
+        let index = self.snapshots.binary_search_by_key(&seq, |(of, _)| *of);
+        let index = index.expect("the released snapshot must be pinned");
+        let (_, count) = &mut self.snapshots[index];
         *count -= 1;
         if *count > 0 {
             return;
         }
-        self.snapshots.remove(place);
+        self.snapshots.remove(index);
         match self.snapshots.front() {
             None => self.pages.clear(),
-            Some(&(oldest, _)) if place == 0 => self.pages.retain(|_, contents| {
+            Some(&(oldest, _)) if index == 0 => self.pages.retain(|_, contents| {
                 while contents.front().is_some_and(|(until, _)| *until <= oldest) {
                     contents.pop_front();
                 }
@@ -45,18 +48,24 @@ impl History {
             }),
             Some(_) => {}
         }
-        assert!(!self.snapshots.is_empty() || self.pages.is_empty(), "what nobody reads is not kept");
+        assert!(
+            !self.snapshots.is_empty() || self.pages.is_empty(),
+            "old page versions must be dropped with the last snapshot"
+        );
     }
 
     /// Saves the content that batch `until` replaces, if a snapshot needs it.
     pub(super) fn keep(&mut self, no: PageNo, content: &Page, until: u64) {
         let Some(&(newest, _)) = self.snapshots.back() else { return };
-        assert!(newest < until, "a snapshot is of batches that were applied");
+        assert!(newest < until, "every open snapshot must be older than the batch being applied");
         let contents = self.pages.entry(no).or_default();
         if contents.back().is_none_or(|(replaced, _)| *replaced <= newest) {
             contents.push_back((until, content.clone()));
         }
-        assert!(contents.iter().is_sorted_by(|a, b| a.0 < b.0), "contents are kept in their order");
+        assert!(
+            contents.iter().is_sorted_by(|a, b| a.0 < b.0),
+            "old page versions must be sorted by sequence number"
+        );
     }
 
     /// The page as it was after batch `seq`, if it changed since.

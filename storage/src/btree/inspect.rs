@@ -1,7 +1,7 @@
 //! Text dumps of a B-tree's files.
 
 use super::header::page_size_in;
-use super::page::{Kind, Page, PageNo, SMALLEST};
+use super::page::{Page, PageKind, PageNo, SMALLEST};
 use super::rollback::{self, SECTOR};
 use super::wal;
 use crate::format::{Format, LogFormat};
@@ -49,7 +49,7 @@ fn dump_pages(bytes: &[u8]) -> Option<Dump> {
                 page.group(),
                 describe_page(&page)
             )),
-            // A free page may hold anything: only the map can tell.
+            // Keep going after a bad page: a free page may hold garbage, and this dump does not read the map.
             Err(what) => {
                 dump.lines.push(format!("{offset}: page {}: {what}", no.0));
                 dump.flaw.get_or_insert((offset, what));
@@ -71,12 +71,12 @@ fn describe_page(page: &Page) -> String {
         format!("{what} of family {} at level {}, {} cells", page.family().0, page.level(), page.cells())
     };
     match page.kind() {
-        Some(Kind::Meta) => "meta".to_owned(),
-        Some(Kind::Roots) => "roots".to_owned(),
-        Some(Kind::Map) => "map of pages in use".to_owned(),
-        Some(Kind::Leaf) => cells("leaf"),
-        Some(Kind::Branch) => cells("branch"),
-        Some(Kind::Overflow) => format!("overflow of family {}", page.family().0),
+        Some(PageKind::Meta) => "meta".to_owned(),
+        Some(PageKind::Roots) => "roots".to_owned(),
+        Some(PageKind::Map) => "map of pages in use".to_owned(),
+        Some(PageKind::Leaf) => cells("leaf"),
+        Some(PageKind::Branch) => cells("branch"),
+        Some(PageKind::Overflow) => format!("overflow of family {}", page.family().0),
         None => "of no known kind".to_owned(),
     }
 }

@@ -12,8 +12,8 @@ use futures::future::join_all;
 
 use super::BTree;
 use super::page::{Page, PageNo};
-use super::pool::Hold;
-use super::search::{LEVELS_MAX, child_at_once};
+use super::pool::FrameState;
+use super::search::{LEVELS_MAX, child_without_io};
 use super::wal::corrupt as wal_corrupt;
 use crate::read::read_at;
 
@@ -24,43 +24,43 @@ const RUN_BYTES: usize = 256 << 10;
 
 /// Loads in flight: the page, and whether it has changed since the load began.
 #[derive(Default)]
-pub(super) struct Loads {
+pub(super) struct PendingLoads {
     next: u64,
-    under_way: BTreeMap<u64, (PageNo, bool)>,
+    in_flight: BTreeMap<u64, (PageNo, bool)>,
 }
 
-impl Loads {
+impl PendingLoads {
     fn begin(&mut self, no: PageNo) -> u64 {
         self.next += 1;
-        self.under_way.insert(self.next, (no, false));
+        self.in_flight.insert(self.next, (no, false));
         self.next
     }
 
     /// Marks a page's loads as stale, because its content changes or moves.
     pub(super) fn changed(&mut self, no: PageNo) {
-        self.under_way.values_mut().filter(|(page, _)| *page == no).for_each(|(_, stale)| *stale = true);
+        self.in_flight.values_mut().filter(|(page, _)| *page == no).for_each(|(_, stale)| *stale = true);
     }
 
     /// Marks all loads as stale, because a file is about to be removed.
     pub(super) fn all_changed(&mut self) {
-        self.under_way.values_mut().for_each(|(_, stale)| *stale = true);
+        self.in_flight.values_mut().for_each(|(_, stale)| *stale = true);
     }
 }
 
-struct Load<'a, F: Fs> {
+struct LoadGuard<'a, F: Fs> {
     engine: &'a BTree<F>,
     ticket: u64,
 }
 
-impl<F: Fs> Load<'_, F> {
+impl<F: Fs> LoadGuard<'_, F> {
     fn is_stale(&self) -> bool {
-        self.engine.0.state.borrow().loads.under_way[&self.ticket].1
+        self.engine.0.state.borrow().loads.in_flight[&self.ticket].1
     }
 }
 
-impl<F: Fs> Drop for Load<'_, F> {
+impl<F: Fs> Drop for LoadGuard<'_, F> {
     fn drop(&mut self) {
-        self.engine.0.state.borrow_mut().loads.under_way.remove(&self.ticket);
+        self.engine.0.state.borrow_mut().loads.in_flight.remove(&self.ticket);
     }
 }
 
@@ -91,7 +91,10 @@ impl<F: Fs> DataFile<F> {
 
     /// Writes pages, in ascending order, neighbours together; returns how many bytes.
     pub(super) async fn write(&self, pages: &[Page]) -> Result<u64, EngineError> {
-        assert!(pages.is_sorted_by(|a, b| a.no() < b.no()), "pages are written once and in order");
+        assert!(
+            pages.is_sorted_by(|a, b| a.no() < b.no()),
+            "pages must be written in strictly ascending order"
+        );
         let Some(last) = pages.last() else { return Ok(0) };
         let page_bytes = last.size() as u64;
         let end = (u64::from(last.no().0) + 1) * page_bytes;
@@ -103,9 +106,9 @@ impl<F: Fs> DataFile<F> {
             self.reserved.set(reserved);
         }
         let follows = |a: &Page, b: &Page| a.no().0 + 1 == b.no().0;
-        assert!(end <= self.reserved.get(), "pages are written where space is reserved");
+        assert!(end <= self.reserved.get(), "pages must be written inside the reserved space");
         let runs = pages.chunk_by(follows).flat_map(|run| run.chunks(RUN_BYTES / page_bytes as usize));
-        // Issued concurrently: a device may serve several requests at once.
+        // Issue the writes concurrently: a device may serve several requests at once.
         let writes = runs.map(|run| async {
             let mut buffer = Vec::with_capacity(run.len() * page_bytes as usize);
             run.iter().for_each(|page| buffer.extend_from_slice(page.bytes()));
@@ -117,7 +120,7 @@ impl<F: Fs> DataFile<F> {
 
     /// Flushes twice, for use before removing a log that holds the same pages. Some file systems report a failed flush
     /// only on the next one (ext4 with journalled data; Rebello et al., ATC'20).
-    pub(super) async fn sync_for_good(&self) -> Result<(), EngineError> {
+    pub(super) async fn sync_twice(&self) -> Result<(), EngineError> {
         self.file.sync_data().await?;
         self.file.sync_data().await?;
         Ok(())
@@ -142,7 +145,7 @@ impl<F: Fs> BTree<F> {
     /// # Errors
     /// If the file system fails a read. Damage is reported later, by the read that needs the page: the tree may change
     /// during the prefetch, which can make a sound page look wrong.
-    pub(super) async fn read_ways(&self, batch: &Batch) -> Result<(), EngineError> {
+    pub(super) async fn prefetch_paths(&self, batch: &Batch) -> Result<(), EngineError> {
         let fits = {
             let state = self.0.state.borrow();
             state.header.pages() as usize <= state.pool.capacity()
@@ -162,7 +165,7 @@ impl<F: Fs> BTree<F> {
                         Err(EngineError::Corrupt { .. }) => break,
                         page => page?,
                     };
-                    let Some(child) = child_at_once(&page, key) else { break };
+                    let Some(child) = child_without_io(&page, key) else { break };
                     no = child;
                 }
             }
@@ -186,7 +189,7 @@ impl<F: Fs> BTree<F> {
         let page = self.read(no).await?;
         let state = &mut *self.0.state.borrow_mut();
         if state.pool.get(no).is_none() {
-            state.pool.insert(no, page.clone(), Hold::Clean);
+            state.pool.insert(no, page.clone(), FrameState::Clean);
         }
         Ok(page)
     }
@@ -196,10 +199,14 @@ impl<F: Fs> BTree<F> {
         loop {
             let (load, file, offset, page_bytes) = {
                 let state = &mut *self.0.state.borrow_mut();
-                if state.pool.hold(no).is_some_and(|hold| hold != Hold::Clean) {
-                    return Ok(state.pool.get(no).expect("it is held there").clone());
+                if state.pool.state_of(no).is_some_and(|frame_state| frame_state != FrameState::Clean) {
+                    return Ok(state
+                        .pool
+                        .get(no)
+                        .expect("the page was just found in the buffer pool")
+                        .clone());
                 }
-                let load = Load { engine: self, ticket: state.loads.begin(no) };
+                let load = LoadGuard { engine: self, ticket: state.loads.begin(no) };
                 let page_bytes = state.header.page_bytes();
                 let (file, offset) = state
                     .wals
@@ -208,6 +215,7 @@ impl<F: Fs> BTree<F> {
                 (load, file, offset, page_bytes)
             };
             let read = read_at(&file, offset, page_bytes).await;
+            // The page changed or moved during the read, so both its bytes and any error are outdated.
             if load.is_stale() {
                 continue;
             }
@@ -231,7 +239,7 @@ impl<F: Fs> BTree<F> {
     /// A corruption error with the file and offset that the page is read from.
     pub(super) fn corrupt(&self, no: PageNo, what: &'static str) -> EngineError {
         let state = self.0.state.borrow();
-        match state.wals.place_of(no) {
+        match state.wals.location_of(no) {
             Some((number, offset)) => wal_corrupt(&self.0.dir, number, offset, what),
             None => self.0.data.corrupt(no, state.header.page_bytes(), what),
         }

@@ -8,8 +8,8 @@ use futures::future::join_all;
 
 use super::BTree;
 use super::page::{Page, PageNo};
-use super::pool::Hold;
-use super::vacuum::{self, Vacuum};
+use super::pool::FrameState;
+use super::vacuum::{self, VacuumAction};
 use super::wal::{self, Wal};
 use crate::read::read_at;
 
@@ -20,43 +20,43 @@ const LOGS_MAX: usize = 4;
 
 /// The next maintenance step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Due {
+pub(super) enum MaintenanceTask {
     Copy,
     Commit,
     Mark,
-    Vacuum(Vacuum),
+    Vacuum(VacuumAction),
 }
 
 impl<F: Fs> BTree<F> {
-    pub(super) fn next_step(&self) -> Option<Due> {
+    pub(super) fn next_step(&self) -> Option<MaintenanceTask> {
         let state = self.0.state.borrow();
         if self.0.poison.check().is_err() {
             return None;
         }
         if state.wals.logs.len() > 1 {
-            return Some(Due::Copy);
+            return Some(MaintenanceTask::Copy);
         }
         if state.dirty.len() >= state.pool.capacity() / 2 {
-            return Some(Due::Commit);
+            return Some(MaintenanceTask::Commit);
         }
         if state.wals.logs.back().is_some_and(|log| log.lacks_mark()) {
-            return Some(Due::Mark);
+            return Some(MaintenanceTask::Mark);
         }
-        vacuum::due(&state.header).map(Due::Vacuum)
+        vacuum::due(&state.header).map(MaintenanceTask::Vacuum)
     }
 
     /// Runs the next step that is due.
     pub(super) async fn step(&self) -> Result<(), EngineError> {
-        let mut sweep = self.0.maintaining.lock().await;
+        let mut cursor = self.0.maintaining.lock().await;
         self.0.poison.check()?;
         match self.next_step() {
             None => Ok(()),
-            Some(Due::Copy) => self.copy_some().await,
-            Some(Due::Commit) => {
+            Some(MaintenanceTask::Copy) => self.copy_some().await,
+            Some(MaintenanceTask::Commit) => {
                 let mut committing = self.committing().await;
                 self.commit(&mut committing, Durability::Lazy).await
             }
-            Some(Due::Mark) => {
+            Some(MaintenanceTask::Mark) => {
                 let _committing = self.committing().await;
                 let last = self.0.state.borrow().wals.logs.back().cloned();
                 match last.filter(|log| log.lacks_mark()) {
@@ -64,7 +64,7 @@ impl<F: Fs> BTree<F> {
                     None => Ok(()),
                 }
             }
-            Some(Due::Vacuum(what)) => self.vacuum(&mut sweep, what).await,
+            Some(MaintenanceTask::Vacuum(what)) => self.vacuum(&mut cursor, what).await,
         }
     }
 
@@ -90,7 +90,16 @@ impl<F: Fs> BTree<F> {
     /// Copies some pages of the oldest log into the data file. Removes the log after its last page.
     async fn copy_some(&self) -> Result<(), EngineError> {
         tracing::debug!(target: "btree", "copies pages from its log to the tree");
-        let log = self.0.state.borrow().wals.logs.front().cloned().expect("a full log is there");
+        let log = self
+            .0
+            .state
+            .borrow()
+            .wals
+            .logs
+            .front()
+            .cloned()
+            .expect("copying is only due when a full log exists");
+        // Make the log durable first: recovery needs it to repair a page that a crash tears during the copy.
         if !log.is_flushed() || log.lacks_mark() {
             let _committing = self.committing().await;
             return self
@@ -109,18 +118,18 @@ impl<F: Fs> BTree<F> {
         };
         let pages = join_all(chunk.iter().map(|(no, offset)| self.logged_page(&log, *no, *offset))).await;
         let pages = pages.into_iter().collect::<Result<Vec<_>, _>>()?;
-        assert!(pages.is_sorted_by(|a, b| a.no() < b.no()), "pages are copied in order");
+        assert!(pages.is_sorted_by(|a, b| a.no() < b.no()), "pages must be copied in ascending order");
         self.0
             .poison
             .guard(async {
-                assert!(log.is_flushed(), "what is copied is durable in its log");
+                assert!(log.is_flushed(), "a log must be flushed before its pages are copied");
                 let written = self.0.data.write(&pages).await?;
                 self.count(|stats| stats.bytes_written_to_files += written);
                 if let Some((last, _)) = chunk.last() {
                     log.state.borrow_mut().copied = PageNo(last.0 + 1);
                     return Ok(());
                 }
-                self.0.data.sync_for_good().await?;
+                self.0.data.sync_twice().await?;
                 self.0.data.trim(store_pages, self.0.options.page_bytes).await?;
                 {
                     let state = &mut *self.0.state.borrow_mut();
@@ -139,9 +148,9 @@ impl<F: Fs> BTree<F> {
     async fn logged_page(&self, log: &Rc<Wal<F>>, no: PageNo, offset: u64) -> Result<Page, EngineError> {
         {
             let state = self.0.state.borrow();
-            let is_last = state.wals.place_of(no) == Some((log.number, offset));
-            if is_last && state.pool.hold(no) == Some(Hold::Clean) {
-                return Ok(state.pool.get(no).expect("it is held there").clone());
+            let is_last = state.wals.location_of(no) == Some((log.number, offset));
+            if is_last && state.pool.state_of(no) == Some(FrameState::Clean) {
+                return Ok(state.pool.get(no).expect("the page was just found in the buffer pool").clone());
             }
         }
         let page_bytes = self.0.options.page_bytes;

@@ -93,20 +93,20 @@ use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::any::{Tune, Tuning};
-use crate::poison::Poison;
+use crate::poison::PoisonFlag;
 use crate::turn::yield_once;
-use commit::Bell;
+use commit::FlushWaiters;
 use header::Header;
-use history::History;
+use history::PageHistory;
 pub(crate) use inspect::FORMAT;
-use load::{DataFile, Loads};
+use load::{DataFile, PendingLoads};
 use page::{Page, PageNo};
 use pool::Pool;
-use rollback::Rollback;
+use rollback::RollbackJournal;
 pub use snapshot::BTreeSnapshot;
 use txn::Txn;
-use vacuum::Sweep;
-use wal::Wals;
+use vacuum::VacuumCursor;
+use wal::WalSet;
 
 /// A batch with at least this many changes is sorted.
 const MANY_CHANGES: usize = 1000;
@@ -166,7 +166,7 @@ impl Tune for BTreeOptions {
 }
 
 /// A B+tree. A clone is another handle on the same one.
-pub struct BTree<F: Fs>(Rc<Shared<F>>);
+pub struct BTree<F: Fs>(Rc<BTreeInner<F>>);
 
 impl<F: Fs> Clone for BTree<F> {
     fn clone(&self) -> Self {
@@ -174,22 +174,22 @@ impl<F: Fs> Clone for BTree<F> {
     }
 }
 
-struct Shared<F: Fs> {
+struct BTreeInner<F: Fs> {
     fs: F,
     dir: Rc<str>,
     options: BTreeOptions,
     data: DataFile<F>,
     state: RefCell<State<F>>,
-    poison: Poison,
+    poison: PoisonFlag,
     /// The tails that recovery cut off.
     torn_tails: Vec<TornTail>,
     /// Held while applying a batch. Taken last.
     writing: Mutex<()>,
-    /// Held while writing and flushing groups. The bell rings on release.
-    committing: Mutex<Rollback<F>>,
-    bell: Bell,
+    /// Held while writing and flushing groups. Releasing it wakes `flush_waiters`.
+    committing: Mutex<RollbackJournal<F>>,
+    flush_waiters: FlushWaiters,
     /// Held during background work. Taken first.
-    maintaining: Mutex<Sweep>,
+    maintaining: Mutex<VacuumCursor>,
     stats: Cell<EngineStats>,
     /// Prevents a second open of the store.
     _lock: DirLock,
@@ -210,9 +210,9 @@ struct State<F: Fs> {
     dirty: BTreeSet<PageNo>,
     /// In mode `Rollback`, the data file's content of each dirty page.
     originals: Option<BTreeMap<PageNo, Page>>,
-    history: History,
-    loads: Loads,
-    wals: Wals<F>,
+    history: PageHistory,
+    loads: PendingLoads,
+    wals: WalSet<F>,
 }
 
 impl<F: Fs> State<F> {
@@ -225,16 +225,16 @@ impl<F: Fs> State<F> {
 /// Sorts a large batch by key, without changing its effect. Changes to one page then come together and hit the CPU
 /// caches. No change moves across a range deletion.
 fn in_key_order(mut changes: Vec<Change>) -> Vec<Change> {
-    fn place(change: &Change) -> Option<(Family, &[u8])> {
+    fn sort_key(change: &Change) -> Option<(Family, &[u8])> {
         match change {
             Change::Put { family, key, .. } | Change::Delete { family, key } => Some((*family, key)),
             Change::DeleteRange { .. } => None,
         }
     }
     if changes.len() >= MANY_CHANGES {
-        for run in changes.chunk_by_mut(|a, b| place(a).is_some() && place(b).is_some()) {
-            // Changes of one key keep their order: the last one counts.
-            run.sort_by(|a, b| place(a).cmp(&place(b)));
+        for run in changes.chunk_by_mut(|a, b| sort_key(a).is_some() && sort_key(b).is_some()) {
+            // The sort is stable, so the last change to a key still wins.
+            run.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         }
     }
     changes
@@ -280,9 +280,9 @@ impl<F: Fs> BTree<F> {
             match self.try_committing() {
                 Some(mut committing) => {
                     self.commit(&mut committing, Durability::Synced).await?;
-                    assert!(is_durable(), "a flush covers those who waited for it");
+                    assert!(is_durable(), "the flush must make the awaited batch durable");
                 }
-                None => self.0.bell.next().await,
+                None => self.0.flush_waiters.wait().await,
             }
         }
         Ok(())
@@ -291,18 +291,18 @@ impl<F: Fs> BTree<F> {
 
 impl<F: Fs> ReadStore for BTree<F> {
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
-        let at_once = {
+        let cached_result = {
             let state = self.0.state.borrow();
             let hits = Cell::new(0);
             let cached = |no| {
                 hits.set(hits.get() + 1);
                 state.pool.get(no)
             };
-            let found = search::get_at_once(state.header.root(family), key, cached);
-            // A miss is retried below, and counted there.
+            let found = search::get_cached(state.header.root(family), key, cached);
+            // Count cache hits only on success: after a miss, the slow path below counts them again.
             found.inspect(|_| self.count(|stats| stats.cache_hits += hits.get()))
         };
-        match at_once {
+        match cached_result {
             Some(found) => Ok(found),
             None => self.snapshot().get_in(family, key).await,
         }
@@ -324,7 +324,10 @@ impl<F: Fs> Engine for BTree<F> {
     type Snapshot = BTreeSnapshot<F>;
 
     async fn open(fs: &F, dir: &str, options: &BTreeOptions) -> Result<Self, EngineError> {
-        assert!(page::is_page_size(options.page_bytes), "page_bytes is a power of two from 512 to 32768");
+        assert!(
+            page::is_page_size(options.page_bytes),
+            "page_bytes must be a power of two from 512 to 32768"
+        );
         recovery::open(fs, dir, *options).await
     }
 
@@ -339,7 +342,7 @@ impl<F: Fs> Engine for BTree<F> {
             self.0.poison.check()?;
             state.seq
         } else {
-            self.read_ways(&batch).await?;
+            self.prefetch_paths(&batch).await?;
             self.apply(batch).await?
         };
         match durability {

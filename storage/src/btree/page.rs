@@ -41,7 +41,7 @@ pub(super) const LARGEST: usize = 32 << 10;
 /// The size of a CPU cache line in bytes.
 const CACHE_LINE: usize = 64;
 
-/// A page's place in the store: its offset in the data file, in pages.
+/// A page's number: its offset in the data file, in pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct PageNo(pub(super) u32);
 
@@ -60,7 +60,7 @@ impl PageNo {
 
 /// What a page holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum PageKind {
     Meta = 1,
     Roots,
     Map,
@@ -83,8 +83,8 @@ fn checksum(no: PageNo, bytes: &[u8]) -> u32 {
 }
 
 impl Page {
-    pub(super) fn new(bytes: usize, no: PageNo, kind: Kind) -> Self {
-        assert!(is_page_size(bytes), "a page of {bytes} bytes");
+    pub(super) fn new(bytes: usize, no: PageNo, kind: PageKind) -> Self {
+        assert!(is_page_size(bytes), "invalid page size {bytes}");
         let mut page = Self(vec![0; bytes].into());
         let content = page.bytes_mut();
         content[4..8].copy_from_slice(&no.0.to_le_bytes());
@@ -95,7 +95,7 @@ impl Page {
 
     /// An empty page of a tree.
     pub(super) fn node(bytes: usize, no: PageNo, family: Family, level: u8) -> Self {
-        let mut page = Self::new(bytes, no, if level == 0 { Kind::Leaf } else { Kind::Branch });
+        let mut page = Self::new(bytes, no, if level == 0 { PageKind::Leaf } else { PageKind::Branch });
         let content = page.bytes_mut();
         (content[17], content[18]) = (level, family.0);
         page
@@ -115,7 +115,7 @@ impl Page {
 
     /// Like `check`, with planted bugs.
     pub(super) fn check_with(bytes: &[u8], no: PageNo, bugs: Bugs) -> Result<Self, &'static str> {
-        assert!(is_page_size(bytes.len()), "a page of {} bytes", bytes.len());
+        assert!(is_page_size(bytes.len()), "invalid page size {}", bytes.len());
         let page = Self(bytes.into());
         if page.u32(0) != checksum(no, bytes) && !bugs.has(Bug::TornPageBelieved) {
             return Err("page checksum does not match");
@@ -134,7 +134,10 @@ impl Page {
 
     fn cells_are_sound(&self) -> bool {
         let (start, slots) = (self.start(), HEADER_BYTES + 2 * self.cells());
-        if slots > start || start > self.size() || (self.level() == 0) != (self.kind() == Some(Kind::Leaf)) {
+        if slots > start
+            || start > self.size()
+            || (self.level() == 0) != (self.kind() == Some(PageKind::Leaf))
+        {
             return false;
         }
         let mut used = self.holes();
@@ -153,7 +156,7 @@ impl Page {
         used == self.size() - start
     }
 
-    /// Whether nobody else shares its bytes.
+    /// Whether no clone shares its bytes.
     pub(super) fn is_unshared(&self) -> bool {
         Rc::strong_count(&self.0) == 1
     }
@@ -175,12 +178,12 @@ impl Page {
     }
 
     fn set_u16(&mut self, at: usize, number: usize) {
-        let number = u16::try_from(number).expect("offsets in a page fit into 16 bits");
+        let number = u16::try_from(number).expect("offsets in a page must fit into 16 bits");
         self.bytes_mut()[at..at + 2].copy_from_slice(&number.to_le_bytes());
     }
 
     pub(super) fn u32(&self, at: usize) -> u32 {
-        u32::from_le_bytes(self.0[at..at + 4].try_into().expect("four bytes"))
+        u32::from_le_bytes(self.0[at..at + 4].try_into().expect("a 4-byte slice should convert to an array"))
     }
 
     pub(super) fn no(&self) -> PageNo {
@@ -189,20 +192,20 @@ impl Page {
 
     /// The group that wrote it last; 0 if none has.
     pub(super) fn group(&self) -> u64 {
-        u64::from_le_bytes(self.0[8..16].try_into().expect("eight bytes"))
+        u64::from_le_bytes(self.0[8..16].try_into().expect("an 8-byte slice should convert to an array"))
     }
 
-    pub(super) fn kind(&self) -> Option<Kind> {
-        use Kind::{Branch, Leaf, Map, Meta, Overflow, Roots};
+    pub(super) fn kind(&self) -> Option<PageKind> {
+        use PageKind::{Branch, Leaf, Map, Meta, Overflow, Roots};
         [Meta, Roots, Map, Leaf, Branch, Overflow].into_iter().find(|kind| *kind as u8 == self.0[16])
     }
 
     pub(super) fn is_leaf(&self) -> bool {
-        self.0[16] == Kind::Leaf as u8
+        self.0[16] == PageKind::Leaf as u8
     }
 
     pub(super) fn is_node(&self) -> bool {
-        self.is_leaf() || self.0[16] == Kind::Branch as u8
+        self.is_leaf() || self.0[16] == PageKind::Branch as u8
     }
 
     pub(super) fn level(&self) -> u8 {
@@ -219,7 +222,7 @@ impl Page {
 
     /// Changes the page's number.
     pub(super) fn renumber(&mut self, no: PageNo) {
-        assert!(no.exists(), "nothing is moved onto the meta page");
+        assert!(no.exists(), "a page must not be renumbered to 0, the meta page");
         self.bytes_mut()[4..8].copy_from_slice(&no.0.to_le_bytes());
         self.forget_group();
     }
@@ -231,8 +234,8 @@ impl Page {
 
     /// Sets the group number and the checksum before a write.
     pub(super) fn seal(&mut self, group: u64) {
-        assert!(group > 0, "groups are numbered from 1");
-        assert!(self.group() < group, "a page is sealed once per group, in their order");
+        assert!(group > 0, "commit group numbers start at 1");
+        assert!(self.group() < group, "a page's group number must increase with each seal");
         let no = self.no();
         let bytes = self.bytes_mut();
         bytes[8..16].copy_from_slice(&group.to_le_bytes());
@@ -257,10 +260,10 @@ impl Page {
     }
 
     pub(super) fn cell(&self, i: usize) -> Cell<'_> {
-        assert!(i < self.cells(), "a cell that is read exists");
+        assert!(i < self.cells(), "cell index out of range");
         let slot = self.slot(i);
         Cell::decode(self.is_leaf(), &self.0[slot..], self.size())
-            .expect("cells were checked when they came in")
+            .expect("cells are validated when their page is loaded")
     }
 
     /// Prefetches cells by touching each of their cache lines, so that the CPU stalls once instead of per cell. The
@@ -290,7 +293,7 @@ impl Page {
         if !key.starts_with(local) {
             return Some(local.cmp(key));
         }
-        // A key sorts after its own prefix.
+        // If `key` equals the inline part, the cell's key is longer and so sorts after it.
         if key.len() == local.len() { Some(Ordering::Greater) } else { None }
     }
 
@@ -328,8 +331,8 @@ impl Page {
     #[must_use]
     pub(super) fn insert(&mut self, i: usize, cell: &[u8]) -> bool {
         let cells = self.cells();
-        assert!(i <= cells, "cells stand without gaps");
-        assert!(cell.len() + 2 <= self.capacity() / 4, "a page has room for four cells of any size");
+        assert!(i <= cells, "the insertion index is beyond the last cell");
+        assert!(cell.len() + 2 <= self.capacity() / 4, "a cell must fit into a quarter of a page");
         if self.used() + cell.len() + 2 > self.capacity() {
             return false;
         }
@@ -344,14 +347,14 @@ impl Page {
         self.set_u16(slot, at);
         self.set_u16(20, cells + 1);
         self.set_u16(22, at);
-        assert!(HEADER_BYTES + 2 * (cells + 1) <= at, "slots and cells do not meet");
+        assert!(HEADER_BYTES + 2 * (cells + 1) <= at, "the slot array must not overlap the cells");
         true
     }
 
     /// Appends a cell for which there must be room.
     pub(super) fn push(&mut self, cell: &[u8]) {
         let fits = self.insert(self.cells(), cell);
-        assert!(fits, "cells were distributed so that they fit");
+        assert!(fits, "the appended cell must fit into the page");
     }
 
     pub(super) fn remove(&mut self, i: usize) {
@@ -379,7 +382,7 @@ impl Page {
 
     /// Sets the child of a branch's cell.
     pub(super) fn set_child(&mut self, i: usize, child: PageNo) {
-        assert!(!self.is_leaf(), "only branches have children");
+        assert!(!self.is_leaf(), "set_child called on a leaf");
         let at = self.slot(i);
         self.bytes_mut()[at..at + 4].copy_from_slice(&child.0.to_le_bytes());
     }
@@ -387,14 +390,18 @@ impl Page {
     /// Sets where the overflow pages of a cell begin.
     pub(super) fn set_overflow(&mut self, i: usize, first: PageNo) {
         let cell = self.cell(i);
-        assert!(cell.overflow.is_some(), "only a cell that overflows has such pages");
+        assert!(cell.overflow.is_some(), "set_overflow called on a cell without overflow pages");
         let at = self.slot(i) + cell.size - 4;
         self.bytes_mut()[at..at + 4].copy_from_slice(&first.0.to_le_bytes());
     }
 
     /// Sets the next page of an overflow chain.
     pub(super) fn set_next(&mut self, next: PageNo) {
-        assert_eq!(self.kind(), Some(Kind::Overflow), "only overflow pages have one behind them");
+        assert_eq!(
+            self.kind(),
+            Some(PageKind::Overflow),
+            "set_next called on a page that is not an overflow page"
+        );
         self.bytes_mut()[HEADER_BYTES..HEADER_BYTES + 4].copy_from_slice(&next.0.to_le_bytes());
     }
 
@@ -407,7 +414,11 @@ impl Page {
             self.bytes_mut()[start..start + cell.len()].copy_from_slice(cell);
             self.set_u16(HEADER_BYTES + 2 * i, start);
         }
-        assert_eq!(start, old.start() + old.holes(), "holes are what lies between cells");
+        assert_eq!(
+            start,
+            old.start() + old.holes(),
+            "compacting a page must reclaim exactly its unused bytes"
+        );
         self.set_u16(22, start);
         self.set_u16(24, 0);
     }

@@ -9,9 +9,9 @@ use std::cell::Cell;
 
 use super::page::{Page, PageNo};
 
-/// Why a page must stay.
+/// Whether a frame's page may be evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Hold {
+pub(super) enum FrameState {
     /// It matches the file and may be evicted.
     Clean,
     /// It was changed since a group last took it.
@@ -23,7 +23,7 @@ pub(super) enum Hold {
 struct Frame {
     no: PageNo,
     page: Page,
-    hold: Hold,
+    frame_state: FrameState,
     used: Cell<bool>,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Pool {
     hand: usize,
     capacity: usize,
     /// Frames that are not clean.
-    held: usize,
+    pinned: usize,
     /// Unused page buffers, kept for reuse.
     spares: Vec<Page>,
 }
@@ -54,7 +54,7 @@ impl Pool {
             groups: Vec::new(),
             hand: 0,
             capacity,
-            held: 0,
+            pinned: 0,
             spares: Vec::new(),
         }
     }
@@ -67,7 +67,7 @@ impl Pool {
                 copy = spare;
                 copy.bytes_mut().copy_from_slice(page.bytes());
             }
-            // It shares the bytes until it is changed.
+            // The clone still shares its bytes. `bytes_mut` forces the copy.
             None => {
                 copy.bytes_mut();
             }
@@ -88,7 +88,7 @@ impl Pool {
 
     fn frame_of(&self, no: PageNo) -> Option<usize> {
         let frame = self.table.get(no.index()).map_or(0, |frame| *frame as usize).checked_sub(1)?;
-        assert_eq!(self.frames[frame].no, no, "the table and the frames agree");
+        assert_eq!(self.frames[frame].no, no, "the page table points to another page's frame");
         Some(frame)
     }
 
@@ -98,43 +98,45 @@ impl Pool {
         Some(&frame.page)
     }
 
-    pub(super) fn hold(&self, no: PageNo) -> Option<Hold> {
-        Some(self.frames[self.frame_of(no)?].hold)
+    pub(super) fn state_of(&self, no: PageNo) -> Option<FrameState> {
+        Some(self.frames[self.frame_of(no)?].frame_state)
     }
 
-    fn set_hold(&mut self, frame: usize, hold: Hold) {
-        let before = std::mem::replace(&mut self.frames[frame].hold, hold);
-        self.held = self.held + usize::from(hold != Hold::Clean) - usize::from(before != Hold::Clean);
-        assert!(self.held <= self.frames.len(), "what is held is in a frame");
+    fn set_state(&mut self, frame: usize, frame_state: FrameState) {
+        let before = std::mem::replace(&mut self.frames[frame].frame_state, frame_state);
+        self.pinned = self.pinned + usize::from(frame_state != FrameState::Clean)
+            - usize::from(before != FrameState::Clean);
+        assert!(self.pinned <= self.frames.len(), "more frames are pinned than exist");
     }
 
     /// Inserts a page or replaces its content.
-    pub(super) fn insert(&mut self, no: PageNo, page: Page, hold: Hold) {
-        assert_eq!(page.no(), no, "a page stands at its own place");
+    pub(super) fn insert(&mut self, no: PageNo, page: Page, frame_state: FrameState) {
+        assert_eq!(page.no(), no, "a page must be cached under its own number");
         if let Some(frame) = self.frame_of(no) {
             self.frames[frame].page = page;
             self.frames[frame].used.set(true);
-            self.set_hold(frame, hold);
+            self.set_state(frame, frame_state);
             return;
         }
         while self.frames.len() >= self.capacity && self.evict() {}
         if self.table.len() <= no.index() {
             self.table.resize(no.index() + 1, 0);
         }
-        self.frames.push(Frame { no, page, hold: Hold::Clean, used: Cell::new(true) });
-        self.table[no.index()] = u32::try_from(self.frames.len()).expect("fewer frames than pages");
-        self.set_hold(self.frames.len() - 1, hold);
+        self.frames.push(Frame { no, page, frame_state: FrameState::Clean, used: Cell::new(true) });
+        self.table[no.index()] =
+            u32::try_from(self.frames.len()).expect("the frame count must fit into 32 bits");
+        self.set_state(self.frames.len() - 1, frame_state);
     }
 
     /// Evicts one clean page. Returns `false` if there is none.
     fn evict(&mut self) -> bool {
-        if self.held == self.frames.len() {
+        if self.pinned == self.frames.len() {
             return false;
         }
         loop {
             self.hand = if self.hand + 1 < self.frames.len() { self.hand + 1 } else { 0 };
             let frame = &self.frames[self.hand];
-            if frame.hold == Hold::Clean && !frame.used.replace(false) {
+            if frame.frame_state == FrameState::Clean && !frame.used.replace(false) {
                 self.take_out(self.hand);
                 return true;
             }
@@ -142,7 +144,7 @@ impl Pool {
     }
 
     fn take_out(&mut self, frame: usize) {
-        self.set_hold(frame, Hold::Clean);
+        self.set_state(frame, FrameState::Clean);
         let gone = self.frames.swap_remove(frame);
         self.table[gone.no.index()] = 0;
         if let Some(moved) = self.frames.get(frame) {
@@ -160,12 +162,16 @@ impl Pool {
 
     /// Seals a dirty page for a group, and pins it until the group is written.
     pub(super) fn take_for(&mut self, group: u64, no: PageNo) -> Page {
-        let frame = self.frame_of(no).expect("a dirty page is in the pool");
-        assert_eq!(self.frames[frame].hold, Hold::Dirty, "a group takes what was changed");
+        let frame = self.frame_of(no).expect("a dirty page must be in the buffer pool");
+        assert_eq!(
+            self.frames[frame].frame_state,
+            FrameState::Dirty,
+            "only dirty pages may join a commit group"
+        );
         self.frames[frame].page.seal(group);
         self.groups.resize(self.groups.len().max(no.index() + 1), 0);
         self.groups[no.index()] = group as u32;
-        self.set_hold(frame, Hold::Writing);
+        self.set_state(frame, FrameState::Writing);
         self.frames[frame].page.clone()
     }
 
@@ -177,8 +183,10 @@ impl Pool {
 
     /// A group has written a page. It may have been changed or freed in the meantime.
     pub(super) fn written(&mut self, no: PageNo) {
-        if let Some(frame) = self.frame_of(no).filter(|frame| self.frames[*frame].hold == Hold::Writing) {
-            self.set_hold(frame, Hold::Clean);
+        if let Some(frame) =
+            self.frame_of(no).filter(|frame| self.frames[*frame].frame_state == FrameState::Writing)
+        {
+            self.set_state(frame, FrameState::Clean);
         }
     }
 }

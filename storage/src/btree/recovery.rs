@@ -13,19 +13,19 @@ use std::rc::Rc;
 use contract::{Bug, Bugs, EngineError, EngineStats, File, Fs, OpenMode, TornTail};
 use futures::lock::Mutex;
 
-use super::commit::Bell;
+use super::commit::FlushWaiters;
 use super::header::{Header, page_size_in};
-use super::history::History;
-use super::load::{DataFile, Loads, data_path};
+use super::history::PageHistory;
+use super::load::{DataFile, PendingLoads, data_path};
 use super::page::{Page, PageNo, SMALLEST};
 use super::pool::Pool;
-use super::rollback::{self, Before, Found, Rollback};
-use super::vacuum::Sweep;
-use super::wal::{self, Recorded, Wals};
-use super::{BTree, BTreeOptions, FORMAT, Mode, Shared, State, bugs};
+use super::rollback::{self, JournalContent, PreviousGroup, RollbackJournal};
+use super::vacuum::VacuumCursor;
+use super::wal::{self, WalRecord, WalSet};
+use super::{BTree, BTreeInner, BTreeOptions, FORMAT, Mode, State, bugs};
 use crate::log::{LogReader, read_whole};
 use crate::paths::{self, NEW, numbered};
-use crate::poison::Poison;
+use crate::poison::PoisonFlag;
 
 /// Pages per request when reading the whole file.
 const PAGES_AT_ONCE: u32 = 64;
@@ -36,7 +36,7 @@ pub(super) async fn open<F: Fs>(
     mut options: BTreeOptions,
 ) -> Result<BTree<F>, EngineError> {
     tracing::info!(target: "btree", dir, "opens");
-    let (lock, names) = paths::enter(fs, dir, FORMAT.lock_file, options.bugs, |name| {
+    let (lock, names) = paths::open_folder(fs, dir, FORMAT.lock_file, options.bugs, |name| {
         let name = name.strip_suffix(NEW).unwrap_or(name);
         name == "data" || name == "journal" || numbered(name, ".wal").is_some()
     })
@@ -72,7 +72,7 @@ pub(super) async fn open<F: Fs>(
     let (header, fixed) = read_header(&data).await?;
     options.page_bytes = header.page_bytes();
     let group = fixed[0].group();
-    assert!(group > 0, "groups are numbered from 1");
+    assert!(group > 0, "commit group numbers start at 1");
     let header = Rc::new(header);
     let state = State {
         seq: 0,
@@ -83,22 +83,22 @@ pub(super) async fn open<F: Fs>(
         pool: Pool::new(options.pool_bytes, options.page_bytes),
         dirty: BTreeSet::new(),
         originals: (options.mode == Mode::Rollback).then(BTreeMap::new),
-        history: History::default(),
-        loads: Loads::default(),
-        wals: Wals::default(),
+        history: PageHistory::default(),
+        loads: PendingLoads::default(),
+        wals: WalSet::default(),
     };
-    Ok(BTree(Rc::new(Shared {
+    Ok(BTree(Rc::new(BTreeInner {
         fs: fs.clone(),
         dir: dir.into(),
         options,
         data,
         state: RefCell::new(state),
-        poison: Poison::new(dir),
+        poison: PoisonFlag::new(dir),
         torn_tails,
         writing: Mutex::new(()),
-        committing: Mutex::new(Rollback::new(fixed)),
-        bell: Bell::default(),
-        maintaining: Mutex::new(Sweep::default()),
+        committing: Mutex::new(RollbackJournal::new(fixed)),
+        flush_waiters: FlushWaiters::default(),
+        maintaining: Mutex::new(VacuumCursor::default()),
         stats: Cell::new(EngineStats::default()),
         _lock: lock,
     })))
@@ -177,22 +177,27 @@ async fn roll_back<F: Fs>(fs: &F, dir: &str, data: &DataFile<F>) -> Result<(), E
     let bytes = read_whole(&journal).await?;
     let meta = read_meta(data).await?;
     match (rollback::read(&bytes).map_err(|(offset, what)| corrupt(offset, what))?, meta) {
-        (Found::Nothing, _) => {}
-        (Found::Torn, Ok(meta)) => refuse_later_groups(data, &meta).await?,
-        (Found::Torn, Err(what)) => return Err(data.corrupt(PageNo(0), SMALLEST, what)),
-        (Found::Pages(group, before, _), Ok(meta)) if meta.group() == group => {
+        (JournalContent::Nothing, _) => {}
+        // An incomplete journal means that the data file is untouched. Check that the journal is not damaged instead.
+        (JournalContent::Torn, Ok(meta)) => refuse_later_groups(data, &meta).await?,
+        (JournalContent::Torn, Err(what)) => return Err(data.corrupt(PageNo(0), SMALLEST, what)),
+        // The group reached the meta page, but its last flush may have failed.
+        (JournalContent::Pages(group, before, _), Ok(meta)) if meta.group() == group => {
             commit_again(fs, &path, data, &before).await?;
         }
-        (Found::Pages(group, ..), Ok(meta)) if meta.group() > group => {}
-        (Found::Pages(group, before, group_before), meta) => {
-            let is_lost = |meta: &Page| group_before == Before::IsHere && meta.group() < before[0].group();
+        // A later group has committed, so the journal is stale.
+        (JournalContent::Pages(group, ..), Ok(meta)) if meta.group() > group => {}
+        // The group did not commit, so restore the old pages.
+        (JournalContent::Pages(group, before, group_before), meta) => {
+            let is_lost =
+                |meta: &Page| group_before == PreviousGroup::InJournal && meta.group() < before[0].group();
             let fits = meta.map_or(true, |meta| meta == before[0] || is_lost(&meta));
             if before[0].group() + 1 != group || !fits {
                 return Err(corrupt(0, "journal is of another time than the data file"));
             }
             paths::rewrite(fs, &path, &bytes).await?;
             data.write(&before).await?;
-            data.sync_for_good().await?;
+            data.sync_twice().await?;
         }
     }
     fs.remove(&path).await?;
@@ -231,14 +236,14 @@ async fn commit_again<F: Fs>(
         }
         pages.push(page);
     }
-    assert!(pages.is_sorted_by(|a, b| a.no() < b.no()), "pages are read in order");
-    paths::rewrite(fs, journal, &rollback::encode(group + 1, pages.iter(), Before::IsHere)).await?;
+    assert!(pages.is_sorted_by(|a, b| a.no() < b.no()), "pages must be read in ascending order");
+    paths::rewrite(fs, journal, &rollback::encode(group + 1, pages.iter(), PreviousGroup::InJournal)).await?;
     pages.iter_mut().for_each(|page| page.seal(group + 1));
-    let (meta, others) = pages.split_first().expect("every group has the meta page");
+    let (meta, others) = pages.split_first().expect("every commit group must contain the meta page");
     data.write(others).await?;
-    data.sync_for_good().await?;
+    data.sync_twice().await?;
     data.write(std::slice::from_ref(meta)).await?;
-    data.sync_for_good().await
+    data.sync_twice().await
 }
 
 /// The header before a group. `before` holds the pages it replaced, and `fixed` the current fixed pages.
@@ -261,7 +266,9 @@ async fn refuse_later_groups<F: Fs>(data: &DataFile<F>, meta: &Page) -> Result<(
         let bytes =
             read_at(data, u64::from(first) * page_bytes as u64, PAGES_AT_ONCE as usize * page_bytes).await?;
         for (no, page) in (first..header.pages()).map(PageNo).zip(bytes.chunks_exact(page_bytes)) {
-            let group = u64::from_le_bytes(page[8..16].try_into().expect("eight bytes"));
+            let group = u64::from_le_bytes(
+                page[8..16].try_into().expect("an 8-byte slice should convert to an array"),
+            );
             if header.is_used(no) && group > meta.group() {
                 return Err(data.corrupt(
                     no,
@@ -274,32 +281,32 @@ async fn refuse_later_groups<F: Fs>(data: &DataFile<F>, meta: &Page) -> Result<(
     Ok(())
 }
 
-/// What was read from logs.
-struct Replay {
+/// The state of reading the write-ahead logs during recovery.
+struct WalReplay {
     /// The last group.
     last: u64,
     /// The last content of each page.
     images: BTreeMap<PageNo, Page>,
     /// Where the previous log's intact records end.
-    before: Option<Place>,
+    before: Option<LogPosition>,
     /// The first bad record in any log. It may have been a mark.
-    flaw: Option<Place>,
+    flaw: Option<LogPosition>,
     /// Where the first group is missing.
-    gap: Option<Place>,
+    gap: Option<LogPosition>,
     /// Where each log was cut, after the last accepted group.
-    torn: Vec<Place>,
+    torn: Vec<LogPosition>,
     /// The logs not confirmed durable up to their last group, with their bytes.
-    unvouched: Vec<(u64, Vec<u8>)>,
+    unconfirmed: Vec<(u64, Vec<u8>)>,
 }
 
 #[derive(Clone, Copy)]
-struct Place {
+struct LogPosition {
     log: u64,
     offset: u64,
     what: &'static str,
 }
 
-impl Place {
+impl LogPosition {
     fn corrupt(self, dir: &str) -> EngineError {
         wal::corrupt(dir, self.log, self.offset, self.what)
     }
@@ -313,21 +320,21 @@ async fn replay<F: Fs>(
     logs: &BTreeSet<u64>,
     bugs: Bugs,
 ) -> Result<Vec<TornTail>, EngineError> {
-    let oldest = *logs.first().expect("there are logs");
+    let oldest = *logs.first().expect("replay needs at least one log");
     let meta = read_meta(data).await?;
     // An older, unflushed log may have vanished with its name. Groups are then missing between the data file and the
     // oldest log.
     let before = oldest.saturating_sub(1);
     let before = meta.as_ref().map_or(before, |meta| before.min(meta.group()));
-    let mut replay = Replay::new(before);
+    let mut replay = WalReplay::new(before);
     for &number in logs {
         let file = fs.open(&wal::path(dir, number), OpenMode::Existing).await?;
         let bytes = read_whole(&file).await?;
         replay.read(dir, number, &bytes)?;
     }
-    let Replay { last, images, flaw, gap, torn, unvouched, .. } = replay;
+    let WalReplay { last, images, flaw, gap, torn, unconfirmed, .. } = replay;
     let missing = |what| match gap.or(flaw) {
-        Some(Place { log, offset, .. }) => wal::corrupt(dir, log, offset, what),
+        Some(LogPosition { log, offset, .. }) => wal::corrupt(dir, log, offset, what),
         None => wal::corrupt(dir, oldest, 0, what),
     };
     match meta {
@@ -339,7 +346,7 @@ async fn replay<F: Fs>(
     }
     if !bugs.has(Bug::RecoveryNotDurable) {
         // These logs may be only in the page cache. They must be durable before the data file is overwritten.
-        for (number, bytes) in unvouched {
+        for (number, bytes) in unconfirmed {
             paths::rewrite(fs, &wal::path(dir, number), &bytes).await?;
         }
     }
@@ -351,34 +358,35 @@ async fn replay<F: Fs>(
         }
         tracing::info!(target: "btree", pages = images.len(), "restores pages from its log");
         data.write(&images).await?;
-        data.sync_for_good().await?;
+        data.sync_twice().await?;
         data.trim(header.pages(), header.page_bytes()).await?;
     }
-    // One by one: if a crash kept an older one and not a later one, groups would seem to be missing between them.
+    // Remove the logs durably, oldest first. If a crash kept an old log but not the next, recovery would see a gap.
     for number in logs {
         fs.remove(&wal::path(dir, *number)).await?;
         fs.sync_dir(dir).await?;
     }
-    let told = |Place { log, offset, what }| TornTail { file: wal::path(dir, log).into(), offset, what };
-    Ok(torn.into_iter().map(told).collect())
+    let torn_tail =
+        |LogPosition { log, offset, what }| TornTail { file: wal::path(dir, log).into(), offset, what };
+    Ok(torn.into_iter().map(torn_tail).collect())
 }
 
-impl Replay {
+impl WalReplay {
     /// `last`: the last group that is in the data file for certain.
     fn new(last: u64) -> Self {
-        let (images, torn, unvouched) = (BTreeMap::new(), Vec::new(), Vec::new());
-        Self { last, images, before: None, flaw: None, gap: None, torn, unvouched }
+        let (images, torn, unconfirmed) = (BTreeMap::new(), Vec::new(), Vec::new());
+        Self { last, images, before: None, flaw: None, gap: None, torn, unconfirmed }
     }
 
     /// Takes a log's groups, up to the first that is missing.
     fn read(&mut self, dir: &str, number: u64, bytes: &[u8]) -> Result<(), EngineError> {
         let identity = wal::identity(number);
-        let (mut reader, vouched) = match LogReader::header(identity, bytes) {
+        let (mut reader, previous_end) = match LogReader::header(identity, bytes) {
             Ok(before) => (LogReader::new(identity, bytes), u64::from(before)),
             Err(_) => (LogReader::headless(identity, bytes), 0),
         };
-        if vouched > 0 {
-            self.check_before(dir, vouched)?;
+        if previous_end > 0 {
+            self.check_before(dir, previous_end)?;
         }
         let (mut end, mut cut) = (0, None);
         loop {
@@ -387,44 +395,45 @@ impl Replay {
             let corrupt = |what| wal::corrupt(dir, number, offset, what);
             let recorded =
                 wal::decode(record.tag, record.payload).ok_or_else(|| corrupt("group is malformed"))?;
-            if let Recorded::Group(group, pages) = recorded {
+            if let WalRecord::Group(group, pages) = recorded {
                 if group <= self.last {
                     return Err(corrupt("groups are out of order"));
                 }
                 if group != self.last + 1 && self.gap.is_none() {
-                    let here = Place { log: number, offset, what: "groups before this one are missing" };
+                    let here =
+                        LogPosition { log: number, offset, what: "groups before this one are missing" };
                     self.gap = Some(self.flaw.unwrap_or(here));
                 }
                 if self.gap.is_none() {
                     self.images.extend(pages.into_iter().map(|page| (page.no(), page)));
                     self.last = group;
                     end = reader.position();
-                    // Any earlier bad record was only a mark.
+                    // No group is missing, so any earlier bad record was only a durability mark.
                     self.torn.clear();
                 } else {
                     let what = "groups before this one are missing";
-                    cut.get_or_insert(Place { log: number, offset, what });
+                    cut.get_or_insert(LogPosition { log: number, offset, what });
                 }
             }
-            if let Some(gap) = self.gap.filter(|_| record.durable > 0 || vouched > 0) {
-                // A log is flushed only after those before it.
+            if let Some(gap) = self.gap.filter(|_| record.durable > 0 || previous_end > 0) {
+                // Logs are flushed in order. Later data was durable, so the gap is corruption and not a torn tail.
                 return Err(gap.corrupt(dir));
             }
         }
         let torn = reader.end().map_err(|flaw| wal::corrupt(dir, number, flaw.offset, flaw.what))?;
         if let Some(flaw) = torn {
-            let here = Place { log: number, offset: flaw.offset, what: flaw.what };
+            let here = LogPosition { log: number, offset: flaw.offset, what: flaw.what };
             self.flaw.get_or_insert(here);
             cut.get_or_insert(here);
         }
         self.torn.extend(cut);
-        if vouched > 0 || reader.durable() > 0 {
-            self.unvouched.clear();
+        if previous_end > 0 || reader.durable() > 0 {
+            self.unconfirmed.clear();
         }
         let what = torn.map_or("groups are missing at the log's end", |flaw| flaw.what);
-        self.before = Some(Place { log: number, offset: reader.position(), what });
+        self.before = Some(LogPosition { log: number, offset: reader.position(), what });
         if end > reader.durable() {
-            self.unvouched.push((number, reader.used().to_vec()));
+            self.unconfirmed.push((number, reader.used().to_vec()));
         }
         Ok(())
     }

@@ -20,7 +20,7 @@ use super::BTree;
 use super::commit::Group;
 use super::header::page_size_in;
 use super::page::{Page, PageNo};
-use crate::log::{LogIdentity, LogReader, RECORD_HEADER_BYTES, Tail};
+use crate::log::{LogIdentity, LogReader, LogTail, RECORD_HEADER_BYTES};
 
 /// The tag of a mark: a record of no pages.
 const MARK: u32 = 0;
@@ -37,7 +37,7 @@ pub(super) fn identity(group: u64) -> LogIdentity {
 }
 
 /// The journal of a store that is open.
-pub(super) struct Rollback<F: Fs> {
+pub(super) struct RollbackJournal<F: Fs> {
     /// `None` until the first group.
     file: Option<F::File>,
     reserved: u64,
@@ -50,11 +50,11 @@ pub(super) fn fill_sector(position: u64, payload_from: usize, buffer: &mut Vec<u
     let payload = buffer.len() - payload_from;
     let end = position as usize + RECORD_HEADER_BYTES + payload;
     let filled = end.next_multiple_of(SECTOR);
-    assert!(filled - end < SECTOR, "a record is filled up to its sector, not beyond");
+    assert!(filled - end < SECTOR, "padding must be shorter than a sector");
     buffer.resize(buffer.len() + filled - end, 0);
 }
 
-impl<F: Fs> Rollback<F> {
+impl<F: Fs> RollbackJournal<F> {
     /// `fixed` holds the fixed pages as stored in the data file.
     pub(super) fn new(fixed: Vec<Page>) -> Self {
         Self { file: None, reserved: 0, fixed: fixed.into_iter().map(|page| (page.no(), page)).collect() }
@@ -65,7 +65,7 @@ impl<F: Fs> BTree<F> {
     /// Writes a group into the data file, so that a crash leaves all of it or nothing.
     pub(super) async fn commit_in_place(
         &self,
-        rollback: &mut Rollback<F>,
+        rollback: &mut RollbackJournal<F>,
         mut group: Group,
     ) -> Result<(), EngineError> {
         let mut originals = std::mem::take(&mut group.originals);
@@ -77,16 +77,20 @@ impl<F: Fs> BTree<F> {
         }
 
         let data = &self.0.data;
-        let (meta, others) = group.pages.split_first().expect("every group has the meta page");
-        assert_eq!(meta.no(), PageNo(0), "the first page is the meta page");
-        assert!(others.iter().chain([meta]).all(|page| page.group() == group.number), "a group is sealed");
+        let (meta, others) =
+            group.pages.split_first().expect("every commit group must contain the meta page");
+        assert_eq!(meta.no(), PageNo(0), "a commit group must start with the meta page");
+        assert!(
+            others.iter().chain([meta]).all(|page| page.group() == group.number),
+            "every page must carry its commit group's number"
+        );
         let mut written = data.write(others).await?;
         data.file.sync_data().await?;
         written += data.write(std::slice::from_ref(meta)).await?;
         data.file.sync_data().await?;
         self.count(|stats| stats.bytes_written_to_files += written);
 
-        // No flush: this only helps to detect later damage.
+        // Invalidate the journal. This needs no flush: it only helps recovery to detect later damage.
         journal.write_at(0, vec![0; SECTOR]).await.0?;
         self.count(|stats| stats.bytes_written_to_files += SECTOR as u64);
         let header = Rc::clone(&self.0.state.borrow().grouped);
@@ -98,11 +102,11 @@ impl<F: Fs> BTree<F> {
 
     async fn write_journal(
         &self,
-        rollback: &mut Rollback<F>,
+        rollback: &mut RollbackJournal<F>,
         group: u64,
         originals: &BTreeMap<PageNo, Page>,
     ) -> Result<F::File, EngineError> {
-        let content = encode(group, originals.values(), Before::IsDurable);
+        let content = encode(group, originals.values(), PreviousGroup::InDataFile);
         let end = content.len() as u64;
         let (file, is_new) = match &rollback.file {
             Some(file) => (file.clone(), false),
@@ -125,69 +129,85 @@ impl<F: Fs> BTree<F> {
 
 /// The state of the group that precedes the journal's group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Before {
+pub(super) enum PreviousGroup {
     /// The data file has it.
-    IsDurable,
+    InDataFile,
     /// The journal has all of its pages: the data file may lose any of them.
-    IsHere,
+    InJournal,
 }
 
 /// Encodes a group's journal: the old content of the pages it overwrites, in ascending order.
 pub(super) fn encode<'a>(
     group: u64,
     before: impl ExactSizeIterator<Item = &'a Page> + Clone,
-    group_before: Before,
+    group_before: PreviousGroup,
 ) -> Vec<u8> {
-    assert!(before.clone().all(|page| (1..group).contains(&page.group())), "what is kept was written");
-    assert_eq!(before.clone().next().map(Page::no), Some(PageNo(0)), "a journal has the meta page first");
-    let mut tail = Tail::new(identity(group), 0);
+    assert!(
+        before.clone().all(|page| (1..group).contains(&page.group())),
+        "journaled pages must come from earlier commit groups"
+    );
+    assert_eq!(
+        before.clone().next().map(Page::no),
+        Some(PageNo(0)),
+        "the rollback journal must start with the meta page"
+    );
+    let mut tail = LogTail::new(identity(group), 0);
     let position = tail.position();
-    let count = u32::try_from(before.len()).expect("fewer pages than a store can have");
+    let count = u32::try_from(before.len()).expect("the page count must fit into 32 bits");
     tail.push(count, |buffer| {
         let from = buffer.len();
         before.clone().for_each(|page| buffer.extend_from_slice(page.bytes()));
         fill_sector(position, from, buffer);
     });
-    if group_before == Before::IsHere {
+    if group_before == PreviousGroup::InJournal {
         assert!(
             before.clone().all(|page| page.group() + 1 == group),
-            "all of the group before is written again"
+            "every rewritten page must belong to the previous commit group"
         );
         let position = tail.position();
         tail.push(MARK, |buffer| fill_sector(position, buffer.len(), buffer));
     }
     let (offset, content) = tail.take();
-    assert_eq!((offset, content.len() % SECTOR), (0, 0), "a journal is whole sectors");
+    assert_eq!(
+        (offset, content.len() % SECTOR),
+        (0, 0),
+        "the rollback journal must start at offset 0 and fill whole sectors"
+    );
     content
 }
 
 /// The content of a journal found by recovery.
-pub(super) enum Found {
+pub(super) enum JournalContent {
     /// The journal is empty or invalidated.
     Nothing,
     /// The pages before a group.
-    Pages(u64, Vec<Page>, Before),
+    Pages(u64, Vec<Page>, PreviousGroup),
     /// Some bytes but no intact record: the journal is incomplete or damaged.
     Torn,
 }
 
 /// Reads a journal.
-pub(super) fn read(bytes: &[u8]) -> Result<Found, (u64, &'static str)> {
+pub(super) fn read(bytes: &[u8]) -> Result<JournalContent, (u64, &'static str)> {
     let head = &bytes[..bytes.len().min(SECTOR)];
     if head.iter().all(|byte| *byte == 0) {
-        return Ok(Found::Nothing);
+        return Ok(JournalContent::Nothing);
     }
-    let number =
-        bytes.get(16..24).map_or(0, |field| u64::from_le_bytes(field.try_into().expect("eight bytes")));
+    let number = bytes.get(16..24).map_or(0, |field| {
+        u64::from_le_bytes(field.try_into().expect("an 8-byte slice should convert to an array"))
+    });
     if LogReader::header(identity(number), bytes).is_err() {
-        return Ok(Found::Torn);
+        return Ok(JournalContent::Torn);
     }
     let mut reader = LogReader::new(identity(number), bytes);
     let offset = reader.position();
-    let Some(record) = reader.next() else { return Ok(Found::Torn) };
+    let Some(record) = reader.next() else { return Ok(JournalContent::Torn) };
     let pages = decode(record.tag, record.payload).ok_or((offset, "journal is malformed"))?;
     let is_marked = reader.next().is_some_and(|record| record.tag == MARK);
-    Ok(Found::Pages(number, pages, if is_marked { Before::IsHere } else { Before::IsDurable }))
+    Ok(JournalContent::Pages(
+        number,
+        pages,
+        if is_marked { PreviousGroup::InJournal } else { PreviousGroup::InDataFile },
+    ))
 }
 
 /// The pages in a record's payload.
@@ -195,7 +215,9 @@ pub(super) fn decode(count: u32, payload: &[u8]) -> Option<Vec<Page>> {
     let page_bytes = page_size_in(payload)?;
     let images = payload.get(..(count as usize).checked_mul(page_bytes)?)?;
     let page = |image: &[u8]| {
-        let no = PageNo(u32::from_le_bytes(image[4..8].try_into().expect("four bytes")));
+        let no = PageNo(u32::from_le_bytes(
+            image[4..8].try_into().expect("a 4-byte slice should convert to an array"),
+        ));
         Page::check(image, no).ok()
     };
     let pages: Vec<Page> = images.chunks(page_bytes).map(page).collect::<Option<_>>()?;

@@ -9,8 +9,8 @@ use contract::{EngineError, Family, Fs};
 use super::cell;
 use super::grow::halve;
 use super::page::{Page, PageNo};
-use super::search::{Pages, key_of, lower_bound, node};
-use super::txn::{Step, Txn};
+use super::search::{PageSource, key_of, lower_bound, node};
+use super::txn::{PathEntry, Txn};
 
 impl<F: Fs> Txn<'_, F> {
     pub(super) async fn delete(&mut self, family: Family, key: &[u8]) -> Result<(), EngineError> {
@@ -19,7 +19,7 @@ impl<F: Fs> Txn<'_, F> {
         }
         let (path, leaf, found) = self.descend(family, key).await?;
         if found {
-            let index = path.last().expect("a way ends at a leaf").index;
+            let index = path.last().expect("a search path must end at a leaf").index;
             self.remove(&leaf, index..index + 1).await?;
             drop(leaf);
             self.shrink(family, path).await?;
@@ -37,7 +37,7 @@ impl<F: Fs> Txn<'_, F> {
         let mut from = from.to_vec();
         while self.header.root(family).exists() && to.is_none_or(|to| from.as_slice() < to) {
             let (path, leaf, _) = self.descend(family, &from).await?;
-            let first = path.last().expect("a way ends at a leaf").index;
+            let first = path.last().expect("a search path must end at a leaf").index;
             let end = match to {
                 Some(to) => lower_bound(self, &leaf, to).await?.0,
                 None => leaf.cells(),
@@ -54,7 +54,7 @@ impl<F: Fs> Txn<'_, F> {
                 return Ok(());
             } else {
                 let Some(next) = self.next_separator(&path).await? else { return Ok(()) };
-                assert!(from < next, "the next leaf is behind this one");
+                assert!(from < next, "the next leaf must start at a larger key");
                 from = next;
             }
         }
@@ -62,7 +62,7 @@ impl<F: Fs> Txn<'_, F> {
     }
 
     /// The key at which the next leaf after the path begins.
-    pub(super) async fn next_separator(&self, path: &[Step]) -> Result<Option<Vec<u8>>, EngineError> {
+    pub(super) async fn next_separator(&self, path: &[PathEntry]) -> Result<Option<Vec<u8>>, EngineError> {
         let branches = &path[..path.len() - 1];
         let Some(step) = branches.iter().rfind(|step| !step.last) else { return Ok(None) };
         let page = self.page(step.no).await?;
@@ -70,19 +70,19 @@ impl<F: Fs> Txn<'_, F> {
     }
 
     async fn remove(&mut self, leaf: &Page, cells: std::ops::Range<usize>) -> Result<(), EngineError> {
-        assert!(leaf.is_leaf() && cells.end <= leaf.cells(), "keys are removed from leaves");
+        assert!(leaf.is_leaf() && cells.end <= leaf.cells(), "removed cells must lie inside a leaf");
         for i in cells.clone() {
             self.free_chain(leaf, i).await?;
         }
         let page = self.change(leaf.no()).await?;
         let left = page.cells() - cells.len();
         cells.rev().for_each(|i| page.remove(i));
-        assert_eq!(page.cells(), left, "as many cells go as were to go");
+        assert_eq!(page.cells(), left, "the leaf has the wrong cell count after the removal");
         Ok(())
     }
 
     /// Merges underfull pages, from the end of a path upwards.
-    async fn shrink(&mut self, family: Family, mut path: Vec<Step>) -> Result<(), EngineError> {
+    async fn shrink(&mut self, family: Family, mut path: Vec<PathEntry>) -> Result<(), EngineError> {
         while let Some(step) = path.pop() {
             let page = self.page(step.no).await?;
             let Some(parent) = path.last_mut() else {
@@ -92,7 +92,7 @@ impl<F: Fs> Txn<'_, F> {
                 return Ok(());
             }
             let above = self.page(parent.no).await?;
-            assert!(above.cells() > 1, "a branch has two children at least");
+            assert!(above.cells() > 1, "a branch must have at least two children");
             let right = parent.index.max(1);
             (parent.index, parent.last) = (right, false);
             if !self.join(family, &above, right, &mut path).await? {
@@ -109,19 +109,23 @@ impl<F: Fs> Txn<'_, F> {
         family: Family,
         parent: &Page,
         right: usize,
-        path: &mut Vec<Step>,
+        path: &mut Vec<PathEntry>,
     ) -> Result<bool, EngineError> {
         let level = parent.level() - 1;
         let left_page = self.child(parent, right - 1, family, level).await?;
         let right_page = self.child(parent, right, family, level).await?;
-        assert_eq!((left_page.level(), right_page.level()), (level, level), "siblings are of one level");
+        assert_eq!(
+            (left_page.level(), right_page.level()),
+            (level, level),
+            "sibling pages must be on the same level"
+        );
         let leaf = level == 0;
         let mut cells: Vec<&[u8]> = (0..left_page.cells()).map(|i| left_page.cell_bytes(i)).collect();
         let with_key;
         if leaf {
             cells.extend((0..right_page.cells()).map(|i| right_page.cell_bytes(i)));
         } else {
-            // The right page's separator moves down.
+            // Pull the parent's separator down as the key of the right page's first cell.
             with_key = cell::with_child(parent.cell_bytes(right), right_page.cell(0).child);
             cells.push(&with_key);
             cells.extend((1..right_page.cells()).map(|i| right_page.cell_bytes(i)));
@@ -134,7 +138,10 @@ impl<F: Fs> Txn<'_, F> {
         if bytes <= left_page.capacity() {
             let mut joined = left_page.emptied();
             cells.iter().for_each(|cell| joined.push(cell));
-            assert!(joined.used() == bytes && joined.level() == level, "a join loses nothing");
+            assert!(
+                joined.used() == bytes && joined.level() == level,
+                "merging two pages must keep their bytes and level"
+            );
             self.set(joined, &left_page);
             self.free(&right_page);
             self.change(parent.no()).await?.remove(right);
@@ -161,7 +168,7 @@ impl<F: Fs> Txn<'_, F> {
             root = node(self, child, family, Some(root.level() - 1)).await?;
         }
         if root.cells() == 0 {
-            assert!(root.is_leaf(), "a branch has a child");
+            assert!(root.is_leaf(), "an empty root must be a leaf");
             self.free(&root);
             self.header_mut().set_root(family, PageNo::NONE);
         }

@@ -12,7 +12,7 @@ use super::BTree;
 use super::cell::Cell;
 use super::header::Header;
 use super::page::{Page, PageNo};
-use super::search::{Pages, child_for, lower_bound, node, payload};
+use super::search::{PageSource, child_for, lower_bound, node, payload};
 
 /// The content of a [`BTree`] at one moment.
 pub struct BTreeSnapshot<F: Fs> {
@@ -41,7 +41,9 @@ impl<F: Fs> BTreeSnapshot<F> {
     /// The snapshot's version of a page, if only memory holds it: the page has changed since, or is not yet written.
     pub(super) fn unwritten(&self, no: PageNo) -> Option<Page> {
         let state = self.engine.0.state.borrow();
-        let held = || state.pool.hold(no).is_some_and(|hold| hold != super::pool::Hold::Clean);
+        let held = || {
+            state.pool.state_of(no).is_some_and(|frame_state| frame_state != super::pool::FrameState::Clean)
+        };
         match state.history.get(no, self.seq) {
             Some(page) => Some(page.clone()),
             None if held() => state.pool.get(no).cloned(),
@@ -54,8 +56,8 @@ impl<F: Fs> BTreeSnapshot<F> {
     }
 }
 
-impl<F: Fs> Pages for BTreeSnapshot<F> {
-    fn at_once(&self, no: PageNo) -> Option<Page> {
+impl<F: Fs> PageSource for BTreeSnapshot<F> {
+    fn cached_page(&self, no: PageNo) -> Option<Page> {
         if no.0 >= self.header.pages() {
             return None;
         }
@@ -70,7 +72,7 @@ impl<F: Fs> Pages for BTreeSnapshot<F> {
             return Ok(page);
         }
         let now = self.engine.load(no).await?;
-        // It may have changed while it was read.
+        // Check the history again: a batch may have changed the page during the read.
         Ok(self.earlier(no).unwrap_or(now))
     }
 
@@ -110,15 +112,15 @@ impl<F: Fs> ReadStore for BTreeSnapshot<F> {
         if limit == 0 || range.to.is_some_and(|to| to <= range.from) {
             return Ok(0);
         }
-        let mut visit = Visit { range, left: limit, pair };
+        let mut visit = RangeVisit { range, left: limit, pair };
         let mut cursor = Cursor { snapshot: self, family: range.family, path: Vec::new() };
         let begin = match range.order {
-            Order::Ascending => Aim::Key(range.from),
-            Order::Descending => range.to.map_or(Aim::Behind, Aim::Key),
+            Order::Ascending => SeekTarget::Key(range.from),
+            Order::Descending => range.to.map_or(SeekTarget::Last, SeekTarget::Key),
         };
         cursor.seek(begin).await?;
-        while let Some((leaf, place)) = cursor.current() {
-            if !self.visit_leaf(leaf, place, &mut visit).await? {
+        while let Some((leaf, index)) = cursor.current() {
+            if !self.visit_leaf(leaf, index, &mut visit).await? {
                 break;
             }
             cursor.next_leaf(range.order).await?;
@@ -128,16 +130,16 @@ impl<F: Fs> ReadStore for BTreeSnapshot<F> {
 }
 
 /// A visit in progress.
-struct Visit<'a> {
+struct RangeVisit<'a> {
     range: Range<'a>,
     /// How many more pairs may be visited.
     left: usize,
     pair: &'a mut dyn FnMut(&[u8], &[u8]),
 }
 
-impl Visit<'_> {
+impl RangeVisit<'_> {
     /// Visits a pair if it is in range. Returns whether to continue.
-    fn show(&mut self, key: &[u8], value: &[u8]) -> bool {
+    fn offer(&mut self, key: &[u8], value: &[u8]) -> bool {
         let inside = match self.range.order {
             Order::Ascending => self.range.to.is_none_or(|to| key < to),
             Order::Descending => key >= self.range.from,
@@ -151,26 +153,26 @@ impl Visit<'_> {
 }
 
 impl<F: Fs> BTreeSnapshot<F> {
-    /// Visits a leaf's pairs from `place` on. Returns whether to continue.
+    /// Visits a leaf's pairs from `index` on. Returns whether to continue.
     async fn visit_leaf(
         &self,
         leaf: &Page,
-        place: usize,
-        visit: &mut Visit<'_>,
+        index: usize,
+        visit: &mut RangeVisit<'_>,
     ) -> Result<bool, EngineError> {
         let (ascending, count) = match visit.range.order {
-            Order::Ascending => (true, leaf.cells() - place),
-            Order::Descending => (false, place),
+            Order::Ascending => (true, leaf.cells() - index),
+            Order::Descending => (false, index),
         };
         let wanted = count.min(visit.left);
-        leaf.fetch(if ascending { place..place + wanted } else { place - wanted..place });
+        leaf.fetch(if ascending { index..index + wanted } else { index - wanted..index });
         for nth in 0..count {
-            let cell = leaf.cell(if ascending { place + nth } else { place - 1 - nth });
+            let cell = leaf.cell(if ascending { index + nth } else { index - 1 - nth });
             let more = match cell.pair() {
-                Some((key, value)) => visit.show(key, value),
+                Some((key, value)) => visit.offer(key, value),
                 None => {
                     let (key, value) = self.long_pair(cell).await?;
-                    visit.show(&key, &value)
+                    visit.offer(&key, &value)
                 }
             };
             if !more {
@@ -197,10 +199,10 @@ struct Cursor<'a, F: Fs> {
 
 /// The target of a descent: before all keys, the first key at or after a given one, or after all keys.
 #[derive(Clone, Copy)]
-enum Aim<'a> {
-    Before,
+enum SeekTarget<'a> {
+    First,
     Key(&'a [u8]),
-    Behind,
+    Last,
 }
 
 impl<F: Fs> Cursor<'_, F> {
@@ -209,14 +211,14 @@ impl<F: Fs> Cursor<'_, F> {
         self.path.last().map(|(page, i)| (page, *i))
     }
 
-    async fn seek(&mut self, aim: Aim<'_>) -> Result<(), EngineError> {
+    async fn seek(&mut self, target: SeekTarget<'_>) -> Result<(), EngineError> {
         let root = self.snapshot.header.root(self.family);
         if !root.exists() {
             return Ok(());
         }
         let root = node(self.snapshot, root, self.family, None).await?;
         self.path.reserve_exact(usize::from(root.level()) + 1);
-        self.descend(root, aim).await
+        self.descend(root, target).await
     }
 
     async fn child(&self, page: &Page, i: usize) -> Result<Page, EngineError> {
@@ -224,40 +226,46 @@ impl<F: Fs> Cursor<'_, F> {
     }
 
     /// Goes down to a leaf below a page.
-    async fn descend(&mut self, mut page: Page, aim: Aim<'_>) -> Result<(), EngineError> {
+    async fn descend(&mut self, mut page: Page, target: SeekTarget<'_>) -> Result<(), EngineError> {
         while !page.is_leaf() {
-            let i = match aim {
-                Aim::Before => 0,
-                Aim::Key(key) => child_for(self.snapshot, &page, key).await?,
-                Aim::Behind => page.cells() - 1,
+            let i = match target {
+                SeekTarget::First => 0,
+                SeekTarget::Key(key) => child_for(self.snapshot, &page, key).await?,
+                SeekTarget::Last => page.cells() - 1,
             };
             let child = self.child(&page, i).await?;
             self.path.push((page, i));
             page = child;
         }
-        let i = match aim {
-            Aim::Before => 0,
-            Aim::Key(key) => lower_bound(self.snapshot, &page, key).await?.0,
-            Aim::Behind => page.cells(),
+        let i = match target {
+            SeekTarget::First => 0,
+            SeekTarget::Key(key) => lower_bound(self.snapshot, &page, key).await?.0,
+            SeekTarget::Last => page.cells(),
         };
         self.path.push((page, i));
-        assert!(self.path.iter().is_sorted_by(|a, b| a.0.level() > b.0.level()), "a way goes down");
+        assert!(
+            self.path.iter().is_sorted_by(|a, b| a.0.level() > b.0.level()),
+            "levels must decrease along the cursor's path"
+        );
         Ok(())
     }
 
     /// Moves to the next leaf in scan order.
     async fn next_leaf(&mut self, order: Order) -> Result<(), EngineError> {
         let leaf = self.path.pop();
-        assert!(leaf.is_some_and(|(page, _)| page.is_leaf()), "only who is in a leaf can leave it");
+        assert!(
+            leaf.is_some_and(|(page, _)| page.is_leaf()),
+            "next_leaf called on a cursor that is not on a leaf"
+        );
         while let Some((page, i)) = self.path.pop() {
-            let (next, aim) = match order {
-                Order::Ascending => (Some(i + 1).filter(|next| *next < page.cells()), Aim::Before),
-                Order::Descending => (i.checked_sub(1), Aim::Behind),
+            let (next, target) = match order {
+                Order::Ascending => (Some(i + 1).filter(|next| *next < page.cells()), SeekTarget::First),
+                Order::Descending => (i.checked_sub(1), SeekTarget::Last),
             };
             let Some(next) = next else { continue };
             let child = self.child(&page, next).await?;
             self.path.push((page, next));
-            return self.descend(child, aim).await;
+            return self.descend(child, target).await;
         }
         Ok(())
     }

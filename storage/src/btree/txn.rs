@@ -10,28 +10,28 @@ use contract::{Bug, EngineError, Family, Fs};
 
 use super::cell::OVERFLOW_HEADER;
 use super::header::Header;
-use super::page::{Kind, Page, PageNo};
-use super::pool::Hold;
-use super::search::{Pages, child_for, link, lower_bound, node};
+use super::page::{Page, PageKind, PageNo};
+use super::pool::FrameState;
+use super::search::{PageSource, child_for, lower_bound, node, read_overflow_page};
 use super::{BTree, State};
 
 pub(super) struct Txn<'a, F: Fs> {
     engine: &'a BTree<F>,
     pub(super) header: Rc<Header>,
-    touched: BTreeMap<PageNo, Touched>,
+    touched: BTreeMap<PageNo, PageChange>,
 }
 
 /// A page that the batch changed.
-struct Touched {
+struct PageChange {
     /// Its content before; `None` if it was free.
     before: Option<Page>,
     /// Its content now; `None` if the batch freed it.
     after: Option<Page>,
 }
 
-/// One page on the way from a root to a leaf.
+/// One page on the path from a root to a leaf.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Step {
+pub(super) struct PathEntry {
     pub(super) no: PageNo,
     /// The cell that was followed. In a leaf, the first cell at or after the key.
     pub(super) index: usize,
@@ -39,8 +39,8 @@ pub(super) struct Step {
     pub(super) last: bool,
 }
 
-impl<F: Fs> Pages for Txn<'_, F> {
-    fn at_once(&self, no: PageNo) -> Option<Page> {
+impl<F: Fs> PageSource for Txn<'_, F> {
+    fn cached_page(&self, no: PageNo) -> Option<Page> {
         match self.touched.get(&no) {
             Some(touched) => touched.after.clone(),
             None if self.header.is_used(no) => self.engine.cached(no),
@@ -83,47 +83,52 @@ impl<'a, F: Fs> Txn<'a, F> {
         if !self.touched.contains_key(&no) {
             let page = self.page(no).await?;
             let copy = self.engine.0.state.borrow_mut().pool.copy_of(&page);
-            self.touched.insert(no, Touched { before: Some(page), after: Some(copy) });
+            self.touched.insert(no, PageChange { before: Some(page), after: Some(copy) });
         }
-        let touched = self.touched.get_mut(&no).expect("it was just put there");
-        Ok(touched.after.as_mut().expect("a freed page is not changed"))
+        let touched = self.touched.get_mut(&no).expect("the entry was just inserted");
+        Ok(touched.after.as_mut().expect("a freed page must not be changed"))
     }
 
     /// Replaces a page that was read.
     pub(super) fn set(&mut self, page: Page, before: &Page) {
-        assert_eq!(page.no(), before.no(), "a page is replaced in its place");
+        assert_eq!(page.no(), before.no(), "a replacement must keep the page number");
         let touched = self.touched.entry(page.no());
-        touched.or_insert_with(|| Touched { before: Some(before.clone()), after: None }).after = Some(page);
+        touched.or_insert_with(|| PageChange { before: Some(before.clone()), after: None }).after =
+            Some(page);
     }
 
     /// Takes a free page; `fill` makes its content.
     pub(super) fn allocate(&mut self, fill: impl FnOnce(PageNo) -> Page) -> PageNo {
         let no = self.header_mut().allocate();
         let page = fill(no);
-        assert_eq!((page.no(), page.group()), (no, 0), "no group has written a new page");
-        let touched = Touched { before: None, after: Some(page) };
+        assert_eq!(
+            (page.no(), page.group()),
+            (no, 0),
+            "a new page must have its allocated number and no commit group"
+        );
+        let touched = PageChange { before: None, after: Some(page) };
         let before = self.touched.insert(no, touched);
-        assert!(before.is_none(), "what a batch frees is free once the batch is whole");
+        assert!(before.is_none(), "a page must not be reused by the batch that freed it");
         no
     }
 
     /// Frees a page that was read.
     pub(super) fn free(&mut self, page: &Page) {
-        assert!(self.header.is_used(page.no()), "what is freed is in use");
+        assert!(self.header.is_used(page.no()), "only an allocated page can be freed");
         let touched = self.touched.entry(page.no());
-        let touched = touched.or_insert_with(|| Touched { before: Some(page.clone()), after: None });
+        let touched = touched.or_insert_with(|| PageChange { before: Some(page.clone()), after: None });
         touched.after = None;
     }
 
     /// Writes a chain of overflow pages.
     pub(super) fn spill(&mut self, family: Family, bytes: &[u8]) -> PageNo {
-        assert!(!bytes.is_empty(), "an empty chain is none");
+        assert!(!bytes.is_empty(), "an overflow chain must not be empty");
         let page_bytes = self.page_bytes();
         let mut next = PageNo::NONE;
-        // From the end, so that each page knows the one after it.
+        // Build the chain backwards, so that each page can store its successor's number.
         for chunk in bytes.chunks(page_bytes - OVERFLOW_HEADER).rev() {
             next = self.allocate(|no| {
-                let mut page = Page::new(page_bytes, no, Kind::Overflow);
+                let mut page = Page::new(page_bytes, no, PageKind::Overflow);
                 page.set_family(family);
                 let content = page.bytes_mut();
                 content[OVERFLOW_HEADER - 4..OVERFLOW_HEADER].copy_from_slice(&next.0.to_le_bytes());
@@ -131,7 +136,7 @@ impl<'a, F: Fs> Txn<'a, F> {
                 page
             });
         }
-        assert!(next.exists(), "a chain begins somewhere");
+        assert!(next.exists(), "an overflow chain must have a first page");
         next
     }
 
@@ -140,11 +145,11 @@ impl<'a, F: Fs> Txn<'a, F> {
         let cell = page.cell(i);
         let (mut next, mut left) = (cell.overflow.unwrap_or(PageNo::NONE), cell.overflow_bytes());
         while next.exists() {
-            let (page, here, behind) = link(self, next, left).await?;
+            let (page, here, after) = read_overflow_page(self, next, left).await?;
             self.free(&page);
-            (next, left) = (behind, left - here);
+            (next, left) = (after, left - here);
         }
-        assert_eq!(left, 0, "a chain ends with its last byte");
+        assert_eq!(left, 0, "an overflow chain must end exactly where its payload ends");
         Ok(())
     }
 
@@ -153,24 +158,27 @@ impl<'a, F: Fs> Txn<'a, F> {
         &self,
         family: Family,
         key: &[u8],
-    ) -> Result<(Vec<Step>, Page, bool), EngineError> {
+    ) -> Result<(Vec<PathEntry>, Page, bool), EngineError> {
         let mut page = node(self, self.header.root(family), family, None).await?;
         let mut path = Vec::with_capacity(usize::from(page.level()) + 1);
         while !page.is_leaf() {
             let index = child_for(self, &page, key).await?;
-            path.push(Step { no: page.no(), index, last: index + 1 == page.cells() });
+            path.push(PathEntry { no: page.no(), index, last: index + 1 == page.cells() });
             page = node(self, page.cell(index).child, family, Some(page.level() - 1)).await?;
         }
         let (index, found) = lower_bound(self, &page, key).await?;
-        assert_eq!(page.level(), 0, "a way ends at a leaf");
-        path.push(Step { no: page.no(), index, last: index == page.cells() });
+        assert_eq!(page.level(), 0, "a search path must end at a leaf");
+        path.push(PathEntry { no: page.no(), index, last: index == page.cells() });
         Ok((path, page, found))
     }
 
     /// Applies all changes atomically, as one batch.
     pub(super) fn commit(mut self) {
         let state = &mut *self.engine.0.state.borrow_mut();
-        assert!(state.durable <= state.seq, "what is durable was written");
+        assert!(
+            state.durable <= state.seq,
+            "the durable sequence number must not exceed the last applied one"
+        );
         state.seq += 1;
         for (no, touched) in std::mem::take(&mut self.touched) {
             if let Some(before) = &touched.before {
@@ -198,8 +206,8 @@ impl<'a, F: Fs> Txn<'a, F> {
 
 impl<F: Fs> State<F> {
     fn put_dirty(&mut self, no: PageNo, page: Page) {
-        assert!(page.group() <= self.group, "no group comes before its time");
-        self.pool.insert(no, page, Hold::Dirty);
+        assert!(page.group() <= self.group, "the page carries a future commit group's number");
+        self.pool.insert(no, page, FrameState::Dirty);
         self.dirty.insert(no);
     }
 

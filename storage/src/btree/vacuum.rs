@@ -1,7 +1,7 @@
 //! Shrinks the data file: moves pages from its end into free pages, then truncates it.
 //!
-//! A sweep visits the leaves of all trees in key order, a few at a time. Any path or overflow page beyond the size that
-//! the store needs moves to the lowest free page. Pages need no parent pointers, because the sweep descends from the
+//! A pass visits the leaves of all trees in key order, a few at a time. Any path or overflow page beyond the size that
+//! the store needs moves to the lowest free page. Pages need no parent pointers, because the pass descends from the
 //! root.
 
 use contract::{EngineError, Family, Fs};
@@ -9,17 +9,17 @@ use contract::{EngineError, Family, Fs};
 use super::BTree;
 use super::header::Header;
 use super::page::{Page, PageNo};
-use super::search::{Pages, link};
-use super::txn::{Step, Txn};
+use super::search::{PageSource, read_overflow_page};
+use super::txn::{PathEntry, Txn};
 
 /// Fewer free pages than this are kept.
 const FREE_MIN: u32 = 16;
 /// Leaves that one step visits.
 const LEAVES_AT_ONCE: usize = 8;
 
-/// What is due.
+/// The vacuum work that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Vacuum {
+pub(super) enum VacuumAction {
     /// The free pages at the end are to be cut off.
     Cut,
     /// Pages are to be moved.
@@ -28,37 +28,41 @@ pub(super) enum Vacuum {
 
 /// The vacuum step that is due: a cut if an eighth of the pages is free at the end, a move if a quarter is free
 /// anywhere.
-pub(super) fn due(header: &Header) -> Option<Vacuum> {
+pub(super) fn due(header: &Header) -> Option<VacuumAction> {
     if header.free() < FREE_MIN {
         return None;
     }
     if header.free_at_end() >= FREE_MIN.max(header.pages() / 8) {
-        return Some(Vacuum::Cut);
+        return Some(VacuumAction::Cut);
     }
-    (header.free() >= FREE_MIN.max(header.pages() / 4)).then_some(Vacuum::Move)
+    (header.free() >= FREE_MIN.max(header.pages() / 4)).then_some(VacuumAction::Move)
 }
 
-/// Where the sweep resumes. It wraps around at the end.
+/// Where the pass resumes. It wraps around at the end.
 #[derive(Debug, Default)]
-pub(super) struct Sweep {
+pub(super) struct VacuumCursor {
     family: Family,
     from: Vec<u8>,
 }
 
 impl<F: Fs> BTree<F> {
-    pub(super) async fn vacuum(&self, sweep: &mut Sweep, what: Vacuum) -> Result<(), EngineError> {
+    pub(super) async fn vacuum(
+        &self,
+        cursor: &mut VacuumCursor,
+        what: VacuumAction,
+    ) -> Result<(), EngineError> {
         let _writing = self.0.writing.lock().await;
         self.0.poison.check()?;
         let mut txn = Txn::new(self);
         let pages = txn.header.pages();
         match what {
-            Vacuum::Cut => {
+            VacuumAction::Cut => {
                 txn.header_mut().cut();
-                *sweep = Sweep::default();
+                *cursor = VacuumCursor::default();
             }
-            Vacuum::Move => txn.move_some(sweep).await?,
+            VacuumAction::Move => txn.move_some(cursor).await?,
         }
-        assert!(txn.header.pages() <= pages, "vacuum makes nothing larger");
+        assert!(txn.header.pages() <= pages, "vacuuming must not grow the store");
         txn.commit();
         self.count(|stats| stats.compactions += 1);
         Ok(())
@@ -66,26 +70,26 @@ impl<F: Fs> BTree<F> {
 }
 
 impl<F: Fs> Txn<'_, F> {
-    async fn move_some(&mut self, sweep: &mut Sweep) -> Result<(), EngineError> {
+    async fn move_some(&mut self, cursor: &mut VacuumCursor) -> Result<(), EngineError> {
         let mut leaves = 0;
         while leaves < LEAVES_AT_ONCE {
-            let next = if self.header.root(sweep.family).exists() {
+            let next = if self.header.root(cursor.family).exists() {
                 leaves += 1;
-                self.move_path(sweep.family, &sweep.from).await?
+                self.move_path(cursor.family, &cursor.from).await?
             } else {
                 None
             };
             match next {
                 Some(next) => {
-                    assert!(sweep.from < next, "a sweep goes on in key order");
-                    sweep.from = next;
+                    assert!(cursor.from < next, "the vacuum must advance in key order");
+                    cursor.from = next;
                 }
                 None => {
-                    sweep.from = Vec::new();
-                    match sweep.family.0.checked_add(1) {
-                        Some(family) => sweep.family = Family(family),
+                    cursor.from = Vec::new();
+                    match cursor.family.0.checked_add(1) {
+                        Some(family) => cursor.family = Family(family),
                         None => {
-                            sweep.family = Family(0);
+                            cursor.family = Family(0);
                             return Ok(());
                         }
                     }
@@ -106,7 +110,7 @@ impl<F: Fs> Txn<'_, F> {
     async fn move_path(&mut self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         let (mut path, ..) = self.descend(family, key).await?;
         for at in 0..path.len() {
-            let Step { no, .. } = path[at];
+            let PathEntry { no, .. } = path[at];
             if self.is_too_far(no) {
                 let page = self.page(no).await?;
                 let moved = self.move_page(&page);
@@ -116,7 +120,7 @@ impl<F: Fs> Txn<'_, F> {
                     None => self.header_mut().set_root(family, moved),
                 }
             }
-            // A branch's own overflow pages, once: on the way to its first leaf.
+            // Move a page's overflow chains only once: when the path leads to its leftmost leaf.
             let branches = &path[at..path.len() - 1];
             if branches.iter().all(|step| step.index == 0) {
                 self.move_chains(path[at].no).await?;
@@ -131,7 +135,7 @@ impl<F: Fs> Txn<'_, F> {
             copy.renumber(no);
             copy
         });
-        assert!(moved < page.no(), "a page moves towards the beginning");
+        assert!(moved < page.no(), "the vacuum must move a page to a lower number");
         self.free(page);
         moved
     }
@@ -143,17 +147,17 @@ impl<F: Fs> Txn<'_, F> {
             let (mut next, mut left) = (cell.overflow.unwrap_or(PageNo::NONE), cell.overflow_bytes());
             let mut before = None;
             while next.exists() {
-                let (overflow, here, behind) = link(self, next, left).await?;
-                let mut stands = next;
+                let (overflow, here, after) = read_overflow_page(self, next, left).await?;
+                let mut current = next;
                 if self.is_too_far(next) {
-                    stands = self.move_page(&overflow);
+                    current = self.move_page(&overflow);
                     match before {
-                        Some(before) => self.change(before).await?.set_next(stands),
-                        None => self.change(no).await?.set_overflow(i, stands),
+                        Some(before) => self.change(before).await?.set_next(current),
+                        None => self.change(no).await?.set_overflow(i, current),
                     }
                 }
-                before = Some(stands);
-                (next, left) = (behind, left - here);
+                before = Some(current);
+                (next, left) = (after, left - here);
             }
         }
         Ok(())

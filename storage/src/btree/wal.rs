@@ -21,7 +21,7 @@ use super::BTree;
 use super::commit::Group;
 use super::page::{Page, PageNo};
 use super::rollback::{SECTOR, decode as decode_pages, fill_sector};
-use crate::log::{LogIdentity, LogReader, RECORD_HEADER_BYTES, Tail};
+use crate::log::{LogIdentity, LogReader, LogTail, RECORD_HEADER_BYTES};
 use crate::read::read_at;
 
 /// Space is reserved in steps of this many pages, so that most flushes are of data alone.
@@ -41,47 +41,47 @@ pub(super) fn corrupt(dir: &str, number: u64, offset: u64, what: &'static str) -
 }
 
 /// The logs of a store that is open.
-pub(super) struct Wals<F: Fs> {
+pub(super) struct WalSet<F: Fs> {
     /// Oldest first. Groups are appended to the last; the others are full.
     pub(super) logs: VecDeque<Rc<Wal<F>>>,
     /// Where the last content of a page is, if not in the data file: log and offset.
-    places: BTreeMap<PageNo, (Rc<Wal<F>>, u64)>,
+    locations: BTreeMap<PageNo, (Rc<Wal<F>>, u64)>,
 }
 
-impl<F: Fs> Default for Wals<F> {
+impl<F: Fs> Default for WalSet<F> {
     fn default() -> Self {
-        Self { logs: VecDeque::new(), places: BTreeMap::new() }
+        Self { logs: VecDeque::new(), locations: BTreeMap::new() }
     }
 }
 
-impl<F: Fs> Wals<F> {
+impl<F: Fs> WalSet<F> {
     /// The file that has a page's last content, and where, if it is not the data file.
     pub(super) fn file_of(&self, no: PageNo) -> Option<(F::File, u64)> {
-        let (log, offset) = self.places.get(&no)?;
+        let (log, offset) = self.locations.get(&no)?;
         Some((log.file(), *offset))
     }
 
     /// The number of the log that has a page's last content, and where.
-    pub(super) fn place_of(&self, no: PageNo) -> Option<(u64, u64)> {
-        self.places.get(&no).map(|(log, offset)| (log.number, *offset))
+    pub(super) fn location_of(&self, no: PageNo) -> Option<(u64, u64)> {
+        self.locations.get(&no).map(|(log, offset)| (log.number, *offset))
     }
 
     /// Drops the oldest log, once the data file holds all its pages.
     pub(super) fn forget_oldest(&mut self) {
-        let oldest = self.logs.pop_front().expect("a log goes that was there");
-        assert!(!self.logs.is_empty(), "the log that groups are appended to stays");
-        self.places.retain(|_, (log, _)| log.number != oldest.number);
+        let oldest = self.logs.pop_front().expect("there must be a log to drop");
+        assert!(!self.logs.is_empty(), "the active log must not be dropped");
+        self.locations.retain(|_, (log, _)| log.number != oldest.number);
     }
 }
 
 pub(super) struct Wal<F: Fs> {
     pub(super) number: u64,
     file: F::File,
-    pub(super) state: RefCell<State>,
+    pub(super) state: RefCell<WalState>,
 }
 
-pub(super) struct State {
-    tail: Tail,
+pub(super) struct WalState {
+    tail: LogTail,
     named: bool,
     reserved: u64,
     written: u64,
@@ -103,9 +103,9 @@ impl<F: Fs> Wal<F> {
     async fn create(fs: &F, dir: &str, number: u64, before: Option<&Self>) -> Result<Self, EngineError> {
         let file = fs.open(&path(dir, number), OpenMode::Truncate).await?;
         let durable = before.filter(|log| log.is_flushed()).map_or(0, |log| log.state.borrow().flushed);
-        let durable = u32::try_from(durable).expect("a log is below 4 GiB");
-        let state = State {
-            tail: Tail::new(identity(number), durable),
+        let durable = u32::try_from(durable).expect("a log must be smaller than 4 GiB");
+        let state = WalState {
+            tail: LogTail::new(identity(number), durable),
             named: false,
             reserved: 0,
             written: 0,
@@ -142,7 +142,7 @@ impl<F: Fs> Wal<F> {
     fn push(&self, group: u64, pages: &[Page]) -> u64 {
         let state = &mut *self.state.borrow_mut();
         let position = state.tail.position();
-        let count = u32::try_from(pages.len()).expect("fewer pages than a store can have");
+        let count = u32::try_from(pages.len()).expect("the page count must fit into 32 bits");
         state.tail.push(count, |buffer| {
             let from = buffer.len();
             buffer.reserve(8 + pages.iter().map(Page::size).sum::<usize>() + SECTOR);
@@ -169,8 +169,8 @@ impl<F: Fs> Wal<F> {
             self.state.borrow_mut().reserved = reserved;
         }
         let mut state = self.state.borrow_mut();
-        assert_eq!(state.written, offset, "a log is written without gaps");
-        assert_eq!(end as usize % SECTOR, 0, "records end with a sector, so that none shares one");
+        assert_eq!(state.written, offset, "a log write must start where the previous one ended");
+        assert_eq!(end as usize % SECTOR, 0, "a log record must end on a sector boundary");
         state.written = end;
         state.tail.recycle(buffer);
         Ok(end - offset)
@@ -180,7 +180,7 @@ impl<F: Fs> Wal<F> {
     pub(super) async fn sync(&self, fs: &F, dir: &str) -> Result<(), EngineError> {
         let (written, named) = {
             let state = self.state.borrow();
-            assert!(state.flushed <= state.written, "a flush covers only what was written before it");
+            assert!(state.flushed <= state.written, "the flushed offset must not exceed the written offset");
             if state.flushed >= state.groups_end {
                 return Ok(());
             }
@@ -230,7 +230,7 @@ impl<F: Fs> BTree<F> {
             }
         };
         let page_bytes = group.pages[0].size() as u64;
-        assert!(log.number <= group.number, "a log is named by its first group");
+        assert!(log.number <= group.number, "a log must not hold a group older than its own number");
         let payload = log.push(group.number, &group.pages);
         let written = log.write_out(EXTENT_PAGES * page_bytes).await?;
         self.count(|stats| stats.bytes_written_to_files += written);
@@ -238,11 +238,14 @@ impl<F: Fs> BTree<F> {
         let log_state = &mut *log.state.borrow_mut();
         log_state.store_pages = group.store_pages;
         (log_state.groups_end, log_state.marked) = (log_state.written, log_state.flushed);
-        for (page, place) in group.pages.iter().zip(0..) {
-            let offset = payload + 8 + place * page_bytes;
-            assert!(offset + page_bytes <= log_state.written, "a page is inside its log");
+        for (page, index) in group.pages.iter().zip(0..) {
+            let offset = payload + 8 + index * page_bytes;
+            assert!(
+                offset + page_bytes <= log_state.written,
+                "a logged page must lie inside the written part of the log"
+            );
             log_state.pages.insert(page.no(), offset);
-            state.wals.places.insert(page.no(), (Rc::clone(&log), offset));
+            state.wals.locations.insert(page.no(), (Rc::clone(&log), offset));
         }
         Ok(())
     }
@@ -258,28 +261,31 @@ impl<F: Fs> BTree<F> {
 
     /// Appends a mark that the whole log is durable. No flush: the mark only helps to detect later damage.
     pub(super) async fn mark(&self, log: &Wal<F>) -> Result<(), EngineError> {
-        assert!(log.is_flushed(), "a mark says what is so");
+        assert!(log.is_flushed(), "a log must be flushed before it is marked as durable");
         log.push(0, &[]);
         let written = log.write_out(EXTENT_PAGES * self.0.options.page_bytes as u64).await?;
         self.count(|stats| stats.bytes_written_to_files += written);
         let mut state = log.state.borrow_mut();
-        assert!(state.groups_end <= state.flushed, "a mark says that all groups are durable");
+        assert!(
+            state.groups_end <= state.flushed,
+            "all groups must be flushed when the log is marked as durable"
+        );
         state.marked = state.flushed;
         Ok(())
     }
 }
 
 /// A decoded record.
-pub(super) enum Recorded {
+pub(super) enum WalRecord {
     Mark,
     Group(u64, Vec<Page>),
 }
 
 /// Reads a record.
-pub(super) fn decode(count: u32, payload: &[u8]) -> Option<Recorded> {
+pub(super) fn decode(count: u32, payload: &[u8]) -> Option<WalRecord> {
     let (group, pages) = payload.split_first_chunk::<8>()?;
     if count == 0 {
-        return Some(Recorded::Mark);
+        return Some(WalRecord::Mark);
     }
-    Some(Recorded::Group(u64::from_le_bytes(*group), decode_pages(count, pages)?))
+    Some(WalRecord::Group(u64::from_le_bytes(*group), decode_pages(count, pages)?))
 }

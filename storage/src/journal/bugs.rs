@@ -4,7 +4,7 @@ use contract::{File, FsError};
 
 /// [`contract::Bug::ShortReadAsEnd`]: takes a short read for the end of the segment.
 pub(super) async fn read_with_one_request(file: &impl File) -> Result<Vec<u8>, FsError> {
-    let len = usize::try_from(file.len().await?).expect("a segment is below 4 GiB");
+    let len = usize::try_from(file.len().await?).expect("a segment must be smaller than 4 GiB");
     let (read, mut bytes) = file.read_at(0, vec![0; len]).await;
     bytes.truncate(read?);
     Ok(bytes)

@@ -12,32 +12,32 @@ use std::task::Poll;
 use contract::{Bug, File, Fs, FsError, OpenMode};
 
 use super::{Journal, JournalError, SegmentId, State};
-use crate::log::{HEADER_BYTES, RECORD_HEADER_BYTES, Tail};
+use crate::log::{HEADER_BYTES, LogTail, RECORD_HEADER_BYTES};
 use crate::turn::yield_once;
 
 /// Records of one call that wait for their group.
-pub(super) struct Request {
+pub(super) struct AppendRequest {
     stream: u32,
     payloads: Vec<Vec<u8>>,
 }
 
 /// Where a caller finds the outcome of its group.
 #[derive(Default)]
-pub(super) struct Slot {
+pub(super) struct OutcomeSlot {
     outcome: Cell<Option<Result<SegmentId, JournalError>>>,
 }
 
 /// The segment that appends go to.
-pub(super) struct Active<F: Fs> {
+pub(super) struct ActiveSegment<F: Fs> {
     pub(super) id: SegmentId,
     file: F::File,
     capacity: u64,
-    tail: Tail,
+    tail: LogTail,
     /// How much of it a flush has covered.
     flushed: u64,
 }
 
-impl<F: Fs> Active<F> {
+impl<F: Fs> ActiveSegment<F> {
     /// Creates a segment so that its header, size and name are durable.
     pub(super) async fn create(
         fs: &F,
@@ -46,13 +46,13 @@ impl<F: Fs> Active<F> {
         capacity: u64,
         previous_end: u32,
     ) -> Result<Self, FsError> {
-        assert!(id > SegmentId(0), "segments are numbered from 1");
-        assert!(capacity >= HEADER_BYTES as u64, "a segment holds its header");
+        assert!(id > SegmentId(0), "segment numbers start at 1");
+        assert!(capacity >= HEADER_BYTES as u64, "a segment must be large enough for its header");
         let file = fs.open(&id.path(dir), OpenMode::Truncate).await?;
         file.allocate(capacity).await?;
-        let mut tail = Tail::new(id.identity(), previous_end);
+        let mut tail = LogTail::new(id.identity(), previous_end);
         let (offset, header) = tail.take();
-        assert_eq!(offset, 0, "a log begins with its header");
+        assert_eq!(offset, 0, "a log must begin with its header");
         let (written, header) = file.write_at(offset, header).await;
         written?;
         file.sync_data().await?;
@@ -66,13 +66,13 @@ impl<F: Fs> Active<F> {
 
 /// Handles a leader whose future is dropped. Before its group is closed, another caller takes over. After that, the
 /// commit is in flight and the journal stops.
-struct Lead<'a, F: Fs> {
+struct LeaderGuard<'a, F: Fs> {
     journal: &'a Journal<F>,
-    slots: Vec<Rc<Slot>>,
+    slots: Vec<Rc<OutcomeSlot>>,
     ended: bool,
 }
 
-impl<F: Fs> Drop for Lead<'_, F> {
+impl<F: Fs> Drop for LeaderGuard<'_, F> {
     fn drop(&mut self) {
         if self.ended {
             return;
@@ -87,26 +87,26 @@ impl<F: Fs> Drop for Lead<'_, F> {
 
 impl<F: Fs> Journal<F> {
     /// Queues the records, which fixes their order.
-    pub(super) fn enqueue(&self, stream: u32, payloads: Vec<Vec<u8>>) -> Rc<Slot> {
-        let slot = Rc::new(Slot::default());
+    pub(super) fn enqueue(&self, stream: u32, payloads: Vec<Vec<u8>>) -> Rc<OutcomeSlot> {
+        let slot = Rc::new(OutcomeSlot::default());
         let mut state = self.0.state.borrow_mut();
         if let Some(cause) = &state.stopped {
             slot.outcome.set(Some(Err(cause.clone())));
         } else {
-            state.requests.push(Request { stream, payloads });
+            state.requests.push(AppendRequest { stream, payloads });
             state.slots.push(Rc::clone(&slot));
         }
         slot
     }
 
-    /// Waits for the outcome, leading a commit if nobody else does.
-    pub(super) async fn committed(&self, slot: Rc<Slot>) -> Result<SegmentId, JournalError> {
+    /// Waits for the outcome, and leads a commit if no other caller does.
+    pub(super) async fn committed(&self, slot: Rc<OutcomeSlot>) -> Result<SegmentId, JournalError> {
         loop {
             if let Some(outcome) = slot.outcome.take() {
                 return outcome;
             }
-            if std::mem::replace(&mut self.0.state.borrow_mut().led, true) {
-                self.someone_else_led().await;
+            if std::mem::replace(&mut self.0.state.borrow_mut().has_leader, true) {
+                self.wait_for_leader().await;
             } else {
                 self.lead().await;
             }
@@ -114,7 +114,7 @@ impl<F: Fs> Journal<F> {
     }
 
     /// Ready when the commit that is in progress has ended.
-    async fn someone_else_led(&self) {
+    async fn wait_for_leader(&self) {
         let mut registered = false;
         poll_fn(|cx| {
             if std::mem::replace(&mut registered, true) {
@@ -127,16 +127,16 @@ impl<F: Fs> Journal<F> {
     }
 
     async fn lead(&self) {
-        let mut lead = Lead { journal: self, slots: Vec::new(), ended: false };
+        let mut lead = LeaderGuard { journal: self, slots: Vec::new(), ended: false };
         yield_once().await;
         let mut requests = {
             let mut state = self.0.state.borrow_mut();
-            assert!(state.led, "one caller leads at a time");
-            assert!(!state.slots.is_empty(), "whoever leads waits for an outcome too");
+            assert!(state.has_leader, "the commit leader must hold the leader flag");
+            assert!(!state.slots.is_empty(), "the commit leader's own append must be queued");
             std::mem::swap(&mut lead.slots, &mut state.slots);
             std::mem::take(&mut state.requests)
         };
-        assert_eq!(requests.len(), lead.slots.len(), "every call has one slot");
+        assert_eq!(requests.len(), lead.slots.len(), "every append request must have one outcome slot");
         let mut outcome = self.commit(&mut requests).await;
         if self.0.options.bugs.has(Bug::WriteErrorIgnored) && outcome.is_err() {
             outcome = Ok(self.active_segment());
@@ -152,13 +152,13 @@ impl<F: Fs> Journal<F> {
         let mut slots = std::mem::take(&mut lead.slots);
         self.end(&mut slots, outcome);
         requests.clear();
-        self.0.state.borrow_mut().give_back(requests, slots);
+        self.0.state.borrow_mut().recycle(requests, slots);
     }
 
     /// Reports the outcome to the group's callers, and stops the journal on failure.
-    fn end(&self, slots: &mut Vec<Rc<Slot>>, outcome: Result<SegmentId, JournalError>) {
+    fn end(&self, slots: &mut Vec<Rc<OutcomeSlot>>, outcome: Result<SegmentId, JournalError>) {
         let mut state = self.0.state.borrow_mut();
-        assert!(state.stopped.is_none(), "a journal that has stopped commits nothing");
+        assert!(state.stopped.is_none(), "a stopped journal must not commit");
         if let Err(error) = &outcome {
             state.stopped = Some(match error {
                 JournalError::Fs(cause) => JournalError::Stopped { cause: cause.clone() },
@@ -170,14 +170,14 @@ impl<F: Fs> Journal<F> {
         }
         for slot in slots.drain(..) {
             let before = slot.outcome.replace(Some(outcome.clone()));
-            assert!(before.is_none(), "an append has one outcome");
+            assert!(before.is_none(), "an append was completed twice");
         }
         state.release_lead();
     }
 
     /// Writes a group into one segment and makes it durable.
-    async fn commit(&self, requests: &mut [Request]) -> Result<SegmentId, JournalError> {
-        // Planted: [`Bug::AckBeforeFsync`]. The flush of a group follows with the next one.
+    async fn commit(&self, requests: &mut [AppendRequest]) -> Result<SegmentId, JournalError> {
+        // The planted bug acknowledges each group unflushed, and flushes it at the start of the next commit.
         let flushes_late = self.0.options.bugs.has(Bug::AckBeforeFsync);
         if flushes_late {
             self.flush().await?;
@@ -198,16 +198,20 @@ impl<F: Fs> Journal<F> {
                     active.tail.push(request.stream, |buffer| buffer.extend_from_slice(payload));
                 }
             }
-            assert!(active.tail.position() <= active.capacity, "a group fits into its segment");
+            assert!(active.tail.position() <= active.capacity, "a commit group must fit into its segment");
             (active.id, active.file.clone(), active.tail.take())
         };
         let bytes = buffer.len() as u64;
-        assert_eq!(bytes, size, "a group is written as it was measured");
+        assert_eq!(bytes, size, "the encoded group must have its computed size");
         let (written, buffer) = file.write_at(offset, buffer).await;
         written?;
         {
             let active = &mut self.0.state.borrow_mut().active;
-            assert_eq!(active.tail.position(), offset + bytes, "only its leader writes to a segment");
+            assert_eq!(
+                active.tail.position(),
+                offset + bytes,
+                "the segment grew during the commit leader's write"
+            );
             active.tail.recycle(buffer);
         }
         self.count(|stats| stats.bytes += bytes);
@@ -221,10 +225,10 @@ impl<F: Fs> Journal<F> {
     async fn flush(&self) -> Result<(), JournalError> {
         let (file, position, flushed) = {
             let active = &self.0.state.borrow().active;
-            assert_eq!(active.tail.buffered(), 0, "a flush follows its write");
+            assert_eq!(active.tail.buffered(), 0, "buffered records must be written before the flush");
             (active.file.clone(), active.tail.position(), active.flushed)
         };
-        assert!(flushed <= position, "a flush covers only what was written before it");
+        assert!(flushed <= position, "the flushed offset must not exceed the written offset");
         if position == flushed {
             return Ok(());
         }
@@ -244,13 +248,20 @@ impl<F: Fs> Journal<F> {
     async fn begin_segment(&self, group_bytes: u64) -> Result<(), JournalError> {
         let (id, end) = {
             let active = &self.0.state.borrow().active;
-            assert_eq!(active.flushed, active.tail.position(), "a sealed segment is durable to its end");
+            assert_eq!(
+                active.flushed,
+                active.tail.position(),
+                "a segment must be fully flushed before it is sealed"
+            );
             (active.id.next(), active.tail.position())
         };
-        let end = u32::try_from(end).expect("a segment is below 4 GiB");
+        let end = u32::try_from(end).expect("a segment must be smaller than 4 GiB");
         let capacity = self.0.options.segment_bytes.max(HEADER_BYTES as u64 + group_bytes);
-        let active = Active::create(&self.0.fs, &self.0.dir, id, capacity, end).await?;
-        assert!(active.tail.position() + group_bytes <= capacity, "a fresh segment has room for the group");
+        let active = ActiveSegment::create(&self.0.fs, &self.0.dir, id, capacity, end).await?;
+        assert!(
+            active.tail.position() + group_bytes <= capacity,
+            "a new segment must have room for the commit group"
+        );
         self.0.state.borrow_mut().active = active;
         self.count(|stats| {
             stats.segments += 1;
@@ -268,15 +279,15 @@ impl<F: Fs> Journal<F> {
 
 impl<F: Fs> State<F> {
     fn release_lead(&mut self) {
-        assert!(self.led, "a commit is ended by the one who leads it");
-        self.led = false;
+        assert!(self.has_leader, "release_lead called while no commit is in progress");
+        self.has_leader = false;
         for waker in self.waiting.drain(..) {
             waker.wake();
         }
     }
 
     /// Keeps the emptied vectors of a group for the next one, unless one is forming already.
-    fn give_back(&mut self, requests: Vec<Request>, slots: Vec<Rc<Slot>>) {
+    fn recycle(&mut self, requests: Vec<AppendRequest>, slots: Vec<Rc<OutcomeSlot>>) {
         if self.requests.is_empty() && self.requests.capacity() < requests.capacity() {
             self.requests = requests;
         }

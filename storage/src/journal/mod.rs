@@ -39,7 +39,7 @@ use serde::{Deserialize, Serialize};
 use crate::format::{Format, LogFormat};
 use crate::log::{HEADER_BYTES, LogIdentity};
 use crate::paths;
-use commit::{Active, Request, Slot};
+use commit::{ActiveSegment, AppendRequest, OutcomeSlot};
 
 /// The files of a journal.
 pub(crate) const FORMAT: Format = Format {
@@ -186,7 +186,7 @@ impl AddAssign for JournalStats {
 }
 
 /// A journal. A clone is another handle on the same one.
-pub struct Journal<F: Fs>(Rc<Shared<F>>);
+pub struct Journal<F: Fs>(Rc<JournalInner<F>>);
 
 impl<F: Fs> Clone for Journal<F> {
     fn clone(&self) -> Self {
@@ -194,7 +194,7 @@ impl<F: Fs> Clone for Journal<F> {
     }
 }
 
-struct Shared<F: Fs> {
+struct JournalInner<F: Fs> {
     fs: F,
     dir: Rc<str>,
     options: JournalOptions,
@@ -207,12 +207,12 @@ struct Shared<F: Fs> {
 }
 
 struct State<F: Fs> {
-    active: Active<F>,
+    active: ActiveSegment<F>,
     /// The next group's requests, in call order.
-    requests: Vec<Request>,
-    slots: Vec<Rc<Slot>>,
+    requests: Vec<AppendRequest>,
+    slots: Vec<Rc<OutcomeSlot>>,
     /// Whether a caller leads a commit now.
-    led: bool,
+    has_leader: bool,
     /// Callers that wait for a commit to end.
     waiting: Vec<Waker>,
     stopped: Option<JournalError>,
@@ -230,15 +230,19 @@ impl<F: Fs> Journal<F> {
         dir: &str,
         options: JournalOptions,
     ) -> Result<(Self, JournalRecovery), JournalError> {
-        assert!(u32::try_from(options.segment_bytes).is_ok(), "a segment is below 4 GiB");
-        assert!(options.segment_bytes >= HEADER_BYTES as u64, "a segment holds its header");
+        assert!(u32::try_from(options.segment_bytes).is_ok(), "a segment must be smaller than 4 GiB");
+        assert!(
+            options.segment_bytes >= HEADER_BYTES as u64,
+            "a segment must be large enough for its header"
+        );
         paths::create_dir_durably(&fs, dir).await?;
         let (lock, names) = paths::lock(&fs, dir, FORMAT.lock_file, options.bugs).await?;
         let found = recovery::recover(&fs, dir, &names, options.bugs).await?;
-        assert!(found.oldest <= found.next, "a fresh segment stands behind all others");
-        let active = Active::create(&fs, dir, found.next, options.segment_bytes, found.previous_end).await?;
+        assert!(found.oldest <= found.next, "the new segment must not be older than the oldest one");
+        let active =
+            ActiveSegment::create(&fs, dir, found.next, options.segment_bytes, found.previous_end).await?;
         let stats = JournalStats { segments: 1, ..JournalStats::default() };
-        let journal = Self(Rc::new(Shared {
+        let journal = Self(Rc::new(JournalInner {
             fs,
             dir: dir.into(),
             options,
@@ -246,7 +250,7 @@ impl<F: Fs> Journal<F> {
                 active,
                 requests: Vec::new(),
                 slots: Vec::new(),
-                led: false,
+                has_leader: false,
                 waiting: Vec::new(),
                 stopped: None,
             }),
@@ -277,10 +281,10 @@ impl<F: Fs> Journal<F> {
     /// If the file system fails. The journal still appends, and a later purge tries again.
     pub async fn purge(&self, below: SegmentId) -> Result<(), JournalError> {
         let mut oldest = self.0.oldest.lock().await;
-        assert!(*oldest <= self.active_segment(), "the active segment is never removed");
+        assert!(*oldest <= self.active_segment(), "the active segment must never be purged");
         while *oldest < below.min(self.active_segment()) {
-            // One at a time, each made durable before the next: so a gap between segments is never
-            // an interrupted purge.
+            // Make each removal durable before the next, so that an interrupted purge never leaves
+            // a gap between segments.
             match self.0.fs.remove(&oldest.path(&self.0.dir)).await {
                 Ok(()) | Err(FsError::NotFound { .. }) => {}
                 Err(error) => return Err(error.into()),

@@ -9,7 +9,7 @@ use crate::log::{Flaw, LogReader, read_whole};
 use crate::paths;
 
 /// The recovered records, and where to continue.
-pub(super) struct Found {
+pub(super) struct RecoveryResult {
     pub(super) recovery: JournalRecovery,
     /// The oldest segment that exists, or `next` if none does.
     pub(super) oldest: SegmentId,
@@ -20,7 +20,7 @@ pub(super) struct Found {
 }
 
 /// Where the intact records of the last segment read end, and any flaw there.
-struct End {
+struct SegmentEnd {
     file: Rc<str>,
     id: SegmentId,
     offset: u64,
@@ -37,21 +37,21 @@ pub(super) async fn recover<F: Fs>(
     dir: &str,
     names: &[String],
     bugs: Bugs,
-) -> Result<Found, JournalError> {
+) -> Result<RecoveryResult, JournalError> {
     tracing::info!(target: "journal", "recovers");
     for unfinished in names.iter().filter(|name| paths::numbered(name, ".journal.new").is_some()) {
         fs.remove(&format!("{dir}/{unfinished}")).await?;
     }
     let segments: Vec<_> =
         names.iter().filter_map(|name| Some(SegmentId(paths::numbered(name, ".journal")?))).collect();
-    assert!(segments.is_sorted(), "ten digits sort as their numbers do");
+    assert!(segments.is_sorted(), "zero-padded segment names must be listed in numeric order");
     let mut recovery = JournalRecovery::default();
-    let mut end: Option<End> = None;
-    for (place, &id) in segments.iter().enumerate() {
+    let mut end: Option<SegmentEnd> = None;
+    for (index, &id) in segments.iter().enumerate() {
         let path: Rc<str> = id.path(dir).into();
         let file = fs.open(&path, OpenMode::Existing).await?;
         let bytes = read_segment(&file, bugs).await?;
-        let last = place + 1 == segments.len();
+        let last = index + 1 == segments.len();
         match LogReader::header(id.identity(), &bytes) {
             Ok(previous_end) => {
                 if let Some(previous) = &end {
@@ -65,7 +65,7 @@ pub(super) async fn recover<F: Fs>(
         }
         let mut reader = LogReader::new(id.identity(), &bytes);
         if bugs.has(Bug::ChecksumIgnored) {
-            reader = reader.credulous();
+            reader = reader.ignoring_checksums();
         }
         recovery.entries.extend(reader.by_ref().map(|record| JournalEntry {
             stream: record.tag,
@@ -81,19 +81,19 @@ pub(super) async fn recover<F: Fs>(
             // when the last one began.
             paths::rewrite(fs, &path, reader.used()).await?;
         }
-        end = Some(End { file: path, id, offset: reader.position(), torn });
+        end = Some(SegmentEnd { file: path, id, offset: reader.position(), torn });
     }
     assert!(
         recovery.entries.is_sorted_by_key(|entry| entry.segment),
-        "records are read in the order of their segments"
+        "recovered records must be in segment order"
     );
     let oldest = segments.first().copied().unwrap_or(SegmentId(1));
     let Some(end) = end else {
-        return Ok(Found { recovery, oldest, next: oldest, previous_end: 0 });
+        return Ok(RecoveryResult { recovery, oldest, next: oldest, previous_end: 0 });
     };
     recovery.torn = end.torn.map(|flaw| TornTail { file: end.file, offset: flaw.offset, what: flaw.what });
-    let previous_end = u32::try_from(end.offset).expect("a segment is below 4 GiB");
-    Ok(Found { recovery, oldest, next: end.id.next(), previous_end })
+    let previous_end = u32::try_from(end.offset).expect("a segment must be smaller than 4 GiB");
+    Ok(RecoveryResult { recovery, oldest, next: end.id.next(), previous_end })
 }
 
 /// Reads a whole segment, unless a planted bug cuts the read short.
@@ -108,7 +108,7 @@ async fn read_segment(file: &impl File, bugs: Bugs) -> Result<Vec<u8>, FsError> 
 }
 
 /// The end of a segment must be where its successor's header says.
-fn check_seal(previous: &End, id: SegmentId, sealed_at: u32) -> Result<(), JournalError> {
+fn check_seal(previous: &SegmentEnd, id: SegmentId, sealed_at: u32) -> Result<(), JournalError> {
     let what = if previous.id.next() != id {
         "the next segment is missing"
     } else if previous.offset < u64::from(sealed_at) {

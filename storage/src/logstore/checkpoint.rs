@@ -5,7 +5,7 @@ use contract::{EngineError, File, Fs, FsError, OpenMode};
 
 use super::LogStore;
 use super::merged::hint_name;
-use super::segment::Kind;
+use super::segment::SegmentKind;
 use crate::log::HEADER_BYTES;
 use crate::paths;
 use crate::read::read_at;
@@ -17,17 +17,17 @@ impl<F: Fs> LogStore<F> {
             let state = self.0.state.borrow();
             (state.seq, state.sealed.clone(), state.active.clone(), state.active.bytes())
         };
-        assert!(dir != &*self.0.dir, "a checkpoint is another store");
+        assert!(dir != &*self.0.dir, "a checkpoint needs its own folder");
         assert!(
             sealed.iter().all(|segment| segment.number() < active.number()),
-            "the active segment is last"
+            "the active segment must have the highest number"
         );
-        // All of them are durable before they are linked, and none of them changes afterwards.
+        // Flush the segments first: the checkpoint shares their files, which must not change after linking.
         self.sync_up_to(seq).await?;
         paths::create_dir_durably(fs, dir).await?;
         for segment in &sealed {
             paths::link_or_copy(fs, &segment.path(&self.0.dir), &segment.path(dir)).await?;
-            if segment.kind() == Kind::Merged {
+            if segment.kind() == SegmentKind::Merged {
                 let hint = hint_name(segment.number());
                 let (from, to) = (format!("{}/{hint}", self.0.dir), format!("{dir}/{hint}"));
                 match paths::link_or_copy(fs, &from, &to).await {
@@ -38,9 +38,13 @@ impl<F: Fs> LogStore<F> {
             }
         }
         if end > HEADER_BYTES as u64 {
-            let source = active.log().file_up_to(end).expect("what is durable is in a file");
+            let source = active.log().file_up_to(end).expect("the flushed active segment must have a file");
             let bytes = read_at(&source, 0, end as usize).await?;
-            assert_eq!(bytes.len() as u64, end, "what is durable can be read");
+            assert_eq!(
+                bytes.len() as u64,
+                end,
+                "the active segment's file is shorter than its flushed length"
+            );
             let copy = fs.open(&active.path(dir), OpenMode::Truncate).await?;
             copy.write_at(0, bytes).await.0?;
             copy.sync_data().await?;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use contract::{EngineError, Fs, Order, Range};
 
-use super::segment::{Segment, Written};
+use super::segment::{OffsetAndChecksum, Segment};
 use crate::batch::{self, Mutation, Mutations};
 use crate::ordered::OrderedMap;
 use crate::read::read_at;
@@ -16,7 +16,7 @@ const ENTRY_BYTES: u64 = 8;
 const GAP_BYTES: u64 = 4 << 10;
 
 /// A value's location. It keeps the segment's file alive.
-pub(super) struct Place<F: Fs> {
+pub(super) struct ValueLocation<F: Fs> {
     segment: Rc<Segment<F>>,
     at: u64,
     len: u32,
@@ -24,16 +24,16 @@ pub(super) struct Place<F: Fs> {
     checksum: u32,
 }
 
-impl<F: Fs> Clone for Place<F> {
+impl<F: Fs> Clone for ValueLocation<F> {
     fn clone(&self) -> Self {
         Self { segment: Rc::clone(&self.segment), ..*self }
     }
 }
 
-impl<F: Fs> Place<F> {
-    pub(super) fn new(segment: &Rc<Segment<F>>, (at, checksum): Written, len: usize) -> Self {
-        let len = u32::try_from(len).expect("a value is below 4 GiB");
-        assert!(at + u64::from(len) <= segment.bytes(), "a value is inside its segment");
+impl<F: Fs> ValueLocation<F> {
+    pub(super) fn new(segment: &Rc<Segment<F>>, (at, checksum): OffsetAndChecksum, len: usize) -> Self {
+        let len = u32::try_from(len).expect("a value must be smaller than 4 GiB");
+        assert!(at + u64::from(len) <= segment.bytes(), "a value must lie inside its segment");
         Self { segment: Rc::clone(segment), at, len, checksum }
     }
 
@@ -68,11 +68,14 @@ impl<F: Fs> Place<F> {
 
     /// Reads the value out of the file of a store in `dir`.
     pub(super) async fn read(&self, dir: &str) -> Result<Vec<u8>, EngineError> {
-        let file =
-            self.segment.log().file_up_to(self.end()).expect("who reads a file knows that it is there");
+        let file = self
+            .segment
+            .log()
+            .file_up_to(self.end())
+            .expect("the value must be written before it is read from its file");
         let value = read_at(&file, self.at, self.len()).await?;
         self.check(dir, &value)?;
-        assert_eq!(value.len(), self.len(), "what was checked is whole");
+        assert_eq!(value.len(), self.len(), "a verified value must have its indexed length");
         Ok(value)
     }
 
@@ -85,35 +88,44 @@ impl<F: Fs> Place<F> {
     }
 }
 
-/// Reads the values at `places`, in that order. All must be in files. Nearby values share one request.
+/// Reads the values at `locations`, in that order. All must be in files. Nearby values share one request.
 pub(super) async fn read_together<F: Fs>(
-    places: &[&Place<F>],
+    locations: &[&ValueLocation<F>],
     dir: &str,
 ) -> Result<Vec<Vec<u8>>, EngineError> {
-    assert!(places.iter().all(|place| place.is_in_file()), "what is read together is in files");
-    let mut values = vec![Vec::new(); places.len()];
-    let mut order: Vec<usize> = (0..places.len()).collect();
-    order.sort_by_key(|i| (places[*i].segment.kind() as u8, places[*i].segment.number(), places[*i].at));
+    assert!(
+        locations.iter().all(|location| location.is_in_file()),
+        "all values must be written before a bulk read"
+    );
+    let mut values = vec![Vec::new(); locations.len()];
+    let mut order: Vec<usize> = (0..locations.len()).collect();
+    order.sort_by_key(|i| {
+        (locations[*i].segment.kind() as u8, locations[*i].segment.number(), locations[*i].at)
+    });
     let close = |a: &usize, b: &usize| {
-        let (a, b) = (places[*a], places[*b]);
+        let (a, b) = (locations[*a], locations[*b]);
         Rc::ptr_eq(&a.segment, &b.segment) && b.at <= a.end() + GAP_BYTES
     };
     for run in order.chunk_by(close) {
-        let (first, last) = (places[run[0]], places[run[run.len() - 1]]);
-        assert!(first.at <= last.at, "a run is read from its beginning");
-        let file = first.segment.log().file_up_to(last.end()).expect("all of them are in files");
+        let (first, last) = (locations[run[0]], locations[run[run.len() - 1]]);
+        assert!(first.at <= last.at, "a run of values must be sorted by offset");
+        let file = first
+            .segment
+            .log()
+            .file_up_to(last.end())
+            .expect("all values must be written before a bulk read");
         let bytes = read_at(&file, first.at, (last.end() - first.at) as usize).await?;
         for &i in run {
-            let start = (places[i].at - first.at) as usize;
-            let value = bytes.get(start..start + places[i].len()).unwrap_or_default();
-            places[i].check(dir, value)?;
+            let start = (locations[i].at - first.at) as usize;
+            let value = bytes.get(start..start + locations[i].len()).unwrap_or_default();
+            locations[i].check(dir, value)?;
             values[i] = value.to_vec();
         }
     }
     Ok(values)
 }
 
-pub(super) struct Index<F: Fs>(OrderedMap<Place<F>>);
+pub(super) struct Index<F: Fs>(OrderedMap<ValueLocation<F>>);
 
 impl<F: Fs> Clone for Index<F> {
     fn clone(&self) -> Self {
@@ -133,14 +145,19 @@ impl<F: Fs> Index<F> {
         (key.len() + len) as u64 + ENTRY_BYTES
     }
 
-    /// Applies a batch that was written into a segment, its values at `places`.
-    pub(super) fn apply(&mut self, segment: &Rc<Segment<F>>, batch: Mutations, places: Vec<Written>) {
-        let mut places = places.into_iter();
+    /// Applies a batch that was written into a segment, its values at `locations`.
+    pub(super) fn apply(
+        &mut self,
+        segment: &Rc<Segment<F>>,
+        batch: Mutations,
+        locations: Vec<OffsetAndChecksum>,
+    ) {
+        let mut locations = locations.into_iter();
         for mutation in batch {
             match mutation {
                 Mutation::Key((key, Some(value))) => {
-                    let written = places.next().expect("every value has a place");
-                    self.put(key, Place::new(segment, written, value.len()));
+                    let written = locations.next().expect("every value in the batch must have an offset");
+                    self.put(key, ValueLocation::new(segment, written, value.len()));
                 }
                 Mutation::Key((key, None)) => self.remove(&key),
                 Mutation::Range((from, to)) => {
@@ -150,15 +167,15 @@ impl<F: Fs> Index<F> {
                 }
             }
         }
-        assert!(places.next().is_none(), "every place is of a value");
+        assert!(locations.next().is_none(), "the batch has more offsets than values");
     }
 
     /// Points a key to a new location.
-    pub(super) fn put(&mut self, key: Vec<u8>, place: Place<F>) {
-        let weight = Self::weight(&key, place.len());
-        place.segment.add_live(weight);
+    pub(super) fn put(&mut self, key: Vec<u8>, location: ValueLocation<F>) {
+        let weight = Self::weight(&key, location.len());
+        location.segment.add_live(weight);
         let len = key.len() as u64;
-        if let Some(old) = self.0.insert(key, place) {
+        if let Some(old) = self.0.insert(key, location) {
             old.segment.remove_live(len + old.len() as u64 + ENTRY_BYTES);
         }
     }
@@ -169,19 +186,20 @@ impl<F: Fs> Index<F> {
         }
     }
 
-    pub(super) fn get(&self, key: &[u8]) -> Option<Place<F>> {
+    pub(super) fn get(&self, key: &[u8]) -> Option<ValueLocation<F>> {
         self.0.get(key).cloned()
     }
 
     /// The first `limit` locations of a range, in its order. The keys have no family prefix.
-    pub(super) fn scan(&self, range: Range<'_>, limit: usize) -> Vec<(Vec<u8>, Place<F>)> {
+    pub(super) fn scan(&self, range: Range<'_>, limit: usize) -> Vec<(Vec<u8>, ValueLocation<F>)> {
         let (from, to) = batch::inner_range(range.family, range.from, range.to);
         if from >= to {
             return Vec::new();
         }
         let entries = self.0.range(Bound::Included(&from), Bound::Excluded(&to));
-        let pair =
-            |(key, place): (&[u8], &Place<F>)| (batch::outer(range.family, key).to_vec(), place.clone());
+        let pair = |(key, location): (&[u8], &ValueLocation<F>)| {
+            (batch::outer(range.family, key).to_vec(), location.clone())
+        };
         match range.order {
             Order::Ascending => entries.take(limit).map(pair).collect(),
             Order::Descending => entries.rev().take(limit).map(pair).collect(),
@@ -192,12 +210,12 @@ impl<F: Fs> Index<F> {
     pub(super) fn after<'a>(
         &'a self,
         key: Option<&'a [u8]>,
-    ) -> impl Iterator<Item = (&'a [u8], &'a Place<F>)> {
+    ) -> impl Iterator<Item = (&'a [u8], &'a ValueLocation<F>)> {
         self.0.range(key.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)
     }
 
-    /// All places.
-    pub(super) fn all(&self) -> Vec<Place<F>> {
-        self.0.iter().map(|(_, place)| place.clone()).collect()
+    /// The locations of all values.
+    pub(super) fn all(&self) -> Vec<ValueLocation<F>> {
+        self.0.iter().map(|(_, location)| location.clone()).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Text dumps of a log-structured store's files.
 
 use super::merged::{TRAILER, hint_identity};
-use super::segment::Kind;
+use super::segment::SegmentKind;
 use crate::format::{Format, LogFormat};
 use crate::inspect::describe_batch;
 
@@ -9,16 +9,18 @@ use crate::inspect::describe_batch;
 pub(crate) const FORMAT: Format = Format {
     name: "log-structured store",
     lock_file: "0000000000.merging",
-    is_marker: |name| [Kind::Plain, Kind::Merged].iter().any(|kind| name.ends_with(kind.suffix())),
+    is_marker: |name| {
+        [SegmentKind::Plain, SegmentKind::Merged].iter().any(|kind| name.ends_with(kind.suffix()))
+    },
     logs: &[
         LogFormat {
             name: "segment of a log-structured store",
-            identity: |number| Kind::Plain.identity(number),
+            identity: |number| SegmentKind::Plain.identity(number),
             describe: describe_batch,
         },
         LogFormat {
             name: "merged segment of a log-structured store",
-            identity: |number| Kind::Merged.identity(number),
+            identity: |number| SegmentKind::Merged.identity(number),
             describe: |tag, payload| match tag {
                 TRAILER => Some(format!("trailer, {} bytes", payload.len())),
                 changes => describe_batch(changes, payload),

@@ -9,9 +9,9 @@ use std::rc::Rc;
 use contract::{Bug, Durability, EngineError, Fs, FsError};
 
 use super::LogStore;
-use super::index::{Place, read_together};
+use super::index::{ValueLocation, read_together};
 use super::merged::{self, TRAILER, Trailer, encode_entry, hint_identity, hint_name};
-use super::segment::{Kind, Segment};
+use super::segment::{Segment, SegmentKind};
 use crate::batch::Mutation;
 use crate::log_file::LogFile;
 
@@ -19,7 +19,7 @@ use crate::log_file::LogFile;
 const STEP_KEYS: usize = 4096;
 
 /// A merge in progress.
-pub(super) struct Running<F: Fs> {
+pub(super) struct RunningMerge<F: Fs> {
     output: Rc<Segment<F>>,
     hint: LogFile<F>,
     trailer: Trailer,
@@ -28,8 +28,8 @@ pub(super) struct Running<F: Fs> {
 }
 
 /// The entries that one step copies, and whether any remain.
-struct Piece<F: Fs> {
-    entries: Vec<(Vec<u8>, Place<F>)>,
+struct MergeChunk<F: Fs> {
+    entries: Vec<(Vec<u8>, ValueLocation<F>)>,
     last_key: Option<Vec<u8>>,
 }
 
@@ -42,20 +42,20 @@ impl<F: Fs> LogStore<F> {
             *merging = self.begin_merge();
         }
         let Some(running) = &mut *merging else { return self.remove_obsolete().await };
-        let piece = self.next_piece(running);
-        let Some(last_key) = piece.last_key else {
+        let chunk = self.next_chunk(running);
+        let Some(last_key) = chunk.last_key else {
             self.0.poison.guard(self.complete(running)).await?;
             *merging = None;
             return self.remove_obsolete().await;
         };
         // A read error does not poison the store: the step can be retried.
         self.write_out_sealed().await?;
-        let places: Vec<_> = piece.entries.iter().map(|(_, place)| place).collect();
-        let values = read_together(&places, &self.0.dir).await?;
+        let locations: Vec<_> = chunk.entries.iter().map(|(_, location)| location).collect();
+        let values = read_together(&locations, &self.0.dir).await?;
         let read: usize = values.iter().map(Vec::len).sum();
         self.count(|stats| stats.bytes_read_from_files += read as u64);
-        self.0.poison.guard(self.copy(running, piece.entries, values)).await?;
-        assert!(running.done_to.as_ref() < Some(&last_key), "a merge goes on in key order");
+        self.0.poison.guard(self.copy(running, chunk.entries, values)).await?;
+        assert!(running.done_to.as_ref() < Some(&last_key), "a merge must advance in key order");
         running.done_to = Some(last_key);
         Ok(())
     }
@@ -71,17 +71,24 @@ impl<F: Fs> LogStore<F> {
         self.0.poison.guard(self.write_out(&segments, Durability::Lazy)).await
     }
 
-    fn begin_merge(&self) -> Option<Running<F>> {
+    fn begin_merge(&self) -> Option<RunningMerge<F>> {
         let mut state = self.0.state.borrow_mut();
         if !state.merge_is_due(&self.0.options) {
             return None;
         }
-        let newest = state.sealed.last().expect("what is stale is somewhere");
-        assert_eq!(newest.kind(), Kind::Plain, "a merge stands for segments that are not merged yet");
+        let newest = state.sealed.last().expect("a merge is only due when a sealed segment exists");
+        assert_eq!(
+            newest.kind(),
+            SegmentKind::Plain,
+            "the newest input of a merge must be an unmerged segment"
+        );
         let (number, last_seq) = (newest.number(), newest.last_seq());
-        assert!(!state.merging && last_seq > 0, "one merge goes on at a time, of batches");
+        assert!(
+            !state.merging && last_seq > 0,
+            "a merge needs at least one batch and no other running merge"
+        );
         state.merging = true;
-        Some(Running {
+        Some(RunningMerge {
             output: Rc::new(Segment::merging(&self.0.dir, number, last_seq, self.0.options.segment_bytes)),
             hint: LogFile::new(hint_identity(number), &self.0.dir, &hint_name(number))
                 .with_extent(self.0.options.segment_bytes),
@@ -90,28 +97,31 @@ impl<F: Fs> LogStore<F> {
         })
     }
 
-    fn next_piece(&self, running: &Running<F>) -> Piece<F> {
+    fn next_chunk(&self, running: &RunningMerge<F>) -> MergeChunk<F> {
         let state = self.0.state.borrow();
-        let mut piece = Piece { entries: Vec::new(), last_key: None };
+        let mut chunk = MergeChunk { entries: Vec::new(), last_key: None };
         let mut bytes = 0;
-        for (key, place) in state.index.after(running.done_to.as_deref()).take(STEP_KEYS) {
-            assert!(!Rc::ptr_eq(place.segment(), &running.output), "keys are copied in their order");
-            piece.last_key = Some(key.to_vec());
-            if place.segment().number() <= running.output.number() {
-                bytes += key.len() + place.len();
-                piece.entries.push((key.to_vec(), place.clone()));
+        for (key, location) in state.index.after(running.done_to.as_deref()).take(STEP_KEYS) {
+            assert!(
+                !Rc::ptr_eq(location.segment(), &running.output),
+                "a key after the merge's cursor was already copied"
+            );
+            chunk.last_key = Some(key.to_vec());
+            if location.segment().number() <= running.output.number() {
+                bytes += key.len() + location.len();
+                chunk.entries.push((key.to_vec(), location.clone()));
             }
             if bytes >= self.0.options.step_bytes {
                 break;
             }
         }
-        piece
+        chunk
     }
 
     async fn copy(
         &self,
-        running: &mut Running<F>,
-        entries: Vec<(Vec<u8>, Place<F>)>,
+        running: &mut RunningMerge<F>,
+        entries: Vec<(Vec<u8>, ValueLocation<F>)>,
         values: Vec<Vec<u8>>,
     ) -> Result<(), EngineError> {
         if entries.is_empty() {
@@ -122,30 +132,32 @@ impl<F: Fs> LogStore<F> {
         let batch: Vec<_> = entries.iter().zip(values).map(mutation).collect();
         let written = running.output.push(running.trailer.last_seq, &batch);
         let mut hint = Vec::new();
-        for ((key, place), written) in entries.iter().zip(&written) {
-            assert_eq!(place.checksum(), written.1, "a copy is what was read");
-            encode_entry(&mut hint, key, *written, place.len());
+        for ((key, location), written) in entries.iter().zip(&written) {
+            assert_eq!(location.checksum(), written.1, "a copied value must keep its checksum");
+            encode_entry(&mut hint, key, *written, location.len());
         }
         running.trailer.entries += entries.len() as u64;
         running.trailer.hint_checksum = crc32c::crc32c_append(running.trailer.hint_checksum, &hint);
-        assert_eq!(entries.len(), written.len(), "every copy has a place");
-        let count = u32::try_from(entries.len()).expect("a step is small");
+        assert_eq!(entries.len(), written.len(), "every copied value must have an offset");
+        let count = u32::try_from(entries.len()).expect("a merge step's entry count must fit into 32 bits");
         running.hint.push(count, |buffer| buffer.extend_from_slice(&hint));
         self.write_merged(running).await?;
         let mut state = self.0.state.borrow_mut();
         let index = Rc::make_mut(&mut state.index);
         for ((key, copied), written) in entries.into_iter().zip(written) {
             let current = index.get(&key);
-            let stays =
-                |place: &Place<F>| Rc::ptr_eq(place.segment(), copied.segment()) && place.at() == copied.at();
+            let stays = |location: &ValueLocation<F>| {
+                Rc::ptr_eq(location.segment(), copied.segment()) && location.at() == copied.at()
+            };
+            // A writer may have overwritten or deleted the key during the copy. That newer change must win.
             if current.as_ref().is_some_and(stays) {
-                index.put(key, Place::new(&running.output, written, copied.len()));
+                index.put(key, ValueLocation::new(&running.output, written, copied.len()));
             }
         }
         Ok(())
     }
 
-    async fn write_merged(&self, running: &Running<F>) -> Result<(), EngineError> {
+    async fn write_merged(&self, running: &RunningMerge<F>) -> Result<(), EngineError> {
         let fs = &self.0.fs;
         let bytes = running.output.log().write_out(fs).await? + running.hint.write_out(fs).await?;
         self.count(|stats| stats.bytes_written_to_files += bytes);
@@ -153,7 +165,7 @@ impl<F: Fs> LogStore<F> {
     }
 
     /// Gives the merged segment its final name, which makes its inputs obsolete.
-    async fn complete(&self, running: &mut Running<F>) -> Result<(), EngineError> {
+    async fn complete(&self, running: &mut RunningMerge<F>) -> Result<(), EngineError> {
         tracing::debug!(target: "logstore", "completes a merge");
         let (fs, dir, number) = (&self.0.fs, &self.0.dir, running.output.number());
         // Batches that overwrote input values must be durable before the inputs are removed.
@@ -165,7 +177,7 @@ impl<F: Fs> LogStore<F> {
         let trailer_at = running.output.log().push(TRAILER, |buffer| running.trailer.encode(buffer));
         running.hint.push(TRAILER, |buffer| buffer.extend_from_slice(&trailer_at.to_le_bytes()));
         self.write_merged(running).await?;
-        assert!(trailer_at < running.output.bytes(), "a trailer is the last of its segment");
+        assert!(trailer_at < running.output.bytes(), "the trailer must start inside the merged segment");
         running.hint.sync(fs).await?;
         running.output.log().sync(fs).await?;
         fs.rename(running.output.log().path(), &running.output.path(dir)).await?;
@@ -175,30 +187,36 @@ impl<F: Fs> LogStore<F> {
         let mut state = self.0.state.borrow_mut();
         let (inputs, newer): (Vec<_>, Vec<_>) =
             state.sealed.drain(..).partition(|segment| segment.number() <= number);
-        assert!(!inputs.is_empty(), "a merge takes the place of something");
-        assert!(inputs.iter().all(|segment| segment.live() == 0), "what lives was copied");
+        assert!(!inputs.is_empty(), "a merge must replace at least one segment");
+        assert!(
+            inputs.iter().all(|segment| segment.live() == 0),
+            "a merged input segment still has live values"
+        );
         state.obsolete.extend(inputs);
         state.sealed.push(Rc::clone(&running.output));
         state.sealed.extend(newer);
-        assert!(state.sealed.is_sorted_by_key(|segment| segment.number()), "segments stand in their order");
+        assert!(
+            state.sealed.is_sorted_by_key(|segment| segment.number()),
+            "sealed segments must be sorted by number"
+        );
         state.merging = false;
         drop(state);
         self.count(|stats| stats.compactions += 1);
         Ok(())
     }
 
-    /// Removes the files of segments that nobody reads any more.
+    /// Removes the files of obsolete segments that have no readers.
     async fn remove_obsolete(&self) -> Result<(), EngineError> {
         loop {
             let segment = {
                 let mut state = self.0.state.borrow_mut();
                 let unread = state.obsolete.iter().position(|segment| Rc::strong_count(segment) == 1);
-                let Some(place) = unread else { return Ok(()) };
-                state.obsolete.remove(place)
+                let Some(index) = unread else { return Ok(()) };
+                state.obsolete.remove(index)
             };
             let (fs, dir) = (&self.0.fs, &self.0.dir);
             fs.remove(&segment.path(dir)).await?;
-            if segment.kind() == Kind::Merged {
+            if segment.kind() == SegmentKind::Merged {
                 match fs.remove(&format!("{dir}/{}", merged::hint_name(segment.number()))).await {
                     Err(FsError::NotFound { .. }) => {}
                     removed => removed?,

@@ -26,8 +26,8 @@
 use contract::{EngineError, Fs, FsError, OpenMode};
 
 use super::LogStore;
-use super::segment::{Kind, Segment, Written, name};
-use crate::encoding::{Input, put_bytes, put_varint};
+use super::segment::{OffsetAndChecksum, Segment, SegmentKind, name};
+use crate::encoding::{Decoder, put_bytes, put_varint};
 use crate::log::{LogIdentity, LogReader, RECORD_HEADER_BYTES, read_whole};
 use crate::read::read_at;
 
@@ -58,12 +58,12 @@ impl Trailer {
         buffer.extend_from_slice(&self.entries.to_le_bytes());
         buffer.extend_from_slice(&self.hint_checksum.to_le_bytes());
         buffer.extend_from_slice(&self.durable.to_le_bytes());
-        assert!(self.last_seq > 0, "a merge stands for batches");
-        assert!(self.durable >= self.last_seq, "what a merge stands for is durable");
+        assert!(self.last_seq > 0, "a merged segment must cover at least one batch");
+        assert!(self.durable >= self.last_seq, "all merged batches must be durable");
     }
 
     pub(super) fn decode(payload: &[u8]) -> Option<Self> {
-        let mut input = Input::new(payload, 0);
+        let mut input = Decoder::new(payload, 0);
         let (last_seq, entries, hint_checksum) = (input.u64()?, input.u64()?, input.u32()?);
         let trailer = Self { last_seq, entries, hint_checksum, durable: input.u64()? };
         input.is_empty().then_some(trailer)
@@ -73,12 +73,12 @@ impl Trailer {
 /// A value of a merged segment.
 pub(super) struct HintEntry {
     pub(super) key: Vec<u8>,
-    pub(super) written: Written,
+    pub(super) written: OffsetAndChecksum,
     pub(super) len: usize,
 }
 
-pub(super) fn encode_entry(buffer: &mut Vec<u8>, key: &[u8], (at, checksum): Written, len: usize) {
-    assert!(at as usize >= RECORD_HEADER_BYTES, "a value stands in a record");
+pub(super) fn encode_entry(buffer: &mut Vec<u8>, key: &[u8], (at, checksum): OffsetAndChecksum, len: usize) {
+    assert!(at as usize >= RECORD_HEADER_BYTES, "a value's offset must lie after a record header");
     put_bytes(buffer, key);
     put_varint(buffer, at);
     put_varint(buffer, len as u64);
@@ -86,7 +86,7 @@ pub(super) fn encode_entry(buffer: &mut Vec<u8>, key: &[u8], (at, checksum): Wri
 }
 
 fn decode_entries(count: u32, payload: &[u8], entries: &mut Vec<HintEntry>) -> Option<()> {
-    let mut input = Input::new(payload, 0);
+    let mut input = Decoder::new(payload, 0);
     for _ in 0..count {
         let key = input.bytes()?.to_vec();
         let (at, len) = (input.varint()?, input.length()?);
@@ -103,7 +103,8 @@ impl<F: Fs> LogStore<F> {
         if !fs.exists(&hint).await? {
             return Ok(());
         }
-        let merged = segment.log().file_up_to(segment.bytes()).expect("a merged segment is in a file");
+        let merged =
+            segment.log().file_up_to(segment.bytes()).expect("a merged segment must be fully written");
         match read_hint(fs, dir, segment.number(), &merged).await? {
             Some(_) => Ok(()),
             None => {
@@ -133,7 +134,7 @@ pub(super) async fn read_hint<F: Fs>(
     if record.len() != RECORD_HEADER_BYTES + TRAILER_BYTES {
         return Ok(None);
     }
-    let trailer = LogReader::single(Kind::Merged.identity(number), trailer_at, &record)
+    let trailer = LogReader::single(SegmentKind::Merged.identity(number), trailer_at, &record)
         .filter(|record| record.tag == TRAILER)
         .and_then(|record| Trailer::decode(record.payload));
     let bound =
@@ -146,7 +147,7 @@ fn parse_hint(number: u64, bytes: &[u8]) -> Option<(Vec<HintEntry>, u32, u64)> {
     let (mut entries, mut checksum) = (Vec::new(), 0);
     for record in LogReader::new(hint_identity(number), bytes) {
         if record.tag == TRAILER {
-            return Some((entries, checksum, Input::new(record.payload, 0).u64()?));
+            return Some((entries, checksum, Decoder::new(record.payload, 0).u64()?));
         }
         checksum = crc32c::crc32c_append(checksum, record.payload);
         decode_entries(record.tag, record.payload, &mut entries)?;

@@ -51,12 +51,12 @@ use serde::{Deserialize, Serialize};
 use crate::any::{Tune, Tuning};
 use crate::batch::{self, Mutations};
 use crate::log_file;
-use crate::poison::Poison;
+use crate::poison::PoisonFlag;
 use crate::turn::yield_once;
-use index::{Index, Place};
+use index::{Index, ValueLocation};
 pub(crate) use inspect::FORMAT;
-use merge::Running;
-use segment::{Kind, Segment};
+use merge::RunningMerge;
+use segment::{Segment, SegmentKind};
 pub use snapshot::LogStoreSnapshot;
 
 /// Bytes of lazy batches buffered before a write: one page, or a quarter of a segment if that is less.
@@ -87,7 +87,7 @@ impl Tune for LogStoreOptions {
 }
 
 /// A log-structured store. A clone is another handle on the same one.
-pub struct LogStore<F: Fs>(Rc<Shared<F>>);
+pub struct LogStore<F: Fs>(Rc<LogStoreInner<F>>);
 
 impl<F: Fs> Clone for LogStore<F> {
     fn clone(&self) -> Self {
@@ -95,18 +95,18 @@ impl<F: Fs> Clone for LogStore<F> {
     }
 }
 
-struct Shared<F: Fs> {
+struct LogStoreInner<F: Fs> {
     fs: F,
     dir: Rc<str>,
     options: LogStoreOptions,
     state: RefCell<State<F>>,
-    poison: Poison,
+    poison: PoisonFlag,
     /// The tails that recovery cut off.
     torn_tails: Vec<TornTail>,
     /// Held while writing and flushing segments.
     logging: Mutex<()>,
     /// Held while merging. Taken before `logging` if both are needed.
-    merging: Mutex<Option<Running<F>>>,
+    merging: Mutex<Option<RunningMerge<F>>>,
     stats: Cell<EngineStats>,
     /// Prevents a second open of the store.
     _lock: DirLock,
@@ -135,16 +135,16 @@ struct State<F: Fs> {
 impl<F: Fs> State<F> {
     /// Appends a batch, and seals the segment if it is full.
     fn apply(&mut self, batch: Mutations, dir: &str, segment_bytes: u64) -> (u64, bool) {
-        assert!(!batch.is_empty(), "a batch that changes nothing has no number");
+        assert!(!batch.is_empty(), "an empty batch must not get a sequence number");
         self.seq += 1;
-        let places = self.active.push(self.seq, &batch);
-        Rc::make_mut(&mut self.index).apply(&self.active, batch, places);
-        assert!(self.durable < self.seq, "what was just applied is not durable yet");
+        let locations = self.active.push(self.seq, &batch);
+        Rc::make_mut(&mut self.index).apply(&self.active, batch, locations);
+        assert!(self.durable < self.seq, "a batch cannot be durable before it is written");
         let full = self.active.bytes() >= segment_bytes;
         if full {
             let fresh = Rc::new(Segment::new(dir, self.active.number() + 1, segment_bytes));
             let sealed = std::mem::replace(&mut self.active, fresh);
-            assert_eq!(sealed.last_seq(), self.seq, "a segment ends with the last batch");
+            assert_eq!(sealed.last_seq(), self.seq, "the sealed segment must end with the latest batch");
             self.sealed.push(Rc::clone(&sealed));
             self.unsynced.push(sealed);
         }
@@ -160,7 +160,7 @@ impl<F: Fs> State<F> {
     /// Whether the sealed segments' stale bytes exceed their live bytes by more than one segment.
     fn merge_is_due(&self, options: &LogStoreOptions) -> bool {
         let (bytes, live) = self.sealed_bytes();
-        let unmerged = self.sealed.last().is_some_and(|segment| segment.kind() == Kind::Plain);
+        let unmerged = self.sealed.last().is_some_and(|segment| segment.kind() == SegmentKind::Plain);
         unmerged && bytes > live * 2 + options.segment_bytes
     }
 }
@@ -212,6 +212,7 @@ impl<F: Fs> LogStore<F> {
         if is_durable() {
             return Ok(());
         }
+        // Let other ready writers join this flush.
         yield_once().await;
         let _logging = self.0.logging.lock().await;
         if is_durable() {
@@ -223,34 +224,41 @@ impl<F: Fs> LogStore<F> {
         state.durable = state.durable.max(last);
         let durable = state.durable;
         state.unsynced.retain(|segment| segment.last_seq() > durable);
-        assert!(state.unsynced.is_sorted_by_key(|segment| segment.number()), "segments are flushed in order");
-        assert!(seq <= durable && durable <= state.seq, "a flush covers those who waited for it");
+        assert!(
+            state.unsynced.is_sorted_by_key(|segment| segment.number()),
+            "unsynced segments must be sorted by number"
+        );
+        assert!(seq <= durable && durable <= state.seq, "the flush must make the awaited batch durable");
         Ok(())
     }
 
-    /// The value at a place.
-    async fn read(&self, place: &Place<F>) -> Result<Vec<u8>, EngineError> {
-        if let Some(value) = place.unwritten() {
+    /// The value at a location.
+    async fn read(&self, location: &ValueLocation<F>) -> Result<Vec<u8>, EngineError> {
+        if let Some(value) = location.unwritten() {
             return Ok(value);
         }
-        if !place.is_in_file() {
+        if !location.is_in_file() {
             // The write is in flight, and its writer holds the lock.
             let _logging = self.0.logging.lock().await;
-            if !place.is_in_file() {
-                return Err(self.0.poison.check().expect_err("only a failed write stays away"));
+            if !location.is_in_file() {
+                return Err(self
+                    .0
+                    .poison
+                    .check()
+                    .expect_err("an unwritten value implies that a write failed"));
             }
         }
-        self.count(|stats| stats.bytes_read_from_files += place.len() as u64);
-        place.read(&self.0.dir).await
+        self.count(|stats| stats.bytes_read_from_files += location.len() as u64);
+        location.read(&self.0.dir).await
     }
 
     async fn read_pairs(
         &self,
-        found: Vec<(Vec<u8>, Place<F>)>,
+        found: Vec<(Vec<u8>, ValueLocation<F>)>,
         pair: &mut dyn FnMut(&[u8], &[u8]),
     ) -> Result<usize, EngineError> {
-        for (key, place) in &found {
-            pair(key, &self.read(place).await?);
+        for (key, location) in &found {
+            pair(key, &self.read(location).await?);
         }
         Ok(found.len())
     }
@@ -264,9 +272,9 @@ impl<F: Fs> LogStore<F> {
 
 impl<F: Fs> ReadStore for LogStore<F> {
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
-        let place = self.0.state.borrow().index.get(&batch::inner(family, key));
-        match place {
-            Some(place) => self.read(&place).await.map(Some),
+        let location = self.0.state.borrow().index.get(&batch::inner(family, key));
+        match location {
+            Some(location) => self.read(&location).await.map(Some),
             None => Ok(None),
         }
     }
@@ -288,7 +296,10 @@ impl<F: Fs> Engine for LogStore<F> {
     type Snapshot = LogStoreSnapshot<F>;
 
     async fn open(fs: &F, dir: &str, options: &LogStoreOptions) -> Result<Self, EngineError> {
-        assert!(options.segment_bytes > 0 && options.step_bytes > 0, "a merge of no size never ends");
+        assert!(
+            options.segment_bytes > 0 && options.step_bytes > 0,
+            "segment_bytes and step_bytes must be positive"
+        );
         recovery::open(fs, dir, *options).await
     }
 
@@ -345,9 +356,9 @@ impl<F: Fs> Engine for LogStore<F> {
 
     async fn verify(&self) -> Result<(), EngineError> {
         // Buffered values cannot be damaged. Written ones are checked through the index.
-        let places = self.0.state.borrow().index.all();
-        for place in places {
-            self.read(&place).await?;
+        let locations = self.0.state.borrow().index.all();
+        for location in locations {
+            self.read(&location).await?;
         }
         let _logging = self.0.logging.lock().await;
         let segments: Vec<_> = {
@@ -357,7 +368,7 @@ impl<F: Fs> Engine for LogStore<F> {
         for segment in segments {
             let read = segment.verify(&self.0.dir).await?;
             self.count(|stats| stats.bytes_read_from_files += read);
-            if segment.kind() == Kind::Merged {
+            if segment.kind() == SegmentKind::Merged {
                 self.verify_hint(&segment).await?;
             }
         }

@@ -7,20 +7,20 @@ use std::rc::Rc;
 use contract::{EngineError, EngineStats, Fs, OpenMode};
 use futures::lock::Mutex;
 
-use super::index::{Index, Place};
+use super::index::{Index, ValueLocation};
 use super::merged::{HintEntry, TRAILER, Trailer, hint_name, read_hint};
-use super::segment::{Kind, Segment, name};
-use super::{FORMAT, LogStore, LogStoreOptions, Shared, State};
+use super::segment::{Segment, SegmentKind, name};
+use super::{FORMAT, LogStore, LogStoreInner, LogStoreOptions, State};
 use crate::batch::{self, Mutation};
 use crate::log::{LogReader, RECORD_HEADER_BYTES, read_whole};
 use crate::paths;
-use crate::poison::Poison;
-use crate::replay::{Found, Log, Replay};
+use crate::poison::PoisonFlag;
+use crate::replay::{BatchReplay, LogLocation, ReplayedBatch};
 
 const SUFFIXES: [&str; 5] = [".segment", ".merged", ".hint", ".merging", ".segment.new"];
 
 /// The numbers of the files in a store's folder.
-struct Files {
+struct FileNumbers {
     plain: BTreeSet<u64>,
     merged: BTreeSet<u64>,
     hints: BTreeSet<u64>,
@@ -28,7 +28,7 @@ struct Files {
     rewritten: BTreeSet<u64>,
 }
 
-impl Files {
+impl FileNumbers {
     fn of(names: &[String]) -> Self {
         let of = |suffix| names.iter().filter_map(move |name| paths::numbered(name, suffix)).collect();
         let [plain, merged, hints, unfinished, rewritten] = SUFFIXES.map(of);
@@ -41,8 +41,8 @@ impl Files {
     }
 }
 
-/// What was found so far.
-struct Recovered<F: Fs> {
+/// The index and the segments that recovery has loaded so far.
+struct RecoveryState<F: Fs> {
     index: Index<F>,
     /// The last batch that a merged segment says had been durable.
     durable: u64,
@@ -56,22 +56,26 @@ pub(super) async fn open<F: Fs>(
     options: LogStoreOptions,
 ) -> Result<LogStore<F>, EngineError> {
     tracing::info!(target: "logstore", dir, "opens");
-    let (lock, names) = paths::enter(fs, dir, FORMAT.lock_file, options.bugs, |name| {
+    let (lock, names) = paths::open_folder(fs, dir, FORMAT.lock_file, options.bugs, |name| {
         SUFFIXES.iter().any(|suffix| paths::numbered(name, suffix).is_some())
     })
     .await?;
-    let files = Files::of(&names);
-    // Recovery recreates them if needed.
+    let files = FileNumbers::of(&names);
+    // Remove the temporary files of interrupted rewrites. Recovery repeats a rewrite if needed.
     for &number in &files.rewritten {
         fs.remove(&format!("{dir}/{}", name(number, ".segment.new"))).await?;
     }
-    let mut found =
-        Recovered { index: Index::default(), durable: 0, sealed: Vec::new(), stats: EngineStats::default() };
+    let mut found = RecoveryState {
+        index: Index::default(),
+        durable: 0,
+        sealed: Vec::new(),
+        stats: EngineStats::default(),
+    };
     let merged = files.merged.last().copied();
     if let Some(number) = merged {
         found.load_merged(fs, dir, number).await?;
     }
-    let mut replay = Replay::new(found.sealed.last().map_or(0, |segment| segment.last_seq()));
+    let mut replay = BatchReplay::new(found.sealed.last().map_or(0, |segment| segment.last_seq()));
     let mut kept = BTreeSet::new();
     for &number in files.plain.range(merged.map_or(0, |number| number + 1)..) {
         if found.load_plain(fs, dir, number, &mut replay).await? {
@@ -79,11 +83,11 @@ pub(super) async fn open<F: Fs>(
         }
     }
     if let Some(merged) = merged {
-        replay.check_reaches(found.durable, &Kind::Merged.path(dir, merged).into())?;
+        replay.check_reaches(found.durable, &SegmentKind::Merged.path(dir, merged).into())?;
     }
     for (path, file) in replay.make_durable(fs, options.bugs).await? {
         let segment = found.sealed.iter().find(|segment| segment.path(dir) == path);
-        segment.expect("what counts is in a segment that is kept").log().set_file(file);
+        segment.expect("a rewritten log must belong to a recovered segment").log().set_file(file);
     }
     // A killed process may not have synced the folder. Make new names durable before removing the files they replace.
     fs.sync_dir(dir).await?;
@@ -92,10 +96,10 @@ pub(super) async fn open<F: Fs>(
     let seq = replay.last();
     assert!(
         found.sealed.last().is_none_or(|segment| segment.last_seq() == seq),
-        "the last batch is in a segment"
+        "the newest recovered segment must end with the last batch"
     );
     let active = Segment::new(dir, files.next(), options.segment_bytes);
-    if let Some(before) = found.sealed.last().filter(|segment| segment.kind() == Kind::Plain) {
+    if let Some(before) = found.sealed.last().filter(|segment| segment.kind() == SegmentKind::Plain) {
         active.log().follows(before.bytes());
     }
     let state = State {
@@ -108,12 +112,12 @@ pub(super) async fn open<F: Fs>(
         obsolete: Vec::new(),
         merging: false,
     };
-    Ok(LogStore(Rc::new(Shared {
+    Ok(LogStore(Rc::new(LogStoreInner {
         fs: fs.clone(),
         dir: dir.into(),
         options,
         state: RefCell::new(state),
-        poison: Poison::new(dir),
+        poison: PoisonFlag::new(dir),
         torn_tails: replay.into_torn(),
         logging: Mutex::new(()),
         merging: Mutex::new(None),
@@ -122,20 +126,20 @@ pub(super) async fn open<F: Fs>(
     })))
 }
 
-impl<F: Fs> Recovered<F> {
+impl<F: Fs> RecoveryState<F> {
     async fn load_merged(&mut self, fs: &F, dir: &str, number: u64) -> Result<(), EngineError> {
-        let file = fs.open(&Kind::Merged.path(dir, number), OpenMode::Existing).await?;
+        let file = fs.open(&SegmentKind::Merged.path(dir, number), OpenMode::Existing).await?;
         let (entries, trailer, end) = match read_hint(fs, dir, number, &file).await? {
             Some(found) => found,
             None => self.read_merged(dir, number, &file).await?,
         };
-        let segment = Rc::new(Segment::sealed(dir, Kind::Merged, number, file, end));
+        let segment = Rc::new(Segment::sealed(dir, SegmentKind::Merged, number, file, end));
         segment.set_last_seq(trailer.last_seq);
         self.durable = trailer.durable;
         for HintEntry { key, written, len } in entries {
-            self.index.put(key, Place::new(&segment, written, len));
+            self.index.put(key, ValueLocation::new(&segment, written, len));
         }
-        assert!(self.sealed.is_empty(), "a merged segment stands for all before it");
+        assert!(self.sealed.is_empty(), "the merged segment must be loaded first");
         self.sealed.push(segment);
         Ok(())
     }
@@ -148,11 +152,11 @@ impl<F: Fs> Recovered<F> {
         number: u64,
         file: &F::File,
     ) -> Result<(Vec<HintEntry>, Trailer, u64), EngineError> {
-        let path: Rc<str> = Kind::Merged.path(dir, number).into();
+        let path: Rc<str> = SegmentKind::Merged.path(dir, number).into();
         let corrupt = |offset, what| EngineError::Corrupt { file: Rc::clone(&path), offset, what };
         let bytes = read_whole(file).await?;
         self.stats.bytes_read_from_files += bytes.len() as u64;
-        let identity = Kind::Merged.identity(number);
+        let identity = SegmentKind::Merged.identity(number);
         LogReader::header(identity, &bytes).map_err(|flaw| corrupt(flaw.offset, flaw.what))?;
         let mut reader = LogReader::new(identity, &bytes);
         let mut entries = Vec::new();
@@ -185,26 +189,26 @@ impl<F: Fs> Recovered<F> {
         fs: &F,
         dir: &str,
         number: u64,
-        replay: &mut Replay,
+        replay: &mut BatchReplay,
     ) -> Result<bool, EngineError> {
-        let path: Rc<str> = Kind::Plain.path(dir, number).into();
-        let log = Log { identity: Kind::Plain.identity(number), path: Rc::clone(&path) };
+        let path: Rc<str> = SegmentKind::Plain.path(dir, number).into();
+        let log = LogLocation { identity: SegmentKind::Plain.identity(number), path: Rc::clone(&path) };
         let mut batches = Vec::new();
         let read = replay.read(fs, &log, |found| batches.push(found)).await?;
         let Some(end) = read.end else {
-            assert!(batches.is_empty(), "a batch that counts ends somewhere");
+            assert!(batches.is_empty(), "a log with accepted batches must report their end");
             return Ok(false);
         };
         let file = read.file;
-        let segment = Rc::new(Segment::sealed(dir, Kind::Plain, number, file, end));
-        for Found { seq, batch, values } in batches {
+        let segment = Rc::new(Segment::sealed(dir, SegmentKind::Plain, number, file, end));
+        for ReplayedBatch { seq, batch, values } in batches {
             segment.set_last_seq(seq);
             let checksums = batch.iter().filter_map(Mutation::value).map(|value| crc32c::crc32c(value));
             let written = values.into_iter().zip(checksums).collect();
             self.index.apply(&segment, batch, written);
         }
         let before = self.sealed.last().map_or(0, |segment| segment.last_seq());
-        assert!(before < segment.last_seq(), "each segment goes on where the one before it ended");
+        assert!(before < segment.last_seq(), "sequence numbers must increase from segment to segment");
         self.sealed.push(segment);
         Ok(true)
     }
@@ -215,14 +219,15 @@ impl<F: Fs> Recovered<F> {
 async fn remove_orphans<F: Fs>(
     fs: &F,
     dir: &str,
-    files: &Files,
+    files: &FileNumbers,
     merged: Option<u64>,
     kept: &BTreeSet<u64>,
 ) -> Result<(), EngineError> {
     let merged: BTreeSet<u64> = merged.into_iter().collect();
     let mut orphans = Vec::new();
-    orphans.extend(files.plain.difference(kept).map(|number| name(*number, Kind::Plain.suffix())));
-    orphans.extend(files.merged.difference(&merged).map(|number| name(*number, Kind::Merged.suffix())));
+    orphans.extend(files.plain.difference(kept).map(|number| name(*number, SegmentKind::Plain.suffix())));
+    orphans
+        .extend(files.merged.difference(&merged).map(|number| name(*number, SegmentKind::Merged.suffix())));
     orphans.extend(files.hints.difference(&merged).map(|number| hint_name(*number)));
     orphans.extend(files.unfinished.iter().map(|number| name(*number, ".merging")));
     for name in &orphans {

@@ -23,7 +23,7 @@ impl<F: Fs> LogStoreSnapshot<F> {
 impl<F: Fs> ReadStore for LogStoreSnapshot<F> {
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         match self.index.get(&batch::inner(family, key)) {
-            Some(place) => self.store.read(&place).await.map(Some),
+            Some(location) => self.store.read(&location).await.map(Some),
             None => Ok(None),
         }
     }

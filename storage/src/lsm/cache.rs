@@ -10,9 +10,9 @@ use super::counters::Counters;
 use super::table::Block;
 
 /// The cached blocks of one table.
-pub(super) struct Slots(Rc<[Cell<Option<Rc<Block>>>]>);
+pub(super) struct BlockSlots(Rc<[Cell<Option<Rc<Block>>>]>);
 
-impl Slots {
+impl BlockSlots {
     /// Empty slots for a table of `blocks` blocks.
     pub(super) fn new(blocks: usize) -> Self {
         Self((0..blocks).map(|_| Cell::new(None)).collect())
@@ -35,13 +35,13 @@ pub(super) struct BlockCache {
 #[derive(Default)]
 struct State {
     /// The occupied slots.
-    filled: Vec<Place>,
+    filled: Vec<SlotRef>,
     hand: usize,
     bytes: usize,
 }
 
-/// A block of a table. If the table is gone nobody uses the block any more, and it ages out.
-struct Place {
+/// The slot of one cached block. The blocks of a removed table are not read again, so they age out.
+struct SlotRef {
     slots: Rc<[Cell<Option<Rc<Block>>>]>,
     block: usize,
 }
@@ -51,7 +51,7 @@ impl BlockCache {
         Self { capacity, state: RefCell::default(), counters: Rc::clone(counters) }
     }
 
-    pub(super) fn get(&self, slots: &Slots, block: usize) -> Option<Rc<Block>> {
+    pub(super) fn get(&self, slots: &BlockSlots, block: usize) -> Option<Rc<Block>> {
         let found = slots.get(block);
         self.counters.count(|stats| match &found {
             Some(content) => {
@@ -63,8 +63,8 @@ impl BlockCache {
         found
     }
 
-    pub(super) fn insert(&self, slots: &Slots, block: usize, content: &Rc<Block>) {
-        // Somebody else may have read it meanwhile.
+    pub(super) fn insert(&self, slots: &BlockSlots, block: usize, content: &Rc<Block>) {
+        // Skip a block that is too large, or that a concurrent reader has already cached.
         if content.size() > self.capacity || slots.get(block).is_some() {
             return;
         }
@@ -75,7 +75,7 @@ impl BlockCache {
         }
         content.used.set(true);
         slots.0[block].set(Some(Rc::clone(content)));
-        state.filled.push(Place { slots: Rc::clone(&slots.0), block });
+        state.filled.push(SlotRef { slots: Rc::clone(&slots.0), block });
     }
 }
 
@@ -84,9 +84,9 @@ impl State {
     fn evict(&mut self) {
         loop {
             self.hand = if self.hand + 1 < self.filled.len() { self.hand + 1 } else { 0 };
-            let place = &self.filled[self.hand];
-            let slot = &place.slots[place.block];
-            let content = slot.take().expect("a place that is filled has a block");
+            let slot_ref = &self.filled[self.hand];
+            let slot = &slot_ref.slots[slot_ref.block];
+            let content = slot.take().expect("an occupied cache slot must hold a block");
             if content.used.replace(false) {
                 slot.set(Some(content));
                 continue;

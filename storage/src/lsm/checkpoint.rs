@@ -5,8 +5,8 @@
 
 use contract::{EngineError, Fs, Order};
 
-use super::manifest::{Edit, Manifest};
-use super::merge::Merge;
+use super::manifest::{Manifest, ManifestEdit};
+use super::merge::MergeCursor;
 use super::source::Source;
 use super::table::{self, TableBuilder};
 use super::{Lsm, LsmSnapshot};
@@ -23,9 +23,12 @@ impl<F: Fs> Lsm<F> {
             let number = state.take_file_number();
             (state.seq, number, state.next_file)
         };
-        assert!(number < next_file && dir != &*self.0.dir, "a checkpoint is another store");
+        assert!(
+            number < next_file && dir != &*self.0.dir,
+            "a checkpoint needs its own folder and an unused file number"
+        );
         paths::create_dir_durably(fs, dir).await?;
-        let mut edit = Edit { log_floor: number, flushed, next_file, ..Edit::default() };
+        let mut edit = ManifestEdit { log_floor: number, flushed, next_file, ..ManifestEdit::default() };
         for (level, table) in snapshot.version().tables() {
             let number = table.meta.number;
             paths::link_or_copy(fs, &table::path(&self.0.dir, number), &table::path(dir, number)).await?;
@@ -35,8 +38,11 @@ impl<F: Fs> Lsm<F> {
         if !builder.is_empty() {
             edit.added.push((0, table::write(fs, dir, builder.finish()).await?.meta));
         }
-        assert!(edit.added.iter().all(|(_, meta)| meta.number < number), "the manifest is the last file");
-        // The manifest makes the names of the tables durable together with its own.
+        assert!(
+            edit.added.iter().all(|(_, meta)| meta.number < number),
+            "the manifest's number must exceed every table's number"
+        );
+        // Creating the manifest syncs the folder, which makes the tables' names durable too.
         Manifest::create(fs, dir, number, &edit, self.0.options.bugs).await?;
         Ok(())
     }
@@ -46,7 +52,7 @@ impl<F: Fs> Lsm<F> {
 async fn add_memory<F: Fs>(builder: &mut TableBuilder, snapshot: &LsmSnapshot<F>) -> Result<(), EngineError> {
     let memory = snapshot.memory().iter();
     let sources = memory.map(|view| Source::memory(view.clone(), Order::Ascending)).collect();
-    let mut merge: Merge<F> = Merge::new(sources, b"", Order::Ascending).await?;
+    let mut merge: MergeCursor<F> = MergeCursor::new(sources, b"", Order::Ascending).await?;
     builder.add_ranges(&merge.ranges());
     while let Some((key, value)) = merge.current() {
         builder.add(key, value);

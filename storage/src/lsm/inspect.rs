@@ -2,7 +2,7 @@
 
 use super::{manifest, table, wal};
 use crate::format::{Format, LogFormat};
-use crate::inspect::{Dump, describe_batch, shown};
+use crate::inspect::{Dump, describe_batch, display_key};
 
 /// The files of an LSM.
 pub(crate) const FORMAT: Format = Format {
@@ -27,9 +27,9 @@ pub(crate) const FORMAT: Format = Format {
 
 /// Describes the edit in a record of a manifest.
 fn describe_edit(payload: &[u8]) -> Option<String> {
-    let edit = manifest::Edit::decode(payload)?;
+    let edit = manifest::ManifestEdit::decode(payload)?;
     let added = edit.added.iter().map(|(level, meta)| {
-        let (from, to) = (shown(&meta.smallest), shown(&meta.end));
+        let (from, to) = (display_key(&meta.smallest), display_key(&meta.end));
         format!("+{} on level {level} ({} bytes, {from} to before {to})", meta.number, meta.bytes)
     });
     let removed = edit.removed.iter().map(|number| format!("-{number}"));

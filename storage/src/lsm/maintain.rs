@@ -1,6 +1,6 @@
 //! Background work: flushing memtables, compacting, and removing unused files.
 //!
-//! One step runs at a time, under the `upkeep` lock. Concurrent readers and writers see either the old or the new
+//! One step runs at a time, under the `maintenance` lock. Concurrent readers and writers see either the old or the new
 //! version. A compaction step ends after reading a bounded number of bytes or writing one table. A memtable that has
 //! filled up meanwhile is flushed before the next step.
 
@@ -8,34 +8,34 @@ use std::rc::Rc;
 
 use contract::{Bug, EngineError, Fs, Order};
 
-use super::compaction::{Choice, pick};
-use super::manifest::{self, Edit, Manifest};
-use super::merge::Merge;
+use super::compaction::{CompactionChoice, pick};
+use super::manifest::{self, Manifest, ManifestEdit};
+use super::merge::MergeCursor;
 use super::ranges::RangeSet;
-use super::source::{Blocks, Source};
+use super::source::{BlockReadMode, Source};
 use super::table::{self, Table, TableBuilder, WrittenTable};
-use super::version::{Change, LEVELS, Run, Version};
+use super::version::{LEVELS, Run, Version, VersionChange};
 use super::wal::Wal;
-use super::{Generation, Lsm};
+use super::{Lsm, MemtableWithLog};
 
 /// Bytes of keys and values that one step of a compaction takes in.
 const STEP_BYTES: usize = 1 << 20;
 
 /// The state guarded by the maintenance lock.
-pub(super) struct Upkeep<F: Fs> {
+pub(super) struct MaintenanceState<F: Fs> {
     pub(super) manifest: Manifest<F>,
     /// Logs replaced by a table, kept until a later record confirms that edit. Until then a damaged edit looks torn,
     /// and recovery needs these logs.
     pub(super) replaced_logs: Vec<Rc<Wal<F>>>,
     /// The compaction in progress. It restarts if a step fails or is dropped. The next open removes the tables that it
     /// had written.
-    pub(super) compaction: Option<Running<F>>,
+    pub(super) compaction: Option<RunningCompaction<F>>,
 }
 
 /// A compaction in progress.
-pub(super) struct Running<F: Fs> {
-    choice: Choice,
-    merge: Merge<F>,
+pub(super) struct RunningCompaction<F: Fs> {
+    choice: CompactionChoice,
+    merge: MergeCursor<F>,
     /// The range tombstones that its tables must have.
     ranges: RangeSet,
     /// The table that is being built, and where it begins.
@@ -47,23 +47,25 @@ pub(super) struct Running<F: Fs> {
 impl<F: Fs> Lsm<F> {
     /// One bounded step: a memtable, or else a piece of a compaction.
     pub(super) async fn step(&self) -> Result<(), EngineError> {
-        let mut upkeep = self.0.upkeep.lock().await;
+        let mut maintenance = self.0.maintenance.lock().await;
         self.0.poison.check()?;
         let (full, choice) = {
             let state = self.0.state.borrow();
             (state.full.first().cloned(), state.choice.clone())
         };
         match (full, choice) {
-            (Some(full), _) => self.flush(&mut upkeep, full).await?,
-            (None, Some(choice)) => self.compact(&mut upkeep, choice).await?,
-            (None, None) => assert!(upkeep.compaction.is_none(), "a compaction under way is still due"),
+            (Some(full), _) => self.flush(&mut maintenance, full).await?,
+            (None, Some(choice)) => self.compact(&mut maintenance, choice).await?,
+            (None, None) => {
+                assert!(maintenance.compaction.is_none(), "a compaction is running although none is due")
+            }
         }
         self.remove_obsolete().await
     }
 
     /// Writes out memtables until at most `allowed` wait.
     pub(super) async fn flush_beyond(&self, allowed: usize) -> Result<(), EngineError> {
-        let mut upkeep = self.0.upkeep.lock().await;
+        let mut maintenance = self.0.maintenance.lock().await;
         loop {
             let full = {
                 let state = self.0.state.borrow();
@@ -73,66 +75,74 @@ impl<F: Fs> Lsm<F> {
                 }
                 state.full[0].clone()
             };
-            self.flush(&mut upkeep, full).await?;
+            self.flush(&mut maintenance, full).await?;
         }
     }
 
     /// Makes the oldest full memtable a table of level 0.
-    async fn flush(&self, upkeep: &mut Upkeep<F>, oldest: Generation<F>) -> Result<(), EngineError> {
+    async fn flush(
+        &self,
+        maintenance: &mut MaintenanceState<F>,
+        oldest: MemtableWithLog<F>,
+    ) -> Result<(), EngineError> {
         tracing::debug!(target: "lsm", "flushes a memtable");
-        assert!(!oldest.memtable.is_empty(), "a memtable is full before it is written out");
+        assert!(!oldest.memtable.is_empty(), "an empty memtable must not be flushed");
         let mut builder = self.builder();
         builder.add_memtable(&oldest.memtable);
         let written = self.write_table(builder).await?;
         let tables = self.open_tables(vec![written]).await?;
-        assert_eq!(tables.len(), 1, "a memtable becomes one table");
+        assert_eq!(tables.len(), 1, "flushing a memtable must produce one table");
         let added = tables.into_iter().map(|table| (0, table)).collect();
         if self.0.options.bugs.has(Bug::LogRemovedBeforeManifest) {
             self.remove_logs(std::slice::from_ref(&oldest.wal)).await?;
             self.0.fs.sync_dir(&self.0.dir).await?;
         }
-        self.install(upkeep, Change { removed: Vec::new(), added }, Some(&oldest)).await?;
+        self.install(maintenance, VersionChange { removed: Vec::new(), added }, Some(&oldest)).await?;
         self.count(|stats| stats.flushes += 1);
         Ok(())
     }
 
     /// Advances the running compaction by one step, or starts `due`.
-    async fn compact(&self, upkeep: &mut Upkeep<F>, due: Choice) -> Result<(), EngineError> {
+    async fn compact(
+        &self,
+        maintenance: &mut MaintenanceState<F>,
+        due: CompactionChoice,
+    ) -> Result<(), EngineError> {
         let version = Rc::clone(&self.0.state.borrow().version);
-        if due.is_move && upkeep.compaction.is_none() {
+        if due.is_move && maintenance.compaction.is_none() {
             let moved = version.find(&due.runs[0]).into_iter();
             let added = moved.map(|table| (due.output, table)).collect();
-            return self.replace_inputs(upkeep, &due, added).await;
+            return self.replace_inputs(maintenance, &due, added).await;
         }
-        let mut running = match upkeep.compaction.take() {
+        let mut running = match maintenance.compaction.take() {
             Some(running) => running,
-            None => Running::begin(due, &version, self.0.options.readahead_bytes).await?,
+            None => RunningCompaction::begin(due, &version, self.0.options.readahead_bytes).await?,
         };
         if !self.merge_piece(&mut running).await? {
-            upkeep.compaction = Some(running);
+            maintenance.compaction = Some(running);
             return Ok(());
         }
-        assert!(running.builder.is_none(), "all that was built is written");
+        assert!(running.builder.is_none(), "a finished compaction still has an unwritten table");
         let tables = self.open_tables(running.written).await?;
         let added = tables.into_iter().map(|table| (running.choice.output, table)).collect();
-        self.replace_inputs(upkeep, &running.choice, added).await
+        self.replace_inputs(maintenance, &running.choice, added).await
     }
 
     async fn replace_inputs(
         &self,
-        upkeep: &mut Upkeep<F>,
-        choice: &Choice,
+        maintenance: &mut MaintenanceState<F>,
+        choice: &CompactionChoice,
         added: Vec<(usize, Rc<Table<F>>)>,
     ) -> Result<(), EngineError> {
         tracing::debug!(target: "lsm", "completes a compaction");
         let removed = choice.inputs().collect();
-        self.install(upkeep, Change { removed, added }, None).await?;
+        self.install(maintenance, VersionChange { removed, added }, None).await?;
         self.count(|stats| stats.compactions += 1);
         Ok(())
     }
 
     /// Continues the merge and writes at most one table. Returns `true` when the compaction's output is complete.
-    async fn merge_piece(&self, running: &mut Running<F>) -> Result<bool, EngineError> {
+    async fn merge_piece(&self, running: &mut RunningCompaction<F>) -> Result<bool, EngineError> {
         let mut taken = 0;
         while let Some((key, value)) = running.merge.current() {
             if running.builder.as_ref().is_some_and(|b| b.size() >= self.0.options.table_bytes) {
@@ -157,7 +167,7 @@ impl<F: Fs> Lsm<F> {
     /// begins.
     async fn finish_output(
         &self,
-        running: &mut Running<F>,
+        running: &mut RunningCompaction<F>,
         next: Option<Vec<u8>>,
     ) -> Result<(), EngineError> {
         let ranges = running.ranges.clipped(&running.begins, next.as_deref());
@@ -168,7 +178,10 @@ impl<F: Fs> Lsm<F> {
         };
         builder.add_ranges(&ranges);
         running.written.push(self.write_table(builder).await?);
-        assert!(next.as_ref().is_none_or(|next| running.begins < *next), "tables are written in key order");
+        assert!(
+            next.as_ref().is_none_or(|next| running.begins < *next),
+            "output tables must be written in key order"
+        );
         running.begins = next.unwrap_or_default();
         Ok(())
     }
@@ -196,15 +209,15 @@ impl<F: Fs> Lsm<F> {
     /// Makes a change durable, then visible to readers. If the change is a flush, `flushed` is its memtable.
     async fn install(
         &self,
-        upkeep: &mut Upkeep<F>,
-        change: Change<F>,
-        flushed: Option<&Generation<F>>,
+        maintenance: &mut MaintenanceState<F>,
+        change: VersionChange<F>,
+        flushed: Option<&MemtableWithLog<F>>,
     ) -> Result<(), EngineError> {
         let (version, edit) = self.prepare(&change, flushed);
-        let manifest = &mut upkeep.manifest;
+        let manifest = &mut maintenance.manifest;
         let before = manifest.bytes();
         // This edit's record confirms the earlier edits, so the logs they replaced can go.
-        let mut unneeded = std::mem::take(&mut upkeep.replaced_logs);
+        let mut unneeded = std::mem::take(&mut maintenance.replaced_logs);
         let mut replaced = flushed.map(|flushed| Rc::clone(&flushed.wal));
         // With this planted bug, `flush` has already removed the log.
         replaced.take_if(|_| self.0.options.bugs.has(Bug::LogRemovedBeforeManifest));
@@ -216,35 +229,41 @@ impl<F: Fs> Lsm<F> {
         } else {
             self.0.poison.guard(manifest.append(&edit)).await?;
             self.count(|stats| stats.bytes_written_to_files += manifest.bytes() - before);
-            upkeep.replaced_logs.extend(replaced);
+            maintenance.replaced_logs.extend(replaced);
         }
         if self.0.options.bugs.has(Bug::LogRemovedUnvouched) {
-            unneeded.append(&mut upkeep.replaced_logs);
+            unneeded.append(&mut maintenance.replaced_logs);
         }
-        self.show(version, &change, flushed);
+        self.publish(version, &change, flushed);
         self.remove_logs(&unneeded).await
     }
 
     /// Publishes a durable change to readers.
-    fn show(&self, version: Version<F>, change: &Change<F>, flushed: Option<&Generation<F>>) {
+    fn publish(&self, version: Version<F>, change: &VersionChange<F>, flushed: Option<&MemtableWithLog<F>>) {
         let state = &mut *self.0.state.borrow_mut();
         let removed = state.version.find(&change.removed);
         let moved = |table: &Rc<Table<F>>| change.added.iter().any(|(_, added)| Rc::ptr_eq(added, table));
         state.obsolete.extend(removed.into_iter().filter(|table| !moved(table)));
         if let Some(flushed) = flushed {
             let oldest = state.full.remove(0);
-            assert!(Rc::ptr_eq(&oldest.wal, &flushed.wal), "memtables are written out oldest first");
-            assert!(state.flushed < oldest.memtable.last_seq(), "each memtable holds later batches");
+            assert!(Rc::ptr_eq(&oldest.wal, &flushed.wal), "memtables must be flushed oldest first");
+            assert!(
+                state.flushed < oldest.memtable.last_seq(),
+                "a flushed memtable must hold newer batches than the tables"
+            );
             state.flushed = oldest.memtable.last_seq();
             state.durable = state.durable.max(state.flushed);
         }
-        assert!(state.flushed <= state.seq, "what is in tables was written");
+        assert!(
+            state.flushed <= state.seq,
+            "the flushed sequence number must not exceed the last applied one"
+        );
         state.choice = pick(&version.metas(), &self.0.options);
         state.version = Rc::new(version);
     }
 
     async fn remove_logs(&self, logs: &[Rc<Wal<F>>]) -> Result<(), EngineError> {
-        // Nobody may be writing a log while its file goes away.
+        // Take the logging lock, so that no write to a log is in flight while its file is removed.
         let _logging = self.0.logging.lock().await;
         for log in logs.iter().filter(|log| log.has_file()) {
             self.0.fs.remove(log.path()).await?;
@@ -253,17 +272,21 @@ impl<F: Fs> Lsm<F> {
     }
 
     /// The version after a change, and the edit that leads to it.
-    fn prepare(&self, change: &Change<F>, flushed: Option<&Generation<F>>) -> (Version<F>, Edit) {
+    fn prepare(
+        &self,
+        change: &VersionChange<F>,
+        flushed: Option<&MemtableWithLog<F>>,
+    ) -> (Version<F>, ManifestEdit) {
         let state = self.0.state.borrow();
         let mut kept = state.full.iter().chain([&state.active]).skip(usize::from(flushed.is_some()));
-        let edit = Edit {
-            log_floor: kept.next().expect("the active memtable is never written out").wal.number(),
-            flushed: flushed.map_or(state.flushed, |generation| generation.memtable.last_seq()),
+        let edit = ManifestEdit {
+            log_floor: kept.next().expect("the active memtable must remain after a flush").wal.number(),
+            flushed: flushed.map_or(state.flushed, |memtable| memtable.memtable.last_seq()),
             next_file: state.next_file,
             removed: change.removed.clone(),
             added: change.added.iter().map(|(level, table)| (*level, table.meta.clone())).collect(),
         };
-        assert!(edit.flushed >= state.flushed, "what is in tables stays in tables");
+        assert!(edit.flushed >= state.flushed, "the flushed sequence number must not decrease");
         (state.version.with(change), edit)
     }
 
@@ -271,45 +294,48 @@ impl<F: Fs> Lsm<F> {
         &self,
         manifest: &mut Manifest<F>,
         version: &Version<F>,
-        edit: Edit,
+        edit: ManifestEdit,
     ) -> Result<(), EngineError> {
         let (fs, dir) = (&self.0.fs, &self.0.dir);
         let number = self.0.state.borrow_mut().take_file_number();
         let added = version.tables().map(|(level, table)| (level, table.meta.clone())).collect();
-        let state = Edit { next_file: number + 1, removed: Vec::new(), added, ..edit };
+        let state = ManifestEdit { next_file: number + 1, removed: Vec::new(), added, ..edit };
         let fresh = Manifest::create(fs, dir, number, &state, self.0.options.bugs).await?;
         let old = std::mem::replace(manifest, fresh);
-        assert!(old.number < number, "numbers of files ascend");
+        assert!(old.number < number, "file numbers must increase");
         fs.remove(&manifest::path(dir, old.number)).await?;
         Ok(())
     }
 
-    /// Removes the files of tables that nobody reads any more.
+    /// Removes the files of obsolete tables that have no readers.
     async fn remove_obsolete(&self) -> Result<(), EngineError> {
         loop {
             let table = {
                 let mut state = self.0.state.borrow_mut();
                 let unread = state.obsolete.iter().position(|table| Rc::strong_count(table) == 1);
-                let Some(place) = unread else { return Ok(()) };
-                state.obsolete.remove(place)
+                let Some(index) = unread else { return Ok(()) };
+                state.obsolete.remove(index)
             };
             self.0.fs.remove(&table::path(&self.0.dir, table.meta.number)).await?;
         }
     }
 }
 
-impl<F: Fs> Running<F> {
+impl<F: Fs> RunningCompaction<F> {
     async fn begin(
-        choice: Choice,
+        choice: CompactionChoice,
         version: &Version<F>,
         readahead_bytes: usize,
     ) -> Result<Self, EngineError> {
-        assert!(0 < choice.output && choice.output < LEVELS, "a compaction goes down to a level that exists");
-        let ahead = Blocks::Ahead(readahead_bytes);
+        assert!(
+            0 < choice.output && choice.output < LEVELS,
+            "a compaction's output level must exist and be below level 0"
+        );
+        let ahead = BlockReadMode::Ahead(readahead_bytes);
         let run = |run: &Vec<u64>| Rc::new(Run::new(version.find(run)));
         let source = |numbers| Source::tables(run(numbers), ahead.clone(), Order::Ascending);
         let sources = choice.runs.iter().map(source).collect();
-        let merge = Merge::new(sources, b"", Order::Ascending).await?;
+        let merge = MergeCursor::new(sources, b"", Order::Ascending).await?;
         let ranges = if choice.keep_tombstones { merge.ranges() } else { RangeSet::default() };
         Ok(Self { choice, merge, ranges, builder: None, begins: Vec::new(), written: Vec::new() })
     }

@@ -30,8 +30,8 @@ use std::rc::Rc;
 use contract::{Bug, Bugs, EngineError, File, Fs, FsError, OpenMode, TornTail};
 
 use super::table::TableMeta;
-use crate::encoding::{Input, put_bytes, put_varint};
-use crate::log::{Flaw, LogIdentity, LogReader, RECORD_HEADER_BYTES, Tail, read_whole};
+use crate::encoding::{Decoder, put_bytes, put_varint};
+use crate::log::{Flaw, LogIdentity, LogReader, LogTail, RECORD_HEADER_BYTES, read_whole};
 use crate::read::read_at;
 
 /// A fresh manifest begins once this many bytes are used, or four times its first record.
@@ -40,7 +40,7 @@ pub(super) const CURRENT_MAGIC: &[u8; 8] = b"SBlsmcur";
 
 /// A change of the list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Edit {
+pub(super) struct ManifestEdit {
     pub(super) log_floor: u64,
     pub(super) flushed: u64,
     pub(super) next_file: u64,
@@ -48,7 +48,7 @@ pub(super) struct Edit {
     pub(super) added: Vec<(usize, TableMeta)>,
 }
 
-impl Edit {
+impl ManifestEdit {
     fn encode(&self, buffer: &mut Vec<u8>) {
         for number in [self.log_floor, self.flushed, self.next_file, self.removed.len() as u64] {
             put_varint(buffer, number);
@@ -58,7 +58,7 @@ impl Edit {
         }
         put_varint(buffer, self.added.len() as u64);
         for (level, meta) in &self.added {
-            assert!(meta.number < self.next_file, "a table's number is taken");
+            assert!(meta.number < self.next_file, "a table's number must be below the next file number");
             for number in [*level as u64, meta.number, meta.bytes, meta.tombstones] {
                 put_varint(buffer, number);
             }
@@ -68,7 +68,7 @@ impl Edit {
     }
 
     pub(super) fn decode(payload: &[u8]) -> Option<Self> {
-        let input = &mut Input::new(payload, 0);
+        let input = &mut Decoder::new(payload, 0);
         let (log_floor, flushed, next_file) = (input.varint()?, input.varint()?, input.varint()?);
         let mut edit = Self { log_floor, flushed, next_file, ..Self::default() };
         for _ in 0..input.varint()? {
@@ -85,15 +85,15 @@ impl Edit {
 
     /// Applies an edit to `self`, which holds a whole state.
     fn apply(&mut self, edit: Self) {
-        assert!(self.flushed <= edit.flushed, "what is in tables stays in tables");
-        assert!(self.log_floor <= edit.log_floor, "logs are given up in their order");
+        assert!(self.flushed <= edit.flushed, "the flushed sequence number must not decrease");
+        assert!(self.log_floor <= edit.log_floor, "the oldest needed log number must not decrease");
         self.log_floor = edit.log_floor;
         self.flushed = edit.flushed;
-        assert!(self.next_file <= edit.next_file, "numbers of files ascend");
+        assert!(self.next_file <= edit.next_file, "file numbers must increase");
         self.next_file = edit.next_file;
         let before = self.added.len();
         self.added.retain(|(_, meta)| !edit.removed.contains(&meta.number));
-        assert_eq!(before - self.added.len(), edit.removed.len(), "what is removed was there");
+        assert_eq!(before - self.added.len(), edit.removed.len(), "every removed table must exist");
         self.added.extend(edit.added);
     }
 }
@@ -114,48 +114,51 @@ fn current_path(dir: &str) -> String {
 pub(super) struct Manifest<F: Fs> {
     pub(super) number: u64,
     file: F::File,
-    tail: Tail,
+    tail: LogTail,
     capacity: u64,
     /// All records up to here are durable.
     end: u64,
 }
 
 impl<F: Fs> Manifest<F> {
-    /// Writes a fresh manifest and lets `CURRENT` name it.
+    /// Writes a new manifest and points `CURRENT` to it.
     pub(super) async fn create(
         fs: &F,
         dir: &str,
         number: u64,
-        state: &Edit,
+        state: &ManifestEdit,
         bugs: Bugs,
     ) -> Result<Self, EngineError> {
-        assert!(state.removed.is_empty(), "a whole state removes nothing");
-        assert!(number < state.next_file, "a manifest's own number is taken too");
+        assert!(state.removed.is_empty(), "a manifest's first edit must not remove tables");
+        assert!(number < state.next_file, "the manifest's number must be below the next file number");
         let file = fs.open(&path(dir, number), OpenMode::Truncate).await?;
-        let mut tail = Tail::new(identity(number), 0);
+        let mut tail = LogTail::new(identity(number), 0);
         tail.push(0, |buffer| state.encode(buffer));
         let capacity = CAPACITY_BYTES.max(tail.position() * 4);
         file.allocate(capacity).await?;
         let mut manifest = Self { number, file, tail, capacity, end: 0 };
         manifest.write_out().await?;
-        // Its name must be durable before CURRENT says it.
+        // The manifest's name must be durable before `CURRENT` points to it.
         fs.sync_dir(dir).await?;
         switch_current(fs, dir, number, bugs).await?;
         Ok(manifest)
     }
 
-    /// Whether a fresh manifest should take this one's place.
-    pub(super) fn is_full(&self, edit: &Edit) -> bool {
-        // Ten bytes bound a varint.
+    /// Whether the edit might not fit, so that a new manifest must replace this one.
+    pub(super) fn is_full(&self, edit: &ManifestEdit) -> bool {
+        // Overestimate the edit's size: a varint takes at most ten bytes.
         let keys: usize = edit.added.iter().map(|(_, m)| m.smallest.len() + m.end.len() + 60).sum();
         let size = RECORD_HEADER_BYTES + 50 + edit.removed.len() * 10 + keys;
         self.tail.position() + size as u64 > self.capacity
     }
 
-    /// Makes an edit durable.
-    pub(super) async fn append(&mut self, edit: &Edit) -> Result<(), EngineError> {
+    /// Appends an edit and flushes it.
+    pub(super) async fn append(&mut self, edit: &ManifestEdit) -> Result<(), EngineError> {
         self.tail.push(0, |buffer| edit.encode(buffer));
-        assert!(self.tail.position() <= self.capacity, "an edit fits, or a fresh manifest takes its place");
+        assert!(
+            self.tail.position() <= self.capacity,
+            "the edit overflows the manifest; check is_full first"
+        );
         self.write_out().await
     }
 
@@ -165,13 +168,13 @@ impl<F: Fs> Manifest<F> {
         written?;
         self.file.sync_data().await?;
         self.tail.recycle(buffer);
-        assert!(self.end < self.tail.position(), "a manifest grows by what is written");
+        assert!(self.end < self.tail.position(), "a write must extend the manifest");
         self.end = self.tail.position();
         self.tail.set_durable(self.end);
         Ok(())
     }
 
-    /// Reads it again; `tables` are those that it must name, with their levels. Returns how many bytes were
+    /// Rereads the manifest and checks that it lists exactly `tables`, with their levels. Returns the bytes
     /// read.
     pub(super) async fn verify(
         &self,
@@ -220,7 +223,10 @@ async fn switch_current<F: Fs>(fs: &F, dir: &str, number: u64, bugs: Bugs) -> Re
 }
 
 /// Reads the active manifest's state and any torn tail. Returns `None` if the store was never created.
-pub(super) async fn read<F: Fs>(fs: &F, dir: &str) -> Result<Option<(Edit, Option<TornTail>)>, EngineError> {
+pub(super) async fn read<F: Fs>(
+    fs: &F,
+    dir: &str,
+) -> Result<Option<(ManifestEdit, Option<TornTail>)>, EngineError> {
     let current: Rc<str> = current_path(dir).into();
     let file = match fs.open(&current, OpenMode::Existing).await {
         Ok(file) => file,
@@ -247,21 +253,26 @@ pub(super) async fn read<F: Fs>(fs: &F, dir: &str) -> Result<Option<(Edit, Optio
 }
 
 /// Replays a manifest's edits. Returns the state, the offset where they end, and any torn tail.
-fn parse(path: &Rc<str>, number: u64, bytes: &[u8]) -> Result<(Edit, u64, Option<Flaw>), EngineError> {
+fn parse(
+    path: &Rc<str>,
+    number: u64,
+    bytes: &[u8],
+) -> Result<(ManifestEdit, u64, Option<Flaw>), EngineError> {
     let corrupt = |offset, what| EngineError::Corrupt { file: Rc::clone(path), offset, what };
     LogReader::header(identity(number), bytes).map_err(|flaw| corrupt(flaw.offset, flaw.what))?;
     let mut reader = LogReader::new(identity(number), bytes);
-    let mut state: Option<Edit> = None;
+    let mut state: Option<ManifestEdit> = None;
     loop {
         let offset = reader.position();
         let Some(record) = reader.next() else { break };
-        let edit = Edit::decode(record.payload).ok_or_else(|| corrupt(offset, "edit is malformed"))?;
+        let edit =
+            ManifestEdit::decode(record.payload).ok_or_else(|| corrupt(offset, "edit is malformed"))?;
         match &mut state {
             Some(state) => state.apply(edit),
             None => state = Some(edit),
         }
     }
-    // A torn edit leaves its tables as orphans. The files they replaced still exist.
+    // A torn last edit can be dropped: its new tables become orphans, and the files they replace still exist.
     let torn = reader.end().map_err(|flaw| corrupt(flaw.offset, flaw.what))?;
     let state = state.ok_or_else(|| corrupt(reader.position(), "manifest has no state"))?;
     Ok((state, reader.position(), torn))
@@ -269,7 +280,7 @@ fn parse(path: &Rc<str>, number: u64, bytes: &[u8]) -> Result<(Edit, u64, Option
 
 pub(super) fn parse_current(content: &[u8]) -> Option<u64> {
     let checked = content.get(..16)?;
-    let checksum = Input::new(content, 16).u32()?;
+    let checksum = Decoder::new(content, 16).u32()?;
     let ours = checked.starts_with(CURRENT_MAGIC) && crc32c::crc32c(checked) == checksum;
-    if ours { Input::new(content, 8).u64() } else { None }
+    if ours { Decoder::new(content, 8).u64() } else { None }
 }

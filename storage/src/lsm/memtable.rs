@@ -17,35 +17,36 @@ use crate::batch::{KeyChange, Mutation, Mutations};
 use crate::ordered::OrderedMap;
 
 #[derive(Debug)]
-struct Version {
+struct KeyVersion {
     seq: u64,
     value: Option<Vec<u8>>,
 }
 
 #[derive(Debug)]
-struct Versions {
-    newest: Version,
+struct VersionChain {
+    newest: KeyVersion,
     /// Ascending; all below `newest`.
-    older: Vec<Version>,
+    older: Vec<KeyVersion>,
 }
 
-impl Versions {
-    fn at(&self, seq: u64) -> Option<&Version> {
+impl VersionChain {
+    fn at(&self, seq: u64) -> Option<&KeyVersion> {
         if self.newest.seq <= seq {
             return Some(&self.newest);
         }
         self.older.iter().rfind(|version| version.seq <= seq)
     }
 
-    fn replace(&mut self, newer: Version, pinned: Option<u64>) {
-        assert!(self.newest.seq <= newer.seq, "writes come in the order of their numbers");
+    fn replace(&mut self, newer: KeyVersion, pinned: Option<u64>) {
+        assert!(self.newest.seq <= newer.seq, "writes must arrive in sequence order");
         assert!(
             self.older.last().is_none_or(|last| last.seq < self.newest.seq),
-            "versions stand in the order of their numbers"
+            "a key's versions must be sorted by sequence number"
         );
         let old = std::mem::replace(&mut self.newest, newer);
         match pinned {
             None => self.older.clear(),
+            // Keep the overwritten version only if an open view can read it.
             Some(pinned) if pinned >= old.seq => self.older.push(old),
             Some(_) => {}
         }
@@ -54,7 +55,7 @@ impl Versions {
 
 #[derive(Debug, Default)]
 pub(super) struct Memtable {
-    entries: RefCell<OrderedMap<Versions>>,
+    entries: RefCell<OrderedMap<VersionChain>>,
     /// Copied when it changes while a view shares it.
     ranges: RefCell<Rc<RangeSet>>,
     /// Sequence numbers of open views, with how many of each.
@@ -75,14 +76,17 @@ impl Memtable {
 
     /// Applies batch number `seq`.
     pub(super) fn apply(&self, seq: u64, batch: Mutations) {
-        assert!(seq > self.last_seq.replace(seq), "batches come in the order of their numbers");
+        assert!(seq > self.last_seq.replace(seq), "batches must arrive in sequence order");
         let pinned = self.pins.borrow().last_key_value().map(|(pin, _)| *pin);
-        assert!(pinned.is_none_or(|pin| pin < seq), "a view never sees what is written later");
+        assert!(
+            pinned.is_none_or(|pin| pin < seq),
+            "every open view must be older than the batch being applied"
+        );
         let mut entries = self.entries.borrow_mut();
         for mutation in batch {
             match mutation {
                 Mutation::Key((key, value)) => {
-                    let first = Versions { newest: Version { seq, value }, older: Vec::new() };
+                    let first = VersionChain { newest: KeyVersion { seq, value }, older: Vec::new() };
                     entries.upsert(key, first, |versions, first| versions.replace(first.newest, pinned));
                 }
                 Mutation::Range((from, to)) => {
@@ -115,14 +119,20 @@ impl Memtable {
 }
 
 /// Removes the keys in `from..to`. Versions that a view reads are kept under a tombstone.
-fn remove_range(entries: &mut OrderedMap<Versions>, from: &[u8], to: &[u8], seq: u64, pinned: Option<u64>) {
+fn remove_range(
+    entries: &mut OrderedMap<VersionChain>,
+    from: &[u8],
+    to: &[u8],
+    seq: u64,
+    pinned: Option<u64>,
+) {
     if pinned.is_some() {
         for versions in entries.values_between(from, to) {
-            versions.replace(Version { seq, value: None }, pinned);
+            versions.replace(KeyVersion { seq, value: None }, pinned);
         }
         return;
     }
-    assert!(from < to, "a range that is deleted holds a key");
+    assert!(from < to, "a deleted range must not be empty");
     let doomed = entries.range(Bound::Included(from), Bound::Excluded(to));
     let doomed: Vec<_> = doomed.map(|(key, _)| key.to_vec()).collect();
     for key in doomed {
@@ -132,16 +142,16 @@ fn remove_range(entries: &mut OrderedMap<Versions>, from: &[u8], to: &[u8], seq:
 
 /// A memtable as of a sequence number. It keeps the versions it reads alive.
 #[derive(Debug)]
-pub(super) struct View {
+pub(super) struct MemtableView {
     table: Rc<Memtable>,
     seq: u64,
     ranges: Rc<RangeSet>,
 }
 
-impl Drop for View {
+impl Drop for MemtableView {
     fn drop(&mut self) {
         let mut pins = self.table.pins.borrow_mut();
-        let count = pins.get_mut(&self.seq).expect("what is unpinned was pinned");
+        let count = pins.get_mut(&self.seq).expect("a dropped view's sequence number must be pinned");
         *count -= 1;
         if *count == 0 {
             pins.remove(&self.seq);
@@ -149,9 +159,9 @@ impl Drop for View {
     }
 }
 
-impl View {
+impl MemtableView {
     pub(super) fn new(table: &Rc<Memtable>, seq: u64) -> Self {
-        assert!(seq >= table.last_seq(), "a view is of now, not of the past");
+        assert!(seq >= table.last_seq(), "a new view must include the memtable's latest batch");
         *table.pins.borrow_mut().entry(seq).or_default() += 1;
         Self { table: Rc::clone(table), seq, ranges: table.ranges() }
     }
@@ -179,10 +189,10 @@ impl View {
 
     fn visible<'a>(
         &self,
-        entries: impl Iterator<Item = (&'a [u8], &'a Versions)>,
+        entries: impl Iterator<Item = (&'a [u8], &'a VersionChain)>,
         limit: usize,
     ) -> Vec<KeyChange> {
-        assert!(limit > 0, "an empty chunk would look like the end");
+        assert!(limit > 0, "the chunk limit must be positive");
         let visible = entries.filter_map(|(key, versions)| Some((key, versions.at(self.seq)?)));
         visible.take(limit).map(|(key, version)| (key.to_vec(), version.value.clone())).collect()
     }
@@ -206,38 +216,41 @@ mod tests {
     }
 
     #[test]
-    fn a_version_lives_as_long_as_a_view_reads_it() {
+    fn old_version_is_kept_while_a_view_reads_it() {
         let table = Rc::new(Memtable::default());
         let older = || table.entries.borrow().get(b"k").map_or(0, |versions| versions.older.len());
         put(&table, 1, "one");
-        let first = View::new(&table, 1);
+        let first = MemtableView::new(&table, 1);
         put(&table, 2, "two");
         put(&table, 3, "three");
-        let third = View::new(&table, 3);
+        let third = MemtableView::new(&table, 3);
         put(&table, 4, "four");
         assert_eq!(first.get(b"k"), Some(Some(b"one".to_vec())));
         assert_eq!(third.get(b"k"), Some(Some(b"three".to_vec())));
         assert_eq!(table.get(b"k"), Some(Some(b"four".to_vec())));
-        assert_eq!(older(), 2, "nobody reads version 2");
+        assert_eq!(older(), 2, "version 2 must be dropped, since no view reads it");
         drop((first, third));
         put(&table, 5, "five");
         assert_eq!(older(), 0);
     }
 
     #[test]
-    fn a_deleted_range_hides_what_was_there_and_nothing_that_comes() {
+    fn range_deletion_hides_only_earlier_writes() {
         let table = Rc::new(Memtable::default());
         put(&table, 1, "one");
-        let before = View::new(&table, 1);
+        let before = MemtableView::new(&table, 1);
         table.apply(2, vec![Mutation::Range((b"a".to_vec(), b"z".to_vec()))]);
-        let after = View::new(&table, 2);
+        let after = MemtableView::new(&table, 2);
         put(&table, 3, "three");
         assert_eq!(before.get(b"k"), Some(Some(b"one".to_vec())));
-        assert_eq!(before.get(b"b"), None, "the table knew nothing of it then");
+        assert_eq!(before.get(b"b"), None, "an older view must not see the range deletion");
         assert_eq!((after.get(b"k"), after.get(b"b")), (Some(None), Some(None)));
         assert_eq!(table.get(b"k"), Some(Some(b"three".to_vec())));
         drop((before, after));
         table.apply(4, vec![Mutation::Range((b"a".to_vec(), b"z".to_vec()))]);
-        assert!(table.entries.borrow().iter().next().is_none(), "without a view a range takes its keys away");
+        assert!(
+            table.entries.borrow().iter().next().is_none(),
+            "a range deletion must remove its keys when no view is open"
+        );
     }
 }

@@ -18,8 +18,7 @@
 //!
 //! After a failed write or flush of a log or the manifest, the engine refuses all later writes with the same error.
 //! Reads still work. Dropping a future during such a write stops the engine too.
-//!
-//! Writers help when maintenance falls after. With too many full memtables or level 0 tables, each write first runs
+//! Writers help when maintenance falls behind. With too many full memtables or level 0 tables, each write first runs
 //! one bounded step. This bounds memory and read amplification.
 //!
 //! Reading order: the crate's `batch`, `ranges`, `memtable`, `wal`, `table`, `version`, `manifest`, `source`, `merge`,
@@ -56,14 +55,14 @@ use serde::{Deserialize, Serialize};
 use crate::any::{Tune, Tuning};
 use crate::batch::{self, Mutations};
 use crate::log_file;
-use crate::poison::Poison;
+use crate::poison::PoisonFlag;
 use crate::turn::yield_once;
 use cache::BlockCache;
-use compaction::Choice;
+use compaction::CompactionChoice;
 use counters::Counters;
 pub(crate) use inspect::FORMAT;
-use maintain::Upkeep;
-use memtable::{Memtable, View};
+use maintain::MaintenanceState;
+use memtable::{Memtable, MemtableView};
 pub use snapshot::LsmSnapshot;
 use table::Table;
 use version::Version;
@@ -164,7 +163,7 @@ impl Tune for LsmOptions {
 }
 
 /// A log-structured merge tree. A clone is another handle on the same one.
-pub struct Lsm<F: Fs>(Rc<Shared<F>>);
+pub struct Lsm<F: Fs>(Rc<LsmInner<F>>);
 
 impl<F: Fs> Clone for Lsm<F> {
     fn clone(&self) -> Self {
@@ -172,19 +171,19 @@ impl<F: Fs> Clone for Lsm<F> {
     }
 }
 
-struct Shared<F: Fs> {
+struct LsmInner<F: Fs> {
     fs: F,
     dir: Rc<str>,
     options: LsmOptions,
     cache: Rc<BlockCache>,
     state: RefCell<State<F>>,
-    poison: Poison,
+    poison: PoisonFlag,
     /// The tails that recovery cut off.
     torn_tails: Vec<TornTail>,
     /// Held while writing and flushing logs.
     logging: Mutex<()>,
     /// Held while changing the version. Taken before `logging` if both are needed.
-    upkeep: Mutex<Upkeep<F>>,
+    maintenance: Mutex<MaintenanceState<F>>,
     counters: Rc<Counters>,
     /// Prevents a second open of the store.
     _lock: DirLock,
@@ -197,30 +196,30 @@ struct State<F: Fs> {
     durable: u64,
     /// All batches up to here are in tables.
     flushed: u64,
-    active: Generation<F>,
+    active: MemtableWithLog<F>,
     /// Oldest first.
-    full: Vec<Generation<F>>,
+    full: Vec<MemtableWithLog<F>>,
     version: Rc<Version<F>>,
     /// The compaction that the version makes due.
-    choice: Option<Choice>,
-    /// Tables that the version no longer names; removed once nobody else reads them.
+    choice: Option<CompactionChoice>,
+    /// Tables that the current version does not list. They are removed once they have no readers.
     obsolete: Vec<Rc<Table<F>>>,
     next_file: u64,
 }
 
 /// A memtable with its log.
-struct Generation<F: Fs> {
+struct MemtableWithLog<F: Fs> {
     memtable: Rc<Memtable>,
     wal: Rc<Wal<F>>,
 }
 
-impl<F: Fs> Clone for Generation<F> {
+impl<F: Fs> Clone for MemtableWithLog<F> {
     fn clone(&self) -> Self {
         Self { memtable: Rc::clone(&self.memtable), wal: Rc::clone(&self.wal) }
     }
 }
 
-impl<F: Fs> Generation<F> {
+impl<F: Fs> MemtableWithLog<F> {
     fn new(dir: &str, number: u64) -> Self {
         Self { memtable: Rc::default(), wal: Rc::new(wal::create(dir, number)) }
     }
@@ -234,15 +233,19 @@ impl<F: Fs> State<F> {
 
     /// Applies a batch, then starts a new memtable if the active one is full.
     fn apply(&mut self, batch: Mutations, dir: &str, memtable_bytes: usize) -> u64 {
-        assert!(!batch.is_empty(), "a batch that changes nothing has no number");
+        assert!(!batch.is_empty(), "an empty batch must not get a sequence number");
         self.seq += 1;
         wal::push(&self.active.wal, self.seq, &batch);
         self.active.memtable.apply(self.seq, batch);
-        // The log's bytes count, not the memtable's: overwriting one key fills a log too.
+        // Measure the log, not the memtable: overwriting one key grows only the log.
         if self.active.wal.bytes() >= memtable_bytes as u64 {
-            let fresh = Generation::new(dir, self.take_file_number());
-            assert_eq!(self.active.memtable.last_seq(), self.seq, "a memtable ends with the last batch");
-            assert!(self.active.wal.number() < fresh.wal.number(), "numbers of files ascend");
+            let fresh = MemtableWithLog::new(dir, self.take_file_number());
+            assert_eq!(
+                self.active.memtable.last_seq(),
+                self.seq,
+                "the full memtable must end with the latest batch"
+            );
+            assert!(self.active.wal.number() < fresh.wal.number(), "file numbers must increase");
             self.full.push(std::mem::replace(&mut self.active, fresh));
         }
         self.seq
@@ -258,7 +261,7 @@ impl<F: Fs> Lsm<F> {
         let state = self.0.state.borrow();
         let newest_first = [&state.active].into_iter().chain(state.full.iter().rev());
         LsmSnapshot::new(
-            newest_first.map(|each| Rc::new(View::new(&each.memtable, state.seq))).collect(),
+            newest_first.map(|each| Rc::new(MemtableView::new(&each.memtable, state.seq))).collect(),
             Rc::clone(&state.version),
             Rc::clone(&self.0.cache),
         )
@@ -273,7 +276,7 @@ impl<F: Fs> Lsm<F> {
     }
 
     /// Makes a writer run overdue maintenance, which bounds memory and read amplification.
-    async fn help(&self) -> Result<(), EngineError> {
+    async fn catch_up(&self) -> Result<(), EngineError> {
         let (full, l0_tables) = {
             let state = self.0.state.borrow();
             (state.full.len(), state.version.levels()[0].len())
@@ -287,17 +290,17 @@ impl<F: Fs> Lsm<F> {
     /// Writes the logs' buffers, and flushes if `durability` requires it. Needs `logging`.
     async fn write_out(
         &self,
-        generations: &[Generation<F>],
+        memtables: &[MemtableWithLog<F>],
         durability: Durability,
     ) -> Result<(), EngineError> {
-        let logs = generations.iter().map(|generation| &*generation.wal);
+        let logs = memtables.iter().map(|memtable| &*memtable.wal);
         let bytes = log_file::write_out(&self.0.fs, logs, durability).await?;
         self.count(|stats| stats.bytes_written_to_files += bytes);
         Ok(())
     }
 
     /// The last batch, and the memtables and logs that hold batches up to it, oldest first.
-    fn generations(&self) -> Result<(u64, Vec<Generation<F>>), EngineError> {
+    fn memtables(&self) -> Result<(u64, Vec<MemtableWithLog<F>>), EngineError> {
         let state = self.0.state.borrow();
         self.0.poison.check()?;
         Ok((state.seq, state.full.iter().chain([&state.active]).cloned().collect()))
@@ -314,8 +317,8 @@ impl<F: Fs> Lsm<F> {
         if !many() {
             return Ok(());
         }
-        let (_, generations) = self.generations()?;
-        self.0.poison.guard(self.write_out(&generations, Durability::Lazy)).await
+        let (_, memtables) = self.memtables()?;
+        self.0.poison.guard(self.write_out(&memtables, Durability::Lazy)).await
     }
 
     /// Makes all batches up to `seq` durable. Callers that wait at the same time share a flush.
@@ -324,17 +327,21 @@ impl<F: Fs> Lsm<F> {
         if is_durable() {
             return Ok(());
         }
+        // Let other ready writers join this flush.
         yield_once().await;
         let _logging = self.0.logging.lock().await;
         if is_durable() {
             return Ok(());
         }
-        let (last, generations) = self.generations()?;
-        self.0.poison.guard(self.write_out(&generations, Durability::Synced)).await?;
+        let (last, memtables) = self.memtables()?;
+        self.0.poison.guard(self.write_out(&memtables, Durability::Synced)).await?;
         let mut state = self.0.state.borrow_mut();
         state.durable = state.durable.max(last);
-        assert!(seq <= state.durable, "a flush covers those who waited for it");
-        assert!(state.durable <= state.seq, "what is durable was written");
+        assert!(seq <= state.durable, "the flush must make the awaited batch durable");
+        assert!(
+            state.durable <= state.seq,
+            "the durable sequence number must not exceed the last applied one"
+        );
         Ok(())
     }
 }
@@ -371,8 +378,11 @@ impl<F: Fs> Engine for Lsm<F> {
     type Snapshot = LsmSnapshot<F>;
 
     async fn open(fs: &F, dir: &str, options: &LsmOptions) -> Result<Self, EngineError> {
-        assert!(options.l0_tables > 0 && options.level_bytes > 0, "a level of no size is always due");
-        assert!(options.fanout > 1, "a deeper level holds more than the one above it");
+        assert!(
+            options.l0_tables > 0 && options.level_bytes > 0,
+            "l0_tables and level_bytes must be positive"
+        );
+        assert!(options.fanout > 1, "fanout must be at least 2");
         recovery::open(fs, dir, *options).await
     }
 
@@ -381,7 +391,7 @@ impl<F: Fs> Engine for Lsm<F> {
     }
 
     async fn write(&self, batch: Batch, durability: Durability) -> Result<(), EngineError> {
-        self.help().await?;
+        self.catch_up().await?;
         let seq = {
             let mut state = self.0.state.borrow_mut();
             self.0.poison.check()?;

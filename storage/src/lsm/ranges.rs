@@ -33,13 +33,13 @@ impl RangeSet {
     /// The range that a key is in.
     pub(super) fn covering(&self, key: &[u8]) -> Option<(&[u8], &[u8])> {
         let (from, to) = self.0.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back()?;
-        assert!(from.as_slice() <= key, "a range that begins behind a key does not cover it");
+        assert!(from.as_slice() <= key, "the candidate range must start at or before the key");
         (key < to.as_slice()).then_some((from, to))
     }
 
     /// Adds a range, and joins it with those it overlaps or touches.
     pub(super) fn insert(&mut self, from: &[u8], to: &[u8]) {
-        assert!(from < to, "a range that is deleted holds a key");
+        assert!(from < to, "a deleted range must not be empty");
         let (mut from, mut to) = (from.to_vec(), to.to_vec());
         let before = self.0.range::<[u8], _>((Bound::Unbounded, Bound::Included(&from[..]))).next_back();
         if let Some((start, end)) = before.filter(|(_, end)| **end >= from) {
@@ -49,10 +49,10 @@ impl RangeSet {
         let joined = (Bound::Included(&from[..]), Bound::Included(&to[..]));
         let joined: Vec<_> = self.0.range::<[u8], _>(joined).map(|(start, _)| start.clone()).collect();
         for start in joined {
-            let end = self.0.remove(&start).expect("it was there a line ago");
+            let end = self.0.remove(&start).expect("the range was just found in the set");
             to = to.max(end);
         }
-        assert!(from < to, "what is joined is no smaller than what it is joined of");
+        assert!(from < to, "a union of ranges must not be empty");
         self.0.insert(from, to);
     }
 
@@ -70,7 +70,7 @@ impl RangeSet {
                 clipped.insert(start, end);
             }
         }
-        assert!(clipped.len() <= self.len(), "clipping makes nothing of nothing");
+        assert!(clipped.len() <= self.len(), "clipping must not add ranges");
         clipped
     }
 }
@@ -79,9 +79,9 @@ impl RangeSet {
 mod tests {
     use super::*;
 
-    /// Sets of ranges over the keys 0 to 15 as bit masks: every insertion into every small set.
+    /// Compares random insertions over the keys 0 to 15 with a bit mask.
     #[test]
-    fn a_set_covers_what_was_inserted_and_joins_what_touches() {
+    fn range_set_covers_insertions_and_joins_adjacent_ranges() {
         let mut state = 1u64;
         for _ in 0..2000 {
             let (mut set, mut mask) = (RangeSet::default(), 0u16);
@@ -96,7 +96,7 @@ mod tests {
                 assert_eq!(
                     set.len() as u32,
                     (mask & !(mask << 1)).count_ones(),
-                    "{set:?}: ranges that touch are one"
+                    "{set:?}: adjacent ranges must be joined"
                 );
                 let clipped = set.clipped(&[4], Some(&[9]));
                 let covered = (0..16u8).filter(|key| clipped.covering(&[*key]).is_some());

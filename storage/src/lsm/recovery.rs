@@ -10,27 +10,27 @@ use futures::lock::Mutex;
 use super::cache::BlockCache;
 use super::compaction::pick;
 use super::counters::Counters;
-use super::maintain::Upkeep;
-use super::manifest::{self, Edit, Manifest};
+use super::maintain::MaintenanceState;
+use super::manifest::{self, Manifest, ManifestEdit};
 use super::memtable::Memtable;
 use super::table::{self, Table, TableBuilder};
-use super::version::{Change, LEVELS, Version};
-use super::{FORMAT, Generation, Lsm, LsmOptions, Shared, State, wal};
+use super::version::{LEVELS, Version, VersionChange};
+use super::{FORMAT, Lsm, LsmInner, LsmOptions, MemtableWithLog, State, wal};
 use crate::paths;
-use crate::poison::Poison;
-use crate::replay::{Log, Replay};
+use crate::poison::PoisonFlag;
+use crate::replay::{BatchReplay, LogLocation};
 
 const SUFFIXES: [&str; 3] = [".table", ".wal", ".manifest"];
 
 /// The numbers of the files in a store's folder.
 #[derive(Debug, Default)]
-struct Files {
+struct FileNumbers {
     tables: BTreeSet<u64>,
     logs: BTreeSet<u64>,
     manifests: BTreeSet<u64>,
 }
 
-impl Files {
+impl FileNumbers {
     fn of(names: &[String]) -> Self {
         let of = |suffix| names.iter().filter_map(move |name| paths::numbered(name, suffix)).collect();
         let [tables, logs, manifests] = SUFFIXES.map(of);
@@ -45,21 +45,21 @@ impl Files {
 
 pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Result<Lsm<F>, EngineError> {
     tracing::info!(target: "lsm", dir, "opens");
-    let (lock, names) = paths::enter(fs, dir, FORMAT.lock_file, options.bugs, |name| {
+    let (lock, names) = paths::open_folder(fs, dir, FORMAT.lock_file, options.bugs, |name| {
         let numbered = SUFFIXES.iter().any(|suffix| paths::numbered(name, suffix).is_some());
         numbered || name == "CURRENT" || name == "CURRENT.next"
     })
     .await?;
-    let files = Files::of(&names);
+    let files = FileNumbers::of(&names);
     let found = manifest::read(fs, dir).await?;
     if found.is_none() && !(files.tables.is_empty() && files.logs.is_empty()) {
-        // A store's first manifest is active before anything else is written.
+        // A new store writes `CURRENT` before any table or log, so the file was lost.
         let file = format!("{dir}/CURRENT").into();
         return Err(EngineError::Corrupt { file, offset: 0, what: "is missing, though the store is not" });
     }
     let (mut edit, torn_manifest) = found.unwrap_or_default();
     let mut next_file = files.next().max(edit.next_file);
-    assert!(edit.log_floor < next_file, "logs have numbers below the next file's");
+    assert!(edit.log_floor < next_file, "the oldest needed log's number must be below the next file number");
     let mut take_number = || {
         next_file += 1;
         next_file - 1
@@ -72,20 +72,23 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
         return Err(EngineError::Corrupt { file, offset, what });
     }
     let (memtable, counters) = (Memtable::default(), Rc::new(Counters::default()));
-    let mut replay = Replay::new(edit.flushed);
+    let mut replay = BatchReplay::new(edit.flushed);
     for &number in files.logs.range(edit.log_floor..) {
-        let log = Log { identity: wal::identity(number), path: wal::path(dir, number).into() };
+        let log = LogLocation { identity: wal::identity(number), path: wal::path(dir, number).into() };
         replay.read(fs, &log, |found| memtable.apply(found.seq, found.batch)).await?;
     }
-    assert!(replay.last() >= edit.flushed, "logs go on behind the tables");
+    assert!(replay.last() >= edit.flushed, "replay must not end before the batches in the tables");
     edit.flushed = replay.last();
-    assert!(memtable.is_empty() || memtable.last_seq() == edit.flushed, "the last batch was applied");
+    assert!(
+        memtable.is_empty() || memtable.last_seq() == edit.flushed,
+        "the recovered memtable must end with the last replayed batch"
+    );
     counters.count(|stats| stats.bytes_read_from_files += replay.bytes_read());
     let torn_tails = torn_manifest.into_iter().chain(replay.into_torn()).collect();
     if !memtable.is_empty() {
         let mut builder = TableBuilder::new(take_number(), &options);
         builder.add_memtable(&memtable);
-        // Its name is made durable together with the manifest's.
+        // `Manifest::create` syncs the folder below, which makes this table's name durable too.
         let meta = table::write(fs, dir, builder.finish()).await?.meta;
         counters.count(|stats| stats.bytes_written_to_files += meta.bytes);
         edit.added.push((0, meta));
@@ -93,31 +96,31 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
     let version = open_version(fs, dir, &edit, &counters).await?;
     let (manifest_number, log_number) = (take_number(), take_number());
     (edit.log_floor, edit.next_file) = (log_number, next_file);
-    assert!(manifest_number >= files.next(), "a fresh manifest replaces no file");
+    assert!(manifest_number >= files.next(), "the new manifest's number must be unused");
     let manifest = Manifest::create(fs, dir, manifest_number, &edit, options.bugs).await?;
     remove_orphans(fs, dir, &files, &edit).await?;
-    assert!(manifest_number < log_number && log_number < next_file, "numbers of files ascend");
+    assert!(manifest_number < log_number && log_number < next_file, "file numbers must increase");
     let state = State {
         seq: edit.flushed,
         durable: edit.flushed,
         flushed: edit.flushed,
-        active: Generation::new(dir, log_number),
+        active: MemtableWithLog::new(dir, log_number),
         full: Vec::new(),
         choice: pick(&version.metas(), &options),
         version: Rc::new(version),
         obsolete: Vec::new(),
         next_file,
     };
-    Ok(Lsm(Rc::new(Shared {
+    Ok(Lsm(Rc::new(LsmInner {
         fs: fs.clone(),
         dir: dir.into(),
         options,
         cache: Rc::new(BlockCache::new(options.block_cache_bytes, &counters)),
         state: RefCell::new(state),
-        poison: Poison::new(dir),
+        poison: PoisonFlag::new(dir),
         torn_tails,
         logging: Mutex::new(()),
-        upkeep: Mutex::new(Upkeep { manifest, replaced_logs: Vec::new(), compaction: None }),
+        maintenance: Mutex::new(MaintenanceState { manifest, replaced_logs: Vec::new(), compaction: None }),
         counters,
         _lock: lock,
     })))
@@ -126,19 +129,24 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
 async fn open_version<F: Fs>(
     fs: &F,
     dir: &str,
-    edit: &Edit,
+    edit: &ManifestEdit,
     counters: &Rc<Counters>,
 ) -> Result<Version<F>, EngineError> {
     let mut added = Vec::new();
     for (level, meta) in &edit.added {
-        assert!(*level < LEVELS, "a manifest whose checksum is right names levels that exist");
+        assert!(*level < LEVELS, "the manifest names a level that does not exist");
         added.push((*level, Rc::new(Table::open(fs, dir, meta.clone(), counters).await?)));
     }
-    Ok(Version::empty().with(&Change { removed: Vec::new(), added }))
+    Ok(Version::empty().with(&VersionChange { removed: Vec::new(), added }))
 }
 
-/// Removes what the manifest does not name. Logs are all written out by now.
-async fn remove_orphans<F: Fs>(fs: &F, dir: &str, files: &Files, edit: &Edit) -> Result<(), EngineError> {
+/// Removes the files that the new manifest does not list. All batches of the logs are in tables by this point.
+async fn remove_orphans<F: Fs>(
+    fs: &F,
+    dir: &str,
+    files: &FileNumbers,
+    edit: &ManifestEdit,
+) -> Result<(), EngineError> {
     let live: BTreeSet<u64> = edit.added.iter().map(|(_, meta)| meta.number).collect();
     for number in &files.manifests {
         fs.remove(&manifest::path(dir, *number)).await?;

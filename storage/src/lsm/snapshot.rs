@@ -6,28 +6,31 @@ use std::rc::Rc;
 use contract::{EngineError, Family, Fs, Order, Range, ReadStore};
 
 use super::cache::BlockCache;
-use super::memtable::View;
-use super::merge::Merge;
-use super::source::{Blocks, Source};
+use super::memtable::MemtableView;
+use super::merge::MergeCursor;
+use super::source::{BlockReadMode, Source};
 use super::version::Version;
 use crate::batch;
 
 /// The content of an [`super::Lsm`] at one moment.
 pub struct LsmSnapshot<F: Fs> {
     /// Newest first.
-    memory: Vec<Rc<View>>,
+    memory: Vec<Rc<MemtableView>>,
     version: Rc<Version<F>>,
     cache: Rc<BlockCache>,
 }
 
 impl<F: Fs> LsmSnapshot<F> {
     /// A snapshot of memtables, newest first, and of the older tables.
-    pub(super) fn new(memory: Vec<Rc<View>>, version: Rc<Version<F>>, cache: Rc<BlockCache>) -> Self {
-        assert!(memory.iter().all(|view| view.seq() == memory[0].seq()), "a snapshot is of one moment");
+    pub(super) fn new(memory: Vec<Rc<MemtableView>>, version: Rc<Version<F>>, cache: Rc<BlockCache>) -> Self {
+        assert!(
+            memory.iter().all(|view| view.seq() == memory[0].seq()),
+            "all views of a snapshot must share one sequence number"
+        );
         Self { memory, version, cache }
     }
 
-    pub(super) fn memory(&self) -> &[Rc<View>] {
+    pub(super) fn memory(&self) -> &[Rc<MemtableView>] {
         &self.memory
     }
 
@@ -38,7 +41,7 @@ impl<F: Fs> LsmSnapshot<F> {
     fn sources(&self, order: Order) -> Vec<Source<F>> {
         let memory = self.memory.iter();
         let mut sources: Vec<_> = memory.map(|view| Source::memory(Rc::clone(view), order)).collect();
-        let cached = || Blocks::Cached(Rc::clone(&self.cache));
+        let cached = || BlockReadMode::Cached(Rc::clone(&self.cache));
         let runs = self.version.runs().iter();
         sources.extend(runs.map(|run| Source::tables(Rc::clone(run), cached(), order)));
         sources
@@ -66,7 +69,7 @@ impl<F: Fs> ReadStore for LsmSnapshot<F> {
         }
         let mut count = 0;
         let bound = if range.order == Order::Ascending { &from } else { &to };
-        let mut merge = Merge::new(self.sources(range.order), bound, range.order).await?;
+        let mut merge = MergeCursor::new(self.sources(range.order), bound, range.order).await?;
         while let Some((key, value)) = merge.current() {
             let inside = match range.order {
                 Order::Ascending => key < to.as_slice(),

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use contract::{EngineError, Fs, Order};
 
 use super::cache::BlockCache;
-use super::memtable::View;
+use super::memtable::MemtableView;
 use super::ranges::RangeSet;
 use super::table::{Block, BlockCursor, ReverseCursor};
 use super::version::Run;
@@ -26,7 +26,7 @@ const SCAN_READAHEAD_BYTES: usize = 32 << 10;
 
 /// How a source gets its blocks.
 #[derive(Clone)]
-pub(super) enum Blocks {
+pub(super) enum BlockReadMode {
     /// For scans: single blocks through the cache at first. A long scan then bypasses the cache.
     Cached(Rc<BlockCache>),
     /// For compactions, which ascend: this many bytes per request, bypassing the cache.
@@ -40,7 +40,7 @@ pub(super) enum Source<F: Fs> {
 
 /// A memtable as of a sequence number.
 pub(super) struct MemorySource {
-    view: Rc<View>,
+    view: Rc<MemtableView>,
     order: Order,
     chunk: VecDeque<KeyChange>,
     /// How many pairs the next chunk has.
@@ -59,7 +59,7 @@ impl MemorySource {
             Order::Ascending => self.view.after(bound, self.next_chunk),
             Order::Descending => {
                 let (Bound::Included(to) | Bound::Excluded(to)) = bound else {
-                    unreachable!("there is a bound")
+                    unreachable!("a descending read always has an upper bound")
                 };
                 self.view.before(to, self.next_chunk)
             }
@@ -76,13 +76,13 @@ impl MemorySource {
     }
 }
 
-/// A place in a block, for either direction.
+/// A position in a block, for either direction.
 enum Cursor {
     Forward(BlockCursor),
     Backward(ReverseCursor),
 }
 
-type Malformed = &'static str;
+type DecodeError = &'static str;
 
 impl Cursor {
     fn at_end(&self) -> bool {
@@ -100,21 +100,21 @@ impl Cursor {
     }
 
     /// Moves to the block's first entry in scan order.
-    fn enter(&mut self, block: &Block) -> Result<(), Malformed> {
+    fn enter(&mut self, block: &Block) -> Result<(), DecodeError> {
         match self {
             Self::Forward(cursor) => cursor.first(block),
             Self::Backward(cursor) => cursor.last(block),
         }
     }
 
-    fn seek(&mut self, block: &Block, bound: &[u8]) -> Result<(), Malformed> {
+    fn seek(&mut self, block: &Block, bound: &[u8]) -> Result<(), DecodeError> {
         match self {
             Self::Forward(cursor) => cursor.seek(block, bound),
             Self::Backward(cursor) => cursor.seek(block, bound),
         }
     }
 
-    fn advance(&mut self, block: &Block) -> Result<(), Malformed> {
+    fn advance(&mut self, block: &Block) -> Result<(), DecodeError> {
         match self {
             Self::Forward(cursor) => cursor.advance(block),
             Self::Backward(cursor) => cursor.advance(block),
@@ -125,7 +125,7 @@ impl Cursor {
 /// The tables of a run.
 pub(super) struct TableSource<F: Fs> {
     run: Rc<Run<F>>,
-    blocks: Blocks,
+    blocks: BlockReadMode,
     order: Order,
     /// The table that is being read, while `fetched` holds blocks of it.
     table: usize,
@@ -142,26 +142,28 @@ impl<F: Fs> TableSource<F> {
     /// Fetches the current block, alone or with readahead.
     async fn fetch(&mut self) -> Result<(), EngineError> {
         let table = &self.run.tables[self.table];
-        assert!(self.block < table.blocks(), "a block that is fetched exists");
+        assert!(self.block < table.blocks(), "block index out of range");
         let ahead = match &self.blocks {
-            Blocks::Cached(cache) if self.singles < SINGLE_BLOCKS || self.order == Order::Descending => {
+            BlockReadMode::Cached(cache)
+                if self.singles < SINGLE_BLOCKS || self.order == Order::Descending =>
+            {
                 self.singles += 1;
                 self.fetched.push_back(table.block(self.block, cache).await?);
                 return Ok(());
             }
-            Blocks::Cached(_) => SCAN_READAHEAD_BYTES,
-            Blocks::Ahead(bytes) => *bytes,
+            BlockReadMode::Cached(_) => SCAN_READAHEAD_BYTES,
+            BlockReadMode::Ahead(bytes) => *bytes,
         };
         self.fetched.extend(table.run(self.block, ahead).await?);
         Ok(())
     }
 
-    fn malformed(&self, what: Malformed) -> EngineError {
+    fn malformed(&self, what: DecodeError) -> EngineError {
         self.run.tables[self.table].corrupt_block(self.block, what)
     }
 
     /// The table and block that hold the bound, if the source reaches it.
-    fn place_of(&self, bound: &[u8]) -> Option<(usize, usize)> {
+    fn locate(&self, bound: &[u8]) -> Option<(usize, usize)> {
         match self.order {
             Order::Ascending => {
                 let table = self.run.tables.partition_point(|table| table.meta.end.as_slice() <= bound);
@@ -174,8 +176,8 @@ impl<F: Fs> TableSource<F> {
                 }
             }
             Order::Descending => {
-                let behind = self.run.tables.partition_point(|table| table.meta.smallest.as_slice() < bound);
-                let table = behind.checked_sub(1)?;
+                let after = self.run.tables.partition_point(|table| table.meta.smallest.as_slice() < bound);
+                let table = after.checked_sub(1)?;
                 let last = self.run.tables[table].blocks().checked_sub(1);
                 match last {
                     Some(last) => Some((table, self.run.tables[table].block_of(bound).min(last))),
@@ -198,7 +200,7 @@ impl<F: Fs> TableSource<F> {
     }
 
     async fn seek(&mut self, bound: &[u8]) -> Result<(), EngineError> {
-        let Some((table, block)) = self.place_of(bound) else {
+        let Some((table, block)) = self.locate(bound) else {
             self.fetched.clear();
             return Ok(());
         };
@@ -218,14 +220,14 @@ impl<F: Fs> TableSource<F> {
     }
 
     async fn advance(&mut self) -> Result<(), EngineError> {
-        assert!(!self.cursor.at_end(), "a source that stands at an entry can leave it");
+        assert!(!self.cursor.at_end(), "advance called on an exhausted source");
         let advanced = self.cursor.advance(&self.fetched[0]);
         advanced.map_err(|what| self.malformed(what))?;
         self.skip_ends().await
     }
 
     /// The next table and block in scan order.
-    fn next_place(&self) -> Option<(usize, usize)> {
+    fn next_block(&self) -> Option<(usize, usize)> {
         match self.order {
             Order::Ascending if self.block + 1 < self.run.tables[self.table].blocks() => {
                 Some((self.table, self.block + 1))
@@ -240,11 +242,14 @@ impl<F: Fs> TableSource<F> {
     async fn skip_ends(&mut self) -> Result<(), EngineError> {
         while self.cursor.at_end() {
             self.fetched.pop_front();
-            let Some((table, block)) = self.next_place() else {
-                assert!(self.fetched.is_empty(), "no block is fetched beyond the last");
+            let Some((table, block)) = self.next_block() else {
+                assert!(self.fetched.is_empty(), "readahead must not go past the last block");
                 return Ok(());
             };
-            assert!(table == self.table || self.fetched.is_empty(), "no block is fetched beyond its table");
+            assert!(
+                table == self.table || self.fetched.is_empty(),
+                "readahead must not cross into the next table"
+            );
             (self.table, self.block) = (table, block);
             if self.fetched.is_empty() {
                 self.fetch().await?;
@@ -262,15 +267,18 @@ impl<F: Fs> TableSource<F> {
 }
 
 impl<F: Fs> Source<F> {
-    pub(super) fn memory(view: Rc<View>, order: Order) -> Self {
+    pub(super) fn memory(view: Rc<MemtableView>, order: Order) -> Self {
         Self::Memory(MemorySource { view, order, chunk: VecDeque::new(), next_chunk: FIRST_CHUNK })
     }
 
-    pub(super) fn tables(run: Rc<Run<F>>, blocks: Blocks, order: Order) -> Self {
+    pub(super) fn tables(run: Rc<Run<F>>, blocks: BlockReadMode, order: Order) -> Self {
         let cursor = match order {
             Order::Ascending => Cursor::Forward(BlockCursor::default()),
             Order::Descending => {
-                assert!(matches!(blocks, Blocks::Cached(_)), "compactions ascend");
+                assert!(
+                    matches!(blocks, BlockReadMode::Cached(_)),
+                    "readahead supports only ascending order"
+                );
                 Cursor::Backward(ReverseCursor::default())
             }
         };

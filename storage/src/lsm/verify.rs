@@ -10,24 +10,24 @@ use crate::batch;
 const REQUEST_BYTES: usize = 128 << 10;
 
 impl<F: Fs> Lsm<F> {
-    /// Reads the manifest, all logs and all tables. The error names the first bad place.
+    /// Reads the manifest, all logs and all tables. The error names the first bad file and offset.
     pub(super) async fn verify_all(&self) -> Result<(), EngineError> {
         let read = {
-            let upkeep = self.0.upkeep.lock().await;
+            let maintenance = self.0.maintenance.lock().await;
             let version = self.0.state.borrow().version.clone();
             let tables = version.tables().map(|(level, table)| (level, table.meta.number));
-            upkeep.manifest.verify(&self.0.fs, &self.0.dir, tables.collect()).await?
+            maintenance.manifest.verify(&self.0.fs, &self.0.dir, tables.collect()).await?
         };
         self.count(|stats| stats.bytes_read_from_files += read);
         {
             let _logging = self.0.logging.lock().await;
-            let generations: Vec<_> = {
+            let memtables: Vec<_> = {
                 let state = self.0.state.borrow();
                 state.full.iter().chain([&state.active]).cloned().collect()
             };
-            for generation in generations {
+            for memtable in memtables {
                 let is_batch = |changes, payload: &[u8]| batch::decode(changes, payload, |_| {}).is_some();
-                let read = generation.wal.verify(generation.wal.path(), is_batch).await?;
+                let read = memtable.wal.verify(memtable.wal.path(), is_batch).await?;
                 self.count(|stats| stats.bytes_read_from_files += read);
             }
         }

@@ -33,7 +33,7 @@ impl<F: Fs> Run<F> {
     pub(super) fn new(tables: Vec<Rc<Table<F>>>) -> Self {
         assert!(
             tables.is_sorted_by(|a, b| a.meta.end <= b.meta.smallest),
-            "tables that are read in sequence stand in key order"
+            "the tables of a run must be sorted and disjoint"
         );
         let has_ranges = tables.iter().any(|table| !table.ranges().is_empty());
         Self { tables, has_ranges }
@@ -41,17 +41,17 @@ impl<F: Fs> Run<F> {
 
     /// The only table that may hold a key. The table checks its own range.
     fn table_of(&self, key: &[u8]) -> Option<&Table<F>> {
-        let place = match self.tables.len() {
+        let index = match self.tables.len() {
             1 => 0,
             _ => self.tables.partition_point(|table| table.meta.end.as_slice() <= key),
         };
-        self.tables.get(place).map(|table| &**table)
+        self.tables.get(index).map(|table| &**table)
     }
 }
 
 /// What a flush or a compaction does to a version. A table that moves to another level is both
 /// removed and added.
-pub(super) struct Change<F: Fs> {
+pub(super) struct VersionChange<F: Fs> {
     pub(super) removed: Vec<u64>,
     pub(super) added: Vec<(usize, Rc<Table<F>>)>,
 }
@@ -61,17 +61,17 @@ impl<F: Fs> Version<F> {
         Self { levels: (0..LEVELS).map(|_| Vec::new()).collect(), runs: Vec::new() }
     }
 
-    pub(super) fn with(&self, change: &Change<F>) -> Self {
+    pub(super) fn with(&self, change: &VersionChange<F>) -> Self {
         let mut levels = self.levels.clone();
         let before: usize = levels.iter().map(Vec::len).sum();
         for level in &mut levels {
             level.retain(|table| !change.removed.contains(&table.meta.number));
         }
         let after: usize = levels.iter().map(Vec::len).sum();
-        assert_eq!(before - after, change.removed.len(), "what is removed was there");
+        assert_eq!(before - after, change.removed.len(), "every removed table must exist");
         for (level, table) in &change.added {
-            assert!(*level < LEVELS, "a table hangs on a level that exists");
-            assert!(table.meta.smallest < table.meta.end, "a range runs upward");
+            assert!(*level < LEVELS, "the table's level is out of range");
+            assert!(table.meta.smallest < table.meta.end, "a key range must start before its end");
             levels[*level].push(Rc::clone(table));
         }
         levels[0].sort_by_key(|table| table.meta.number);
@@ -82,7 +82,11 @@ impl<F: Fs> Version<F> {
         let deeper = levels[1..].iter().filter(|level| !level.is_empty()).cloned();
         let runs = single.chain(deeper).map(Run::new).map(Rc::new).collect();
         let version = Self { levels, runs };
-        assert_eq!(version.tables().count(), after + change.added.len(), "what is added is there");
+        assert_eq!(
+            version.tables().count(),
+            after + change.added.len(),
+            "the new version must contain every added table"
+        );
         version.check();
         version
     }
@@ -90,12 +94,12 @@ impl<F: Fs> Version<F> {
     fn check(&self) {
         assert!(
             self.levels[0].is_sorted_by(|a, b| a.meta.number < b.meta.number),
-            "a later table of level 0 has a higher number"
+            "level 0 must be sorted by table number"
         );
         for level in &self.levels[1..] {
             assert!(
                 level.is_sorted_by(|a, b| a.meta.end <= b.meta.smallest),
-                "below level 0 the ranges of tables are disjoint"
+                "tables below level 0 must not overlap"
             );
         }
     }
@@ -122,7 +126,11 @@ impl<F: Fs> Version<F> {
     pub(super) fn find(&self, numbers: &[u64]) -> Vec<Rc<Table<F>>> {
         let find = |number: &u64| {
             let mut tables = self.tables().map(|(_, table)| table);
-            Rc::clone(tables.find(|table| table.meta.number == *number).expect("a chosen table exists"))
+            Rc::clone(
+                tables
+                    .find(|table| table.meta.number == *number)
+                    .expect("the requested table must be in this version"),
+            )
         };
         numbers.iter().map(find).collect()
     }

@@ -32,7 +32,7 @@ pub(super) fn create<F: Fs>(dir: &str, number: u64) -> Wal<F> {
 
 /// Appends a batch to the log's buffer.
 pub(super) fn push<F: Fs>(wal: &Wal<F>, seq: u64, batch: &Mutations) {
-    assert!(seq > 0 && !batch.is_empty(), "what is logged is a batch with a number");
-    let tag = u32::try_from(batch.len()).expect("a batch has below 2^32 changes");
+    assert!(seq > 0 && !batch.is_empty(), "a logged batch needs a sequence number and at least one change");
+    let tag = u32::try_from(batch.len()).expect("a batch must have fewer than 2^32 changes");
     wal.push(tag, |buffer| batch::encode(buffer, seq, batch, |_| {}));
 }

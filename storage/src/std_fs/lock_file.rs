@@ -32,7 +32,7 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 }
 
 /// How often an open retries while other processes only probe the lock. A probe is very short.
-const PATIENCE: u32 = 100_000;
+const LOCK_ATTEMPTS: u32 = 100_000;
 
 /// Locks the store in a folder, or returns the lock's holder.
 pub(crate) fn take(folder: &Path, name: &str) -> io::Result<Result<DirLock, Holder>> {
@@ -44,14 +44,14 @@ pub(crate) fn take(folder: &Path, name: &str) -> io::Result<Result<DirLock, Hold
         }
         opened => opened?,
     };
-    for _ in 0..PATIENCE {
+    for _ in 0..LOCK_ATTEMPTS {
         match file.try_lock() {
             Ok(()) => {
-                sign(&file);
+                write_holder(&file);
                 return Ok(Ok(DirLock::new(file)));
             }
             Err(TryLockError::WouldBlock) if !is_held(&file)? => {}
-            Err(TryLockError::WouldBlock) => return Ok(Err(signer(file))),
+            Err(TryLockError::WouldBlock) => return Ok(Err(read_holder(file))),
             // Open without a lock if the file system has none: the user cannot fix that, and needs the data. Cargo does
             // the same (`acquire` in its src/cargo/util/flock.rs).
             Err(TryLockError::Error(error)) if error.kind() == ErrorKind::Unsupported => {
@@ -67,7 +67,7 @@ pub(crate) fn take(folder: &Path, name: &str) -> io::Result<Result<DirLock, Hold
 /// holder's version or the file system has no locking.
 pub fn holder(folder: &Path) -> Option<Holder> {
     let open = |name: &str| File::open(folder.join(name)).ok().filter(|file| is_held(file).unwrap_or(false));
-    names().find_map(open).map(signer)
+    names().find_map(open).map(read_holder)
 }
 
 /// Opens the lock file read-only, or the folder itself if the file is missing.
@@ -88,22 +88,22 @@ fn is_held(file: &File) -> io::Result<bool> {
 }
 
 /// Writes this process's identity to the file. On failure, empties the file so that no stale name remains.
-fn sign(file: &File) {
-    let note = format!("process {} {}\n", std::process::id(), place());
+fn write_holder(file: &File) {
+    let note = format!("process {} {}\n", std::process::id(), pid_scope());
     if write_all_at(file, note.as_bytes(), 0).and_then(|()| file.set_len(note.len() as u64)).is_err() {
         let _ = file.set_len(0);
     }
 }
 
 /// The holder named in the file. Between locking and signing, the previous holder is reported, unless it has exited.
-fn signer(mut file: File) -> Holder {
+fn read_holder(mut file: File) -> Holder {
     let mut note = String::new();
     if file.read_to_string(&mut note).is_err() {
         return Holder::Unknown;
     }
     let note = note.trim_end_matches('\n').strip_prefix("process ").and_then(|note| note.split_once(' '));
-    match note.and_then(|(number, place)| Some((number.parse::<u32>().ok()?, place))) {
-        Some((number, there)) if there == place() => match number {
+    match note.and_then(|(number, scope)| Some((number.parse::<u32>().ok()?, scope))) {
+        Some((number, there)) if there == pid_scope() => match number {
             ours if ours == std::process::id() => Holder::ThisProcess,
             gone if !there.is_empty() && !Path::new(&format!("/proc/{gone}")).exists() => Holder::Unknown,
             other => Holder::Process(other),
@@ -114,7 +114,7 @@ fn signer(mut file: File) -> Holder {
 
 /// The scope of a process id: this boot and this PID namespace. Empty if unknown. Linux provides both: see `random` in
 /// proc_sys_kernel(5), and pid_namespaces(7).
-fn place() -> String {
+fn pid_scope() -> String {
     let boot = read_to_string("/proc/sys/kernel/random/boot_id");
     let numbers = read_link("/proc/self/ns/pid");
     match (boot, numbers) {

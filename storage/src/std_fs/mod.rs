@@ -4,8 +4,8 @@
 //! atomically. By default calls block, so every future is ready at its first poll. A server moves the slow ones to other
 //! threads with [`StdFs::slow_calls`]. No other module in the crate opens real files.
 
+pub(crate) mod consistent_copy;
 pub(crate) mod lock_file;
-pub(crate) mod still_copy;
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -65,13 +65,13 @@ impl StdFs {
     fn at(&self, path: &str) -> PathBuf {
         assert!(
             !path.starts_with('/') && !path.split('/').any(|name| name == ".."),
-            "{path}: a path that leaves the store's folder"
+            "{path}: the path must stay inside the store's folder"
         );
         self.root.join(path)
     }
 }
 
-fn refused(path: &str, action: &'static str, error: &io::Error) -> FsError {
+fn fs_error(path: &str, action: &'static str, error: &io::Error) -> FsError {
     match error.kind() {
         io::ErrorKind::NotFound => FsError::NotFound { path: path.into() },
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => FsError::NoSpace { path: path.into() },
@@ -94,46 +94,46 @@ impl Fs for StdFs {
                 options.create(true).truncate(true);
             }
         }
-        let file = options.open(self.at(path)).map_err(|e| refused(path, "open", &e))?;
+        let file = options.open(self.at(path)).map_err(|e| fs_error(path, "open", &e))?;
         Ok(StdFile { file: Arc::new(file), path: path.into(), elsewhere: self.elsewhere })
     }
 
     async fn exists(&self, path: &str) -> Result<bool, FsError> {
-        self.at(path).try_exists().map_err(|e| refused(path, "look up", &e))
+        self.at(path).try_exists().map_err(|e| fs_error(path, "look up", &e))
     }
 
     async fn create_dir(&self, path: &str) -> Result<(), FsError> {
-        fs::create_dir_all(self.at(path)).map_err(|e| refused(path, "create", &e))
+        fs::create_dir_all(self.at(path)).map_err(|e| fs_error(path, "create", &e))
     }
 
     async fn remove_dir(&self, path: &str) -> Result<(), FsError> {
         let at = self.at(path);
         match slow(self.elsewhere, || fs::remove_dir_all(at)).await {
-            Err(e) if e.kind() != io::ErrorKind::NotFound => Err(refused(path, "remove", &e)),
+            Err(e) if e.kind() != io::ErrorKind::NotFound => Err(fs_error(path, "remove", &e)),
             _ => Ok(()),
         }
     }
 
     async fn rename(&self, from: &str, to: &str) -> Result<(), FsError> {
         let (old, new) = (self.at(from), self.at(to));
-        slow(self.elsewhere, || fs::rename(old, new)).await.map_err(|e| refused(from, "rename", &e))
+        slow(self.elsewhere, || fs::rename(old, new)).await.map_err(|e| fs_error(from, "rename", &e))
     }
 
     async fn link(&self, from: &str, to: &str) -> Result<(), FsError> {
-        fs::hard_link(self.at(from), self.at(to)).map_err(|e| refused(from, "link", &e))
+        fs::hard_link(self.at(from), self.at(to)).map_err(|e| fs_error(from, "link", &e))
     }
 
     async fn remove(&self, path: &str) -> Result<(), FsError> {
         let at = self.at(path);
-        slow(self.elsewhere, || fs::remove_file(at)).await.map_err(|e| refused(path, "remove", &e))
+        slow(self.elsewhere, || fs::remove_file(at)).await.map_err(|e| fs_error(path, "remove", &e))
     }
 
     async fn list(&self, dir: &str) -> Result<Vec<String>, FsError> {
-        let entries = fs::read_dir(self.at(dir)).map_err(|e| refused(dir, "list", &e))?;
+        let entries = fs::read_dir(self.at(dir)).map_err(|e| fs_error(dir, "list", &e))?;
         let mut names = Vec::new();
         for entry in entries {
-            let name = entry.map_err(|e| refused(dir, "list", &e))?.file_name();
-            // No store writes a name that is not Unicode.
+            let name = entry.map_err(|e| fs_error(dir, "list", &e))?.file_name();
+            // Skip names that are not Unicode: no store writes one.
             names.extend(name.into_string());
         }
         names.sort_unstable();
@@ -147,7 +147,7 @@ impl Fs for StdFs {
             return Ok(());
         }
         let at = self.at(dir);
-        slow(self.elsewhere, || fs::File::open(at)?.sync_all()).await.map_err(|e| refused(dir, "sync", &e))
+        slow(self.elsewhere, || fs::File::open(at)?.sync_all()).await.map_err(|e| fs_error(dir, "sync", &e))
     }
 
     /// If the file system has no locks, the store opens unlocked.
@@ -156,7 +156,7 @@ impl Fs for StdFs {
         match lock_file::take(&folder, file) {
             Ok(Ok(lock)) => Ok(lock),
             Ok(Err(holder)) => Err(FsError::locked(&folder.display().to_string(), holder)),
-            Err(error) => Err(refused(&format!("{dir}/{file}"), "lock", &error)),
+            Err(error) => Err(fs_error(&format!("{dir}/{file}"), "lock", &error)),
         }
     }
 }
@@ -168,7 +168,7 @@ impl StdFile {
         call: impl FnOnce(&fs::File) -> io::Result<()> + Send + 'static,
     ) -> Result<(), FsError> {
         let file = Arc::clone(&self.file);
-        slow(self.elsewhere, move || call(&file)).await.map_err(|e| refused(&self.path, action, &e))
+        slow(self.elsewhere, move || call(&file)).await.map_err(|e| fs_error(&self.path, action, &e))
     }
 }
 
@@ -180,10 +180,10 @@ impl File for StdFile {
                 Ok(0) => break,
                 Ok(n) => done += n,
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-                Err(e) => return (Err(refused(&self.path, "read", &e)), buf),
+                Err(e) => return (Err(fs_error(&self.path, "read", &e)), buf),
             }
         }
-        assert!(done <= buf.len(), "a read fills no more than its buffer");
+        assert!(done <= buf.len(), "a read reported more bytes than its buffer holds");
         (Ok(done), buf)
     }
 
@@ -195,7 +195,7 @@ impl File for StdFile {
             return (written, Arc::unwrap_or_clone(buf));
         }
         let written = write_all_at(&self.file, &buf, offset);
-        (written.map_err(|e| refused(&self.path, "write", &e)), buf)
+        (written.map_err(|e| fs_error(&self.path, "write", &e)), buf)
     }
 
     async fn sync_data(&self) -> Result<(), FsError> {
@@ -223,7 +223,7 @@ impl File for StdFile {
     }
 
     async fn len(&self) -> Result<u64, FsError> {
-        self.file.metadata().map(|m| m.len()).map_err(|e| refused(&self.path, "measure", &e))
+        self.file.metadata().map(|m| m.len()).map_err(|e| fs_error(&self.path, "measure", &e))
     }
 }
 
@@ -231,7 +231,7 @@ impl File for StdFile {
 fn read_at(file: &fs::File, buf: &mut [u8], offset: u64) -> io::Result<usize> {
     #[cfg(unix)]
     return std::os::unix::fs::FileExt::read_at(file, buf, offset);
-    // It moves the file's cursor, which nobody uses.
+    // `seek_read` moves the file's cursor. That is harmless, since every call passes an offset.
     #[cfg(windows)]
     return std::os::windows::fs::FileExt::seek_read(file, buf, offset);
 }

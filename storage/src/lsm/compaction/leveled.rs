@@ -10,7 +10,7 @@
 //! the oldest tables are compacted together, since their ranges overlap. A deeper level picks the table that overlaps
 //! the fewest bytes of the next level.
 
-use super::{Choice, bytes, choice, hull, overlapping};
+use super::{CompactionChoice, bytes, choice, hull, overlapping};
 use crate::lsm::LsmOptions;
 use crate::lsm::table::TableMeta;
 
@@ -18,14 +18,14 @@ use crate::lsm::table::TableMeta;
 const DEEPEST: usize = 6;
 
 /// How much each level may hold; level 0 and the deepest level have no bound.
-struct Targets {
+struct LevelTargets {
     base: usize,
     deepest: usize,
     /// The limits from the base to the level above the deepest.
     bytes: Vec<u64>,
 }
 
-impl Targets {
+impl LevelTargets {
     fn new(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Self {
         let filled = levels.iter().rposition(|tables| !tables.is_empty()).unwrap_or(0);
         let deepest = filled.max(DEEPEST.min(levels.len() - 1));
@@ -57,8 +57,8 @@ impl Targets {
 }
 
 /// The most urgent compaction, if any is due.
-pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<Choice> {
-    let targets = Targets::new(levels, options);
+pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<CompactionChoice> {
+    let targets = LevelTargets::new(levels, options);
     let urgency = |level: &usize| targets.urgency(*level, levels, options);
     // On a tie, the upper level goes first.
     let level = (0..levels.len() - 1).rev().max_by_key(urgency)?;
@@ -68,12 +68,13 @@ pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<C
     let (mut runs, output): (Vec<Vec<&TableMeta>>, usize) = if level == 0 {
         let oldest = &levels[0][..levels[0].len().min(options.l0_tables * 2)];
         let filled = (1..targets.base).find(|level| !levels[*level].is_empty());
-        assert_eq!(filled, None, "level 0 waits until nothing older is above the base");
+        assert_eq!(filled, None, "the levels between level 0 and the base must be empty");
         (oldest.iter().rev().map(|table| vec![*table]).collect(), targets.base)
     } else {
         (vec![vec![cheapest(&levels[level], &levels[level + 1])]], level + 1)
     };
-    let (smallest, end) = hull(runs.iter().flatten()).expect("a level that is due has tables");
+    let (smallest, end) =
+        hull(runs.iter().flatten()).expect("a level that is due for compaction must have tables");
     let overlaps: Vec<_> = overlapping(&levels[output], smallest, end).collect();
     if !overlaps.is_empty() {
         runs.push(overlaps);
@@ -86,7 +87,7 @@ fn cheapest<'a>(level: &[&'a TableMeta], next: &[&TableMeta]) -> &'a TableMeta {
         let dragged: u64 = overlapping(next, &table.smallest, &table.end).map(|t| t.bytes).sum();
         (dragged * 1000 / table.bytes, table.number)
     };
-    level.iter().min_by_key(cost).expect("a level that is due has tables")
+    level.iter().min_by_key(cost).expect("a level that is due for compaction must have tables")
 }
 
 #[cfg(test)]
@@ -95,25 +96,29 @@ mod tests {
     use super::*;
     use crate::lsm::Compaction::Leveled;
 
-    /// Newest first, as a choice has them.
-    fn choice(runs: &[&[u64]], output: usize, keep_tombstones: bool) -> Option<Choice> {
+    /// The expected choice. `runs` are newest first.
+    fn choice(runs: &[&[u64]], output: usize, keep_tombstones: bool) -> Option<CompactionChoice> {
         let runs: Vec<_> = runs.iter().map(|run| run.to_vec()).collect();
         let is_move = runs.len() == 1 && runs[0].len() == 1;
-        Some(Choice { runs, output, keep_tombstones, is_move })
+        Some(CompactionChoice { runs, output, keep_tombstones, is_move })
     }
 
-    // Level 0 may have 2 tables here, the base 100 bytes, and level 4 is the deepest.
+    // In these tests, level 0 is due at 2 tables, the base level holds 100 bytes, and level 4 is the deepest.
     const NONE: Level<'_> = &[];
 
     #[test]
-    fn nothing_is_due_below_the_limits() {
+    fn no_compaction_is_due_below_the_limits() {
         let l3: Level<'_> = &[(2, "a..m", 98)];
         assert_eq!(picked(Leveled, &[&[(1, "a..z", 500)], NONE, NONE, l3, &[(3, "a..z", 999)]]), None);
-        assert_eq!(picked(Leveled, &[NONE, NONE, NONE, NONE, &[(3, "a..z", 99_999)]]), None, "no bound");
+        assert_eq!(
+            picked(Leveled, &[NONE, NONE, NONE, NONE, &[(3, "a..z", 99_999)]]),
+            None,
+            "the deepest level has no size limit"
+        );
     }
 
     #[test]
-    fn level_0_goes_down_oldest_first_with_all_it_overlaps() {
+    fn level_0_compacts_oldest_tables_with_their_overlaps() {
         let l0: Level<'_> = &[(4, "a..c", 9), (5, "f..g", 9), (6, "b..d", 9), (7, "x..z", 9), (8, "m..n", 9)];
         let l4: Level<'_> = &[(1, "a..b", 9), (2, "g..h", 9), (3, "y..z", 9)];
         let levels = [l0, NONE, NONE, NONE, l4];
@@ -123,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn the_base_is_where_a_level_may_hold_no_more_than_its_bytes() {
+    fn base_level_rises_as_the_deepest_level_grows() {
         let output = |bytes| {
             let l0: Level<'_> = &[(4, "a..c", 9), (5, "a..c", 9)];
             picked(Leveled, &[l0, NONE, NONE, NONE, &[(1, "a..z", bytes)]]).map(|choice| choice.output)
@@ -135,31 +140,35 @@ mod tests {
     }
 
     #[test]
-    fn the_level_furthest_beyond_its_limit_goes_first() {
+    fn level_furthest_over_its_limit_compacts_first() {
         let l0: Level<'_> = &[(4, "a..c", 9), (5, "a..c", 9)];
         let l4: Level<'_> = &[(9, "x..z", 1000)];
         let beside = |bytes| picked(Leveled, &[l0, NONE, NONE, &[(1, "a..b", bytes)], l4]);
         assert_eq!(beside(101).map(|c| c.output), Some(4));
-        assert_eq!(beside(100).map(|c| c.output), Some(3), "of equals the upper one");
+        assert_eq!(
+            beside(100).map(|c| c.output),
+            Some(3),
+            "on a tie, the upper level must be compacted first"
+        );
     }
 
     #[test]
-    fn what_is_left_above_the_base_goes_first() {
+    fn tables_above_the_base_level_compact_first() {
         let l0: Level<'_> = &[(4, "a..c", 9), (5, "a..c", 9)];
         let levels = [l0, NONE, &[(3, "a..b", 1)], &[(2, "a..b", 900)], &[(1, "a..b", 1000)]];
         assert_eq!(picked(Leveled, &levels), choice(&[&[3], &[2]], 3, true));
     }
 
     #[test]
-    fn the_table_that_drags_least_along_is_chosen() {
+    fn compaction_picks_the_table_with_least_overlap() {
         let l3: Level<'_> = &[(1, "a..f", 60), (2, "g..m", 60), (3, "n..p", 60)];
         let l4: Level<'_> = &[(4, "a..h", 500), (5, "i..m", 500), (6, "p..q", 200)];
         assert_eq!(picked(Leveled, &[NONE, NONE, NONE, l3, l4]), choice(&[&[3], &[6]], 4, false));
     }
 
     #[test]
-    fn tombstones_stay_while_something_deeper_may_hold_their_keys() {
-        // Level 2 is the base: it may hold 10 bytes, and level 3 a hundred.
+    fn tombstones_are_kept_if_a_deeper_level_overlaps() {
+        // Level 2 is the base level. Its limit is 10 bytes, and level 3's limit is about 100.
         let l2: Level<'_> = &[(1, "c..d", 50)];
         let l3: Level<'_> = &[(2, "a..c", 50)];
         let kept = |deepest: Level<'_>| picked(Leveled, &[NONE, NONE, l2, l3, deepest]);
@@ -168,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_that_overlaps_nothing_moves_unless_its_tombstones_can_go() {
+    fn trivial_move_is_skipped_if_tombstones_are_droppable() {
         let l3: Level<'_> = &[(1, "a..b", 101)];
         let levels: &[Level<'_>] = &[NONE, NONE, NONE, l3, &[(2, "c..d", 1000)]];
         let moves =

@@ -13,7 +13,7 @@ use super::{Compaction, LsmOptions};
 
 /// The runs to merge.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Choice {
+pub(super) struct CompactionChoice {
     /// Numbers of tables per run, the newest run first, the smallest table first.
     pub(super) runs: Vec<Vec<u64>>,
     /// The output level.
@@ -24,7 +24,7 @@ pub(super) struct Choice {
     pub(super) is_move: bool,
 }
 
-impl Choice {
+impl CompactionChoice {
     /// The numbers of all tables that it takes.
     pub(super) fn inputs(&self) -> impl Iterator<Item = u64> {
         self.runs.iter().flatten().copied()
@@ -32,8 +32,8 @@ impl Choice {
 }
 
 /// The most urgent compaction, if any is due.
-pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<Choice> {
-    assert!(levels.len() > 1, "there is a level to compact into");
+pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<CompactionChoice> {
+    assert!(levels.len() > 1, "compaction needs at least two levels");
     let mut choice = match options.compaction {
         Compaction::Leveled => leveled::pick(levels, options),
         Compaction::Tiered => tiered::pick(levels, options),
@@ -45,21 +45,24 @@ pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<C
 }
 
 /// Builds the choice that merges `runs`, given newest first, into level `output`.
-fn choice(levels: &[Vec<&TableMeta>], runs: &[Vec<&TableMeta>], output: usize) -> Choice {
-    let (smallest, end) = hull(runs.iter().flatten()).expect("a compaction has inputs");
+fn choice(levels: &[Vec<&TableMeta>], runs: &[Vec<&TableMeta>], output: usize) -> CompactionChoice {
+    let (smallest, end) = hull(runs.iter().flatten()).expect("a compaction must have input tables");
     let deeper = levels[output + 1..].iter();
     let keep_tombstones = deeper.into_iter().any(|level| overlapping(level, smallest, end).next().is_some());
     let only = match runs {
         [run] if run.len() == 1 => Some(run[0]),
         _ => None,
     };
-    assert!(runs.iter().all(|run| !run.is_empty()), "a run has a table");
-    assert!(0 < output && output < levels.len(), "a compaction goes down to a level that exists");
-    Choice {
+    assert!(runs.iter().all(|run| !run.is_empty()), "a sorted run must not be empty");
+    assert!(
+        0 < output && output < levels.len(),
+        "a compaction's output level must exist and be below level 0"
+    );
+    CompactionChoice {
         runs: runs.iter().map(|run| run.iter().map(|table| table.number).collect()).collect(),
         output,
         keep_tombstones,
-        // Only a rewrite drops obsolete tombstones.
+        // A trivial move keeps all tombstones, so rewrite the table if some could be dropped.
         is_move: only.is_some_and(|table| keep_tombstones || table.tombstones == 0),
     }
 }
@@ -80,7 +83,7 @@ fn overlapping<'a>(
     smallest: &[u8],
     end: &[u8],
 ) -> impl Iterator<Item = &'a TableMeta> {
-    assert!(smallest < end, "a range runs upward");
+    assert!(smallest < end, "a key range must start before its end");
     level
         .iter()
         .copied()
@@ -93,7 +96,7 @@ mod tests {
 
     /// A table of keys of one letter.
     fn table(number: u64, range: &str, bytes: u64, tombstones: u64) -> TableMeta {
-        let (smallest, largest) = range.split_once("..").expect("a range");
+        let (smallest, largest) = range.split_once("..").expect("a test range should have the form `a..z`");
         let end = [largest.as_bytes(), &[0]].concat();
         TableMeta { number, bytes, tombstones, smallest: smallest.into(), end }
     }
@@ -101,16 +104,16 @@ mod tests {
     pub(super) type Level<'a> = &'a [(u64, &'a str, u64)];
 
     /// Levels of (number, range, bytes) against 2 tables on level 0 and 100 bytes on the base.
-    pub(super) fn picked(compaction: Compaction, levels: &[Level<'_>]) -> Option<Choice> {
+    pub(super) fn picked(compaction: Compaction, levels: &[Level<'_>]) -> Option<CompactionChoice> {
         picked_with(compaction, levels, 0)
     }
 
-    /// The same, where each table has so many tombstones.
+    /// Like `picked`, but each table has `tombstones` tombstones.
     pub(super) fn picked_with(
         compaction: Compaction,
         levels: &[Level<'_>],
         tombstones: u64,
-    ) -> Option<Choice> {
+    ) -> Option<CompactionChoice> {
         let of = |level: &Level<'_>| -> Vec<_> {
             level.iter().map(|(number, range, bytes)| table(*number, range, *bytes, tombstones)).collect()
         };

@@ -5,7 +5,7 @@
 //! tier merge into one run of the next. For tier 0, that count is `l0_tables`. So each byte is written about once per
 //! tier, whereas leveled compaction rewrites it up to `fanout` times per level. In exchange, a read searches more runs.
 
-use super::{Choice, bytes, choice};
+use super::{CompactionChoice, bytes, choice};
 use crate::lsm::LsmOptions;
 use crate::lsm::table::TableMeta;
 
@@ -39,7 +39,7 @@ fn tier(bytes: u64, options: &LsmOptions) -> u32 {
 }
 
 /// The runs of the lowest tier that has too many, if any has.
-pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<Choice> {
+pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<CompactionChoice> {
     let runs = runs(levels, options);
     let deepest = runs.iter().map(|run| run.tier).max()?;
     let due = (0..=deepest).find_map(|tier| {
@@ -49,11 +49,11 @@ pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<C
     let l0_tables = levels[0].len();
     let too_many_tables = || (l0_tables >= options.l0_tables * 2).then_some((0, l0_tables));
     let (first, end) = due.or_else(too_many_tables)?;
-    let (end, output) = place(&runs, first, end, levels.len());
+    let (end, output) = output_level(&runs, first, end, levels.len());
     let inputs: Vec<_> = runs[first..end].iter().map(|run| run.tables.clone()).collect();
     assert!(
         levels[output].iter().all(|table| inputs.concat().contains(table)),
-        "a level takes a run if it is free"
+        "every table on the output level must be an input of the compaction"
     );
     Some(choice(levels, &inputs, output))
 }
@@ -72,8 +72,8 @@ fn too_many(runs: &[Run<'_>], tier: u32, most: usize) -> Option<(usize, usize)> 
 
 /// Returns the new `end` and the output level for runs `first..end`: the deepest free level above the older runs. An
 /// older run on level 0 or 1 leaves no such level, so it joins the compaction.
-fn place(runs: &[Run<'_>], first: usize, mut end: usize, levels: usize) -> (usize, usize) {
-    assert!(first < end, "runs that become one are there");
+fn output_level(runs: &[Run<'_>], first: usize, mut end: usize, levels: usize) -> (usize, usize) {
+    assert!(first < end, "a compaction needs at least one run");
     while runs.get(end).is_some_and(|older| older.level < 2) {
         end += 1;
     }
@@ -87,27 +87,31 @@ mod tests {
 
     fn choice_of(levels: &[Level<'_>]) -> Option<(Vec<Vec<u64>>, usize, bool)> {
         picked(Compaction::Tiered, levels).map(|choice| {
-            assert!(!choice.is_move, "runs are merged");
+            assert!(!choice.is_move, "tiered compaction must not choose a trivial move here");
             (choice.runs, choice.output, choice.keep_tombstones)
         })
     }
 
-    // Memtables have 10 bytes here, level 0 at most 2 tables, and every deeper tier at most 3 runs.
+    // In these tests, a memtable has 10 bytes. Tier 0 is due at 2 runs, and deeper tiers at 3.
     const L0: Level<'_> = &[(8, "a..c", 10), (9, "b..d", 10)];
 
     #[test]
-    fn level_0_goes_to_the_deepest_free_level() {
+    fn level_0_compacts_into_the_deepest_free_level() {
         assert_eq!(choice_of(&[&L0[..1]]), None);
         assert_eq!(choice_of(&[L0]), Some((vec![vec![9], vec![8]], 4, false)));
-        let behind: &[Level<'_>] = &[L0, &[], &[], &[(1, "a..z", 21)]];
-        assert_eq!(choice_of(behind), Some((vec![vec![9], vec![8]], 2, true)));
+        let with_older_run: &[Level<'_>] = &[L0, &[], &[], &[(1, "a..z", 21)]];
+        assert_eq!(choice_of(with_older_run), Some((vec![vec![9], vec![8]], 2, true)));
     }
 
     #[test]
-    fn as_many_runs_of_a_tier_as_the_fanout_become_one() {
+    fn tier_is_merged_when_run_count_reaches_fanout() {
         let (l1, l2, l3): (Level<'_>, Level<'_>, Level<'_>) =
             (&[(4, "a..b", 30)], &[(2, "a..b", 20), (3, "x..z", 20)], &[(1, "a..z", 50)]);
-        assert_eq!(choice_of(&[&L0[..1], &[], l2, l3]), None, "two are not enough");
+        assert_eq!(
+            choice_of(&[&L0[..1], &[], l2, l3]),
+            None,
+            "two runs of a tier must not trigger a compaction"
+        );
         let all = vec![vec![4], vec![2, 3], vec![1]];
         assert_eq!(choice_of(&[&L0[..1], l1, l2, l3]), Some((all.clone(), 4, false)));
         let larger: Level<'_> = &[(0, "a..z", 61)];
@@ -115,14 +119,14 @@ mod tests {
     }
 
     #[test]
-    fn the_lowest_tier_goes_first() {
+    fn lowest_tier_is_compacted_first() {
         let (l2, l3, l4): (Level<'_>, Level<'_>, Level<'_>) =
             (&[(3, "a..b", 30)], &[(2, "a..z", 40)], &[(1, "a..z", 50)]);
         assert_eq!(choice_of(&[L0, &[], l2, l3, l4]), Some((vec![vec![9], vec![8]], 1, true)));
     }
 
     #[test]
-    fn a_smaller_run_between_takes_part() {
+    fn smaller_run_between_inputs_joins_the_compaction() {
         let (l1, l2, l3, l4): (Level<'_>, Level<'_>, Level<'_>, Level<'_>) =
             (&[(5, "a..b", 30)], &[(3, "a..b", 5)], &[(2, "a..z", 40)], &[(1, "a..z", 50)]);
         let all = vec![vec![5], vec![3], vec![2], vec![1]];
@@ -130,17 +134,21 @@ mod tests {
     }
 
     #[test]
-    fn a_large_memtable_stands_apart() {
+    fn oversized_level_0_table_counts_as_higher_tier() {
         let l0: Level<'_> = &[(6, "a..b", 9), (7, "a..z", 500), (8, "a..c", 10), (9, "b..d", 10)];
         assert_eq!(choice_of(&[&l0[..3]]), None);
         let all = vec![vec![9], vec![8], vec![7], vec![6]];
-        assert_eq!(choice_of(&[l0]), Some((all, 4, false)), "on level 0 there is no place above it");
-        let behind: Level<'_> = &[(5, "a..c", 10), (6, "a..b", 9), (7, "a..z", 500)];
-        assert_eq!(choice_of(&[behind]), Some((vec![vec![6], vec![5]], 4, false)));
+        assert_eq!(
+            choice_of(&[l0]),
+            Some((all, 4, false)),
+            "a large, older run on level 0 must join the compaction"
+        );
+        let with_older_run: Level<'_> = &[(5, "a..c", 10), (6, "a..b", 9), (7, "a..z", 500)];
+        assert_eq!(choice_of(&[with_older_run]), Some((vec![vec![6], vec![5]], 4, false)));
     }
 
     #[test]
-    fn a_large_run_right_below_has_to_take_part() {
+    fn large_run_on_level_1_joins_the_compaction() {
         let l1: Level<'_> = &[(5, "a..z", 500)];
         assert_eq!(choice_of(&[L0, l1]), Some((vec![vec![9], vec![8], vec![5]], 4, false)));
     }

@@ -21,7 +21,7 @@ use std::cell::Cell;
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use crate::encoding::{Input, put_varint};
+use crate::encoding::{Decoder, put_varint};
 use crate::lsm::Compression;
 
 /// Entries between two restart points.
@@ -34,9 +34,9 @@ const COUNT_BYTES: usize = 4;
 const LARGEST_RATIO: usize = 255;
 
 /// A CRC32C that is valid only at `offset` of table `number`.
-pub(super) fn placed_checksum(number: u64, offset: u64, bytes: &[u8]) -> u32 {
-    let place = crc32c::crc32c_append(crc32c::crc32c(&number.to_le_bytes()), &offset.to_le_bytes());
-    crc32c::crc32c_append(place, bytes)
+pub(super) fn positional_checksum(number: u64, offset: u64, bytes: &[u8]) -> u32 {
+    let position = crc32c::crc32c_append(crc32c::crc32c(&number.to_le_bytes()), &offset.to_le_bytes());
+    crc32c::crc32c_append(position, bytes)
 }
 
 /// Collects the entries of one block.
@@ -63,9 +63,12 @@ impl BlockBuilder {
     }
 
     pub(super) fn add(&mut self, key: &[u8], value: Option<&[u8]>) {
-        assert!(self.is_empty() || self.last_key.as_slice() < key, "a block's keys ascend");
+        assert!(
+            self.is_empty() || self.last_key.as_slice() < key,
+            "keys must be added to a block in ascending order"
+        );
         let shared = if self.entries.is_multiple_of(RESTART_INTERVAL) {
-            self.restarts.push(u32::try_from(self.buffer.len()).expect("a block is below 4 GiB"));
+            self.restarts.push(u32::try_from(self.buffer.len()).expect("a block must be smaller than 4 GiB"));
             0
         } else {
             self.last_key.iter().zip(key).take_while(|(a, b)| a == b).count()
@@ -82,13 +85,17 @@ impl BlockBuilder {
 
     /// Appends the finished block to `file`, the content of table `number` so far, and resets the builder.
     pub(super) fn finish_into(&mut self, number: u64, compression: Compression, file: &mut Vec<u8>) {
-        assert!(!self.is_empty(), "no block is empty");
-        assert_eq!(self.restarts.len(), self.entries.div_ceil(RESTART_INTERVAL), "restarts are regular");
-        assert_eq!(self.restarts[0], 0, "the first entry shares nothing");
+        assert!(!self.is_empty(), "a finished block must not be empty");
+        assert_eq!(
+            self.restarts.len(),
+            self.entries.div_ceil(RESTART_INTERVAL),
+            "a block must have one restart point per interval"
+        );
+        assert_eq!(self.restarts[0], 0, "a block's first entry must be a restart point");
         for restart in &self.restarts {
             self.buffer.extend_from_slice(&restart.to_le_bytes());
         }
-        let count = u32::try_from(self.restarts.len()).expect("a block is below 4 GiB");
+        let count = u32::try_from(self.restarts.len()).expect("a block must be smaller than 4 GiB");
         self.buffer.extend_from_slice(&count.to_le_bytes());
         let start = file.len();
         let size = match compression {
@@ -100,7 +107,7 @@ impl BlockBuilder {
         }
         self.buffer.clear();
         file.extend_from_slice(&size.unwrap_or(0).to_le_bytes());
-        let checksum = placed_checksum(number, start as u64, &file[start..]);
+        let checksum = positional_checksum(number, start as u64, &file[start..]);
         file.extend_from_slice(&checksum.to_le_bytes());
         self.restarts.clear();
         self.last_key.clear();
@@ -114,7 +121,7 @@ impl BlockBuilder {
             return None;
         }
         file.extend_from_slice(&compressed);
-        Some(u32::try_from(self.buffer.len()).expect("a block is below 4 GiB"))
+        Some(u32::try_from(self.buffer.len()).expect("a block must be smaller than 4 GiB"))
     }
 }
 
@@ -124,7 +131,7 @@ pub(in crate::lsm) struct Block {
     bytes: Vec<u8>,
     /// Where the restarts begin.
     entries_end: usize,
-    /// Whether it was read since the cache's hand came by.
+    /// Whether the block was read since the cache's clock hand last passed it.
     pub(in crate::lsm) used: Cell<bool>,
 }
 
@@ -132,11 +139,13 @@ impl Block {
     /// Checks a block of table `number` as read from `offset`.
     pub(super) fn new(number: u64, offset: u64, mut bytes: Vec<u8>) -> Result<Self, &'static str> {
         let Some(stored) = bytes.len().checked_sub(TRAILER_BYTES) else { return Err("block is cut short") };
-        let mut trailer = Input::new(&bytes, stored);
+        let mut trailer = Decoder::new(&bytes, stored);
         let (size, checksum) = (trailer.u32(), trailer.u32());
-        let (size, checksum) =
-            (size.expect("inside the block") as usize, checksum.expect("inside the block"));
-        if placed_checksum(number, offset, &bytes[..stored + 4]) != checksum {
+        let (size, checksum) = (
+            size.expect("the field must lie inside the block") as usize,
+            checksum.expect("the field must lie inside the block"),
+        );
+        if positional_checksum(number, offset, &bytes[..stored + 4]) != checksum {
             return Err("block checksum does not match");
         }
         bytes.truncate(stored);
@@ -144,7 +153,7 @@ impl Block {
             bytes = decompress(&bytes, size).ok_or("block does not decompress")?;
         }
         let entries_end = bytes.len().checked_sub(COUNT_BYTES).and_then(|count_at| {
-            let count = Input::new(&bytes, count_at).u32()? as usize;
+            let count = Decoder::new(&bytes, count_at).u32()? as usize;
             (count > 0).then_some(())?;
             count_at.checked_sub(count.checked_mul(4)?)
         });
@@ -168,14 +177,14 @@ impl Block {
     }
 
     fn restart(&self, index: usize) -> usize {
-        assert!(index < self.restarts(), "a restart is one of the block's");
-        let offset = Input::new(&self.bytes, self.entries_end + index * 4).u32();
-        offset.expect("inside the block") as usize
+        assert!(index < self.restarts(), "restart index out of range");
+        let offset = Decoder::new(&self.bytes, self.entries_end + index * 4).u32();
+        offset.expect("the field must lie inside the block") as usize
     }
 
     /// The key at a restart point: it shares nothing.
     fn restart_key(&self, index: usize) -> Option<&[u8]> {
-        let mut input = Input::new(&self.bytes[..self.entries_end], self.restart(index));
+        let mut input = Decoder::new(&self.bytes[..self.entries_end], self.restart(index));
         let (_shared, own, _value) = (input.length()?, input.length()?, input.length()?);
         input.take(own)
     }
@@ -197,7 +206,7 @@ impl Block {
     /// length of the prefix they share with `key`.
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Option<&[u8]>>, &'static str> {
         let start = self.restart(self.interval_of(key)?);
-        let mut input = Input::new(&self.bytes[..self.entries_end], start);
+        let mut input = Decoder::new(&self.bytes[..self.entries_end], start);
         let mut common = 0;
         while !input.is_empty() {
             let fields = (input.length(), input.length(), input.length());
@@ -208,7 +217,7 @@ impl Block {
                 None => None,
             };
             match shared.cmp(&common) {
-                // It differs from `key` where the one before it does, and in the same way.
+                // This entry repeats the byte at which the previous entry fell below `key`, so it is smaller too.
                 Ordering::Greater => continue,
                 Ordering::Less => return Ok(None),
                 Ordering::Equal => {}
@@ -270,7 +279,7 @@ impl BlockCursor {
         while !self.ended && self.key.as_slice() < key {
             self.advance(block)?;
         }
-        assert!(self.ended || self.key.as_slice() >= key, "a seek never stops before its key");
+        assert!(self.ended || self.key.as_slice() >= key, "a seek must not stop before its target key");
         Ok(())
     }
 
@@ -286,7 +295,7 @@ impl BlockCursor {
             self.ended = true;
             return Ok(());
         }
-        let mut input = Input::new(&block.bytes[..block.entries_end], self.next);
+        let mut input = Decoder::new(&block.bytes[..block.entries_end], self.next);
         let fields = (input.length(), input.length(), input.length());
         let (Some(shared), Some(own), Some(value)) = fields else { return Err(MALFORMED) };
         let suffix = input.take(own).ok_or(MALFORMED)?;
@@ -318,7 +327,7 @@ pub(in crate::lsm) struct ReverseCursor {
     entries: Vec<(Range<usize>, Option<Range<usize>>)>,
     /// The restart point where the interval begins.
     interval: usize,
-    unfolding: BlockCursor,
+    decoder: BlockCursor,
 }
 
 impl ReverseCursor {
@@ -327,7 +336,7 @@ impl ReverseCursor {
     }
 
     fn entry(&self) -> &(Range<usize>, Option<Range<usize>>) {
-        self.entries.last().expect("only who stands at an entry can read it")
+        self.entries.last().expect("the reverse cursor is exhausted")
     }
 
     pub(in crate::lsm) fn key(&self) -> &[u8] {
@@ -340,12 +349,12 @@ impl ReverseCursor {
 
     /// Goes to the last entry.
     pub(in crate::lsm) fn last(&mut self, block: &Block) -> Result<(), &'static str> {
-        self.unfold(block, block.restarts() - 1)
+        self.decode_interval(block, block.restarts() - 1)
     }
 
     /// Goes to the last entry before `key`.
     pub(in crate::lsm) fn seek(&mut self, block: &Block, key: &[u8]) -> Result<(), &'static str> {
-        // How many restart points have a key before `key`.
+        // Count the restart points whose key is smaller than `key`.
         let (mut low, mut high) = (0, block.restarts());
         while low < high {
             let middle = low.midpoint(high);
@@ -358,9 +367,9 @@ impl ReverseCursor {
             self.entries.clear();
             return Ok(());
         };
-        self.unfold(block, interval)?;
-        while self.entries.pop_if(|(place, _)| &self.keys[place.clone()] >= key).is_some() {}
-        assert!(!self.at_end(), "the interval begins before the key");
+        self.decode_interval(block, interval)?;
+        while self.entries.pop_if(|(position, _)| &self.keys[position.clone()] >= key).is_some() {}
+        assert!(!self.at_end(), "the chosen restart interval must hold a smaller key");
         Ok(())
     }
 
@@ -368,25 +377,25 @@ impl ReverseCursor {
     pub(in crate::lsm) fn advance(&mut self, block: &Block) -> Result<(), &'static str> {
         self.entries.pop();
         match self.interval.checked_sub(1) {
-            Some(before) if self.entries.is_empty() => self.unfold(block, before),
+            Some(before) if self.entries.is_empty() => self.decode_interval(block, before),
             _ => Ok(()),
         }
     }
 
-    fn unfold(&mut self, block: &Block, interval: usize) -> Result<(), &'static str> {
+    fn decode_interval(&mut self, block: &Block, interval: usize) -> Result<(), &'static str> {
         let last = interval + 1 == block.restarts();
         let end = if last { block.entries_end } else { block.restart(interval + 1) };
         self.keys.clear();
         self.entries.clear();
         self.interval = interval;
-        self.unfolding.restart(block.restart(interval));
-        while self.unfolding.next < end {
-            self.unfolding.advance(block)?;
+        self.decoder.restart(block.restart(interval));
+        while self.decoder.next < end {
+            self.decoder.advance(block)?;
             let start = self.keys.len();
-            self.keys.extend_from_slice(&self.unfolding.key);
-            self.entries.push((start..self.keys.len(), self.unfolding.value.clone()));
+            self.keys.extend_from_slice(&self.decoder.key);
+            self.entries.push((start..self.keys.len(), self.decoder.value.clone()));
         }
-        if self.entries.is_empty() || self.unfolding.next != end { Err(MALFORMED) } else { Ok(()) }
+        if self.entries.is_empty() || self.decoder.next != end { Err(MALFORMED) } else { Ok(()) }
     }
 }
 
@@ -395,12 +404,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_what_was_added_and_nothing_else() {
-        found_both_ways(Compression::None);
-        found_both_ways(Compression::Lz4);
+    fn block_lookup_finds_exactly_the_added_keys() {
+        check_lookups_and_cursors(Compression::None);
+        check_lookups_and_cursors(Compression::Lz4);
     }
 
-    fn found_both_ways(compression: Compression) {
+    fn check_lookups_and_cursors(compression: Compression) {
         let mut builder = BlockBuilder::default();
         for i in (0..200u32).step_by(2) {
             let value = (i % 3 != 0).then(|| i.to_string());
@@ -410,41 +419,44 @@ mod tests {
         let offset = file.len();
         builder.finish_into(9, compression, &mut file);
         let bytes = file.split_off(offset);
-        let block = Block::new(9, offset as u64, bytes.clone()).expect("intact");
+        let block = Block::new(9, offset as u64, bytes.clone()).expect("the test block should decode");
         for i in 0..200u32 {
             let expected = (i % 2 == 0).then(|| (i % 3 != 0).then(|| i.to_string().into_bytes()));
-            let found = block.get(format!("key{i:05}").as_bytes()).expect("intact");
+            let found = block.get(format!("key{i:05}").as_bytes()).expect("the test block should decode");
             assert_eq!(found.map(|v| v.map(<[u8]>::to_vec)), expected);
         }
         let mut cursor = BlockCursor::default();
-        cursor.seek(&block, b"key00100x").expect("intact");
+        cursor.seek(&block, b"key00100x").expect("the test block should decode");
         assert_eq!(cursor.key(), b"key00102");
-        cursor.seek(&block, b"z").expect("intact");
+        cursor.seek(&block, b"z").expect("the test block should decode");
         assert!(cursor.at_end());
         backward_is_forward_reversed(&block);
-        assert!(Block::new(9, 0, bytes.clone()).is_err(), "a block holds only in its place");
-        assert!(Block::new(8, offset as u64, bytes).is_err(), "a block holds only in its table");
+        assert!(Block::new(9, 0, bytes.clone()).is_err(), "a block must fail its checksum at another offset");
+        assert!(
+            Block::new(8, offset as u64, bytes).is_err(),
+            "a block must fail its checksum in another table"
+        );
     }
 
     fn backward_is_forward_reversed(block: &Block) {
         let mut forward = Vec::new();
         let mut cursor = BlockCursor::default();
-        cursor.first(block).expect("intact");
+        cursor.first(block).expect("the test block should decode");
         while !cursor.at_end() {
             forward.push((cursor.key().to_vec(), cursor.value(block).map(<[u8]>::to_vec)));
-            cursor.advance(block).expect("intact");
+            cursor.advance(block).expect("the test block should decode");
         }
         let mut reverse = ReverseCursor::default();
         for i in 0..=200u32 {
             let bound = format!("key{i:05}").into_bytes();
-            reverse.seek(block, &bound).expect("intact");
+            reverse.seek(block, &bound).expect("the test block should decode");
             for expected in forward.iter().rev().filter(|(key, _)| *key < bound) {
                 assert_eq!((reverse.key(), reverse.value(block)), (&expected.0[..], expected.1.as_deref()));
-                reverse.advance(block).expect("intact");
+                reverse.advance(block).expect("the test block should decode");
             }
             assert!(reverse.at_end());
         }
-        reverse.last(block).expect("intact");
+        reverse.last(block).expect("the test block should decode");
         assert_eq!(Some(reverse.key()), forward.last().map(|(key, _)| &key[..]));
     }
 }

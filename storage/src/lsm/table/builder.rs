@@ -1,6 +1,6 @@
 //! Builds a table in memory, without I/O. A table is at most a few MiB, and writing it in one request is fastest.
 
-use super::block::{BlockBuilder, placed_checksum};
+use super::block::{BlockBuilder, positional_checksum};
 use super::{FOOTER_BYTES, FORMAT_VERSION, MAGIC, TableMeta, filter};
 use crate::encoding::{put_bytes, put_varint};
 use crate::lsm::memtable::Memtable;
@@ -75,7 +75,7 @@ impl TableBuilder {
         if !self.has_keys() {
             self.smallest = key.to_vec();
         } else {
-            assert!(self.largest.as_slice() < key, "a table's keys ascend");
+            assert!(self.largest.as_slice() < key, "keys must be added to a table in ascending order");
         }
         self.largest.clear();
         self.largest.extend_from_slice(key);
@@ -94,7 +94,11 @@ impl TableBuilder {
     }
 
     fn finish_block(&mut self) {
-        assert_eq!(self.block.last_key(), self.largest, "a block is finished at the table's end");
+        assert_eq!(
+            self.block.last_key(),
+            self.largest,
+            "the open block must end with the table's largest key"
+        );
         put_bytes(&mut self.index, self.block.last_key());
         let start = self.file.len();
         self.block.finish_into(self.number, self.compression, &mut self.file);
@@ -104,7 +108,7 @@ impl TableBuilder {
 
     /// Appends the sections that follow the blocks.
     pub(in crate::lsm) fn finish(mut self) -> BuiltTable {
-        assert!(!self.is_empty(), "no table is empty");
+        assert!(!self.is_empty(), "a finished table must not be empty");
         if !self.block.is_empty() {
             self.finish_block();
         }
@@ -116,7 +120,7 @@ impl TableBuilder {
         }
         self.put_section(&ranges);
         let filter_at = self.file.len() as u64;
-        assert!(ranges_at < filter_at, "a section has its checksum at least");
+        assert!(ranges_at < filter_at, "a section must hold at least its checksum");
         let filter = filter::build(&self.hashes, self.filter_bits);
         self.put_section(&filter);
         let index_at = self.file.len() as u64;
@@ -131,9 +135,9 @@ impl TableBuilder {
         self.file.extend_from_slice(MAGIC);
         self.file.extend_from_slice(&[0; 4]);
         self.put_checksum(footer_at);
-        assert_eq!(self.file.len() - footer_at, FOOTER_BYTES, "the footer is where readers look for it");
+        assert_eq!(self.file.len() - footer_at, FOOTER_BYTES, "the footer must have its fixed size");
         let (smallest, end) = self.bounds();
-        assert!(smallest < end, "a range runs upward");
+        assert!(smallest < end, "a key range must start before its end");
         let tombstones = self.tombstones + self.ranges.len() as u64;
         let meta =
             TableMeta { number: self.number, bytes: self.file.len() as u64, tombstones, smallest, end };
@@ -145,7 +149,7 @@ impl TableBuilder {
         let keys = self.has_keys().then(|| (self.smallest.clone(), successor(&self.largest)));
         let ranges = self.ranges.hull().map(|(from, to)| (from.to_vec(), to.to_vec()));
         let join = |a: (Vec<u8>, Vec<u8>), b: (Vec<u8>, Vec<u8>)| (a.0.min(b.0), a.1.max(b.1));
-        keys.into_iter().chain(ranges).reduce(join).expect("no table is empty")
+        keys.into_iter().chain(ranges).reduce(join).expect("a finished table must not be empty")
     }
 
     fn put_section(&mut self, section: &[u8]) {
@@ -155,7 +159,7 @@ impl TableBuilder {
     }
 
     fn put_checksum(&mut self, start: usize) {
-        let checksum = placed_checksum(self.number, start as u64, &self.file[start..]);
+        let checksum = positional_checksum(self.number, start as u64, &self.file[start..]);
         self.file.extend_from_slice(&checksum.to_le_bytes());
     }
 }

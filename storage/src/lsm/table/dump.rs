@@ -2,18 +2,18 @@
 
 use super::block::{Block, BlockCursor};
 use super::{FOOTER_BYTES, Footer, MAGIC, checked_section, parse_index, parse_ranges};
-use crate::inspect::{Dump, shown};
+use crate::inspect::{Dump, display_key};
 
 /// Dumps table `number` from its whole content. Returns `None` if the bytes are not a table.
 pub(in crate::lsm) fn dump(number: u64, bytes: &[u8]) -> Option<Dump> {
     let footer_at = bytes.len().checked_sub(FOOTER_BYTES)?;
     (bytes[footer_at + 48..footer_at + 56] == *MAGIC).then_some(())?;
     let mut lines = Vec::new();
-    let flaw = tell(number, footer_at, bytes, &mut lines).err();
+    let flaw = describe(number, footer_at, bytes, &mut lines).err();
     Some(Dump { kind: "table of an LSM", lines, flaw })
 }
 
-fn tell(
+fn describe(
     number: u64,
     footer_at: usize,
     bytes: &[u8],
@@ -40,12 +40,12 @@ fn tell(
         while !cursor.at_end() {
             let value =
                 cursor.value(&block).map_or("deleted".to_owned(), |value| format!("{} bytes", value.len()));
-            lines.push(format!("  {}: {value}", shown(cursor.key())));
+            lines.push(format!("  {}: {value}", display_key(cursor.key())));
             cursor.advance(&block).map_err(at(entry.offset))?;
         }
     }
     for (from, to) in ranges.iter() {
-        lines.push(format!("{}: deletes {} to {}", footer.ranges_at, shown(from), shown(to)));
+        lines.push(format!("{}: deletes {} to {}", footer.ranges_at, display_key(from), display_key(to)));
     }
     lines.push(format!("{}: filter of {} bytes", footer.filter_at, footer.index_at - footer.filter_at - 4));
     lines.push(format!("{}: index of {} blocks", footer.index_at, footer.blocks));

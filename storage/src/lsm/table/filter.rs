@@ -38,7 +38,7 @@ pub(in crate::lsm) fn hash(key: &[u8]) -> u64 {
 }
 
 fn bits_of(hash: u64, bits: u64, probes: u8) -> impl Iterator<Item = usize> {
-    assert!(bits > 0, "a filter has bits");
+    assert!(bits > 0, "a Bloom filter must not be empty");
     let step = hash.rotate_left(32) | 1;
     let probe = move |i| (u128::from(hash.wrapping_add(step.wrapping_mul(i))) * u128::from(bits)) >> 64;
     (0..u64::from(probes)).map(move |i| probe(i) as usize)
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn false_positives_follow_the_law() {
+    fn false_positive_rate_matches_the_bloom_formula() {
         let key = |i: u32| hash(format!("user{i:08}").as_bytes());
         let hashes: Vec<_> = (0..10_000).map(key).collect();
         for (bits_per_key, expected) in [(5, 9_050), (8, 2_140), (10, 820), (16, 46)] {
@@ -86,7 +86,7 @@ mod tests {
             assert!(is_sound(&filter));
             assert!(
                 (0..10_000).all(|i| may_contain(&filter, key(i))),
-                "a filter never denies a key it holds"
+                "a Bloom filter must have no false negatives"
             );
             let wrong = (10_000..110_000).filter(|i| may_contain(&filter, key(*i))).count();
             let near = expected - expected / 3..expected + expected / 3;
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn no_bits_are_no_filter() {
+    fn zero_bits_per_key_disables_the_filter() {
         let filter = build(&[1, 2, 3], 0);
         assert!(filter.is_empty() && is_sound(&filter) && may_contain(&filter, 4));
         assert!(!is_sound(&[7]) && !is_sound(&[0xff, 0]) && !is_sound(&[0xff, 31]));

@@ -37,12 +37,12 @@ use std::rc::Rc;
 
 use contract::{EngineError, File, Fs, FsError, OpenMode};
 
-use crate::encoding::Input;
-use crate::lsm::cache::{BlockCache, Slots};
+use crate::encoding::Decoder;
+use crate::lsm::cache::{BlockCache, BlockSlots};
 use crate::lsm::counters::Counters;
 use crate::lsm::ranges::RangeSet;
 use crate::read::read_at;
-use block::placed_checksum;
+use block::positional_checksum;
 pub(in crate::lsm) use block::{Block, BlockCursor, ReverseCursor};
 use builder::successor;
 pub(in crate::lsm) use builder::{BuiltTable, TableBuilder};
@@ -113,7 +113,7 @@ pub(in crate::lsm) struct Table<F: Fs> {
     ranges: RangeSet,
     filter: Vec<u8>,
     index: Index,
-    slots: Slots,
+    slots: BlockSlots,
     entries: u64,
     key_tombstones: u64,
     counters: Rc<Counters>,
@@ -135,7 +135,7 @@ pub(in crate::lsm) async fn write<F: Fs>(
 ) -> Result<WrittenTable<F>, EngineError> {
     let BuiltTable { meta, content, tail_at } = built;
     let file = fs.open(&path(dir, meta.number), OpenMode::Truncate).await?;
-    assert_eq!(meta.bytes, content.len() as u64, "a table is as long as is said of it");
+    assert_eq!(meta.bytes, content.len() as u64, "a table's size must match its metadata");
     let (written, content) = file.write_at(0, content).await;
     written?;
     file.sync_data().await?;
@@ -226,14 +226,14 @@ impl<F: Fs> Table<F> {
         let index = parse_index(index, footer.ranges_at, footer.blocks)
             .ok_or_else(|| corrupt(&path, footer.index_at, "index is malformed"))?;
         let (entries, key_tombstones) = (footer.entries, footer.key_tombstones);
-        assert!(footer.ranges_at <= footer_at, "a footer that was checked stands behind its sections");
+        assert!(footer.ranges_at <= footer_at, "a table's sections must precede its footer");
         let table = Self {
             meta,
             path,
             file,
             ranges,
             filter,
-            slots: Slots::new(index.entries.len()),
+            slots: BlockSlots::new(index.entries.len()),
             index,
             entries,
             key_tombstones,
@@ -302,7 +302,7 @@ impl<F: Fs> Table<F> {
             return Ok(cached);
         }
         let mut run = self.run(block, 0).await?;
-        let read = run.pop().expect("a run has at least one block");
+        let read = run.pop().expect("a block read must return at least one block");
         cache.insert(&self.slots, block, &read);
         Ok(read)
     }
@@ -315,7 +315,7 @@ impl<F: Fs> Table<F> {
         bytes: usize,
     ) -> Result<Vec<Rc<Block>>, EngineError> {
         let index = &self.index.entries;
-        assert!(first < index.len(), "a block that is read exists");
+        assert!(first < index.len(), "block index out of range");
         let start = index[first].offset;
         let mut end = first + 1;
         while end < index.len() && index[end].offset - start < bytes as u64 {
@@ -323,7 +323,7 @@ impl<F: Fs> Table<F> {
         }
         let entries = &index[first..end];
         let len = entries.iter().map(|entry| entry.len as usize).sum();
-        assert!(start + len as u64 <= self.meta.bytes, "blocks are inside their file");
+        assert!(start + len as u64 <= self.meta.bytes, "blocks must lie inside the table's file");
         let read = read_exactly(&self.file, &self.path, start, len).await?;
         self.counters.count(|stats| stats.bytes_read_from_files += len as u64);
         if let [only] = entries {
@@ -360,7 +360,7 @@ impl<F: Fs> Table<F> {
         if may_contain && let Some(found) = self.get_key(key, cache).await? {
             return Ok(Some(found));
         }
-        // A key of this table was written after its range tombstones.
+        // Check range tombstones last: a key in this table is newer than they are.
         Ok(self.ranges.covering(key).map(|_| None))
     }
 
@@ -388,13 +388,13 @@ impl Footer {
     /// Checks the footer of table `number` as read from offset `at`.
     fn parse(number: u64, at: u64, footer: &[u8]) -> Result<Self, &'static str> {
         let checked = FOOTER_BYTES - 4;
-        if Input::new(footer, checked).u32() != Some(placed_checksum(number, at, &footer[..checked])) {
+        if Decoder::new(footer, checked).u32() != Some(positional_checksum(number, at, &footer[..checked])) {
             return Err("footer checksum does not match");
         }
         if footer[48..56] != *MAGIC {
             return Err("footer is no table's");
         }
-        let mut input = Input::new(footer, 0);
+        let mut input = Decoder::new(footer, 0);
         let mut number = || input.u64().ok_or("footer is cut short");
         let (ranges_at, filter_at, index_at) = (number()?, number()?, number()?);
         let (entries, key_tombstones) = (number()?, number()?);
@@ -413,7 +413,7 @@ impl Footer {
 }
 
 fn parse_ranges(section: &[u8]) -> Option<RangeSet> {
-    let mut input = Input::new(section, 0);
+    let mut input = Decoder::new(section, 0);
     let mut ranges = RangeSet::default();
     let mut last: Option<&[u8]> = None;
     while !input.is_empty() {
@@ -429,12 +429,12 @@ fn parse_ranges(section: &[u8]) -> Option<RangeSet> {
 
 fn checked_section(number: u64, offset: u64, section: &[u8]) -> Option<&[u8]> {
     let (content, checksum) = section.split_at_checked(section.len().checked_sub(4)?)?;
-    let expected = placed_checksum(number, offset, content).to_le_bytes();
+    let expected = positional_checksum(number, offset, content).to_le_bytes();
     (checksum == expected).then_some(content)
 }
 
 fn parse_index(bytes: &[u8], blocks_end: u64, blocks: usize) -> Option<Index> {
-    let mut input = Input::new(bytes, 0);
+    let mut input = Decoder::new(bytes, 0);
     let mut index = Index { keys: Vec::new(), entries: Vec::new() };
     let mut offset = 0;
     while !input.is_empty() {

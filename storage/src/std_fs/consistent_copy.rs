@@ -45,9 +45,9 @@ fn copy_and(from: &Path, to: &Path, mut then: impl FnMut()) -> io::Result<bool> 
 }
 
 /// Whether the predicate holds for every file. It is false for a file removed meanwhile.
-fn each(names: &BTreeSet<OsString>, is_so: impl Fn(&OsString) -> io::Result<bool>) -> io::Result<bool> {
+fn each(names: &BTreeSet<OsString>, predicate: impl Fn(&OsString) -> io::Result<bool>) -> io::Result<bool> {
     for name in names {
-        match is_so(name) {
+        match predicate(name) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
             Ok(false) => return Ok(false),
             others => others?,
@@ -90,33 +90,39 @@ mod tests {
     fn copied(name: &str, changes: &[fn(&Path)]) -> (bool, Vec<u8>) {
         let root = std::env::temp_dir().join(format!("seedbed-{name}-{}", std::process::id()));
         let (from, to) = (root.join("from"), root.join("to"));
-        fs::create_dir_all(&from).expect("the temporary folder can be written to");
-        fs::write(from.join("a"), "one").expect("the folder is ours");
-        fs::write(from.join("b"), "two").expect("the folder is ours");
+        fs::create_dir_all(&from).expect("the temporary folder should be writable");
+        fs::write(from.join("a"), "one").expect("the test's own folder should be writable");
+        fs::write(from.join("b"), "two").expect("the test's own folder should be writable");
         let mut changes = changes.iter();
         let done = copy_and(&from, &to, || changes.next().into_iter().for_each(|change| change(&from)));
         let copy = fs::read(to.join("a")).unwrap_or_default();
-        fs::remove_dir_all(&root).expect("the folder is ours");
-        (done.expect("nothing is wrong with the files"), copy)
+        fs::remove_dir_all(&root).expect("the test's own folder should be writable");
+        (done.expect("copying the test files should succeed"), copy)
     }
 
     fn write(folder: &Path) {
-        let longer = [fs::read(folder.join("a")).expect("a file"), b"!".to_vec()].concat();
-        fs::write(folder.join("a"), longer).expect("the folder is ours");
+        let longer =
+            [fs::read(folder.join("a")).expect("the test file should be readable"), b"!".to_vec()].concat();
+        fs::write(folder.join("a"), longer).expect("the test's own folder should be writable");
     }
 
     fn replace(folder: &Path) {
-        fs::rename(folder.join("b"), folder.join("c")).expect("the folder is ours");
+        fs::rename(folder.join("b"), folder.join("c")).expect("the test's own folder should be writable");
     }
 
     fn lock(folder: &Path) {
-        fs::write(folder.join(crate::lsm::FORMAT.lock_file), "process 1").expect("the folder is ours");
+        fs::write(folder.join(crate::lsm::FORMAT.lock_file), "process 1")
+            .expect("the test's own folder should be writable");
     }
 
     #[test]
-    fn a_copy_is_of_one_moment_or_none() {
+    fn copy_retries_and_gives_up_while_files_change() {
         assert_eq!(copied("still", &[]), (true, b"one".to_vec()));
-        assert_eq!(copied("locked", &[lock]), (true, b"one".to_vec()), "a lock changes nothing");
+        assert_eq!(
+            copied("locked", &[lock]),
+            (true, b"one".to_vec()),
+            "a new lock file must not count as a change"
+        );
         assert_eq!(copied("settles", &[write, replace]), (true, b"one!".to_vec()));
         assert_eq!(copied("restless", &[write, replace, write]), (false, Vec::new()));
     }
