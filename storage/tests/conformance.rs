@@ -11,8 +11,9 @@ use contract::{Batch, Change, Durability, Engine, Family, Fs, Order, ReadStore};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
+use storage::any::{AnyOptions, AnySnapshot};
 
-use crate::engines::on_every_engine;
+use crate::engines::{Store, on_every_engine};
 use crate::faulty::{Disk, disk};
 use crate::ground::{Folder, NODE, block_on, run, world};
 use crate::model::{FAMILIES, Model, OwnedRange, settle};
@@ -106,27 +107,27 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// A store under test, and what it must hold.
-struct Run<E: Engine> {
-    fs: E::Fs,
+struct Run {
+    fs: Disk,
     /// In use, and those to switch to.
-    options: [E::Options; 2],
+    options: [AnyOptions; 2],
     /// Always there, but while it is opened again.
-    engine: Option<E>,
+    engine: Option<Store>,
     model: Model,
-    snapshots: Vec<(E::Snapshot, Model)>,
+    snapshots: Vec<(AnySnapshot<Disk>, Model)>,
     checkpoints: Vec<(String, Model)>,
     checkpoints_taken: u32,
 }
 
-impl<E: Engine> Run<E> {
-    async fn new(fs: E::Fs, options: [E::Options; 2]) -> Self {
-        let engine = E::open(&fs, "a/store", &options[0]).await.expect("opens");
+impl Run {
+    async fn new(fs: Disk, options: [AnyOptions; 2]) -> Self {
+        let engine = Store::open(&fs, "a/store", &options[0]).await.expect("opens");
         let (engine, model) = (Some(engine), Model::default());
         let (snapshots, checkpoints) = (Vec::new(), Vec::new());
         Self { fs, options, engine, model, snapshots, checkpoints, checkpoints_taken: 0 }
     }
 
-    fn engine(&self) -> &E {
+    fn engine(&self) -> &Store {
         self.engine.as_ref().expect("it is open")
     }
 
@@ -181,7 +182,7 @@ impl<E: Engine> Run<E> {
 
     async fn open(&mut self) -> Result<(), TestCaseError> {
         self.engine = None;
-        let engine = E::open(&self.fs, "a/store", &self.options[0]).await.expect("opens again");
+        let engine = Store::open(&self.fs, "a/store", &self.options[0]).await.expect("opens again");
         self.engine = Some(engine);
         prop_assert_eq!(self.engine().torn_tails(), []);
         prop_assert_eq!(self.model.difference(self.engine()).await, None, "opened again");
@@ -202,7 +203,7 @@ impl<E: Engine> Run<E> {
     /// What is written to a checkpoint is in no other store.
     async fn write_checkpoints(&mut self, batch: &Batch) -> Result<(), TestCaseError> {
         for (dir, model) in &mut self.checkpoints {
-            let copy = E::open(&self.fs, dir, &self.options[0]).await.expect("a checkpoint opens");
+            let copy = Store::open(&self.fs, dir, &self.options[0]).await.expect("a checkpoint opens");
             prop_assert_eq!(model.difference(&copy).await, None, "{}", dir);
             copy.write(batch.clone(), Durability::Synced).await.expect("writes");
             model.apply(batch);
@@ -228,12 +229,8 @@ impl<E: Engine> Run<E> {
     }
 }
 
-async fn conforms<E: Engine>(
-    fs: E::Fs,
-    options: [E::Options; 2],
-    steps: Vec<Step>,
-) -> Result<(), TestCaseError> {
-    let mut run = Run::<E>::new(fs, options).await;
+async fn conforms(fs: Disk, options: [AnyOptions; 2], steps: Vec<Step>) -> Result<(), TestCaseError> {
+    let mut run = Run::new(fs, options).await;
     for step in steps {
         run.take(step).await?;
     }
@@ -249,49 +246,43 @@ pub(crate) fn config(slowdown: u32) -> ProptestConfig {
 }
 
 /// Sequences on a simulated disk; the first that a store does not conform to, if there is one.
-pub(crate) fn simulated<E: Engine<Fs = Disk>>(options: [E::Options; 2], slowdown: u32) -> Result<(), String> {
+pub(crate) fn simulated(options: [AnyOptions; 2], config: ProptestConfig) -> Result<(), String> {
     let steps = (vec(step(), 1..300), any::<u64>());
-    let mut runner = TestRunner::new(config(slowdown));
+    let mut runner = TestRunner::new(config);
     let tried = runner.run(&steps, |(steps, seed)| {
         let world = world(seed, "ideal");
-        run(&world, conforms::<E>(disk(&world), options.clone(), steps))
+        run(&world, conforms(disk(&world), options, steps))
     });
     tried.map_err(|failure| failure.to_string())
 }
 
-fn is_a_map_on_a_simulated_disk<E: Engine<Fs = Disk>>(options: E::Options, other: E::Options) {
-    simulated::<E>([options, other], 1).unwrap_or_else(|failure| panic!("{failure}"));
+fn engine_matches_model_on_simulated_disk(options: AnyOptions, other: AnyOptions) {
+    simulated([options, other], config(1)).unwrap_or_else(|failure| panic!("{failure}"));
 }
 
-fn is_a_map_on_a_real_folder<E: Engine<Fs = Disk>>(options: E::Options, other: E::Options) {
+fn engine_matches_model_in_real_folder(options: AnyOptions, other: AnyOptions) {
     // Real flushes take their time.
     let mut runner = TestRunner::new(config(32));
     let tried = runner.run(&vec(step(), 1..300), |steps| {
         let folder = Folder::new();
-        block_on(conforms::<E>(folder.fs(), [options.clone(), other.clone()], steps))
+        block_on(conforms(folder.fs(), [options, other], steps))
     });
     tried.unwrap_or_else(|failure| panic!("{failure}"));
 }
 
-mod a_map_on_a_simulated_disk {
-    super::on_every_engine!(is_a_map_on_a_simulated_disk);
-}
+on_every_engine!(engine_matches_model_on_simulated_disk);
 
-mod a_map_on_a_real_folder {
-    super::on_every_engine!(is_a_map_on_a_real_folder);
-}
+on_every_engine!(engine_matches_model_in_real_folder);
 
-mod snapshots_hold_while_others_write_and_maintain {
-    super::on_every_engine!(beside_each_other);
-}
+on_every_engine!(snapshots_are_stable_under_concurrent_work);
 
 /// Readers, writers and maintenance beside each other, on a disk that takes its time.
-fn beside_each_other<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options) {
+fn snapshots_are_stable_under_concurrent_work(options: AnyOptions, _: AnyOptions) {
     use std::cell::{Cell, RefCell};
     let world = world(1, "nvme");
     let (fs, env) = (disk(&world), world.env(NODE));
     let stats = run(&world, async move {
-        let engine = E::open(&fs, "a/store", &options).await.expect("opens");
+        let engine = Store::open(&fs, "a/store", &options).await.expect("opens");
         let model = RefCell::new(Model::default());
         let (writing, done) = (Cell::new(false), Cell::new(false));
         let write = async {
@@ -325,7 +316,7 @@ fn beside_each_other<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options) {
                 if copies.replace(copies.get() + 1) % 8 == 0 {
                     let dir = format!("a/copy{}", copies.get());
                     engine.checkpoint(&dir).await.expect("takes a checkpoint");
-                    let copy = E::open(&fs, &dir, &options).await.expect("opens");
+                    let copy = Store::open(&fs, &dir, &options).await.expect("opens");
                     assert_eq!(then.difference(&copy).await, None, "{dir}");
                 }
                 env.sleep(Duration::from_millis(2)).await;

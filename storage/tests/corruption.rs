@@ -8,16 +8,21 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::LazyLock;
 
-use contract::{Batch, Durability, Engine, EngineError, File, Fs, OpenMode, TornTail};
+use contract::{Batch, Durability, Engine, EngineError, File, Fs, OpenMode, ReadStore, TornTail};
 use sim::World;
-use storage::{BTree, BTreeOptions, LogStore, LogStoreOptions, Lsm, LsmOptions, Mode};
+use storage::any::AnyOptions;
+use storage::{BTree, BTreeOptions, LogStoreOptions, LsmOptions, Mode};
 
-use crate::engines::{self, SOUND};
+use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, disk};
 use crate::ground::{NODE, run, world};
 use crate::model::{FAMILIES, settle};
 use crate::script::{Loss, Script, batch};
+
+/// The short keys of the script. They are formatted once, since each flipped bit reads all of them.
+static KEYS: LazyLock<Vec<String>> = LazyLock::new(|| (0..90).map(|i| format!("key{i:03}")).collect());
 
 /// The files of a folder, by name.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
@@ -75,14 +80,14 @@ fn is_of_a_file(torn: &TornTail, files: &Files) -> Result<(), Loss> {
 }
 
 /// Opens a store and reads all of it by all ways. What is read must be right, and what is not, told.
-async fn outcome<E: Engine<Fs = Disk>>(
+async fn outcome(
     fs: &Disk,
-    options: &E::Options,
+    options: AnyOptions,
     script: &Script,
     written: usize,
     files: &Files,
 ) -> Result<Outcome, Loss> {
-    let store = match E::open(fs, "store", options).await {
+    let store = match Store::open(fs, "store", &options).await {
         Ok(store) => store,
         Err(error) => return is_told(&error, files).map(|()| Outcome::Told),
     };
@@ -98,8 +103,7 @@ async fn outcome<E: Engine<Fs = Disk>>(
     }
     let right = script.after(held);
     let mut told = false;
-    for (family, key) in FAMILIES.into_iter().flat_map(|family| (0..90).map(move |i| (family, i))) {
-        let key = format!("key{key:03}");
+    for (family, key) in FAMILIES.into_iter().flat_map(|family| KEYS.iter().map(move |key| (family, key))) {
         match store.get_in(family, key.as_bytes()).await {
             Ok(found) if found == right.get(family, key.as_bytes()) => {}
             Ok(found) => return Err(format!("{key} is {found:?}")),
@@ -112,7 +116,7 @@ async fn outcome<E: Engine<Fs = Disk>>(
     for range in FAMILIES.map(|family| contract::Range::all().of(family)) {
         for range in [range, range.descending()] {
             match store.scan(range, usize::MAX).await {
-                Ok(found) if found == right.scan(range, usize::MAX) => {}
+                Ok(found) if right.scan_equals(range, &found) => {}
                 Ok(_) => return Err(format!("a scan reads something else: {range:?}")),
                 Err(error) => {
                     is_told(&error, files)?;
@@ -145,11 +149,7 @@ fn flips(bytes: &[u8]) -> impl Iterator<Item = (usize, u8)> {
 
 /// Flips bits of all files of a store that holds the first so many batches of the script, and tells what came
 /// of them; the first wrong answer, if there is one.
-pub(crate) fn flip_all<E: Engine<Fs = Disk>>(
-    origin: &World<()>,
-    options: &E::Options,
-    written: usize,
-) -> Result<Outcomes, Loss> {
+pub(crate) fn flip_all(origin: &World<()>, options: AnyOptions, written: usize) -> Result<Outcomes, Loss> {
     let script = Rc::new(Script::new(written));
     let fs = disk(origin);
     let files = Rc::new(run(origin, async move { read_files(&fs, "store").await }));
@@ -157,10 +157,9 @@ pub(crate) fn flip_all<E: Engine<Fs = Disk>>(
     for (name, bytes) in files.iter() {
         for (at, bit) in flips(bytes) {
             let machine = damaged(origin, &format!("store/{name}"), at, &[bytes[at] ^ 1 << bit]);
-            let (fs, options) = (disk(&machine), options.clone());
+            let fs = disk(&machine);
             let (script, files) = (Rc::clone(&script), Rc::clone(&files));
-            let outcome =
-                run(&machine, async move { outcome::<E>(&fs, &options, &script, written, &files).await });
+            let outcome = run(&machine, async move { outcome(&fs, options, &script, written, &files).await });
             let outcome = outcome.map_err(|loss| format!("{name}, byte {at}, bit {bit}: {loss}"))?;
             let suffix = name.trim_start_matches(|c: char| c.is_ascii_digit());
             let part =
@@ -172,11 +171,11 @@ pub(crate) fn flip_all<E: Engine<Fs = Disk>>(
 }
 
 /// A store of so many synced batches, which was maintained from time to time, and at the end if it says so.
-pub(crate) fn build<E: Engine<Fs = Disk>>(options: &E::Options, batches: usize, settled: bool) -> World<()> {
+pub(crate) fn build(options: AnyOptions, batches: usize, settled: bool) -> World<()> {
     let origin = world(1, "ideal");
-    let (fs, options) = (disk(&origin), options.clone());
+    let fs = disk(&origin);
     run(&origin, async move {
-        let store = E::open(&fs, "store", &options).await.expect("opens");
+        let store = Store::open(&fs, "store", &options).await.expect("opens");
         for number in 0..batches {
             store.write(batch(number), Durability::Synced).await.expect("writes");
             if number % 15 == 11 && number + 5 < batches {
@@ -196,12 +195,11 @@ fn of(outcomes: &Outcomes, suffix: &str) -> Vec<Outcome> {
 }
 
 /// Flips the bits of a store as it is while it is written, and of one that was settled.
-fn told_or_harmless<E: Engine<Fs = Disk>>(name: &str, options: &E::Options, batches: usize) -> Outcomes {
+fn told_or_harmless(name: &str, options: AnyOptions, batches: usize) -> Outcomes {
     let mut all = Outcomes::new();
     for settled in [false, true] {
-        let origin = build::<E>(options, batches, settled);
-        let outcomes =
-            flip_all::<E>(&origin, options, batches).unwrap_or_else(|loss| panic!("{name}: {loss}"));
+        let origin = build(options, batches, settled);
+        let outcomes = flip_all(&origin, options, batches).unwrap_or_else(|loss| panic!("{name}: {loss}"));
         println!("{name}, settled: {settled}: {outcomes:?}");
         for (outcome, count) in outcomes {
             *all.entry(outcome).or_default() += count;
@@ -218,11 +216,11 @@ fn small_lsm(options: LsmOptions) -> LsmOptions {
 fn every_bit_of_an_lsm() {
     // Merged to the bottom, and as memtables leave them, with range tombstones.
     let leveled = small_lsm(engines::lsm(SOUND));
-    let mut outcomes = told_or_harmless::<Lsm<_>>("lsm", &leveled, 34);
+    let mut outcomes = told_or_harmless("lsm", AnyOptions::Lsm(leveled), 34);
     let tiered = small_lsm(engines::lsm_tiered(SOUND));
-    outcomes.extend(told_or_harmless::<Lsm<_>>("lsm-tiered", &tiered, 34));
+    outcomes.extend(told_or_harmless("lsm-tiered", AnyOptions::Lsm(tiered), 34));
     let flat = LsmOptions { l0_tables: 100, ..tiered };
-    outcomes.extend(told_or_harmless::<Lsm<_>>("lsm of level 0", &flat, 34));
+    outcomes.extend(told_or_harmless("lsm of level 0", AnyOptions::Lsm(flat), 34));
     assert_eq!(of(&outcomes, ".table"), [Outcome::Told]);
     assert_eq!(of(&outcomes, "CURRENT"), [Outcome::Told]);
     assert!(!of(&outcomes, ".manifest").contains(&Outcome::LastCut), "edits lead to all there is");
@@ -233,9 +231,9 @@ fn every_bit_of_an_lsm() {
 #[test]
 fn every_bit_of_a_log_structured_store() {
     let options = LogStoreOptions { segment_bytes: 400, step_bytes: 300, ..engines::logstore(SOUND) };
-    let mut outcomes = told_or_harmless::<LogStore<_>>("log", &options, 105);
+    let mut outcomes = told_or_harmless("log", AnyOptions::LogStore(options), 105);
     // Batch 159 deletes nearly everything, so that a merge is due long before the end.
-    outcomes.extend(told_or_harmless::<LogStore<_>>("log", &options, 165));
+    outcomes.extend(told_or_harmless("log", AnyOptions::LogStore(options), 165));
     // It can be done without, and is found all the same.
     assert_eq!(of(&outcomes, ".hint"), [Outcome::Told]);
     assert!(!of(&outcomes, ".merged").contains(&Outcome::LastCut), "a merged segment was complete");
@@ -247,7 +245,7 @@ fn every_bit_of_a_log_structured_store() {
 #[test]
 fn every_bit_of_a_btree_with_a_log() {
     let options = BTreeOptions { wal_bytes: 12 << 10, ..engines::btree(Mode::Wal, SOUND) };
-    let outcomes = told_or_harmless::<BTree<_>>("btree", &options, 16);
+    let outcomes = told_or_harmless("btree", AnyOptions::BTree(options), 16);
     assert!(of(&outcomes, "data").contains(&Outcome::Right), "pages that a log has too");
     assert!(of(&outcomes, ".wal").contains(&Outcome::Told));
     assert!(of(&outcomes, ".wal").contains(&Outcome::LastCut));
@@ -257,14 +255,15 @@ fn every_bit_of_a_btree_with_a_log() {
 #[test]
 fn a_settled_btree_loses_nothing() {
     let options = BTreeOptions { wal_bytes: 1 << 20, ..engines::btree(Mode::Wal, SOUND) };
-    let origin = build::<BTree<_>>(&options, 12, true);
-    let outcomes = flip_all::<BTree<_>>(&origin, &options, 12).unwrap_or_else(|loss| panic!("{loss}"));
+    let origin = build(AnyOptions::BTree(options), 12, true);
+    let outcomes = flip_all(&origin, AnyOptions::BTree(options), 12).unwrap_or_else(|loss| panic!("{loss}"));
     assert!(!of(&outcomes, ".wal").contains(&Outcome::LastCut), "{outcomes:?}");
 }
 
 #[test]
 fn every_bit_of_a_btree_with_a_rollback_journal() {
-    let outcomes = told_or_harmless::<BTree<_>>("btree-rollback", &engines::btree(Mode::Rollback, SOUND), 24);
+    let outcomes =
+        told_or_harmless("btree-rollback", AnyOptions::BTree(engines::btree(Mode::Rollback, SOUND)), 24);
     assert!(of(&outcomes, "data").contains(&Outcome::Told));
     assert!(!of(&outcomes, "data").contains(&Outcome::LastCut));
     assert!(!of(&outcomes, "journal").contains(&Outcome::LastCut));
@@ -272,7 +271,7 @@ fn every_bit_of_a_btree_with_a_rollback_journal() {
 
 /// A store whose last group went so far: its journal is flushed, and the flush of its pages failed.
 fn half_committed(options: &BTreeOptions, last: Batch) -> World<()> {
-    let origin = build::<BTree<_>>(options, 24, false);
+    let origin = build(AnyOptions::BTree(*options), 24, false);
     let (fs, options) = (disk(&origin), *options);
     run(&origin, async move {
         let store = BTree::open(&fs, "store", &options).await.expect("opens");
@@ -287,7 +286,7 @@ fn half_committed(options: &BTreeOptions, last: Batch) -> World<()> {
 fn every_bit_of_a_group_under_way() {
     let options = engines::btree(Mode::Rollback, SOUND);
     let origin = half_committed(&options, batch(24));
-    let outcomes = flip_all::<BTree<_>>(&origin, &options, 24).unwrap_or_else(|loss| panic!("{loss}"));
+    let outcomes = flip_all(&origin, AnyOptions::BTree(options), 24).unwrap_or_else(|loss| panic!("{loss}"));
     println!("{outcomes:?}");
     assert!(of(&outcomes, "journal").contains(&Outcome::Told), "{outcomes:?}");
 }
@@ -372,8 +371,8 @@ fn damage_of_an_unsynced_tail_cuts_it() {
 /// Without one of its files a store says so, unless the file is the last log's or can be done without.
 #[test]
 fn a_missing_file_is_told() {
-    fn without_each<E: Engine<Fs = Disk>>(options: &E::Options, batches: usize) -> u32 {
-        let origin = build::<E>(options, batches, false);
+    fn without_each(options: AnyOptions, batches: usize) -> u32 {
+        let origin = build(options, batches, false);
         let fs = disk(&origin);
         let files = run(&origin, async move { read_files(&fs, "store").await });
         // Behind the last log that has a record nothing tells of those before.
@@ -385,11 +384,11 @@ fn a_missing_file_is_told() {
         for name in files.keys().filter(|name| !is_log(name) || Some(*name) < last.as_ref()) {
             let machine = world(1, "ideal");
             machine.put_disk(NODE, origin.image_after_kill(NODE));
-            let (fs, options, script) = (disk(&machine), options.clone(), Rc::clone(&script));
+            let (fs, script) = (disk(&machine), Rc::clone(&script));
             let path = format!("store/{name}");
             let held = run(&machine, async move {
                 fs.remove(&path).await.expect("it was there");
-                let store = E::open(&fs, "store", &options).await?;
+                let store = Store::open(&fs, "store", &options).await?;
                 Ok::<_, EngineError>(script.held(&store).await)
             });
             match held {
@@ -402,19 +401,19 @@ fn a_missing_file_is_told() {
         }
         missing
     }
-    assert!(without_each::<Lsm<_>>(&small_lsm(engines::lsm(SOUND)), 34) > 3);
+    assert!(without_each(AnyOptions::Lsm(small_lsm(engines::lsm(SOUND))), 34) > 3);
     let segments = LogStoreOptions { segment_bytes: 400, ..engines::logstore(SOUND) };
-    assert!(without_each::<LogStore<_>>(&segments, 34) > 3);
+    assert!(without_each(AnyOptions::LogStore(segments), 34) > 3);
     let logs = BTreeOptions { wal_bytes: 4 << 10, ..engines::btree(Mode::Wal, SOUND) };
-    assert!(without_each::<BTree<_>>(&logs, 9) > 1);
-    assert!(without_each::<BTree<_>>(&engines::btree(Mode::Rollback, SOUND), 20) > 0);
+    assert!(without_each(AnyOptions::BTree(logs), 9) > 1);
+    assert!(without_each(AnyOptions::BTree(engines::btree(Mode::Rollback, SOUND)), 20) > 0);
 }
 
 /// A page that was written in another's place has a good checksum, for another number.
 #[test]
 fn a_misdirected_page_is_told() {
     let options = engines::btree(Mode::Rollback, SOUND);
-    let origin = build::<BTree<_>>(&options, 24, true);
+    let origin = build(AnyOptions::BTree(options), 24, true);
     let fs = disk(&origin);
     let files = Rc::new(run(&origin, async move { read_files(&fs, "store").await }));
     let data = &files["data"];
@@ -425,7 +424,7 @@ fn a_misdirected_page_is_told() {
         let machine = damaged(&origin, "store/data", to * 512, &data[from * 512..(from + 1) * 512]);
         let (fs, script, files) = (disk(&machine), Rc::clone(&script), Rc::clone(&files));
         let outcome =
-            run(&machine, async move { outcome::<BTree<_>>(&fs, &options, &script, 24, &files).await });
+            run(&machine, async move { outcome(&fs, AnyOptions::BTree(options), &script, 24, &files).await });
         let outcome = outcome.unwrap_or_else(|loss| panic!("page {from} on {to}: {loss}"));
         assert!(matches!(outcome, Outcome::Told | Outcome::Right), "page {from} on {to}: {outcome:?}");
         told += usize::from(outcome == Outcome::Told);

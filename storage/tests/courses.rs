@@ -5,26 +5,26 @@
 
 use contract::{Batch, Durability, Engine, EngineError, Family, Fs, Range, ReadStore};
 use futures::future::join_all;
-use storage::{BTree, LogStore, Lsm, Mode};
+use storage::any::AnyOptions;
 
-use crate::engines::{self, SOUND, on_every_engine};
+use crate::engines::{self, Store, on_every_engine};
 use crate::faulty::{Disk, disk};
 use crate::ground::{run, world};
 use crate::model::settle;
 
 /// A store on a simulated disk, and the families that the rows use.
-struct Bench<E: Engine> {
+struct Bench {
     fs: Disk,
-    options: E::Options,
+    options: AnyOptions,
     /// Always there, but while it is opened again.
-    store: Option<E>,
+    store: Option<Store>,
 }
 
 const CF: Family = Family::DEFAULT;
 const OTHER_CF: Family = Family(2);
 
-impl<E: Engine<Fs = Disk>> Bench<E> {
-    fn store(&self) -> &E {
+impl Bench {
+    fn store(&self) -> &Store {
         self.store.as_ref().expect("it is open")
     }
 
@@ -54,7 +54,7 @@ impl<E: Engine<Fs = Disk>> Bench<E> {
     async fn reopen(&mut self) {
         self.store().sync().await.expect("syncs");
         self.store = None;
-        self.store = Some(E::open(&self.fs, "store", &self.options).await.expect("opens again"));
+        self.store = Some(Store::open(&self.fs, "store", &self.options).await.expect("opens again"));
     }
 
     async fn bytes_on_disk(&self) -> u64 {
@@ -184,13 +184,13 @@ impl<E: Engine<Fs = Disk>> Bench<E> {
 
 macro_rules! rows {
     ($($row:ident),* $(,)?) => {
-        fn all<E: Engine<Fs = Disk>>(options: &E::Options) {
+        fn engine_passes_the_course_cases(options: AnyOptions, _: AnyOptions) {
             $({
-                let (world, options) = (world(1, "ideal"), options.clone());
+                let world = world(1, "ideal");
                 let fs = disk(&world);
                 run(&world, async move {
-                    let store = Some(E::open(&fs, "store", &options).await.expect("opens"));
-                    Bench::<E> { fs, options, store }.$row().await;
+                    let store = Some(Store::open(&fs, "store", &options).await.expect("opens"));
+                    Bench { fs, options, store }.$row().await;
                 });
             })*
         }
@@ -210,50 +210,29 @@ rows!(
     iterating_while_deleting,
 );
 
-fn passes<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options) {
-    all::<E>(&options);
-}
-
-mod rows {
-    super::on_every_engine!(passes);
-}
+on_every_engine!(engine_passes_the_course_cases);
 
 /// kvs 2: a store that another engine wrote is refused, not taken for an empty one.
 #[test]
 fn another_engines_store_is_refused() {
-    async fn refused<A: Engine, B: Engine<Fs = A::Fs>>(fs: A::Fs, a: A::Options, b: B::Options) {
-        let store = A::open(&fs, "store", &a).await.expect("opens");
+    async fn refused(fs: Disk, a: AnyOptions, b: AnyOptions) {
+        let store = Store::open(&fs, "store", &a).await.expect("opens");
         let mut batch = Batch::default();
         batch.put("key", "value");
         store.write(batch, Durability::Synced).await.expect("writes");
         drop(store);
         // An LSM that was opened again has no log.
-        drop(A::open(&fs, "store", &a).await.expect("opens again"));
-        let opened = B::open(&fs, "store", &b).await.map(|_| ());
+        drop(Store::open(&fs, "store", &a).await.expect("opens again"));
+        let opened = Store::open(&fs, "store", &b).await.map(|_| ());
         assert!(matches!(opened, Err(EngineError::Corrupt { .. })), "{opened:?}");
-        let store = A::open(&fs, "store", &a).await.expect("opens again");
+        let store = Store::open(&fs, "store", &a).await.expect("opens again");
         assert_eq!(store.get(b"key").await.expect("reads").as_deref(), Some(&b"value"[..]));
     }
-    fn try_all<A: Engine<Fs = Disk>>(a: &A::Options) {
-        let (lsm, log) = (engines::lsm(SOUND), engines::logstore(SOUND));
-        let btree = engines::btree(Mode::Wal, SOUND);
-        let here = || world(1, "ideal");
-        let name = std::any::type_name::<A>();
-        if !name.contains("Lsm<") {
-            let here = here();
-            run(&here, refused::<A, Lsm<_>>(disk(&here), a.clone(), lsm));
-        }
-        if !name.contains("LogStore<") {
-            let here = here();
-            run(&here, refused::<A, LogStore<_>>(disk(&here), a.clone(), log));
-        }
-        if !name.contains("BTree<") {
-            let here = here();
-            run(&here, refused::<A, BTree<_>>(disk(&here), a.clone(), btree));
+    let stores = engines::all().map(|[options, _]| options);
+    for writer in stores {
+        for reader in stores.into_iter().filter(|reader| reader.kind() != writer.kind()) {
+            let world = world(1, "ideal");
+            run(&world, refused(disk(&world), writer, reader));
         }
     }
-    try_all::<Lsm<_>>(&engines::lsm(SOUND));
-    try_all::<LogStore<_>>(&engines::logstore(SOUND));
-    try_all::<BTree<_>>(&engines::btree(Mode::Wal, SOUND));
-    try_all::<BTree<_>>(&engines::btree(Mode::Rollback, SOUND));
 }

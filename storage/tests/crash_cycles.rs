@@ -18,9 +18,10 @@ use std::time::Duration;
 use contract::{Durability, Engine, EngineStats, Env, Fs, NodeId, ReadStore, Seed, Time};
 use sim::fault::Garbage;
 use sim::{DiskConfig, Event, Fault, Image, Persistence, SimEnv, World, WorldConfig, disk_profile};
-use storage::{BTree, BTreeOptions, LogStore, LogStoreOptions, Lsm, LsmOptions, Mode};
+use storage::any::AnyOptions;
+use storage::{BTreeOptions, LogStoreOptions, LsmOptions, Mode};
 
-use crate::engines::{self, SOUND};
+use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, Faults, disk};
 use crate::script::{Loss, Script, batch, told};
 
@@ -43,8 +44,8 @@ pub(crate) const ENDS: [End; 4] = [End::PowerLoss, End::NothingInOrder, End::Gar
 
 /// What is tried.
 #[derive(Clone)]
-pub(crate) struct Trial<E: Engine<Fs = Disk>> {
-    pub(crate) options: E::Options,
+pub(crate) struct Trial {
+    pub(crate) options: AnyOptions,
     pub(crate) end: End,
     pub(crate) batches: usize,
     /// What is wrong with the disk.
@@ -74,14 +75,14 @@ pub(crate) struct Tried {
 }
 
 /// Makes it durable and keeps in the ledger what that promises.
-async fn sync<E: Engine>(store: &E, ledger: &RefCell<Ledger>) {
+async fn sync(store: &Store, ledger: &RefCell<Ledger>) {
     let returned = ledger.borrow().returned;
     store.sync().await.expect("a healthy disk");
     let mut ledger = ledger.borrow_mut();
     ledger.promised = ledger.promised.max(returned);
 }
 
-async fn writer<E: Engine>(store: E, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<Ledger>>) {
+async fn writer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<Ledger>>) {
     for number in 0..batches {
         ledger.borrow_mut().begun = number + 1;
         // At times nobody wants a flush for long, and what was written is handed on without one.
@@ -105,7 +106,7 @@ async fn writer<E: Engine>(store: E, env: SimEnv<()>, batches: usize, ledger: Rc
 }
 
 /// Flushes beside the writer, and holds snapshots meanwhile.
-async fn syncer<E: Engine>(store: E, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<Ledger>>) {
+async fn syncer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<Ledger>>) {
     while ledger.borrow().returned < batches {
         let snapshot = store.snapshot();
         sync(&store, &ledger).await;
@@ -114,8 +115,8 @@ async fn syncer<E: Engine>(store: E, env: SimEnv<()>, batches: usize, ledger: Rc
     }
 }
 
-async fn maintainer<E: Engine<Fs = Disk>>(
-    store: E,
+async fn maintainer(
+    store: Store,
     (fs, env): (Disk, SimEnv<()>),
     batches: usize,
     ledger: Rc<RefCell<Ledger>>,
@@ -146,7 +147,7 @@ async fn maintainer<E: Engine<Fs = Disk>>(
     }
 }
 
-impl<E: Engine<Fs = Disk>> Trial<E> {
+impl Trial {
     fn world(&self, profile: &str) -> World<()> {
         let (persistence, torn_unit) = match self.end {
             End::NothingInOrder => (Persistence::PosixWeak, 1),
@@ -171,9 +172,9 @@ impl<E: Engine<Fs = Disk>> Trial<E> {
     fn begin(&self, ledger: &Rc<RefCell<Ledger>>) -> World<()> {
         let world = self.world("nvme");
         let (fs, env) = (self.fs(&world), world.env(NODE));
-        let (ledger, options, batches) = (Rc::clone(ledger), self.options.clone(), self.batches);
+        let (ledger, options, batches) = (Rc::clone(ledger), self.options, self.batches);
         world.env(NODE).spawn(async move {
-            let store = E::open(&fs, "store", &options).await.expect("a healthy disk");
+            let store = Store::open(&fs, "store", &options).await.expect("a healthy disk");
             env.spawn(writer(store.clone(), env.clone(), batches, Rc::clone(&ledger)));
             env.spawn(syncer(store.clone(), env.clone(), batches, Rc::clone(&ledger)));
             env.spawn(maintainer(store, (fs, env.clone()), batches, ledger));
@@ -242,23 +243,24 @@ impl<E: Engine<Fs = Disk>> Trial<E> {
         if number % 4 == 3 {
             // The power fails during the recovery as well.
             machine.break_at_disk_op(NODE, 1 + number / 4 % 13);
-            let (fs, options) = (self.fs(&machine), self.options.clone());
-            machine.env(NODE).spawn(async move { drop(E::open(&fs, "store", &options).await) });
+            let (fs, options) = (self.fs(&machine), self.options);
+            machine.env(NODE).spawn(async move { drop(Store::open(&fs, "store", &options).await) });
             let _ = machine.next(Time::FAR);
             machine = self.boot(machine.image_after_crash(NODE, number));
         }
         let found = Rc::new(Cell::new((0, false)));
         let (out, told) = (Rc::clone(&found), Rc::clone(script));
-        let (fs, options, copies) = (self.fs(&machine), self.options.clone(), number.is_multiple_of(3));
+        let (fs, options, copies) = (self.fs(&machine), self.options, number.is_multiple_of(3));
         run(&machine, async move {
-            out.set(recover::<E>(&fs, &options, &told, &ledger, copies).await?);
+            out.set(recover(&fs, options, &told, &ledger, copies).await?);
             Ok(())
         })?;
         let (count, torn) = found.get();
         let again = self.boot(machine.image_after_crash(NODE, number));
-        let (fs, options, script) = (self.fs(&again), self.options.clone(), Rc::clone(script));
+        let (fs, options, script) = (self.fs(&again), self.options, Rc::clone(script));
         run(&again, async move {
-            let store = E::open(&fs, "store", &options).await.map_err(|e| format!("the second time: {e}"))?;
+            let store =
+                Store::open(&fs, "store", &options).await.map_err(|e| format!("the second time: {e}"))?;
             match script.held(&store).await {
                 Ok(held) if held == count => Ok(()),
                 Ok(held) => Err(format!("{count} promised batches became {held} after a second crash")),
@@ -271,14 +273,14 @@ impl<E: Engine<Fs = Disk>> Trial<E> {
 
 /// Opens the store, checks it, and writes on behind what was cut off; how many batches it has then, and
 /// whether something was cut off.
-async fn recover<E: Engine<Fs = Disk>>(
+async fn recover(
     fs: &Disk,
-    options: &E::Options,
+    options: AnyOptions,
     script: &Script,
     ledger: &Ledger,
     copies: bool,
 ) -> Result<(usize, bool), Loss> {
-    let store = E::open(fs, "store", options).await.map_err(told)?;
+    let store = Store::open(fs, "store", &options).await.map_err(told)?;
     let mut count = script.held(&store).await?;
     if count < ledger.promised || count > ledger.begun {
         let Ledger { begun, promised, .. } = ledger;
@@ -286,7 +288,7 @@ async fn recover<E: Engine<Fs = Disk>>(
     }
     if copies {
         for (dir, least, most) in &ledger.checkpoints {
-            let copy = E::open(fs, dir, options).await.map_err(|error| format!("{dir}: {error}"))?;
+            let copy = Store::open(fs, dir, &options).await.map_err(|error| format!("{dir}: {error}"))?;
             let held = script.held(&copy).await.map_err(|loss| format!("{dir}: {loss}"))?;
             if held < *least || held > *most {
                 return Err(format!("{dir}: {held} batches instead of {least} to {most}"));
@@ -328,9 +330,9 @@ fn crashes() -> u64 {
 }
 
 /// Tries an engine with all ways to end.
-fn survives<E: Engine<Fs = Disk>>(name: &str, options: &E::Options) {
+fn survives(name: &str, options: AnyOptions) {
     for end in ENDS {
-        let trial = Trial::<E> { options: options.clone(), end, batches: BATCHES, set: sound };
+        let trial = Trial { options, end, batches: BATCHES, set: sound };
         let tried = trial.tries(crashes()).unwrap_or_else(|loss| panic!("{name}: {loss}"));
         println!("{name}, {end:?}: {tried:?}");
         let Tried { stats, checkpoints, .. } = tried;
@@ -362,35 +364,35 @@ pub(crate) fn btree(mode: Mode) -> BTreeOptions {
 
 #[test]
 fn the_lsm_survives() {
-    survives::<Lsm<Disk>>("lsm", &lsm());
+    survives("lsm", AnyOptions::Lsm(lsm()));
 }
 
 #[test]
 fn the_tiered_lsm_survives() {
-    survives::<Lsm<Disk>>("lsm-tiered", &lsm_tiered());
+    survives("lsm-tiered", AnyOptions::Lsm(lsm_tiered()));
 }
 
 #[test]
 fn the_log_structured_store_survives() {
-    survives::<LogStore<Disk>>("log", &logstore());
+    survives("log", AnyOptions::LogStore(logstore()));
 }
 
 #[test]
 fn the_btree_with_a_log_survives() {
-    survives::<BTree<Disk>>("btree", &btree(Mode::Wal));
+    survives("btree", AnyOptions::BTree(btree(Mode::Wal)));
 }
 
 #[test]
 fn the_btree_with_a_rollback_journal_survives() {
-    survives::<BTree<Disk>>("btree-rollback", &btree(Mode::Rollback));
+    survives("btree-rollback", AnyOptions::BTree(btree(Mode::Rollback)));
 }
 
 /// Where syncs of files, or of folders, do nothing, the same cycles find a loss.
-fn needs_its_syncs<E: Engine<Fs = Disk>>(name: &str, options: &E::Options) {
+fn needs_its_syncs(name: &str, options: AnyOptions) {
     let no_file_syncs: fn(&Faults) = |faults| faults.ignores_file_syncs.set(true);
     let no_dir_syncs: fn(&Faults) = |faults| faults.ignores_dir_syncs.set(true);
     for set in [no_file_syncs, no_dir_syncs] {
-        let trial = Trial::<E> { options: options.clone(), end: End::NothingInOrder, batches: 200, set };
+        let trial = Trial { options, end: End::NothingInOrder, batches: 200, set };
         let loss = trial.tries(1000).expect_err("what is not flushed is lost");
         println!("{name}: {loss}");
     }
@@ -398,9 +400,9 @@ fn needs_its_syncs<E: Engine<Fs = Disk>>(name: &str, options: &E::Options) {
 
 #[test]
 fn every_engine_needs_its_syncs() {
-    needs_its_syncs::<Lsm<Disk>>("lsm", &lsm());
-    needs_its_syncs::<Lsm<Disk>>("lsm-tiered", &lsm_tiered());
-    needs_its_syncs::<LogStore<Disk>>("log", &logstore());
-    needs_its_syncs::<BTree<Disk>>("btree", &btree(Mode::Wal));
-    needs_its_syncs::<BTree<Disk>>("btree-rollback", &btree(Mode::Rollback));
+    needs_its_syncs("lsm", AnyOptions::Lsm(lsm()));
+    needs_its_syncs("lsm-tiered", AnyOptions::Lsm(lsm_tiered()));
+    needs_its_syncs("log", AnyOptions::LogStore(logstore()));
+    needs_its_syncs("btree", AnyOptions::BTree(btree(Mode::Wal)));
+    needs_its_syncs("btree-rollback", AnyOptions::BTree(btree(Mode::Rollback)));
 }

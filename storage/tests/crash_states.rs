@@ -16,13 +16,12 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::rc::Rc;
 
-use contract::{Batch, Durability, Engine, Env, NodeId, Range, Seed, Time};
+use contract::{Batch, Durability, Engine, Env, NodeId, Range, ReadStore, Seed, Time};
 use sim::{DiskConfig, Event, Image, Persistence, SimEnv, World, WorldConfig, disk_profile};
-use storage::{
-    BTree, BTreeOptions, Journal, JournalOptions, LogStore, LogStoreOptions, Lsm, LsmOptions, Mode,
-};
+use storage::any::AnyOptions;
+use storage::{BTreeOptions, Journal, JournalOptions, LogStoreOptions, LsmOptions, Mode};
 
-use crate::engines::{self, SOUND};
+use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, Faults, disk};
 
 const NODE: NodeId = NodeId(1);
@@ -240,19 +239,14 @@ impl Subject for JournalRun {
 }
 
 /// A run of batches on any engine.
-struct EngineRun<E: Engine<Fs = Disk>> {
-    options: E::Options,
+#[derive(Clone, Copy)]
+struct EngineRun {
+    options: AnyOptions,
     batches: usize,
     /// Every so many batches one is synced.
     syncs_every: usize,
     /// Every so many batches the engine does its background work.
     maintains_every: usize,
-}
-
-impl<E: Engine<Fs = Disk>> Clone for EngineRun<E> {
-    fn clone(&self) -> Self {
-        Self { options: self.options.clone(), ..*self }
-    }
 }
 
 /// How many batches were begun, and how many of them are promised.
@@ -289,11 +283,11 @@ fn content(batches: usize) -> Vec<(Vec<u8>, Vec<u8>)> {
     content.into_iter().collect()
 }
 
-impl<E: Engine<Fs = Disk>> Subject for EngineRun<E> {
+impl Subject for EngineRun {
     type Ledger = Batches;
 
     async fn work(self, fs: Disk, _: SimEnv<()>, batches: Rc<RefCell<Batches>>) {
-        let store = E::open(&fs, "s", &self.options).await.expect("a healthy disk");
+        let store = Store::open(&fs, "s", &self.options).await.expect("a healthy disk");
         for number in 0..self.batches {
             batches.borrow_mut().begun = number + 1;
             let synced = number % self.syncs_every == self.syncs_every - 1;
@@ -310,7 +304,7 @@ impl<E: Engine<Fs = Disk>> Subject for EngineRun<E> {
 
     async fn recover(self, fs: Disk, batches: Batches) -> Result<Vec<u8>, Loss> {
         let text = |error: contract::EngineError| error.to_string();
-        let store = E::open(&fs, "s", &self.options).await.map_err(text)?;
+        let store = Store::open(&fs, "s", &self.options).await.map_err(text)?;
         store.verify().await.map_err(text)?;
         let number = store.get(b"number").await.map_err(text)?;
         let found = number.map_or(0, |n| u64::from_le_bytes(n.try_into().expect("eight bytes")) as usize + 1);
@@ -339,7 +333,7 @@ fn journals() -> impl Iterator<Item = JournalRun> {
     })
 }
 
-fn lsms() -> impl Iterator<Item = EngineRun<Lsm<Disk>>> {
+fn lsms() -> impl Iterator<Item = EngineRun> {
     let options = |memtable_bytes| LsmOptions {
         memtable_bytes,
         block_bytes: 128,
@@ -351,27 +345,31 @@ fn lsms() -> impl Iterator<Item = EngineRun<Lsm<Disk>>> {
     };
     let runs = [(12, 128, 3, 2), (14, 256, 3, 3), (9, 4096, 3, 4), (150, 16384, 75, 150)];
     runs.into_iter().map(move |(batches, bytes, syncs_every, maintains_every)| EngineRun {
-        options: options(bytes),
+        options: AnyOptions::Lsm(options(bytes)),
         batches,
         syncs_every,
         maintains_every,
     })
 }
 
-fn logstores() -> impl Iterator<Item = EngineRun<LogStore<Disk>>> {
+fn logstores() -> impl Iterator<Item = EngineRun> {
     let runs = [(12, 256, 3, 2), (14, 512, 3, 3), (9, 4096, 3, 4)];
     runs.into_iter().map(|(batches, segment_bytes, syncs_every, maintains_every)| EngineRun {
-        options: LogStoreOptions { segment_bytes, step_bytes: 128, ..LogStoreOptions::default() },
+        options: AnyOptions::LogStore(LogStoreOptions {
+            segment_bytes,
+            step_bytes: 128,
+            ..LogStoreOptions::default()
+        }),
         batches,
         syncs_every,
         maintains_every,
     })
 }
 
-fn btrees(mode: Mode) -> impl Iterator<Item = EngineRun<BTree<Disk>>> {
+fn btrees(mode: Mode) -> impl Iterator<Item = EngineRun> {
     let runs = [(12, 4096, 2, 3), (9, 16384, 3, 4)];
     runs.into_iter().map(move |(batches, wal_bytes, syncs_every, maintains_every)| EngineRun {
-        options: BTreeOptions { wal_bytes, ..engines::btree(mode, SOUND) },
+        options: AnyOptions::BTree(BTreeOptions { wal_bytes, ..engines::btree(mode, SOUND) }),
         batches,
         syncs_every,
         maintains_every,

@@ -1,8 +1,14 @@
 //! The engines under test, with options so small that short runs reach all of their machinery.
 
 use contract::{Bug, Bugs};
+use storage::any::{AnyEngine, AnyOptions};
 use storage::lsm::{Compaction, Compression};
 use storage::{BTreeOptions, LogStoreOptions, LsmOptions, Mode};
+
+use crate::faulty::Disk;
+
+/// Any engine, on the file system of the tests. A suite that uses this type is compiled once for all engines.
+pub(crate) type Store = AnyEngine<Disk>;
 
 /// Nothing planted.
 pub(crate) const SOUND: Bugs = Bugs::NONE;
@@ -41,40 +47,36 @@ pub(crate) fn btree(mode: Mode, bugs: Bugs) -> BTreeOptions {
     BTreeOptions { page_bytes: 512, pool_bytes: 32 << 9, mode, wal_bytes: 8 << 10, bugs }
 }
 
-/// A test per engine, of a suite that is generic over engines. It gets the engine's options, and others with
-/// which the same store may be opened.
+/// Each engine's options, paired with other options that can open the same store.
+pub(crate) fn all() -> [[AnyOptions; 2]; 5] {
+    let [leveled, tiered] = [lsm(SOUND), lsm_tiered(SOUND)].map(AnyOptions::Lsm);
+    let larger_segments = LogStoreOptions { segment_bytes: 900, ..logstore(SOUND) };
+    let [wal, rollback] = [Mode::Wal, Mode::Rollback].map(|mode| AnyOptions::BTree(btree(mode, SOUND)));
+    [
+        [leveled, tiered],
+        [tiered, leveled],
+        [logstore(SOUND), larger_segments].map(AnyOptions::LogStore),
+        [wal, rollback],
+        [rollback, wal],
+    ]
+}
+
+/// Declares a module named like the function `suite`, with one test per pair of options in [`all`].
 macro_rules! on_every_engine {
-    ($suite:ident $(, $more:expr)*) => {
-        #[test]
-        fn lsm() {
-            use $crate::engines::{SOUND, lsm, lsm_tiered};
-            super::$suite::<storage::Lsm<_>>(lsm(SOUND), lsm_tiered(SOUND) $(, $more)*);
+    ($suite:ident) => {
+        mod $suite {
+            super::on_every_engine!(
+                $suite: holds_for_leveled_lsm 0, holds_for_tiered_lsm 1, holds_for_log_structured_store 2,
+                holds_for_btree_with_wal 3, holds_for_btree_with_rollback_journal 4
+            );
         }
-
-        #[test]
-        fn lsm_tiered() {
-            use $crate::engines::{SOUND, lsm, lsm_tiered};
-            super::$suite::<storage::Lsm<_>>(lsm_tiered(SOUND), lsm(SOUND) $(, $more)*);
-        }
-
-        #[test]
-        fn logstore() {
-            use $crate::engines::{SOUND, logstore};
-            let other = storage::LogStoreOptions { segment_bytes: 900, ..logstore(SOUND) };
-            super::$suite::<storage::LogStore<_>>(logstore(SOUND), other $(, $more)*);
-        }
-
-        #[test]
-        fn btree_wal() {
-            use {$crate::engines::{SOUND, btree}, storage::Mode};
-            super::$suite::<storage::BTree<_>>(btree(Mode::Wal, SOUND), btree(Mode::Rollback, SOUND) $(, $more)*);
-        }
-
-        #[test]
-        fn btree_rollback() {
-            use {$crate::engines::{SOUND, btree}, storage::Mode};
-            super::$suite::<storage::BTree<_>>(btree(Mode::Rollback, SOUND), btree(Mode::Wal, SOUND) $(, $more)*);
-        }
+    };
+    ($suite:ident: $($test:ident $index:literal),*) => {
+        $(#[test]
+        fn $test() {
+            let [options, other] = $crate::engines::all()[$index];
+            super::$suite(options, other);
+        })*
     };
 }
 

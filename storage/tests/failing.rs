@@ -11,12 +11,13 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
 
-use contract::{Batch, Bugs, Durability, Engine, EngineError, FsError, Time};
+use contract::{Batch, Bugs, Durability, Engine, EngineError, FsError, ReadStore, Time};
 use sim::fault::SyncError;
 use sim::{Event, Fault, Image, SyncFailure, World};
-use storage::{BTree, Journal, JournalOptions, Mode};
+use storage::any::AnyOptions;
+use storage::{Journal, JournalOptions, Mode};
 
-use crate::engines::{self, SOUND, on_every_engine, with};
+use crate::engines::{self, SOUND, Store, on_every_engine, with};
 use crate::faulty::{Disk, Failing, Failure, disk};
 use crate::ground::{NODE, run, world};
 use crate::script::{Loss, Script, batch};
@@ -37,13 +38,13 @@ type Ledger = Rc<RefCell<Told>>;
 
 /// Writes, flushes, reads, maintains, takes a checkpoint and opens the store anew. What fails is tried once
 /// more; then the run ends.
-async fn work<E: Engine>(fs: E::Fs, options: E::Options, script: Rc<Script>, told: Ledger) {
+async fn work(fs: Disk, options: AnyOptions, script: Rc<Script>, told: Ledger) {
     let failed = |error: EngineError| told.borrow_mut().errors.push(error);
-    let open = async || match E::open(&fs, "store", &options).await {
+    let open = async || match Store::open(&fs, "store", &options).await {
         Ok(store) => Some(store),
         Err(error) => {
             failed(error);
-            E::open(&fs, "store", &options).await.map_err(failed).ok()
+            Store::open(&fs, "store", &options).await.map_err(failed).ok()
         }
     };
     let Some(mut store) = open().await else { return };
@@ -98,7 +99,7 @@ async fn work<E: Engine>(fs: E::Fs, options: E::Options, script: Rc<Script>, tol
 
 /// After a write that failed twice: once a store has refused to flush, it acknowledges nothing more, and tells
 /// the same failure again and again.
-async fn refuses<E: Engine>(store: &E, told: &Ledger) {
+async fn refuses(store: &Store, told: &Ledger) {
     let mut refused: Option<EngineError> = None;
     for _ in 0..3 {
         match (store.sync().await, &refused) {
@@ -114,32 +115,27 @@ async fn refuses<E: Engine>(store: &E, told: &Ledger) {
 }
 
 /// Opens a store. A failure that was not told yet is told to whoever opens its file next, and once.
-async fn open<E: Engine<Fs = Disk>>(fs: &Disk, dir: &str, options: &E::Options) -> Result<E, EngineError> {
-    match E::open(fs, dir, options).await {
-        Err(EngineError::Fs(_)) => E::open(fs, dir, options).await,
+async fn open(fs: &Disk, dir: &str, options: AnyOptions) -> Result<Store, EngineError> {
+    match Store::open(fs, dir, &options).await {
+        Err(EngineError::Fs(_)) => Store::open(fs, dir, &options).await,
         opened => opened,
     }
 }
 
 /// Opens a store that a run left, and compares it; then writes, loses power and compares again.
-fn holds<E: Engine<Fs = Disk>>(
-    image: Image,
-    options: &E::Options,
-    script: &Rc<Script>,
-    told: &Told,
-) -> Result<(), Loss> {
+fn holds(image: Image, options: AnyOptions, script: &Rc<Script>, told: &Told) -> Result<(), Loss> {
     let machine = world(1, "ideal");
     machine.put_disk(NODE, image);
-    let (fs, tuned, known, told) = (disk(&machine), options.clone(), Rc::clone(script), told.clone());
+    let (fs, known, told) = (disk(&machine), Rc::clone(script), told.clone());
     let count = run(&machine, async move {
-        let store = open::<E>(&fs, "store", &tuned).await.map_err(|error| error.to_string())?;
+        let store = open(&fs, "store", options).await.map_err(|error| error.to_string())?;
         let mut count = known.held(&store).await?;
         let Told { begun, promised, .. } = told;
         if count < promised || count > begun {
             return Err(format!("{count} batches are there, of {begun} begun and {promised} promised"));
         }
         if let Some(least) = told.copy {
-            let copy = open::<E>(&fs, "copy", &tuned).await.map_err(|error| format!("copy: {error}"))?;
+            let copy = open(&fs, "copy", options).await.map_err(|error| format!("copy: {error}"))?;
             let held = known.held(&copy).await.map_err(|loss| format!("copy: {loss}"))?;
             if held != least {
                 return Err(format!("copy: {held} batches instead of {least}"));
@@ -153,9 +149,9 @@ fn holds<E: Engine<Fs = Disk>>(
     })?;
     let again = world(1, "ideal");
     again.put_disk(NODE, machine.image_after_crash(NODE, 7));
-    let (fs, options, script) = (disk(&again), options.clone(), Rc::clone(script));
+    let (fs, script) = (disk(&again), Rc::clone(script));
     run(&again, async move {
-        let store = E::open(&fs, "store", &options).await.map_err(|error| format!("again: {error}"))?;
+        let store = Store::open(&fs, "store", &options).await.map_err(|error| format!("again: {error}"))?;
         match script.held(&store).await? {
             held if held == count => Ok(()),
             held => Err(format!("{count} promised batches became {held} at a power loss")),
@@ -168,17 +164,14 @@ fn stride(default: u64) -> usize {
     if std::env::var("FAILURES").is_ok_and(|which| which == "all") { 1 } else { default as usize }
 }
 
-fn refuses_at_every_call<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options)
-where
-    E::Options: Clone,
-{
+fn failed_call_is_reported_and_loses_nothing(options: AnyOptions, _: AnyOptions) {
     let script = Rc::new(Script::new(BATCHES + 4));
     let tries = |failing: Option<Failing>| {
         let here = world(1, "ideal");
         let fs = disk(&here);
         fs.faults.failing.set(failing);
         let (faults, told) = (Rc::clone(&fs.faults), Ledger::default());
-        run(&here, work::<E>(fs, options.clone(), Rc::clone(&script), Rc::clone(&told)));
+        run(&here, work(fs, options, Rc::clone(&script), Rc::clone(&told)));
         (here, faults, told.take())
     };
     let (_, faults, told) = tries(None);
@@ -208,7 +201,7 @@ where
                 let machine = world(1, "ideal");
                 machine.put_disk(NODE, image);
                 let fs = disk(&machine);
-                let loss = recovers::<E>(&machine, fs, &options, &script, &told);
+                let loss = recovers(&machine, fs, options, &script, &told);
                 loss.unwrap_or_else(|loss| panic!("{failing:?} of a {action}, {end}: {loss}"));
             }
         }
@@ -217,16 +210,16 @@ where
     assert!(failures > 100, "only {failures} calls failed");
 }
 
-fn recovers<E: Engine<Fs = Disk>>(
+fn recovers(
     machine: &World<()>,
     fs: Disk,
-    options: &E::Options,
+    options: AnyOptions,
     script: &Rc<Script>,
     told: &Told,
 ) -> Result<(), Loss> {
-    let (options, script, told) = (options.clone(), Rc::clone(script), told.clone());
+    let (script, told) = (Rc::clone(script), told.clone());
     run(machine, async move {
-        let store = E::open(&fs, "store", &options).await.map_err(|error| error.to_string())?;
+        let store = Store::open(&fs, "store", &options).await.map_err(|error| error.to_string())?;
         let count = script.held(&store).await?;
         let Told { begun, promised, .. } = told;
         if count < promised || count > begun {
@@ -240,9 +233,7 @@ fn recovers<E: Engine<Fs = Disk>>(
     })
 }
 
-mod at_every_call {
-    super::on_every_engine!(refuses_at_every_call);
-}
+on_every_engine!(failed_call_is_reported_and_loses_nothing);
 
 /// Runs until disk operation `n` and lets it fail if it is a flush, and on to the end; `None` if it is
 /// another operation.
@@ -268,18 +259,18 @@ fn flush_fails<W: Future<Output = ()> + 'static>(
 
 const MANNERS: [SyncFailure; 3] = [SyncFailure::Ext4Ordered, SyncFailure::Ext4Data, SyncFailure::Btrfs];
 
-fn survives_failed_syncs<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options) {
+fn failed_flush_is_reported_and_store_recovers(options: AnyOptions, _: AnyOptions) {
     let script = Rc::new(Script::new(BATCHES + 4));
     let whole = world(1, "ideal");
     let told = Ledger::default();
-    run(&whole, work::<E>(disk(&whole), options.clone(), Rc::clone(&script), Rc::clone(&told)));
+    run(&whole, work(disk(&whole), options, Rc::clone(&script), Rc::clone(&told)));
     assert!(told.borrow().errors.is_empty());
     let (mut failed, mut bad) = (0, 0);
     for manner in MANNERS {
         for n in (1..=whole.disk_ops(NODE)).step_by(stride(3)) {
             let told = Ledger::default();
-            let (tuned, known, log) = (options.clone(), Rc::clone(&script), Rc::clone(&told));
-            let run = flush_fails(|fs| work::<E>(fs, tuned, known, log), n, manner);
+            let (known, log) = (Rc::clone(&script), Rc::clone(&told));
+            let run = flush_fails(|fs| work(fs, options, known, log), n, manner);
             let Some(here) = run else { continue };
             failed += 1;
             let told = told.take();
@@ -295,7 +286,7 @@ fn survives_failed_syncs<E: Engine<Fs = Disk>>(options: E::Options, _: E::Option
                 [("restart", here.image_after_kill(NODE)), ("power loss", here.image_after_crash(NODE, n))]
             {
                 let place = format!("{manner:?}, operation {n}, {end}");
-                match holds::<E>(image, &options, &script, &told) {
+                match holds(image, options, &script, &told) {
                     Ok(()) => {}
                     // A sync that returned and did nothing: what is lost is told, or was not flushed since.
                     Err(loss) if late => {
@@ -314,28 +305,26 @@ fn survives_failed_syncs<E: Engine<Fs = Disk>>(options: E::Options, _: E::Option
     assert!(failed > 50, "only {failed} flushes failed");
 }
 
-mod at_every_flush {
-    super::on_every_engine!(survives_failed_syncs);
-}
+on_every_engine!(failed_flush_is_reported_and_store_recovers);
 
 /// A checkpoint that came to its end is whole after a power loss, also where a file system tells of a failed flush
 /// with the next one only: no log has what is in it.
 #[test]
 fn a_checkpoint_of_a_btree_outlives_failures_that_are_told_late() {
     for mode in [Mode::Wal, Mode::Rollback] {
-        let options = engines::btree(mode, SOUND);
+        let options = AnyOptions::BTree(engines::btree(mode, SOUND));
         let script = Rc::new(Script::new(BATCHES + 4));
         let whole = world(1, "ideal");
-        run(&whole, work::<BTree<_>>(disk(&whole), options, Rc::clone(&script), Ledger::default()));
+        run(&whole, work(disk(&whole), options, Rc::clone(&script), Ledger::default()));
         let mut survived = 0;
         for n in 1..=whole.disk_ops(NODE) {
             let told = Ledger::default();
             let (known, log) = (Rc::clone(&script), Rc::clone(&told));
-            let work = |fs| work::<BTree<_>>(fs, options, known, log);
+            let work = |fs| work(fs, options, known, log);
             let Some(here) = flush_fails(work, n, SyncFailure::Ext4Data) else { continue };
             let told = told.take();
             let is_copied = told.copy.is_some();
-            match holds::<BTree<_>>(here.image_after_crash(NODE, n), &options, &script, &told) {
+            match holds(here.image_after_crash(NODE, n), options, &script, &told) {
                 Err(loss) => assert!(!loss.starts_with("copy: "), "{mode:?}, operation {n}: {loss}"),
                 Ok(()) => survived += u32::from(is_copied),
             }
@@ -345,11 +334,11 @@ fn a_checkpoint_of_a_btree_outlives_failures_that_are_told_late() {
 }
 
 /// A write whose future is dropped while it waits for the disk.
-fn stops_when_abandoned<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options) {
+fn dropped_write_poisons_the_store(options: AnyOptions, _: AnyOptions) {
     let world = world(1, "nvme");
     let fs = disk(&world);
     run(&world, async move {
-        let store = E::open(&fs, "store", &options).await.expect("opens");
+        let store = Store::open(&fs, "store", &options).await.expect("opens");
         let put = |key: &str| {
             let mut batch = Batch::default();
             batch.put(key, vec![7; 30]);
@@ -374,9 +363,7 @@ fn stops_when_abandoned<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options
     });
 }
 
-mod abandoned {
-    super::on_every_engine!(stops_when_abandoned);
-}
+on_every_engine!(dropped_write_poisons_the_store);
 
 /// Appends to a journal until it stops; how many were acknowledged.
 async fn append(fs: Disk, bugs: Bugs, acknowledged: Rc<RefCell<u32>>) {

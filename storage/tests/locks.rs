@@ -6,10 +6,11 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use contract::{Batch, Bug, Durability, Engine, EngineError, Range};
-use storage::{BTree, Journal, JournalOptions, LogStore, Lsm, Mode, StdFs, verify};
+use contract::{Batch, Bug, Durability, Engine, EngineError, Range, ReadStore};
+use storage::any::AnyOptions;
+use storage::{Journal, JournalOptions, Lsm, Mode, StdFs, verify};
 
-use crate::engines::{self, SOUND, on_every_engine, with};
+use crate::engines::{self, SOUND, Store, on_every_engine, with};
 use crate::faulty::{Disk, disk};
 use crate::ground::{Folder, NODE, block_on, run, world};
 
@@ -20,7 +21,7 @@ const STORE: &str = "SEEDBED_TEST_LOCKED_STORE";
 /// How many keys each of two writers has promised.
 const KEYS: u8 = 100;
 
-async fn write<E: Engine>(store: &E, writer: u8) -> Result<(), EngineError> {
+async fn write(store: &Store, writer: u8) -> Result<(), EngineError> {
     for key in 0..KEYS {
         let mut batch = Batch::default();
         batch.put([writer, key], [key; 40]);
@@ -31,12 +32,12 @@ async fn write<E: Engine>(store: &E, writer: u8) -> Result<(), EngineError> {
 
 /// Opens a store twice and writes to it from each side that could open it. What comes of it, if not what was
 /// promised.
-pub(crate) fn opened_twice<E: Engine<Fs = Disk>>(options: E::Options) -> Result<(), String> {
+pub(crate) fn opened_twice(options: AnyOptions) -> Result<(), String> {
     let world = world(1, "ideal");
     let fs = disk(&world);
     run(&world, async move {
-        let first = E::open(&fs, "store", &options).await.expect("nobody has it open");
-        let second = match E::open(&fs, "store", &options).await {
+        let first = Store::open(&fs, "store", &options).await.expect("nobody has it open");
+        let second = match Store::open(&fs, "store", &options).await {
             Err(refused) if refused.is_locked() => None,
             second => Some(second.expect("it is as a crash would have left it")),
         };
@@ -47,19 +48,17 @@ pub(crate) fn opened_twice<E: Engine<Fs = Disk>>(options: E::Options) -> Result<
             promised += usize::from(KEYS);
         }
         drop(writers);
-        let store = E::open(&fs, "store", &options).await.map_err(|error| error.to_string())?;
+        let store = Store::open(&fs, "store", &options).await.map_err(|error| error.to_string())?;
         let left = store.scan(Range::all(), usize::MAX).await.map_err(|error| error.to_string())?.len();
         if left == promised { Ok(()) } else { Err(format!("{left} of {promised} keys are left")) }
     })
 }
 
-fn is_refused_while_open<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options) {
-    assert_eq!(opened_twice::<E>(options), Ok(()));
+fn second_open_of_a_store_is_refused(options: AnyOptions, _: AnyOptions) {
+    assert_eq!(opened_twice(options), Ok(()));
 }
 
-mod while_open {
-    super::on_every_engine!(is_refused_while_open);
-}
+on_every_engine!(second_open_of_a_store_is_refused);
 
 /// Whoever still refers to a store of a node that went down keeps nobody out.
 #[test]
@@ -91,9 +90,9 @@ const STORES: [&str; 5] = ["journal", "lsm", "log", "btree", "btree-rollback"];
 
 /// Opens a store of a real folder, writes to it, and does something before it is closed. The error is that of the
 /// opening.
-fn with_store(folder: &Path, name: &str, bug: Option<Bug>, then: impl FnOnce()) -> Result<(), EngineError> {
-    async fn fill<E: Engine>(fs: E::Fs, options: E::Options, then: impl FnOnce()) -> Result<(), EngineError> {
-        let store = E::open(&fs, "store", &options).await?;
+fn with_store(folder: &Path, name: &str, bug: Option<Bug>, then: fn()) -> Result<(), EngineError> {
+    async fn fill(fs: Disk, options: AnyOptions, then: fn()) -> Result<(), EngineError> {
+        let store = Store::open(&fs, "store", &options).await?;
         let before = store.get(&[1, 0]).await?;
         assert!(before.is_none_or(|value| value == [0; 40]), "what is there was written here");
         write(&store, 1).await.expect("writes");
@@ -115,10 +114,10 @@ fn with_store(folder: &Path, name: &str, bug: Option<Bug>, then: impl FnOnce()) 
                 then();
                 Ok(())
             }
-            "lsm" => fill::<Lsm<Disk>>(fs, engines::lsm(bugs), then).await,
-            "log" => fill::<LogStore<Disk>>(fs, engines::logstore(bugs), then).await,
-            "btree" => fill::<BTree<Disk>>(fs, engines::btree(Mode::Wal, bugs), then).await,
-            _ => fill::<BTree<Disk>>(fs, engines::btree(Mode::Rollback, bugs), then).await,
+            "lsm" => fill(fs, AnyOptions::Lsm(engines::lsm(bugs)), then).await,
+            "log" => fill(fs, AnyOptions::LogStore(engines::logstore(bugs)), then).await,
+            "btree" => fill(fs, AnyOptions::BTree(engines::btree(Mode::Wal, bugs)), then).await,
+            _ => fill(fs, AnyOptions::BTree(engines::btree(Mode::Rollback, bugs)), then).await,
         }
     })
 }

@@ -1,10 +1,11 @@
 //! What holds for the log-structured store alone: merges, hints, and which files it keeps.
 
 use contract::{Batch, Durability, Engine, File, Fs, OpenMode, Range, ReadStore};
-use storage::{LogStore, LogStoreOptions, Lsm};
+use storage::any::AnyOptions;
+use storage::{LogStore, LogStoreOptions};
 
 use crate::crash::power_cycle;
-use crate::engines::{self, SOUND};
+use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, disk};
 use crate::ground::{run, world};
 use crate::model::settle;
@@ -39,7 +40,9 @@ fn a_merge_outlives_no_batch_that_it_relies_on() {
         });
         let fs = power_cycle(&world);
         run(&world, async move {
-            let store = LogStore::open(&fs, "store", &engines::logstore(SOUND)).await.expect("opens");
+            let store = Store::open(&fs, "store", &AnyOptions::LogStore(engines::logstore(SOUND)))
+                .await
+                .expect("opens");
             let held = script.held(&store).await;
             assert_eq!(held, Ok(count), "seed {seed}: a merge makes durable what it relies on");
         });
@@ -112,8 +115,8 @@ fn a_hint_of_another_merge_is_not_believed() {
 }
 
 /// Files that a snapshot reads stay as long as it lives, and no longer.
-async fn snapshot_keeps<E: Engine<Fs = Disk>>(fs: Disk, options: E::Options, suffix: &'static str) {
-    let store = E::open(&fs, "store", &options).await.expect("opens");
+async fn snapshot_keeps(fs: Disk, options: AnyOptions, suffix: &'static str) {
+    let store = Store::open(&fs, "store", &options).await.expect("opens");
     let write = async |value: u8| {
         for i in 0..60u8 {
             let mut batch = Batch::default();
@@ -141,7 +144,7 @@ async fn snapshot_keeps<E: Engine<Fs = Disk>>(fs: Disk, options: E::Options, suf
 #[test]
 fn a_snapshot_keeps_its_files_and_no_longer() {
     let here = world(1, "ideal");
-    run(&here, snapshot_keeps::<LogStore<_>>(disk(&here), engines::logstore(SOUND), ".segment"));
+    run(&here, snapshot_keeps(disk(&here), AnyOptions::LogStore(engines::logstore(SOUND)), ".segment"));
     let here = world(1, "ideal");
-    run(&here, snapshot_keeps::<Lsm<_>>(disk(&here), engines::lsm(SOUND), ".table"));
+    run(&here, snapshot_keeps(disk(&here), AnyOptions::Lsm(engines::lsm(SOUND)), ".table"));
 }

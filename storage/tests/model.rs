@@ -52,22 +52,36 @@ impl Model {
         self.0.get(&(family, key.to_vec())).cloned()
     }
 
+    /// The pairs in a range, ascending.
+    fn inside(&self, range: Range<'_>) -> impl DoubleEndedIterator<Item = (&Vec<u8>, &Vec<u8>)> {
+        let inside = self.0.iter().filter(move |((family, key), _)| holds(&range, *family, key));
+        inside.map(|((_, key), value)| (key, value))
+    }
+
     pub(crate) fn scan(&self, range: Range<'_>, limit: usize) -> Vec<Pair> {
-        let inside = self.0.iter().filter(|((family, key), _)| holds(&range, *family, key));
-        let mut pairs: Vec<_> = inside.map(|((_, key), value)| (key.clone(), value.clone())).collect();
-        if range.order == Order::Descending {
-            pairs.reverse();
+        let owned = |(key, value): (&Vec<u8>, &Vec<u8>)| (key.clone(), value.clone());
+        match range.order {
+            Order::Ascending => self.inside(range).take(limit).map(owned).collect(),
+            Order::Descending => self.inside(range).rev().take(limit).map(owned).collect(),
         }
-        pairs.truncate(limit);
-        pairs
+    }
+
+    /// Whether `found` equals an unlimited scan of the range. It copies nothing, since suites call it very often.
+    pub(crate) fn scan_equals(&self, range: Range<'_>, found: &[Pair]) -> bool {
+        let found = found.iter().map(|(key, value)| (key, value));
+        match range.order {
+            Order::Ascending => self.inside(range).eq(found),
+            Order::Descending => self.inside(range).rev().eq(found),
+        }
     }
 
     /// The first difference to all that a store holds, read in both directions; `None` if there is none.
     pub(crate) async fn difference(&self, store: &impl ReadStore) -> Option<String> {
         for range in FAMILIES.map(|family| Range::all().of(family)) {
             for range in [range, range.descending()] {
-                let (expected, found) = (self.scan(range, usize::MAX), store.scan(range, usize::MAX).await);
-                if found.as_ref() != Ok(&expected) {
+                let found = store.scan(range, usize::MAX).await;
+                if !found.as_ref().is_ok_and(|found| self.scan_equals(range, found)) {
+                    let expected = self.scan(range, usize::MAX);
                     return Some(format!("{range:?}: {found:?}\ninstead of {expected:?}"));
                 }
             }

@@ -8,10 +8,10 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
 use protocols::mvcc::{self, GarbageCollection, Timestamp, Version, Versions};
-use storage::Lsm;
+use storage::any::AnyOptions;
 
 use crate::conformance::config;
-use crate::engines::{self, SOUND, on_every_engine};
+use crate::engines::{self, SOUND, Store, on_every_engine};
 use crate::faulty::{Disk, disk};
 use crate::ground::{run, world};
 
@@ -88,7 +88,7 @@ fn collected(history: &History, safepoint: u64) -> History {
     kept.map(|(version, value)| (version.clone(), value.clone())).collect()
 }
 
-async fn remove(store: &impl Engine, gone: Vec<contract::Pair>) {
+async fn remove(store: &Store, gone: Vec<contract::Pair>) {
     let mut batch = Batch::default();
     for (version, _) in gone {
         batch.delete_in(FAMILY, version);
@@ -96,12 +96,8 @@ async fn remove(store: &impl Engine, gone: Vec<contract::Pair>) {
     store.write(batch, Durability::Lazy).await.expect("writes");
 }
 
-async fn versions_agree<E: Engine>(
-    fs: E::Fs,
-    options: E::Options,
-    steps: Vec<Step>,
-) -> Result<(), TestCaseError> {
-    let store = E::open(&fs, "store", &options).await.expect("opens");
+async fn versions_agree(fs: Disk, options: AnyOptions, steps: Vec<Step>) -> Result<(), TestCaseError> {
+    let store = Store::open(&fs, "store", &options).await.expect("opens");
     let versions = Versions::new(&store, FAMILY);
     let (mut history, mut safepoint) = (History::new(), 0);
     for step in steps {
@@ -159,18 +155,16 @@ async fn versions_agree<E: Engine>(
     Ok(())
 }
 
-fn agrees_with_a_history<E: Engine<Fs = Disk>>(options: E::Options, _: E::Options) {
+fn mvcc_reads_match_the_version_model(options: AnyOptions, _: AnyOptions) {
     let steps = (vec(step(), 1..400), any::<u64>());
     let tried = TestRunner::new(config(4)).run(&steps, |(steps, seed)| {
         let world = world(seed, "ideal");
-        run(&world, versions_agree::<E>(disk(&world), options.clone(), steps))
+        run(&world, versions_agree(disk(&world), options, steps))
     });
     tried.unwrap_or_else(|failure| panic!("{failure}"));
 }
 
-mod versions_agree_with_a_history {
-    super::on_every_engine!(agrees_with_a_history);
-}
+on_every_engine!(mvcc_reads_match_the_version_model);
 
 /// A history longer than a step: the deletion that hides it goes last.
 #[test]
@@ -178,7 +172,7 @@ fn a_deleted_history_never_comes_back_while_it_is_collected() {
     let world = world(1, "ideal");
     let fs = disk(&world);
     run(&world, async move {
-        let store = Lsm::open(&fs, "store", &engines::lsm(SOUND)).await.expect("opens");
+        let store = Store::open(&fs, "store", &AnyOptions::Lsm(engines::lsm(SOUND))).await.expect("opens");
         let mut batch = Batch::default();
         for at in 1..=300 {
             mvcc::put(&mut batch, FAMILY, b"k", Timestamp(at), b"old");

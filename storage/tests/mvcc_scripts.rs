@@ -21,13 +21,13 @@ use std::error::Error;
 use std::fmt::Write as _;
 use std::rc::Rc;
 
-use contract::{Batch, Durability, Engine, Family, Range};
+use contract::{Batch, Durability, Engine, Family, Range, ReadStore};
 use goldenscript::{Command, Context, Runner};
 use protocols::mvcc::{Timestamp, newest_pair, split_version_key, version_key};
-use storage::{BTree, LogStore, Lsm, Mode};
+use storage::any::AnyOptions;
 
-use crate::engines::{SOUND, btree, logstore, lsm, lsm_tiered};
-use crate::faulty::{Disk, disk};
+use crate::engines::{self, Store};
+use crate::faulty::disk;
 use crate::ground::{run, world};
 
 const VALUES: Family = Family(0);
@@ -36,8 +36,8 @@ const WRITES: Family = Family(2);
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
-struct Script<E> {
-    store: E,
+struct Script {
+    store: Store,
 }
 
 /// A write record: what it did, and where its value is.
@@ -53,7 +53,7 @@ impl Record {
     }
 }
 
-impl<E: Engine> Script<E> {
+impl Script {
     async fn write(&self, fill: impl FnOnce(&mut Batch)) -> Outcome<String> {
         let mut batch = Batch::default();
         fill(&mut batch);
@@ -173,21 +173,21 @@ fn shown(bytes: &[u8]) -> String {
 }
 
 /// Runs each command on the node of a world of its own.
-struct InWorld<E> {
+struct InWorld {
     world: sim::World<()>,
-    script: Rc<Script<E>>,
+    script: Rc<Script>,
 }
 
-impl<E: Engine<Fs = Disk>> InWorld<E> {
-    fn new(options: E::Options) -> Self {
+impl InWorld {
+    fn new(options: AnyOptions) -> Self {
         let world = world(1, "ideal");
         let fs = disk(&world);
-        let store = run(&world, async move { E::open(&fs, "store", &options).await.expect("opens") });
+        let store = run(&world, async move { Store::open(&fs, "store", &options).await.expect("opens") });
         Self { world, script: Rc::new(Script { store }) }
     }
 }
 
-impl<E: Engine<Fs = Disk>> Runner for InWorld<E> {
+impl Runner for InWorld {
     type Command = Command;
 
     fn run(&mut self, command: &Command, _context: &Context) -> Result<String, Box<dyn Error>> {
@@ -203,19 +203,11 @@ impl<E: Engine<Fs = Disk>> Runner for InWorld<E> {
 }
 
 /// A runner whose scripts run over every engine at once; all must say the same.
-struct Everywhere {
-    lsms: [InWorld<Lsm<Disk>>; 2],
-    logstore: InWorld<LogStore<Disk>>,
-    btrees: [InWorld<BTree<Disk>>; 2],
-}
+struct Everywhere([InWorld; 5]);
 
 impl Everywhere {
     fn new() -> Self {
-        Self {
-            lsms: [lsm(SOUND), lsm_tiered(SOUND)].map(InWorld::new),
-            logstore: InWorld::new(logstore(SOUND)),
-            btrees: [Mode::Wal, Mode::Rollback].map(|mode| InWorld::new(btree(mode, SOUND))),
-        }
+        Self(engines::all().map(|[options, _]| InWorld::new(options)))
     }
 }
 
@@ -223,12 +215,10 @@ impl Runner for Everywhere {
     type Command = Command;
 
     fn run(&mut self, command: &Command, context: &Context) -> Result<String, Box<dyn Error>> {
-        let said = self.logstore.run(command, context)?;
-        for lsm in &mut self.lsms {
-            assert_eq!(lsm.run(command, context)?, said, "the engines differ");
-        }
-        for btree in &mut self.btrees {
-            assert_eq!(btree.run(command, context)?, said, "the engines differ");
+        let [first, others @ ..] = &mut self.0;
+        let said = first.run(command, context)?;
+        for other in others {
+            assert_eq!(other.run(command, context)?, said, "the engines differ");
         }
         Ok(said)
     }

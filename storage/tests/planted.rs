@@ -1,64 +1,56 @@
 //! Each planted bug of the engines is found by a suite that finds nothing without it.
 
 use contract::Bug;
-use storage::{BTree, LogStore, Lsm, Mode};
+use proptest::test_runner::Config;
+use storage::any::AnyOptions;
+use storage::{BTreeOptions, LogStoreOptions, LsmOptions, Mode};
 
-use crate::conformance::simulated;
+use crate::conformance::{config, simulated};
 use crate::corruption::{build, flip_all};
 use crate::crash_cycles::{self, End, Trial, sound};
 use crate::engines::{self, with};
-use crate::faulty::Disk;
 use crate::locks::opened_twice;
 
-/// What the suites find of an engine with a bug. Those that crash try as much as without one.
+fn crashes(options: AnyOptions, end: End) -> Result<(), String> {
+    Trial { options, end, batches: 600, set: sound }.tries(3000).map(|_| ())
+}
+
+/// Runs the conformance suite up to its first failure. The failure is expected, so it is not shrunk.
+fn conformance(options: AnyOptions) -> Result<(), String> {
+    simulated([options; 2], Config { max_shrink_iters: 0, ..config(1) })
+}
+
+/// The results of the suites that should find `bug`, each on an engine with that bug.
 fn found(bug: Bug) -> Vec<Result<(), String>> {
     let bugs = with(bug);
-    let lsm = storage::LsmOptions { bugs, ..crash_cycles::lsm() };
-    let logstore = storage::LogStoreOptions { bugs, ..crash_cycles::logstore() };
-    let btree = |mode| storage::BTreeOptions { bugs, ..crash_cycles::btree(mode) };
-    fn crashes<E: contract::Engine<Fs = Disk>>(options: E::Options, end: End) -> Result<(), String> {
-        let trial = Trial::<E> { options, end, batches: 600, set: sound };
-        trial.tries(3000).map(|_| ())
-    }
+    let lsm = AnyOptions::Lsm(LsmOptions { bugs, ..crash_cycles::lsm() });
+    let logstore = AnyOptions::LogStore(LogStoreOptions { bugs, ..crash_cycles::logstore() });
+    let btree = |mode| AnyOptions::BTree(BTreeOptions { bugs, ..crash_cycles::btree(mode) });
+    let tiny_lsm = AnyOptions::Lsm(engines::lsm(bugs));
+    let tiny_logstore = AnyOptions::LogStore(engines::logstore(bugs));
+    let tiny_btree = AnyOptions::BTree(engines::btree(Mode::Wal, bugs));
     match bug {
         Bug::RenameNotSynced => vec![
-            crashes::<Lsm<Disk>>(lsm, End::NothingInOrder),
-            crashes::<LogStore<Disk>>(logstore, End::NothingInOrder),
-            crashes::<BTree<Disk>>(btree(Mode::Wal), End::PowerLoss),
+            crashes(lsm, End::NothingInOrder),
+            crashes(logstore, End::NothingInOrder),
+            crashes(btree(Mode::Wal), End::PowerLoss),
         ],
-        Bug::TornPageBelieved => vec![crashes::<BTree<Disk>>(btree(Mode::Wal), End::NothingInOrder)],
-        Bug::RollbackJournalNotSynced => {
-            vec![crashes::<BTree<Disk>>(btree(Mode::Rollback), End::PowerLoss)]
-        }
-        Bug::TombstoneDroppedEarly => {
-            vec![simulated::<Lsm<Disk>>([engines::lsm(bugs), engines::lsm(bugs)], 1)]
-        }
-        Bug::LogRemovedBeforeManifest => vec![crashes::<Lsm<Disk>>(lsm, End::PowerLoss)],
+        Bug::TornPageBelieved => vec![crashes(btree(Mode::Wal), End::NothingInOrder)],
+        Bug::RollbackJournalNotSynced => vec![crashes(btree(Mode::Rollback), End::PowerLoss)],
+        Bug::TombstoneDroppedEarly => vec![conformance(tiny_lsm)],
+        Bug::LogRemovedBeforeManifest => vec![crashes(lsm, End::PowerLoss)],
         Bug::LogRemovedUnvouched => {
-            let options = storage::LsmOptions { memtable_bytes: 900, l0_tables: 100, ..engines::lsm(bugs) };
-            // It shows where the last batch was the one that filled a memtable.
-            let mut flips = (30..40).map(|batches| {
-                flip_all::<Lsm<_>>(&build::<Lsm<_>>(&options, batches, true), &options, batches)
-            });
+            let options =
+                AnyOptions::Lsm(LsmOptions { memtable_bytes: 900, l0_tables: 100, ..engines::lsm(bugs) });
+            // The bug shows only if the last batch filled a memtable, so try several batch counts.
+            let mut flips =
+                (30..40).map(|batches| flip_all(&build(options, batches, true), options, batches));
             vec![flips.try_for_each(|found| found.map(|_| ()))]
         }
-        Bug::MergeOutlivesBatch => {
-            let merging = engines::logstore(bugs);
-            vec![crashes::<LogStore<Disk>>(merging, End::PowerLoss)]
-        }
-        Bug::RecoveryNotDurable => vec![
-            crashes::<LogStore<Disk>>(logstore, End::Kill),
-            crashes::<BTree<Disk>>(btree(Mode::Wal), End::Kill),
-        ],
-        Bug::SnapshotPageLost => {
-            let options = engines::btree(Mode::Wal, bugs);
-            vec![simulated::<BTree<Disk>>([options, options], 1)]
-        }
-        Bug::StoreNotLocked => vec![
-            opened_twice::<Lsm<Disk>>(engines::lsm(bugs)),
-            opened_twice::<LogStore<Disk>>(engines::logstore(bugs)),
-            opened_twice::<BTree<Disk>>(engines::btree(Mode::Wal, bugs)),
-        ],
+        Bug::MergeOutlivesBatch => vec![crashes(tiny_logstore, End::PowerLoss)],
+        Bug::RecoveryNotDurable => vec![crashes(logstore, End::Kill), crashes(btree(Mode::Wal), End::Kill)],
+        Bug::SnapshotPageLost => vec![conformance(tiny_btree)],
+        Bug::StoreNotLocked => [tiny_lsm, tiny_logstore, tiny_btree].map(opened_twice).into(),
         other => panic!("{other} is not one of the engines'"),
     }
 }

@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use contract::{Engine, Range};
-use storage::{BTree, BTreeOptions, Journal, JournalOptions, LogStore, Lsm, Mode};
+use contract::Range;
+use storage::any::AnyOptions;
+use storage::{BTreeOptions, Journal, JournalOptions, Mode};
 
 use crate::corruption::{Files, build, read_files};
 use crate::engines::{self, SOUND};
-use crate::faulty::{Disk, disk};
+use crate::faulty::disk;
 use crate::ground::{run, world};
 use crate::model::FAMILIES;
 use crate::script::Script;
@@ -384,17 +385,18 @@ fn btree(files: &Files) -> Content {
 }
 
 fn expected(batches: usize) -> Content {
-    let model = Script::new(batches).after(batches);
+    let script = Script::new(batches);
+    let model = script.after(batches);
     let of = |family: contract::Family| {
         model.scan(Range::all().of(family), usize::MAX).into_iter().map(move |(k, v)| ((family.0, k), v))
     };
     FAMILIES.into_iter().flat_map(of).collect()
 }
 
-fn reads<E: Engine<Fs = Disk>>(options: &E::Options, read: fn(&Files) -> Content) {
+fn reads(options: AnyOptions, read: fn(&Files) -> Content) {
     for batches in [1, 7, 60, 150, 333] {
         for settled in [false, true] {
-            let origin = build::<E>(options, batches, settled);
+            let origin = build(options, batches, settled);
             let fs = disk(&origin);
             let files = run(&origin, async move { read_files(&fs, "store").await });
             assert!(read(&files) == expected(batches), "{batches} batches, settled: {settled}");
@@ -404,20 +406,20 @@ fn reads<E: Engine<Fs = Disk>>(options: &E::Options, read: fn(&Files) -> Content
 
 #[test]
 fn the_files_of_an_lsm() {
-    reads::<Lsm<_>>(&engines::lsm(SOUND), lsm);
-    reads::<Lsm<_>>(&engines::lsm_tiered(SOUND), lsm);
+    reads(AnyOptions::Lsm(engines::lsm(SOUND)), lsm);
+    reads(AnyOptions::Lsm(engines::lsm_tiered(SOUND)), lsm);
 }
 
 #[test]
 fn the_files_of_a_log_structured_store() {
-    reads::<LogStore<_>>(&engines::logstore(SOUND), log_store);
+    reads(AnyOptions::LogStore(engines::logstore(SOUND)), log_store);
 }
 
 #[test]
 fn the_files_of_a_btree() {
     for mode in [Mode::Wal, Mode::Rollback] {
-        reads::<BTree<_>>(&engines::btree(mode, SOUND), btree);
-        reads::<BTree<_>>(&BTreeOptions { page_bytes: 4096, ..engines::btree(mode, SOUND) }, btree);
+        reads(AnyOptions::BTree(engines::btree(mode, SOUND)), btree);
+        reads(AnyOptions::BTree(BTreeOptions { page_bytes: 4096, ..engines::btree(mode, SOUND) }), btree);
     }
 }
 

@@ -1,8 +1,11 @@
 //! A fixed sequence of batches, so that what a store holds can be told: each batch writes its own number
 //! too. A store must hold exactly what the first so many batches leave.
 
-use contract::{Batch, Engine, EngineError};
+use std::cell::OnceCell;
 
+use contract::{Batch, Engine, EngineError, ReadStore};
+
+use crate::engines::Store;
 use crate::model::{FAMILIES, Model};
 
 /// What was found wrong.
@@ -18,6 +21,8 @@ const STRIDE: usize = 32;
 /// The batches, and the contents that they lead to.
 pub(crate) struct Script {
     contents: Vec<Model>,
+    /// The content after each number of batches, computed on first use. Suites ask for the same ones many times.
+    cache: Vec<OnceCell<Model>>,
     batches: usize,
 }
 
@@ -63,20 +68,22 @@ impl Script {
                 contents.push(content.clone());
             }
         }
-        Self { contents, batches }
+        Self { contents, cache: vec![OnceCell::new(); batches + 1], batches }
     }
 
     /// The content after so many batches.
-    pub(crate) fn after(&self, batches: usize) -> Model {
+    pub(crate) fn after(&self, batches: usize) -> &Model {
         assert!(batches <= self.batches, "the script ends before batch {batches}");
-        let mut content = self.contents[batches / STRIDE].clone();
-        (batches / STRIDE * STRIDE..batches).for_each(|number| content.apply(&batch(number)));
-        content
+        self.cache[batches].get_or_init(|| {
+            let mut content = self.contents[batches / STRIDE].clone();
+            (batches / STRIDE * STRIDE..batches).for_each(|number| content.apply(&batch(number)));
+            content
+        })
     }
 
     /// How many batches a store holds, which must say that it is intact; a loss if it is not exactly the
     /// content after so many.
-    pub(crate) async fn held<E: Engine>(&self, store: &E) -> Result<usize, Loss> {
+    pub(crate) async fn held(&self, store: &Store) -> Result<usize, Loss> {
         store.verify().await.map_err(told)?;
         let number = store.get(b"number").await.map_err(told)?;
         let count = number.map_or(0, |n| u64::from_le_bytes(n.try_into().expect("eight bytes")) as usize + 1);

@@ -24,4 +24,5 @@ mod mvcc;
 mod mvcc_scripts;
 mod planted;
 mod reader;
+mod redb;
 mod script;
