@@ -1,4 +1,4 @@
-//! `seedbed storage` on stores of this machine: what is whole, what is damaged, what is none.
+//! `seedbed storage` on real folders: intact stores, damaged stores, and folders without a store.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,11 +14,11 @@ use testbed::storage::{
 fn folder(name: &str) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("storage-{name}"));
     let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).expect("a folder that can be written to");
+    fs::create_dir_all(&folder).expect("the test folder should be writable");
     folder
 }
 
-/// Files of this machine are always ready; who commits for many yields once.
+/// Polls a future to completion. Real file operations are always ready, but a group commit yields once.
 fn ready<T>(future: impl Future<Output = T>) -> T {
     let (mut future, mut context) = (pin!(future), Context::from_waker(Waker::noop()));
     loop {
@@ -29,56 +29,65 @@ fn ready<T>(future: impl Future<Output = T>) -> T {
 }
 
 async fn fill<E: Engine<Fs = StdFs>>(folder: &Path, options: &E::Options) {
-    let store = E::open(&StdFs::new(folder), "store", options).await.expect("opens");
+    let store = E::open(&StdFs::new(folder), "store", options).await.expect("the store should open");
     for i in 0..200u32 {
         let mut batch = Batch::default();
         batch.put(format!("key{i:03}"), vec![i as u8; 50]);
-        // Each log says in its later records that the earlier ones were durable: only so is damage told
-        // from a torn end.
+        // Sync regularly, so that later records confirm earlier ones. Otherwise damage looks like a torn tail.
         let durability = if i % 20 == 0 { Durability::Synced } else { Durability::Lazy };
-        store.write(batch, durability).await.expect("writes");
+        store.write(batch, durability).await.expect("the write should succeed");
     }
-    store.sync().await.expect("syncs");
-    while store.maintain().await.expect("maintains") {}
+    store.sync().await.expect("the sync should succeed");
+    while store.maintain().await.expect("maintenance should succeed") {}
 }
 
 fn seedbed(args: &[&str]) -> (i32, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_seedbed")).args(args).env("NO_COLOR", "1").output();
-    let output = output.expect("the command can be started");
+    let output = output.expect("the seedbed binary should start");
     let text = [output.stdout, output.stderr].concat();
-    (output.status.code().expect("it was not killed"), String::from_utf8(text).expect("text"))
+    (
+        output.status.code().expect("the command should exit with a code, not a signal"),
+        String::from_utf8(text).expect("the bytes should be UTF-8"),
+    )
 }
 
 fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder.join("store")).expect("a store");
-    let mut files: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    let entries = fs::read_dir(folder.join("store")).expect("the store's folder should be readable");
+    let mut files: Vec<_> =
+        entries.map(|entry| entry.expect("the folder entry should be readable").path()).collect();
     files.sort();
     files
 }
 
-/// A whole store is intact and all of its files can be told; then a byte of its largest file is changed.
-fn is_read_and_its_damage_found(folder: &Path, kind: &str) {
+/// Verifies and dumps an intact store. Then flips a bit in its largest file, and expects both commands to report it.
+fn assert_readable_and_damage_detected(folder: &Path, kind: &str) {
     let path = folder.display().to_string();
     let (code, text) = seedbed(&["storage", "verify", &path]);
     assert_eq!(code, 0, "{text}");
     assert!(text.contains(&format!("{kind}, intact")), "{text}");
-    let before: Vec<_> = files(folder).iter().map(|file| fs::read(file).expect("a file")).collect();
+    let before: Vec<_> = files(folder)
+        .iter()
+        .map(|file| fs::read(file).expect("the store's file should be readable"))
+        .collect();
     for file in files(folder) {
         let (code, text) = seedbed(&["storage", "dump", &file.display().to_string()]);
         assert_eq!(code, 0, "{text}");
         assert!(text.lines().count() > 1, "{text}");
     }
-    let after: Vec<_> = files(folder).iter().map(|file| fs::read(file).expect("a file")).collect();
-    assert!(before == after, "who looks changes nothing");
+    let after: Vec<_> = files(folder)
+        .iter()
+        .map(|file| fs::read(file).expect("the store's file should be readable"))
+        .collect();
+    assert!(before == after, "dumping must not change the store's files");
 
     let largest = files(folder).into_iter().max_by_key(|file| {
-        let bytes = fs::read(file).expect("a file");
+        let bytes = fs::read(file).expect("the store's file should be readable");
         bytes.iter().filter(|byte| **byte != 0).count()
     });
-    let largest = largest.expect("a store has files");
-    let mut bytes = fs::read(&largest).expect("a file");
+    let largest = largest.expect("the store should have files");
+    let mut bytes = fs::read(&largest).expect("the store's file should be readable");
     bytes[100] ^= 1;
-    fs::write(&largest, bytes).expect("a file that can be written to");
+    fs::write(&largest, bytes).expect("the store's file should be writable");
     let (code, text) = seedbed(&["storage", "verify", &path]);
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("damaged: store/"), "{text}");
@@ -88,43 +97,44 @@ fn is_read_and_its_damage_found(folder: &Path, kind: &str) {
 }
 
 #[test]
-fn an_lsm() {
+fn verify_and_dump_detect_damage_in_an_lsm() {
     let folder = folder("lsm");
     ready(fill::<Lsm<StdFs>>(&folder, &LsmOptions { memtable_bytes: 4096, ..LsmOptions::default() }));
-    is_read_and_its_damage_found(&folder, "LSM");
+    assert_readable_and_damage_detected(&folder, "LSM");
 }
 
 #[test]
-fn a_btree() {
+fn verify_and_dump_detect_damage_in_a_btree() {
     for mode in [Mode::Wal, Mode::Rollback] {
         let folder = folder(&format!("btree-{mode:?}"));
         ready(fill::<BTree<StdFs>>(&folder, &BTreeOptions { mode, ..BTreeOptions::default() }));
-        is_read_and_its_damage_found(&folder, "B-tree");
+        assert_readable_and_damage_detected(&folder, "B-tree");
     }
 }
 
 #[test]
-fn a_journal() {
+fn verify_and_dump_detect_damage_in_a_journal() {
     let folder = folder("journal");
     ready(async {
         let options = JournalOptions { segment_bytes: 2048, ..JournalOptions::default() };
-        let (journal, _) = Journal::open(StdFs::new(&folder), "store", options).await.expect("opens");
+        let (journal, _) =
+            Journal::open(StdFs::new(&folder), "store", options).await.expect("the journal should open");
         for i in 0..100u8 {
-            journal.append(u32::from(i % 3), vec![vec![i; 40]]).await.expect("appends");
+            journal.append(u32::from(i % 3), vec![vec![i; 40]]).await.expect("the append should succeed");
         }
     });
-    is_read_and_its_damage_found(&folder, "journal");
+    assert_readable_and_damage_detected(&folder, "journal");
 }
 
-/// The end of a log that is damaged looks like one whose flush never finished: that is said.
+/// Damage at the end of a log looks like an unfinished flush, so the verdict is inconclusive.
 #[test]
-fn a_cut() {
+fn verify_is_inconclusive_for_a_torn_tail() {
     async fn write<E: Engine<Fs = StdFs>>(folder: &Path, options: E::Options) {
-        let store = E::open(&StdFs::new(folder), "store", &options).await.expect("opens");
+        let store = E::open(&StdFs::new(folder), "store", &options).await.expect("the store should open");
         for i in 0..5u8 {
             let mut batch = Batch::default();
             batch.put([i], [i; 40]);
-            store.write(batch, Durability::Synced).await.expect("writes");
+            store.write(batch, Durability::Synced).await.expect("the write should succeed");
         }
     }
     let is_cut = |folder: PathBuf, log: &str| {
@@ -132,14 +142,14 @@ fn a_cut() {
         let (code, text) = seedbed(&["storage", "verify", &path]);
         assert_eq!(code, 0, "{text}");
         let log = files(&folder).into_iter().rfind(|file| file.display().to_string().ends_with(log));
-        let log = log.expect("a log");
-        let mut bytes = fs::read(&log).expect("a file");
-        let last = bytes.iter().rposition(|byte| *byte != 0).expect("something is in it");
+        let log = log.expect("the store should have a log file");
+        let mut bytes = fs::read(&log).expect("the store's file should be readable");
+        let last = bytes.iter().rposition(|byte| *byte != 0).expect("the log should have non-zero bytes");
         bytes[last] ^= 1;
-        fs::write(&log, bytes).expect("a file that can be written to");
+        fs::write(&log, bytes).expect("the store's file should be writable");
         let (code, text) = seedbed(&["storage", "verify", &path]);
         assert_eq!(code, 3, "{text}");
-        let name = log.file_name().expect("a name").display().to_string();
+        let name = log.file_name().expect("the log's path should have a file name").display().to_string();
         assert!(text.contains("intact up to a cut: store/") && text.contains(&name), "{text}");
         let (code, text) = seedbed(&["storage", "verify", "--json", &path]);
         assert_eq!(code, 3, "{text}");
@@ -156,73 +166,75 @@ fn a_cut() {
     is_cut(btree, ".wal");
     let journal = folder("cut-journal");
     ready(async {
-        let (store, _) =
-            Journal::open(StdFs::new(&journal), "store", JournalOptions::default()).await.expect("opens");
-        store.append(1, vec![vec![7; 40]]).await.expect("appends");
+        let (store, _) = Journal::open(StdFs::new(&journal), "store", JournalOptions::default())
+            .await
+            .expect("the journal should open");
+        store.append(1, vec![vec![7; 40]]).await.expect("the append should succeed");
     });
     is_cut(journal, ".journal");
 }
 
 #[test]
-fn a_log_structured_store() {
+fn verify_and_dump_detect_damage_in_a_log_store() {
     let folder = folder("log");
     ready(fill::<LogStore<StdFs>>(
         &folder,
         &LogStoreOptions { segment_bytes: 4096, ..LogStoreOptions::default() },
     ));
-    is_read_and_its_damage_found(&folder, "log-structured store");
+    assert_readable_and_damage_detected(&folder, "log-structured store");
 }
 
-/// Who looks into a store that is open disturbs nobody, and says who has it open.
+/// Inspecting an open store does not disturb its writer, and names the process that has it open.
 #[test]
-fn a_store_that_is_open() {
+fn inspecting_an_open_store_names_its_process() {
     let folder = folder("open");
     let path = folder.display().to_string();
     let here = format!("open in process {}", std::process::id());
     ready(async {
         let options = LsmOptions::default();
-        let store = Lsm::open(&StdFs::new(&folder), "store", &options).await.expect("opens");
+        let store = Lsm::open(&StdFs::new(&folder), "store", &options).await.expect("the store should open");
         for i in 0..5u8 {
             let mut batch = Batch::default();
             batch.put([i], [i; 40]);
-            store.write(batch, Durability::Synced).await.expect("writes");
+            store.write(batch, Durability::Synced).await.expect("the write should succeed");
             let (code, text) = seedbed(&["storage", "verify", &path]);
             assert_eq!(code, 0, "{text}");
             assert!(text.contains(&format!("LSM, intact: {here}\n")), "{text}");
         }
         let log = files(&folder).into_iter().rfind(|file| file.extension().is_some_and(|end| end == "wal"));
-        let log = log.expect("a log");
+        let log = log.expect("the store should have a log file");
         let (code, text) = seedbed(&["storage", "dump", &log.display().to_string()]);
         assert_eq!(code, 0, "{text}");
         assert!(text.contains(&format!("write-ahead log of an LSM, {here}\n")), "{text}");
 
-        // What is bad in a file of an open store may be half written.
+        // In an open store, a bad file may be a write in progress, so the verdict is inconclusive.
         let half = log.with_file_name("0000000099.wal");
-        fs::write(&half, &fs::read(&log).expect("a file")[..20]).expect("a folder that can be written to");
+        fs::write(&half, &fs::read(&log).expect("the store's file should be readable")[..20])
+            .expect("the test folder should be writable");
         assert_eq!(seedbed(&["storage", "dump", &half.display().to_string()]).0, 3);
         drop(store);
         assert_eq!(seedbed(&["storage", "dump", &half.display().to_string()]).0, 1);
-        fs::remove_file(half).expect("a folder that can be written to");
+        fs::remove_file(half).expect("the test folder should be writable");
         let (code, text) = seedbed(&["storage", "verify", &path]);
         assert!(code == 0 && text.ends_with("LSM, intact\n"), "{text}");
     });
 }
 
-/// Versions that know no locks left no lock file. Who only looks makes none.
+/// Versions without locking leave no lock file, and `verify` must not create one.
 #[test]
-fn a_store_without_a_lock_file() {
+fn verify_does_not_create_a_lock_file() {
     let folder = folder("older");
     ready(fill::<BTree<StdFs>>(&folder, &BTreeOptions::default()));
     let is_lock = |file: &PathBuf| file.ends_with("0000000000.wal.new");
-    let lock = files(&folder).into_iter().find(is_lock).expect("a lock file");
-    fs::remove_file(lock).expect("a folder that can be written to");
+    let lock = files(&folder).into_iter().find(is_lock).expect("the store should have a lock file");
+    fs::remove_file(lock).expect("the test folder should be writable");
     let (code, text) = seedbed(&["storage", "verify", &folder.display().to_string()]);
     assert!(code == 0 && text.ends_with("B-tree, intact\n"), "{text}");
     assert!(!files(&folder).iter().any(is_lock));
 }
 
 #[test]
-fn what_is_no_store() {
+fn verify_rejects_a_folder_without_a_store() {
     let folder = folder("none");
     let (code, text) = seedbed(&["storage", "verify", &folder.display().to_string()]);
     assert_eq!(code, 2, "{text}");

@@ -18,7 +18,7 @@ use sim::{SimFs, World, WorldConfig, disk_profile, net_profile};
 const NODE: NodeId = NodeId(1);
 /// Keys of a store, each of 16 bytes with a value of 100.
 const KEYS: u64 = 100_000;
-/// Of a cache that holds all of them.
+/// The size of a cache that holds all keys.
 const CACHE_BYTES: usize = 128 << 20;
 
 fn world(disk: &str) -> World<()> {
@@ -26,8 +26,8 @@ fn world(disk: &str) -> World<()> {
         seed: Seed(1),
         nodes: 1,
         clients: 0,
-        net: net_profile("ideal").expect("a named network"),
-        disk: disk_profile(disk).expect("a named disk"),
+        net: net_profile("ideal").expect("the network profile should exist"),
+        disk: disk_profile(disk).expect("the disk profile should exist"),
         clock_skew: Duration::ZERO,
         ..WorldConfig::default()
     })
@@ -40,11 +40,11 @@ fn run<T: 'static>(world: &World<()>, future: impl Future<Output = T> + 'static)
         let done = future.await;
         *out.borrow_mut() = Some(done);
     });
-    assert!(world.next(Time::FAR).is_none(), "nothing but tasks and disk requests");
-    result.take().expect("the future is done")
+    assert!(world.next(Time::FAR).is_none(), "the benchmark should produce no world event");
+    result.take().expect("the future should have finished")
 }
 
-/// Any 12 letters and digits behind a word. It is made without a look into memory, which would count.
+/// `user` and 12 pseudo-random characters. Keys are computed, since loading them would distort the measurement.
 fn key(i: u64) -> [u8; 16] {
     let mut bits = i.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     bits = (bits ^ (bits >> 32)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -56,24 +56,24 @@ fn key(i: u64) -> [u8; 16] {
     key
 }
 
-/// What one engine did: each kind of work, and how much of it per second.
-type Figures = Vec<(&'static str, f64)>;
+/// One engine's rate per second for each kind of work.
+type Measurements = Vec<(&'static str, f64)>;
 
 /// The kinds of work, measured one after the other.
-struct Meter<E> {
+struct Benchmark<E> {
     store: E,
-    figures: Figures,
+    figures: Measurements,
 }
 
-impl<E: Engine> Meter<E> {
+impl<E: Engine> Benchmark<E> {
     async fn puts(&mut self, what: &'static str, value: u8, durability: Durability) {
         let start = ProcessTime::now();
         for i in 0..KEYS {
             let mut batch = Batch::default();
             batch.put(key(i), [value; 100]);
-            self.store.write(batch, durability).await.expect("writes");
+            self.store.write(batch, durability).await.expect("the write should succeed");
             while self.store.needs_maintenance() {
-                self.store.maintain().await.expect("maintains");
+                self.store.maintain().await.expect("maintenance should succeed");
             }
         }
         self.figures.push((what, KEYS as f64 / start.elapsed().as_secs_f64()));
@@ -82,8 +82,8 @@ impl<E: Engine> Meter<E> {
     async fn gets(&mut self, what: &'static str, step: u64) {
         let start = ProcessTime::now();
         for i in 0..KEYS {
-            // Any order but that of their puts.
-            assert!(self.store.get(&key(i * step % KEYS)).await.expect("reads").is_some());
+            // Read the keys in a different order than they were written.
+            assert!(self.store.get(&key(i * step % KEYS)).await.expect("the read should succeed").is_some());
         }
         self.figures.push((what, KEYS as f64 / start.elapsed().as_secs_f64()));
     }
@@ -91,7 +91,7 @@ impl<E: Engine> Meter<E> {
     async fn misses(&mut self, what: &'static str) {
         let start = ProcessTime::now();
         for i in KEYS..2 * KEYS {
-            assert!(self.store.get(&key(i)).await.expect("reads").is_none());
+            assert!(self.store.get(&key(i)).await.expect("the read should succeed").is_none());
         }
         self.figures.push((what, KEYS as f64 / start.elapsed().as_secs_f64()));
     }
@@ -102,7 +102,7 @@ impl<E: Engine> Meter<E> {
         for i in 0..KEYS / limit as u64 {
             let from = key(i);
             let range = if limit < KEYS as usize { Range { from: &from, ..range } } else { range };
-            pairs = self.store.scan(range, limit).await.expect("reads");
+            pairs = self.store.scan(range, limit).await.expect("the read should succeed");
             count += pairs.len();
         }
         drop(pairs);
@@ -110,39 +110,39 @@ impl<E: Engine> Meter<E> {
     }
 }
 
-fn engine<E: Engine<Fs = SimFs>>(cached: E::Options, small: E::Options) -> Figures {
+fn engine<E: Engine<Fs = SimFs>>(cached: E::Options, small: E::Options) -> Measurements {
     let world = world("ideal");
     let fs = world.fs(NODE);
     run(&world, async move {
-        let store = E::open(&fs, "store", &cached).await.expect("opens");
-        let mut meter = Meter { store, figures: Figures::new() };
-        meter.puts("puts of new keys, maintenance included", 1, Durability::Lazy).await;
-        meter.puts("puts of keys that are there", 2, Durability::Lazy).await;
-        meter.puts("the same, each synced", 3, Durability::Synced).await;
-        while meter.store.maintain().await.expect("maintains") {}
-        meter.gets("gets, at first", 7919).await;
-        meter.gets("gets, cached", 104_729).await;
-        meter.misses("gets of keys that are not there").await;
-        meter.scan("pairs of scans of 10", Range::all(), 10).await;
-        meter.scan("pairs of a scan of all", Range::all(), KEYS as usize).await;
-        meter.scan("the same, descending", Range::all().descending(), KEYS as usize).await;
-        let stats = meter.store.stats();
+        let store = E::open(&fs, "store", &cached).await.expect("the store should open");
+        let mut benchmark = Benchmark { store, figures: Measurements::new() };
+        benchmark.puts("puts of new keys, maintenance included", 1, Durability::Lazy).await;
+        benchmark.puts("puts of keys that are there", 2, Durability::Lazy).await;
+        benchmark.puts("the same, each synced", 3, Durability::Synced).await;
+        while benchmark.store.maintain().await.expect("maintenance should succeed") {}
+        benchmark.gets("gets, at first", 7919).await;
+        benchmark.gets("gets, cached", 104_729).await;
+        benchmark.misses("gets of keys that are not there").await;
+        benchmark.scan("pairs of scans of 10", Range::all(), 10).await;
+        benchmark.scan("pairs of a scan of all", Range::all(), KEYS as usize).await;
+        benchmark.scan("the same, descending", Range::all().descending(), KEYS as usize).await;
+        let stats = benchmark.store.stats();
         let amplification = stats.bytes_written_to_files as f64 / stats.bytes_written_by_callers as f64;
-        meter.figures.push(("bytes written for each byte put", amplification));
-        meter.store.sync().await.expect("syncs");
-        meter.store = E::open(&fs, "store", &small).await.expect("opens");
-        meter.gets("gets, a cache of a twentieth", 7919).await;
-        meter.figures
+        benchmark.figures.push(("bytes written for each byte put", amplification));
+        benchmark.store.sync().await.expect("the sync should succeed");
+        benchmark.store = E::open(&fs, "store", &small).await.expect("the store should open");
+        benchmark.gets("gets, a cache of a twentieth", 7919).await;
+        benchmark.figures
     })
 }
 
 #[expect(clippy::type_complexity, reason = "a table of names and functions")]
-fn engines() -> Vec<(&'static str, fn() -> Figures)> {
-    fn lsm(options: LsmOptions) -> Figures {
+fn engines() -> Vec<(&'static str, fn() -> Measurements)> {
+    fn lsm(options: LsmOptions) -> Measurements {
         let cached = LsmOptions { block_cache_bytes: CACHE_BYTES, ..options };
         engine::<Lsm<_>>(cached, options)
     }
-    fn btree(mode: Mode) -> Figures {
+    fn btree(mode: Mode) -> Measurements {
         let options = BTreeOptions { mode, pool_bytes: 1 << 20, ..BTreeOptions::default() };
         engine::<BTree<_>>(BTreeOptions { pool_bytes: CACHE_BYTES, ..options }, options)
     }
@@ -161,13 +161,14 @@ fn journal(disk: &'static str, writers: u64, appends: u64) {
     let (fs, env) = (world.fs(NODE), world.env(NODE));
     let start = ProcessTime::now();
     let (stats, elapsed) = run(&world, async move {
-        let (journal, _) = Journal::open(fs, "journal", JournalOptions::default()).await.expect("opens");
+        let (journal, _) =
+            Journal::open(fs, "journal", JournalOptions::default()).await.expect("the journal should open");
         let begin = Env::<()>::now(&env);
         let writer = |_| {
             let journal = journal.clone();
             async move {
                 for i in 0..appends / writers {
-                    journal.append(0, vec![vec![i as u8; 100]]).await.expect("appends");
+                    journal.append(0, vec![vec![i as u8; 100]]).await.expect("the append should succeed");
                 }
             }
         };
@@ -193,8 +194,8 @@ fn main() {
         let names: Vec<_> = measured.iter().map(|(name, _)| *name).collect();
         println!("| thousands per second of CPU time | {} |", names.join(" | "));
         println!("|---|{}", "---|".repeat(names.len()));
-        for (row, (what, _)) in first.iter().enumerate() {
-            let figure = |figures: &Figures| match figures[row].1 {
+        for (line, (what, _)) in first.iter().enumerate() {
+            let figure = |figures: &Measurements| match figures[line].1 {
                 share if share < 1000.0 => format!("{share:.1}"),
                 rate => format!("{:.0}", rate / 1000.0),
             };
@@ -213,7 +214,7 @@ fn main() {
     }
 }
 
-/// What was asked for: cargo adds a word of its own.
+/// The command-line arguments, without the `--bench` that cargo adds.
 fn arguments() -> impl Iterator<Item = String> {
     std::env::args().skip(1).filter(|argument| argument != "--bench")
 }

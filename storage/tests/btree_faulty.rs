@@ -1,4 +1,4 @@
-//! B-trees that cannot read what a batch changes, and how many flushes their writers take.
+//! B-trees whose page reads fail or are dropped, and the flushes that concurrent writers share.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use storage::{BTree, BTreeOptions, Mode};
 
 use crate::engines::{SOUND, btree};
 use crate::faulty::{Disk, disk};
-use crate::ground::{NODE, run, world};
+use crate::harness::{NODE, run, world};
 
 fn batch(i: u32) -> Batch {
     let mut batch = Batch::default();
@@ -18,90 +18,102 @@ fn batch(i: u32) -> Batch {
     batch
 }
 
-/// A store of 300 keys of which memory has nothing, neither the store's nor the operating system's.
+/// A store of 300 keys, none of which is in the buffer pool or the page cache.
 fn cold_store(world: &World<()>) -> BTree<Disk> {
     let options = btree(Mode::Wal, SOUND);
     let fs = disk(world);
     run(world, async move {
-        let store = BTree::open(&fs, "store", &options).await.expect("opens");
+        let store = BTree::open(&fs, "store", &options).await.expect("the store should open");
         for i in 0..300 {
-            store.write(batch(i), Durability::Lazy).await.expect("writes");
+            store.write(batch(i), Durability::Lazy).await.expect("the write should succeed");
         }
-        store.sync().await.expect("syncs");
+        store.sync().await.expect("the sync should succeed");
     });
-    // The first opening copies the logs into the data file, and the second finds nothing to do.
+    // Crash and reopen twice. The first open copies the logs into the data file, and the second crash empties the
+    // cache.
     for _ in 0..2 {
         world.crash(NODE);
         world.restart(NODE);
         let fs = disk(world);
-        run(world, async move { BTree::open(&fs, "store", &options).await.map(|_| ()).expect("opens") });
+        run(world, async move {
+            BTree::open(&fs, "store", &options).await.map(|_| ()).expect("the store should open")
+        });
     }
     let fs = disk(world);
-    run(world, async move { BTree::open(&fs, "store", &options).await.expect("opens") })
+    run(world, async move { BTree::open(&fs, "store", &options).await.expect("the store should open") })
 }
 
-fn change_of_all() -> Batch {
+fn batch_touching_all_pages() -> Batch {
     let mut batch = batch(900);
     batch.delete_range(Family::DEFAULT, "key", None);
     batch
 }
 
-/// After a change of all that did not happen.
-async fn goes_on(store: BTree<Disk>) {
-    assert_eq!(store.scan(Range::all(), usize::MAX).await.expect("reads").len(), 300);
-    store.verify().await.expect("intact");
-    store.write(change_of_all(), Durability::Synced).await.expect("writes");
-    store.verify().await.expect("intact");
-    assert_eq!(store.scan(Range::all(), usize::MAX).await.expect("reads").len(), 0);
+/// Checks that a failed `batch_touching_all_pages` changed nothing, and that a retry succeeds.
+async fn assert_unchanged_and_writable(store: BTree<Disk>) {
+    assert_eq!(store.scan(Range::all(), usize::MAX).await.expect("the read should succeed").len(), 300);
+    store.verify().await.expect("the store should pass verification");
+    store.write(batch_touching_all_pages(), Durability::Synced).await.expect("the write should succeed");
+    store.verify().await.expect("the store should pass verification");
+    assert_eq!(store.scan(Range::all(), usize::MAX).await.expect("the read should succeed").len(), 0);
 }
 
 /// A batch that is dropped while it waits for a page leaves nothing, and the engine goes on.
 #[test]
-fn an_abandoned_read_of_a_batch_leaves_nothing() {
+fn batch_dropped_during_a_read_changes_nothing() {
     let world = world(1, "nvme");
     let store = cold_store(&world);
     let env = world.env(NODE);
     run(&world, async move {
         for micros in [0, 60, 60, 60] {
-            let mut write = pin!(store.write(change_of_all(), Durability::Lazy));
-            let mut patience = pin!(env.sleep(Duration::from_micros(micros)));
-            let ended = futures::future::select(write.as_mut(), patience.as_mut()).await;
-            assert!(matches!(ended, futures::future::Either::Right(_)), "the disk takes its time");
+            let mut write = pin!(store.write(batch_touching_all_pages(), Durability::Lazy));
+            let mut timeout = pin!(env.sleep(Duration::from_micros(micros)));
+            let ended = futures::future::select(write.as_mut(), timeout.as_mut()).await;
+            assert!(
+                matches!(ended, futures::future::Either::Right(_)),
+                "the write should still be waiting for the disk"
+            );
         }
-        goes_on(store).await;
+        assert_unchanged_and_writable(store).await;
     });
 }
 
-/// A batch that cannot read what it changes is not applied; a later one is.
+/// A batch whose page read fails is not applied, but a later batch is.
 #[test]
-fn a_failed_read_refuses_its_batch_alone() {
+fn failed_read_rejects_only_its_own_batch() {
     let world = world(1, "ideal");
     let store = cold_store(&world);
     let fault = world.inject(&Fault::IoError(IoError { node: NODE, read_ppm: 1_000_000, write_ppm: 0 }));
     let one = store.clone();
     run(&world, async move {
-        let refused = one.write(change_of_all(), Durability::Lazy).await;
-        assert!(matches!(refused, Err(EngineError::Fs(FsError::Io { action: "read", .. }))), "{refused:?}");
+        let refused = one.write(batch_touching_all_pages(), Durability::Lazy).await;
+        assert!(
+            matches!(refused, Err(EngineError::Fs(FsError::Io { action: "read", .. }))),
+            "expected an I/O error, got {refused:?}"
+        );
     });
     world.recover(fault);
-    run(&world, goes_on(store));
+    run(&world, assert_unchanged_and_writable(store));
 }
 
 /// Writers that wait at the same time share a flush.
 #[test]
-fn writers_share_flushes() {
+fn concurrent_btree_writers_share_flushes() {
     for mode in [Mode::Wal, Mode::Rollback] {
         let world = world(1, "nvme");
         let (fs, env) = (disk(&world), world.env(NODE));
         let store = run(&world, async move {
-            // What was changed fits into memory: groups are written for flushes alone.
+            // With the default pool, all dirty pages fit into memory, so only syncs write groups.
             let options = BTreeOptions { mode, ..BTreeOptions::default() };
-            let store = BTree::open(&fs, "store", &options).await.expect("opens");
+            let store = BTree::open(&fs, "store", &options).await.expect("the store should open");
             let writer = |writer: u32| {
                 let store = store.clone();
                 async move {
                     for i in 0..10 {
-                        store.write(batch(writer * 10 + i), Durability::Synced).await.expect("writes");
+                        store
+                            .write(batch(writer * 10 + i), Durability::Synced)
+                            .await
+                            .expect("the write should succeed");
                     }
                 }
             };
@@ -112,6 +124,6 @@ fn writers_share_flushes() {
             store
         });
         let groups = store.stats().flushes;
-        assert!((10..=40).contains(&groups), "{mode:?}: {groups} groups of 320 synced writes");
+        assert!((10..=40).contains(&groups), "{mode:?}: 320 synced writes took {groups} commit groups");
     }
 }

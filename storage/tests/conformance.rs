@@ -15,15 +15,15 @@ use storage::any::{AnyOptions, AnySnapshot};
 
 use crate::engines::{Store, on_every_engine};
 use crate::faulty::{Disk, disk};
-use crate::ground::{Folder, NODE, block_on, run, world};
+use crate::harness::{Folder, NODE, block_on, run, world};
 use crate::model::{FAMILIES, Model, OwnedRange, settle};
 
 #[derive(Clone, Debug)]
-pub(crate) enum Step {
+pub(crate) enum Operation {
     Write(Batch, bool),
     Get(Family, Vec<u8>),
     Scan(OwnedRange, usize),
-    /// Take a snapshot; of three, the oldest goes.
+    /// Take a snapshot. Only the newest three are kept.
     Snapshot,
     /// Read a key and a range of each snapshot.
     ReadSnapshots(OwnedRange, usize),
@@ -32,7 +32,7 @@ pub(crate) enum Step {
     /// Sync, open anew, perhaps with other options, and forget the snapshots.
     Reopen(bool),
     Verify,
-    /// Take a checkpoint; of two, the oldest is given up.
+    /// Take a checkpoint. Only the newest two are kept.
     Checkpoint,
     /// Open each checkpoint, compare it, and write to it.
     WriteCheckpoints(Batch),
@@ -80,7 +80,7 @@ fn change() -> impl Strategy<Value = Change> {
     prop_oneof![
         18 => (family(), key(), value()).prop_map(|(family, key, value)| Change::Put { family, key, value }),
         6 => (family(), key()).prop_map(|(family, key)| Change::Delete { family, key }),
-        // One that ends before it begins deletes nothing.
+        // The range may end before it begins. Such a deletion must change nothing.
         1 => range().prop_map(|OwnedRange { family, from, to, .. }| Change::DeleteRange { family, from, to }),
     ]
 }
@@ -90,28 +90,28 @@ fn batch() -> impl Strategy<Value = Batch> {
     changes.prop_map(|changes| Batch { changes })
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn operation() -> impl Strategy<Value = Operation> {
     prop_oneof![
-        24 => (batch(), prop::bool::weighted(0.1)).prop_map(|(batch, synced)| Step::Write(batch, synced)),
-        8 => (family(), key()).prop_map(|(family, key)| Step::Get(family, key)),
-        6 => (range(), 0usize..50).prop_map(|(range, limit)| Step::Scan(range, limit)),
-        2 => Just(Step::Snapshot),
-        4 => (range(), 0usize..20).prop_map(|(range, limit)| Step::ReadSnapshots(range, limit)),
-        2 => Just(Step::Sync),
-        8 => Just(Step::Maintain),
-        2 => prop::bool::weighted(0.3).prop_map(Step::Reopen),
-        2 => Just(Step::Verify),
-        1 => Just(Step::Checkpoint),
-        1 => batch().prop_map(Step::WriteCheckpoints),
+        24 => (batch(), prop::bool::weighted(0.1)).prop_map(|(batch, synced)| Operation::Write(batch, synced)),
+        8 => (family(), key()).prop_map(|(family, key)| Operation::Get(family, key)),
+        6 => (range(), 0usize..50).prop_map(|(range, limit)| Operation::Scan(range, limit)),
+        2 => Just(Operation::Snapshot),
+        4 => (range(), 0usize..20).prop_map(|(range, limit)| Operation::ReadSnapshots(range, limit)),
+        2 => Just(Operation::Sync),
+        8 => Just(Operation::Maintain),
+        2 => prop::bool::weighted(0.3).prop_map(Operation::Reopen),
+        2 => Just(Operation::Verify),
+        1 => Just(Operation::Checkpoint),
+        1 => batch().prop_map(Operation::WriteCheckpoints),
     ]
 }
 
 /// A store under test, and what it must hold.
-struct Run {
+struct StoreUnderTest {
     fs: Disk,
-    /// In use, and those to switch to.
+    /// The current options, then those that a reopen may switch to.
     options: [AnyOptions; 2],
-    /// Always there, but while it is opened again.
+    /// `None` only during a reopen.
     engine: Option<Store>,
     model: Model,
     snapshots: Vec<(AnySnapshot<Disk>, Model)>,
@@ -119,125 +119,145 @@ struct Run {
     checkpoints_taken: u32,
 }
 
-impl Run {
+impl StoreUnderTest {
     async fn new(fs: Disk, options: [AnyOptions; 2]) -> Self {
-        let engine = Store::open(&fs, "a/store", &options[0]).await.expect("opens");
+        let engine = Store::open(&fs, "a/store", &options[0]).await.expect("the store should open");
         let (engine, model) = (Some(engine), Model::default());
         let (snapshots, checkpoints) = (Vec::new(), Vec::new());
         Self { fs, options, engine, model, snapshots, checkpoints, checkpoints_taken: 0 }
     }
 
     fn engine(&self) -> &Store {
-        self.engine.as_ref().expect("it is open")
+        self.engine.as_ref().expect("the store is only closed during a reopen")
     }
 
-    async fn take(&mut self, step: Step) -> Result<(), TestCaseError> {
-        match step {
-            Step::Write(batch, synced) => {
+    async fn apply(&mut self, operation: Operation) -> Result<(), TestCaseError> {
+        match operation {
+            Operation::Write(batch, synced) => {
                 self.model.apply(&batch);
                 let durability = if synced { Durability::Synced } else { Durability::Lazy };
-                self.engine().write(batch, durability).await.expect("writes");
+                self.engine().write(batch, durability).await.expect("the write should succeed");
             }
-            Step::Get(family, key) => {
-                let found = self.engine().get_in(family, &key).await.expect("reads");
+            Operation::Get(family, key) => {
+                let found = self.engine().get_in(family, &key).await.expect("the read should succeed");
                 prop_assert_eq!(found, self.model.get(family, &key));
             }
-            Step::Scan(range, limit) => {
-                let found = self.engine().scan(range.range(), limit).await.expect("reads");
+            Operation::Scan(range, limit) => {
+                let found = self.engine().scan(range.range(), limit).await.expect("the read should succeed");
                 prop_assert_eq!(found, self.model.scan(range.range(), limit));
             }
-            Step::Snapshot => {
+            Operation::Snapshot => {
                 if self.snapshots.len() == 3 {
                     self.snapshots.remove(0);
                 }
                 self.snapshots.push((self.engine().snapshot(), self.model.clone()));
             }
-            Step::ReadSnapshots(range, limit) => {
+            Operation::ReadSnapshots(range, limit) => {
                 for (snapshot, then) in &self.snapshots {
-                    let found = snapshot.get_in(range.family, &range.from).await.expect("reads");
+                    let found =
+                        snapshot.get_in(range.family, &range.from).await.expect("the read should succeed");
                     prop_assert_eq!(found, then.get(range.family, &range.from));
-                    let found = snapshot.scan(range.range(), limit).await.expect("reads");
+                    let found = snapshot.scan(range.range(), limit).await.expect("the read should succeed");
                     prop_assert_eq!(found, then.scan(range.range(), limit));
                 }
             }
-            Step::Sync => self.engine().sync().await.expect("syncs"),
-            Step::Maintain => {
-                let more = self.engine().maintain().await.expect("maintains");
+            Operation::Sync => self.engine().sync().await.expect("the sync should succeed"),
+            Operation::Maintain => {
+                let more = self.engine().maintain().await.expect("maintenance should succeed");
                 prop_assert_eq!(more, self.engine().needs_maintenance());
             }
-            Step::Reopen(switches) => {
+            Operation::Reopen(switches) => {
                 if switches {
                     self.options.reverse();
                 }
-                self.engine().sync().await.expect("syncs");
+                self.engine().sync().await.expect("the sync should succeed");
                 self.snapshots.clear();
                 self.open().await?;
             }
-            Step::Verify => self.engine().verify().await.expect("intact"),
-            Step::Checkpoint => self.checkpoint().await,
-            Step::WriteCheckpoints(batch) => self.write_checkpoints(&batch).await?,
+            Operation::Verify => self.engine().verify().await.expect("the store should pass verification"),
+            Operation::Checkpoint => self.checkpoint().await,
+            Operation::WriteCheckpoints(batch) => self.write_checkpoints(&batch).await?,
         }
         Ok(())
     }
 
     async fn open(&mut self) -> Result<(), TestCaseError> {
         self.engine = None;
-        let engine = Store::open(&self.fs, "a/store", &self.options[0]).await.expect("opens again");
+        let engine =
+            Store::open(&self.fs, "a/store", &self.options[0]).await.expect("the store should reopen");
         self.engine = Some(engine);
         prop_assert_eq!(self.engine().torn_tails(), []);
-        prop_assert_eq!(self.model.difference(self.engine()).await, None, "opened again");
+        prop_assert_eq!(
+            self.model.difference(self.engine()).await,
+            None,
+            "the reopened store differs from the model"
+        );
         Ok(())
     }
 
     async fn checkpoint(&mut self) {
         if self.checkpoints.len() == 2 {
             let (dir, _) = self.checkpoints.remove(0);
-            self.fs.remove_dir(&dir).await.expect("removes");
+            self.fs.remove_dir(&dir).await.expect("the removal should succeed");
         }
         let dir = format!("a/copy{}", self.checkpoints_taken);
         self.checkpoints_taken += 1;
-        self.engine().checkpoint(&dir).await.expect("takes a checkpoint");
+        self.engine().checkpoint(&dir).await.expect("the checkpoint should succeed");
         self.checkpoints.push((dir, self.model.clone()));
     }
 
-    /// What is written to a checkpoint is in no other store.
+    /// Writes a batch to each checkpoint. No other store may see it.
     async fn write_checkpoints(&mut self, batch: &Batch) -> Result<(), TestCaseError> {
         for (dir, model) in &mut self.checkpoints {
-            let copy = Store::open(&self.fs, dir, &self.options[0]).await.expect("a checkpoint opens");
-            prop_assert_eq!(model.difference(&copy).await, None, "{}", dir);
-            copy.write(batch.clone(), Durability::Synced).await.expect("writes");
+            let copy =
+                Store::open(&self.fs, dir, &self.options[0]).await.expect("the checkpoint should open");
+            prop_assert_eq!(model.difference(&copy).await, None, "checkpoint {} differs from its model", dir);
+            copy.write(batch.clone(), Durability::Synced).await.expect("the write should succeed");
             model.apply(batch);
-            copy.maintain().await.expect("maintains");
-            copy.verify().await.expect("intact");
-            prop_assert_eq!(model.difference(&copy).await, None, "{}, written to", dir);
+            copy.maintain().await.expect("maintenance should succeed");
+            copy.verify().await.expect("the store should pass verification");
+            prop_assert_eq!(
+                model.difference(&copy).await,
+                None,
+                "checkpoint {} differs from its model after a write",
+                dir
+            );
         }
         Ok(())
     }
 
     async fn end(mut self) -> Result<(), TestCaseError> {
-        self.engine().verify().await.expect("intact");
+        self.engine().verify().await.expect("the store should pass verification");
         prop_assert_eq!(self.model.difference(self.engine()).await, None);
         for (snapshot, then) in self.snapshots.drain(..) {
-            prop_assert_eq!(then.difference(&snapshot).await, None, "a snapshot");
+            prop_assert_eq!(then.difference(&snapshot).await, None, "a snapshot differs from its model");
         }
         settle(self.engine()).await;
-        self.engine().verify().await.expect("intact");
-        prop_assert_eq!(self.model.difference(self.engine()).await, None, "after maintenance");
+        self.engine().verify().await.expect("the store should pass verification");
+        prop_assert_eq!(
+            self.model.difference(self.engine()).await,
+            None,
+            "the store differs from the model after maintenance"
+        );
         self.write_checkpoints(&Batch::default()).await?;
-        self.engine().sync().await.expect("syncs");
+        self.engine().sync().await.expect("the sync should succeed");
         self.open().await
     }
 }
 
-async fn conforms(fs: Disk, options: [AnyOptions; 2], steps: Vec<Step>) -> Result<(), TestCaseError> {
-    let mut run = Run::new(fs, options).await;
-    for step in steps {
-        run.take(step).await?;
+async fn conforms(
+    fs: Disk,
+    options: [AnyOptions; 2],
+    operations: Vec<Operation>,
+) -> Result<(), TestCaseError> {
+    let mut run = StoreUnderTest::new(fs, options).await;
+    for operation in operations {
+        run.apply(operation).await?;
     }
     run.end().await
 }
 
-/// So many sequences as `PROPTEST_CASES` says; otherwise fewer where one takes longer.
+/// Runs `PROPTEST_CASES` sequences if that is set, and otherwise the default number divided by `slowdown`.
 pub(crate) fn config(slowdown: u32) -> ProptestConfig {
     let default = ProptestConfig::default();
     let slowdown = if std::env::var_os("PROPTEST_CASES").is_some() { 1 } else { slowdown };
@@ -245,13 +265,13 @@ pub(crate) fn config(slowdown: u32) -> ProptestConfig {
     ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..default }
 }
 
-/// Sequences on a simulated disk; the first that a store does not conform to, if there is one.
+/// Runs random sequences on a simulated disk. Returns the first failure.
 pub(crate) fn simulated(options: [AnyOptions; 2], config: ProptestConfig) -> Result<(), String> {
-    let steps = (vec(step(), 1..300), any::<u64>());
+    let operations = (vec(operation(), 1..300), any::<u64>());
     let mut runner = TestRunner::new(config);
-    let tried = runner.run(&steps, |(steps, seed)| {
+    let tried = runner.run(&operations, |(operations, seed)| {
         let world = world(seed, "ideal");
-        run(&world, conforms(disk(&world), options, steps))
+        run(&world, conforms(disk(&world), options, operations))
     });
     tried.map_err(|failure| failure.to_string())
 }
@@ -261,11 +281,11 @@ fn engine_matches_model_on_simulated_disk(options: AnyOptions, other: AnyOptions
 }
 
 fn engine_matches_model_in_real_folder(options: AnyOptions, other: AnyOptions) {
-    // Real flushes take their time.
+    // Real flushes are slow, so run fewer sequences.
     let mut runner = TestRunner::new(config(32));
-    let tried = runner.run(&vec(step(), 1..300), |steps| {
+    let tried = runner.run(&vec(operation(), 1..300), |operations| {
         let folder = Folder::new();
-        block_on(conforms(folder.fs(), [options, other], steps))
+        block_on(conforms(folder.fs(), [options, other], operations))
     });
     tried.unwrap_or_else(|failure| panic!("{failure}"));
 }
@@ -276,20 +296,20 @@ on_every_engine!(engine_matches_model_in_real_folder);
 
 on_every_engine!(snapshots_are_stable_under_concurrent_work);
 
-/// Readers, writers and maintenance beside each other, on a disk that takes its time.
+/// Runs readers, writers and maintenance concurrently, on a disk with latency.
 fn snapshots_are_stable_under_concurrent_work(options: AnyOptions, _: AnyOptions) {
     use std::cell::{Cell, RefCell};
     let world = world(1, "nvme");
     let (fs, env) = (disk(&world), world.env(NODE));
     let stats = run(&world, async move {
-        let engine = Store::open(&fs, "a/store", &options).await.expect("opens");
+        let engine = Store::open(&fs, "a/store", &options).await.expect("the store should open");
         let model = RefCell::new(Model::default());
         let (writing, done) = (Cell::new(false), Cell::new(false));
         let write = async {
             for i in 0..3000u32 {
                 let batch = numbered_batch(i);
                 writing.set(true);
-                engine.write(batch.clone(), Durability::Lazy).await.expect("writes");
+                engine.write(batch.clone(), Durability::Lazy).await.expect("the write should succeed");
                 model.borrow_mut().apply(&batch);
                 writing.set(false);
                 if i.is_multiple_of(10) {
@@ -300,14 +320,14 @@ fn snapshots_are_stable_under_concurrent_work(options: AnyOptions, _: AnyOptions
         };
         let maintain = async {
             while !done.get() || engine.needs_maintenance() {
-                engine.maintain().await.expect("maintains");
+                engine.maintain().await.expect("maintenance should succeed");
                 env.sleep(Duration::from_micros(20)).await;
             }
         };
         let copies = Cell::new(0);
         let read = async {
             while !done.get() {
-                // Within a write nobody can say whether it is in the snapshot.
+                // Wait for the write to return: until then, a snapshot may or may not include it.
                 if writing.get() {
                     env.sleep(Duration::from_micros(1)).await;
                     continue;
@@ -315,9 +335,9 @@ fn snapshots_are_stable_under_concurrent_work(options: AnyOptions, _: AnyOptions
                 let (snapshot, then) = (engine.snapshot(), model.borrow().clone());
                 if copies.replace(copies.get() + 1) % 8 == 0 {
                     let dir = format!("a/copy{}", copies.get());
-                    engine.checkpoint(&dir).await.expect("takes a checkpoint");
-                    let copy = Store::open(&fs, &dir, &options).await.expect("opens");
-                    assert_eq!(then.difference(&copy).await, None, "{dir}");
+                    engine.checkpoint(&dir).await.expect("the checkpoint should succeed");
+                    let copy = Store::open(&fs, &dir, &options).await.expect("the store should open");
+                    assert_eq!(then.difference(&copy).await, None, "checkpoint {dir} differs from the model");
                 }
                 env.sleep(Duration::from_millis(2)).await;
                 assert_eq!(then.difference(&snapshot).await, None);
@@ -325,22 +345,22 @@ fn snapshots_are_stable_under_concurrent_work(options: AnyOptions, _: AnyOptions
         };
         let check = async {
             while !done.get() {
-                engine.verify().await.expect("intact");
-                engine.sync().await.expect("syncs");
+                engine.verify().await.expect("the store should pass verification");
+                engine.sync().await.expect("the sync should succeed");
                 env.sleep(Duration::from_millis(40)).await;
             }
         };
         futures::future::join4(write, maintain, read, check).await;
-        assert!(copies.get() > 5, "only {} snapshots", copies.get());
-        assert_eq!(model.take().difference(&engine).await, None);
+        assert!(copies.get() > 5, "only {} snapshots were taken", copies.get());
+        assert_eq!(model.apply().difference(&engine).await, None);
         settle(&engine).await;
-        engine.verify().await.expect("intact");
+        engine.verify().await.expect("the store should pass verification");
         engine.stats()
     });
-    assert!(stats.flushes > 10 && stats.compactions > 0, "{stats:?}");
+    assert!(stats.flushes > 10 && stats.compactions > 0, "too few flushes or compactions: {stats:?}");
 }
 
-/// Puts, and here and there a range that goes.
+/// Batch number `i`: mostly puts, with occasional range deletions.
 fn numbered_batch(i: u32) -> Batch {
     let mut batch = Batch::default();
     for j in 0..i % 3 {

@@ -1,7 +1,6 @@
-//! What the courses ask of a storage engine, as rows over every engine: PingCAP's kvs 1 and 2, and
+//! The courses' test cases for a storage engine, run on every engine: PingCAP's kvs 1 and 2, and
 //! TinyKV's project 1 (raw key-value over column families, which are families here).
-//!
-//! What kvs says of its command line (removing what is not there is an error) is not the engine's.
+//! kvs also makes removing a missing key an error. That rule belongs to its command line, not to an engine.
 
 use contract::{Batch, Durability, Engine, EngineError, Family, Fs, Range, ReadStore};
 use futures::future::join_all;
@@ -9,65 +8,70 @@ use storage::any::AnyOptions;
 
 use crate::engines::{self, Store, on_every_engine};
 use crate::faulty::{Disk, disk};
-use crate::ground::{run, world};
+use crate::harness::{run, world};
 use crate::model::settle;
 
-/// A store on a simulated disk, and the families that the rows use.
-struct Bench {
+/// A store on a simulated disk. Each course case is a method.
+struct Fixture {
     fs: Disk,
     options: AnyOptions,
-    /// Always there, but while it is opened again.
+    /// `None` only during a reopen.
     store: Option<Store>,
 }
 
 const CF: Family = Family::DEFAULT;
 const OTHER_CF: Family = Family(2);
 
-impl Bench {
+impl Fixture {
     fn store(&self) -> &Store {
-        self.store.as_ref().expect("it is open")
+        self.store.as_ref().expect("the store is only closed during a reopen")
     }
 
     async fn put(&self, family: Family, key: &str, value: &str) {
         let mut batch = Batch::default();
         batch.put_in(family, key, value);
-        self.store().write(batch, Durability::Lazy).await.expect("writes");
+        self.store().write(batch, Durability::Lazy).await.expect("the write should succeed");
     }
 
     async fn delete(&self, family: Family, key: &str) {
         let mut batch = Batch::default();
         batch.delete_in(family, key);
-        self.store().write(batch, Durability::Lazy).await.expect("writes");
+        self.store().write(batch, Durability::Lazy).await.expect("the write should succeed");
     }
 
     async fn get(&self, family: Family, key: &str) -> Option<String> {
-        let value = self.store().get_in(family, key.as_bytes()).await.expect("reads");
-        value.map(|value| String::from_utf8(value).expect("text"))
+        let value = self.store().get_in(family, key.as_bytes()).await.expect("the read should succeed");
+        value.map(|value| String::from_utf8(value).expect("the bytes should be UTF-8"))
     }
 
     async fn keys(&self, family: Family, from: &str, limit: usize) -> Vec<String> {
         let range = Range { family, from: from.as_bytes(), ..Range::all() };
-        let pairs = self.store().scan(range, limit).await.expect("reads");
-        pairs.into_iter().map(|(key, _)| String::from_utf8(key).expect("text")).collect()
+        let pairs = self.store().scan(range, limit).await.expect("the read should succeed");
+        pairs.into_iter().map(|(key, _)| String::from_utf8(key).expect("the bytes should be UTF-8")).collect()
     }
 
     async fn reopen(&mut self) {
-        self.store().sync().await.expect("syncs");
+        self.store().sync().await.expect("the sync should succeed");
         self.store = None;
-        self.store = Some(Store::open(&self.fs, "store", &self.options).await.expect("opens again"));
+        self.store =
+            Some(Store::open(&self.fs, "store", &self.options).await.expect("the store should reopen"));
     }
 
     async fn bytes_on_disk(&self) -> u64 {
         use contract::{File, OpenMode};
         let mut bytes = 0;
-        for name in self.fs.list("store").await.expect("lists") {
-            let file = self.fs.open(&format!("store/{name}"), OpenMode::Existing).await.expect("exists");
-            bytes += file.len().await.expect("has a length");
+        for name in self.fs.list("store").await.expect("listing the folder should succeed") {
+            let file = self
+                .fs
+                .open(&format!("store/{name}"), OpenMode::Existing)
+                .await
+                .expect("the file should exist");
+            bytes += file.len().await.expect("the file's length should be readable");
         }
         bytes
     }
 
-    // kvs 1 and 2.
+    // The cases of PingCAP's kvs course, projects 1 and 2.
 
     async fn get_stored_value(&mut self) {
         self.put(CF, "key1", "value1").await;
@@ -105,12 +109,12 @@ impl Bench {
 
     /// Values are overwritten again and again: the store does not grow for ever, and keeps the last.
     async fn compaction(&mut self) {
-        let round = async |bench: &Self, round: usize| {
+        let round = async |fixture: &Self, round: usize| {
             for i in 0..100 {
-                bench.put(CF, &format!("key{i}"), &format!("{round:0100}")).await;
+                fixture.put(CF, &format!("key{i}"), &format!("{round:0100}")).await;
             }
-            bench.store().sync().await.expect("syncs");
-            settle(bench.store()).await;
+            fixture.store().sync().await.expect("the sync should succeed");
+            settle(fixture.store()).await;
         };
         round(self, 0).await;
         let once = self.bytes_on_disk().await;
@@ -118,7 +122,7 @@ impl Bench {
             round(self, i).await;
         }
         let after = self.bytes_on_disk().await;
-        assert!(after < once * 4, "{after} bytes after 20 rounds, {once} after one");
+        assert!(after < once * 4, "the store grew from {once} to {after} bytes in 20 rounds of overwrites");
         self.reopen().await;
         for i in 0..100 {
             assert_eq!(self.get(CF, &format!("key{i}")).await, Some(format!("{:0100}", 19)));
@@ -131,27 +135,35 @@ impl Bench {
         let maintenance = self.store().maintain();
         let gets = join_all(names.iter().map(|(key, _)| self.get(CF, key)));
         let (maintained, found) = futures::future::join(maintenance, gets).await;
-        maintained.expect("maintains");
+        maintained.expect("maintenance should succeed");
         assert!(found.iter().zip(&names).all(|(found, (_, value))| found.as_ref() == Some(value)));
     }
 
-    // TinyKV, project 1.
+    // The cases of the TinyKV course, project 1.
 
     async fn raw_get_and_put(&mut self) {
-        assert_eq!(self.get(CF, "99").await, None, "RawGetNotFound1");
+        assert_eq!(self.get(CF, "99").await, None, "TinyKV case RawGetNotFound1 failed");
         self.put(CF, "99", "42").await;
-        assert_eq!(self.get(CF, "99").await.as_deref(), Some("42"), "RawGet1, RawPut1");
+        assert_eq!(self.get(CF, "99").await.as_deref(), Some("42"), "TinyKV case RawGet1 or RawPut1 failed");
         self.put(OTHER_CF, "99", "44").await;
-        assert_eq!(self.get(CF, "99").await.as_deref(), Some("42"), "RawGetAfterRawPut1");
-        assert_eq!(self.get(OTHER_CF, "99").await.as_deref(), Some("44"), "RawGetAfterRawPut1");
+        assert_eq!(self.get(CF, "99").await.as_deref(), Some("42"), "TinyKV case RawGetAfterRawPut1 failed");
+        assert_eq!(
+            self.get(OTHER_CF, "99").await.as_deref(),
+            Some("44"),
+            "TinyKV case RawGetAfterRawPut1 failed"
+        );
     }
 
     async fn raw_delete(&mut self) {
         self.put(CF, "99", "42").await;
         self.put(OTHER_CF, "99", "44").await;
         self.delete(CF, "99").await;
-        assert_eq!(self.get(CF, "99").await, None, "RawDelete1, RawGetAfterRawDelete1");
-        assert_eq!(self.get(OTHER_CF, "99").await.as_deref(), Some("44"), "RawGetAfterRawDelete1");
+        assert_eq!(self.get(CF, "99").await, None, "TinyKV case RawDelete1 or RawGetAfterRawDelete1 failed");
+        assert_eq!(
+            self.get(OTHER_CF, "99").await.as_deref(),
+            Some("44"),
+            "TinyKV case RawGetAfterRawDelete1 failed"
+        );
         self.delete(CF, "nothing").await;
     }
 
@@ -159,16 +171,20 @@ impl Bench {
         for i in 1..=5 {
             self.put(CF, &i.to_string(), &format!("233{i}")).await;
         }
-        assert_eq!(self.keys(CF, "1", 3).await, ["1", "2", "3"], "RawScan1");
+        assert_eq!(self.keys(CF, "1", 3).await, ["1", "2", "3"], "TinyKV case RawScan1 failed");
         self.put(OTHER_CF, "1", "x").await;
         self.put(CF, "0", "x").await;
-        assert_eq!(self.keys(CF, "", 3).await, ["0", "1", "2"], "RawScanAfterRawPut1");
-        assert_eq!(self.keys(OTHER_CF, "", 9).await, ["1"], "RawScanAfterRawPut1");
+        assert_eq!(self.keys(CF, "", 3).await, ["0", "1", "2"], "TinyKV case RawScanAfterRawPut1 failed");
+        assert_eq!(self.keys(OTHER_CF, "", 9).await, ["1"], "TinyKV case RawScanAfterRawPut1 failed");
         self.delete(CF, "3").await;
-        assert_eq!(self.keys(CF, "1", 9).await, ["1", "2", "4", "5"], "RawScanAfterRawDelete1");
+        assert_eq!(
+            self.keys(CF, "1", 9).await,
+            ["1", "2", "4", "5"],
+            "TinyKV case RawScanAfterRawDelete1 failed"
+        );
     }
 
-    /// IterWithRawDelete1: what is being read does not change under the reader.
+    /// IterWithRawDelete1: a deletion does not change an open snapshot.
     async fn iterating_while_deleting(&mut self) {
         for i in 1..=4 {
             self.put(CF, &i.to_string(), "x").await;
@@ -176,28 +192,28 @@ impl Bench {
         let snapshot = self.store().snapshot();
         self.delete(CF, "2").await;
         settle(self.store()).await;
-        let pairs = snapshot.scan(Range::all(), 9).await.expect("reads");
+        let pairs = snapshot.scan(Range::all(), 9).await.expect("the read should succeed");
         assert_eq!(pairs.len(), 4);
         assert_eq!(self.keys(CF, "", 9).await, ["1", "3", "4"]);
     }
 }
 
-macro_rules! rows {
-    ($($row:ident),* $(,)?) => {
+macro_rules! cases {
+    ($($case:ident),* $(,)?) => {
         fn engine_passes_the_course_cases(options: AnyOptions, _: AnyOptions) {
             $({
                 let world = world(1, "ideal");
                 let fs = disk(&world);
                 run(&world, async move {
-                    let store = Some(Store::open(&fs, "store", &options).await.expect("opens"));
-                    Bench { fs, options, store }.$row().await;
+                    let store = Some(Store::open(&fs, "store", &options).await.expect("the store should open"));
+                    Fixture { fs, options, store }.$case().await;
                 });
             })*
         }
     };
 }
 
-rows!(
+cases!(
     get_stored_value,
     overwrite_value,
     get_non_existent_value,
@@ -214,19 +230,22 @@ on_every_engine!(engine_passes_the_course_cases);
 
 /// kvs 2: a store that another engine wrote is refused, not taken for an empty one.
 #[test]
-fn another_engines_store_is_refused() {
+fn engine_refuses_another_engines_store() {
     async fn refused(fs: Disk, a: AnyOptions, b: AnyOptions) {
-        let store = Store::open(&fs, "store", &a).await.expect("opens");
+        let store = Store::open(&fs, "store", &a).await.expect("the store should open");
         let mut batch = Batch::default();
         batch.put("key", "value");
-        store.write(batch, Durability::Synced).await.expect("writes");
+        store.write(batch, Durability::Synced).await.expect("the write should succeed");
         drop(store);
-        // An LSM that was opened again has no log.
-        drop(Store::open(&fs, "store", &a).await.expect("opens again"));
+        // Reopen once, so that an LSM's folder holds no `.wal` file, which the B-tree also uses.
+        drop(Store::open(&fs, "store", &a).await.expect("the store should reopen"));
         let opened = Store::open(&fs, "store", &b).await.map(|_| ());
-        assert!(matches!(opened, Err(EngineError::Corrupt { .. })), "{opened:?}");
-        let store = Store::open(&fs, "store", &a).await.expect("opens again");
-        assert_eq!(store.get(b"key").await.expect("reads").as_deref(), Some(&b"value"[..]));
+        assert!(
+            matches!(opened, Err(EngineError::Corrupt { .. })),
+            "opening with another engine should report corruption: {opened:?}"
+        );
+        let store = Store::open(&fs, "store", &a).await.expect("the store should reopen");
+        assert_eq!(store.get(b"key").await.expect("the read should succeed").as_deref(), Some(&b"value"[..]));
     }
     let stores = engines::all().map(|[options, _]| options);
     for writer in stores {

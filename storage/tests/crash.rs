@@ -1,4 +1,4 @@
-//! A power loss at every disk operation, and what must be there afterwards.
+//! Cuts the power at every disk operation of a journal, and checks the recovered records.
 //!
 //! For each seed the run is repeated once per disk operation it makes: the power fails before that
 //! operation or, for odd seeds, while it is under way. The same enumeration must find a loss where
@@ -13,10 +13,10 @@ use sim::{Event, World};
 use storage::{Journal, JournalEntry, JournalOptions, SegmentId};
 
 use crate::faulty::{Disk, disk};
-use crate::ground::{NODE, run, world};
+use crate::harness::{NODE, run, world};
 
-/// What was found wrong.
-pub(crate) type Loss = String;
+/// Describes a failed check.
+pub(crate) type FailureMessage = String;
 
 /// Runs `work` and cuts the power at its `n`-th disk operation, or when it is done.
 pub(crate) fn run_until(
@@ -33,7 +33,7 @@ pub(crate) fn run_until(
         Some(Event::DiskOp { .. }) if in_flight => world.run_tasks(),
         Some(Event::DiskOp { .. }) => {}
         None => assert!(n.is_none(), "the run ended before its disk operation {n:?}"),
-        Some(other) => panic!("nobody asked for {other:?}"),
+        Some(other) => panic!("unexpected event {other:?}"),
     }
 }
 
@@ -46,8 +46,8 @@ pub(crate) fn power_cycle(world: &World<()>) -> Disk {
 /// Tries a crash at every disk operation of a run; the first loss, if there is one.
 pub(crate) fn enumerate(
     seeds: u64,
-    crash_at: impl Fn(u64, Option<u64>) -> Result<u64, Loss>,
-) -> Result<u64, Loss> {
+    crash_at: impl Fn(u64, Option<u64>) -> Result<u64, FailureMessage>,
+) -> Result<u64, FailureMessage> {
     let mut crashes = 0;
     for seed in 0..seeds {
         let operations = crash_at(seed, None)?;
@@ -59,9 +59,9 @@ pub(crate) fn enumerate(
     Ok(crashes)
 }
 
-/// What the journal was asked to keep.
+/// The records that were appended, and which of them were acknowledged.
 #[derive(Default)]
-struct Issued {
+struct AppendLedger {
     /// In the order of the calls.
     payloads: Vec<Vec<u8>>,
     acknowledged: BTreeMap<usize, SegmentId>,
@@ -72,56 +72,56 @@ struct Issued {
 const WRITERS: usize = 5;
 const APPENDS: usize = 500;
 
-async fn journal_writer(journal: Journal<Disk>, purges: bool, issued: Rc<RefCell<Issued>>) {
+async fn journal_writer(journal: Journal<Disk>, purges: bool, ledger: Rc<RefCell<AppendLedger>>) {
     loop {
         let (first, payloads) = {
-            let issued = &mut *issued.borrow_mut();
-            let first = issued.payloads.len();
+            let ledger = &mut *ledger.borrow_mut();
+            let first = ledger.payloads.len();
             if first >= APPENDS {
                 return;
             }
             let payload = |i: usize| [&i.to_le_bytes()[..], &vec![i as u8; i * 37 % 200]].concat();
             let payloads: Vec<_> = (first..=first + first % 3).map(payload).collect();
-            issued.payloads.extend(payloads.clone());
+            ledger.payloads.extend(payloads.clone());
             (first, payloads)
         };
         let count = payloads.len();
-        let segment = journal.append(1, payloads).await.expect("a healthy disk");
+        let segment = journal.append(1, payloads).await.expect("I/O should succeed on a disk without faults");
         let below = {
-            let issued = &mut *issued.borrow_mut();
-            issued.acknowledged.extend((first..first + count).map(|i| (i, segment)));
-            let acknowledged = issued.acknowledged.len();
+            let ledger = &mut *ledger.borrow_mut();
+            ledger.acknowledged.extend((first..first + count).map(|i| (i, segment)));
+            let acknowledged = ledger.acknowledged.len();
             let middle =
-                issued.acknowledged.iter().nth(acknowledged / 2).filter(|_| acknowledged % 60 < count);
+                ledger.acknowledged.iter().nth(acknowledged / 2).filter(|_| acknowledged % 60 < count);
             let purged = middle.filter(|_| purges).map(|(&middle, &below)| (middle, below));
-            issued.keep_from = issued.keep_from.max(purged.map_or(0, |(middle, _)| middle));
+            ledger.keep_from = ledger.keep_from.max(purged.map_or(0, |(middle, _)| middle));
             purged.map(|(_, below)| below)
         };
         if let Some(below) = below {
-            journal.purge(below).await.expect("a healthy disk");
+            journal.purge(below).await.expect("I/O should succeed on a disk without faults");
         }
     }
 }
 
-/// What is there must be a run of what was issued, with all that was acknowledged and not purged.
-fn check_journal(entries: &[JournalEntry], issued: &Issued) -> Result<(), Loss> {
+/// The recovered records must be consecutive appends, and include every acknowledged record that was not purged.
+fn check_journal(entries: &[JournalEntry], ledger: &AppendLedger) -> Result<(), FailureMessage> {
     let number = |entry: &JournalEntry| {
         let bytes = entry.payload.get(..8).and_then(|bytes| bytes.try_into().ok());
         bytes.map_or(usize::MAX, usize::from_le_bytes)
     };
     let first = entries.first().map_or(0, number);
-    for (entry, place) in entries.iter().zip(first..) {
-        if issued.payloads.get(place) != Some(&entry.payload) {
-            return Err(format!("record {place} was never written so"));
+    for (entry, index) in entries.iter().zip(first..) {
+        if ledger.payloads.get(index) != Some(&entry.payload) {
+            return Err(format!("record {index} was never written so"));
         }
-        if issued.acknowledged.get(&place).is_some_and(|segment| *segment != entry.segment) {
-            return Err(format!("record {place} is in another segment than was told"));
+        if ledger.acknowledged.get(&index).is_some_and(|segment| *segment != entry.segment) {
+            return Err(format!("record {index} is in another segment than was told"));
         }
     }
-    if first > issued.keep_from {
-        return Err(format!("record {} is gone from the beginning", issued.keep_from));
+    if first > ledger.keep_from {
+        return Err(format!("record {} is gone from the beginning", ledger.keep_from));
     }
-    match issued.acknowledged.last_key_value() {
+    match ledger.acknowledged.last_key_value() {
         Some((&last, _)) if last >= first + entries.len() => {
             Err(format!("acknowledged record {last} is gone"))
         }
@@ -129,12 +129,13 @@ fn check_journal(entries: &[JournalEntry], issued: &Issued) -> Result<(), Loss> 
     }
 }
 
-fn crash_journal(seed: u64, n: Option<u64>, options: JournalOptions) -> Result<u64, Loss> {
+fn crash_journal(seed: u64, n: Option<u64>, options: JournalOptions) -> Result<u64, FailureMessage> {
     let world = world(seed, "nvme");
-    let issued = Rc::new(RefCell::new(Issued::default()));
-    let (fs, env, log) = (disk(&world), world.env(NODE), Rc::clone(&issued));
+    let ledger = Rc::new(RefCell::new(AppendLedger::default()));
+    let (fs, env, log) = (disk(&world), world.env(NODE), Rc::clone(&ledger));
     run_until(&world, n, seed % 2 == 1, async move {
-        let (journal, _) = Journal::open(fs, "journal", options).await.expect("a healthy disk");
+        let (journal, _) =
+            Journal::open(fs, "journal", options).await.expect("I/O should succeed on a disk without faults");
         for writer in 0..WRITERS {
             env.spawn(journal_writer(journal.clone(), writer == 0, Rc::clone(&log)));
         }
@@ -144,14 +145,14 @@ fn crash_journal(seed: u64, n: Option<u64>, options: JournalOptions) -> Result<u
     let entries = run(&world, async move {
         let opened = Journal::open(fs, "journal", options).await;
         let (journal, recovery) = opened.map_err(|error| error.to_string())?;
-        check_journal(&recovery.entries, &issued.borrow())?;
-        // Writing goes on behind what was cut off.
+        check_journal(&recovery.entries, &ledger.borrow())?;
+        // Append after the recovery, to check that new records survive a second crash.
         let mut entries = recovery.entries;
         for i in 0..3u8 {
             let segment = journal.append(2, vec![vec![i; 50]]).await.map_err(|error| error.to_string())?;
             entries.push(JournalEntry { stream: 2, payload: vec![i; 50], segment });
         }
-        Ok::<_, Loss>(entries)
+        Ok::<_, FailureMessage>(entries)
     })?;
     let fs = power_cycle(&world);
     run(&world, async move {
@@ -166,7 +167,7 @@ fn crash_journal(seed: u64, n: Option<u64>, options: JournalOptions) -> Result<u
 }
 
 #[test]
-fn journal_keeps_what_it_acknowledged() {
+fn journal_keeps_acknowledged_records_across_power_loss() {
     let options = JournalOptions { segment_bytes: 4096, ..JournalOptions::default() };
     let crashes =
         enumerate(16, |seed, n| crash_journal(seed, n, options)).unwrap_or_else(|loss| panic!("{loss}"));
@@ -174,9 +175,9 @@ fn journal_keeps_what_it_acknowledged() {
 }
 
 #[test]
-fn a_journal_that_acknowledges_before_its_flush_is_caught() {
+fn crash_suite_catches_ack_before_fsync() {
     let options = JournalOptions { segment_bytes: 4096, bugs: Bugs(Some(Bug::AckBeforeFsync)) };
-    let loss =
-        enumerate(2, |seed, n| crash_journal(seed, n, options)).expect_err("the planted bug loses records");
+    let loss = enumerate(2, |seed, n| crash_journal(seed, n, options))
+        .expect_err("the planted bug should lose records");
     assert!(loss.contains("acknowledged record"), "{loss}");
 }

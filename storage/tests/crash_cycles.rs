@@ -23,50 +23,51 @@ use storage::{BTreeOptions, LogStoreOptions, LsmOptions, Mode};
 
 use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, Faults, disk};
-use crate::script::{Loss, Script, batch, told};
+use crate::script::{FailureMessage, Script, batch, describe};
 
 const NODE: NodeId = NodeId(1);
 
-/// How a run ends, and what its disk makes of that.
+/// The kind of crash, and its effect on the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum End {
-    /// Un-flushed sectors and changes of names survive or do not; of names and sizes, a prefix.
+pub(crate) enum CrashKind {
+    /// Any subset of unflushed sectors survives, and a prefix of the changes to names and sizes.
     PowerLoss,
     /// Names survive in any subset, and sectors are torn at any byte.
-    NothingInOrder,
-    /// What was not flushed may be garbage, too.
+    Unordered,
+    /// Unflushed sectors may also hold garbage.
     Garbage,
     /// The process dies; the power fails only after the recovery.
     Kill,
 }
 
-pub(crate) const ENDS: [End; 4] = [End::PowerLoss, End::NothingInOrder, End::Garbage, End::Kill];
+pub(crate) const CRASH_KINDS: [CrashKind; 4] =
+    [CrashKind::PowerLoss, CrashKind::Unordered, CrashKind::Garbage, CrashKind::Kill];
 
-/// What is tried.
+/// One engine under one kind of crash.
 #[derive(Clone)]
-pub(crate) struct Trial {
+pub(crate) struct CrashTrial {
     pub(crate) options: AnyOptions,
-    pub(crate) end: End,
+    pub(crate) end: CrashKind,
     pub(crate) batches: usize,
-    /// What is wrong with the disk.
+    /// Sets the disk's faults.
     pub(crate) set: fn(&Faults),
 }
 
-/// What a run was asked for and promised so far.
+/// How many batches a run has begun, and how many of them must survive a crash.
 #[derive(Clone, Default)]
-struct Ledger {
+struct WriteLedger {
     begun: usize,
     promised: usize,
-    /// So many writes have returned.
+    /// The number of writes that have returned.
     returned: usize,
     /// Completed checkpoints, each with the least and the largest number of batches it may hold.
     checkpoints: Vec<(String, usize, usize)>,
     stats: EngineStats,
 }
 
-/// What was tried.
+/// Counts the crashes that were tried.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Tried {
+pub(crate) struct TrialStats {
     pub(crate) operations: u64,
     pub(crate) crashes: u64,
     pub(crate) stats: EngineStats,
@@ -74,21 +75,21 @@ pub(crate) struct Tried {
     pub(crate) torn: u64,
 }
 
-/// Makes it durable and keeps in the ledger what that promises.
-async fn sync(store: &Store, ledger: &RefCell<Ledger>) {
+/// Syncs the store, and records in the ledger which batches are then durable.
+async fn sync(store: &Store, ledger: &RefCell<WriteLedger>) {
     let returned = ledger.borrow().returned;
-    store.sync().await.expect("a healthy disk");
+    store.sync().await.expect("I/O should succeed on a disk without faults");
     let mut ledger = ledger.borrow_mut();
     ledger.promised = ledger.promised.max(returned);
 }
 
-async fn writer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<Ledger>>) {
+async fn writer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<WriteLedger>>) {
     for number in 0..batches {
         ledger.borrow_mut().begun = number + 1;
-        // At times nobody wants a flush for long, and what was written is handed on without one.
+        // Leave long stretches without a synced write, so that unflushed data reaches the files.
         let synced = number % 6 == 0 && number / 25 % 2 == 0;
         let durability = if synced { Durability::Synced } else { Durability::Lazy };
-        store.write(batch(number), durability).await.expect("a healthy disk");
+        store.write(batch(number), durability).await.expect("I/O should succeed on a disk without faults");
         {
             let mut ledger = ledger.borrow_mut();
             ledger.returned = number + 1;
@@ -106,12 +107,12 @@ async fn writer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCel
 }
 
 /// Flushes beside the writer, and holds snapshots meanwhile.
-async fn syncer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<Ledger>>) {
+async fn syncer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<WriteLedger>>) {
     while ledger.borrow().returned < batches {
         let snapshot = store.snapshot();
         sync(&store, &ledger).await;
         env.sleep(Duration::from_micros(3700)).await;
-        snapshot.get(b"number").await.expect("a healthy disk");
+        snapshot.get(b"number").await.expect("I/O should succeed on a disk without faults");
     }
 }
 
@@ -119,7 +120,7 @@ async fn maintainer(
     store: Store,
     (fs, env): (Disk, SimEnv<()>),
     batches: usize,
-    ledger: Rc<RefCell<Ledger>>,
+    ledger: Rc<RefCell<WriteLedger>>,
 ) {
     let (mut copies, mut next) = (0, batches / 20);
     loop {
@@ -128,16 +129,18 @@ async fn maintainer(
             next += batches / 10;
             if copies >= 2 {
                 ledger.borrow_mut().checkpoints.remove(0);
-                fs.remove_dir(&format!("copy{}", copies - 2)).await.expect("a healthy disk");
+                fs.remove_dir(&format!("copy{}", copies - 2))
+                    .await
+                    .expect("I/O should succeed on a disk without faults");
             }
             let dir = format!("copy{copies}");
             copies += 1;
-            store.checkpoint(&dir).await.expect("a healthy disk");
+            store.checkpoint(&dir).await.expect("I/O should succeed on a disk without faults");
             let most = ledger.borrow().begun;
             ledger.borrow_mut().checkpoints.push((dir, returned, most));
         }
         if store.needs_maintenance() {
-            store.maintain().await.expect("a healthy disk");
+            store.maintain().await.expect("I/O should succeed on a disk without faults");
         } else if returned == batches {
             ledger.borrow_mut().stats = store.stats();
             return;
@@ -147,16 +150,16 @@ async fn maintainer(
     }
 }
 
-impl Trial {
+impl CrashTrial {
     fn world(&self, profile: &str) -> World<()> {
         let (persistence, torn_unit) = match self.end {
-            End::NothingInOrder => (Persistence::PosixWeak, 1),
+            CrashKind::Unordered => (Persistence::PosixWeak, 1),
             _ => (Persistence::Journalled, 512),
         };
-        let profile = disk_profile(profile).expect("a known profile");
+        let profile = disk_profile(profile).expect("the disk profile should exist");
         let disk = DiskConfig { slow_ppm: 0, persistence, torn_unit, ..profile };
         let world = World::new(&WorldConfig { seed: Seed(1), nodes: 1, disk, ..WorldConfig::default() });
-        if self.end == End::Garbage {
+        if self.end == CrashKind::Garbage {
             let _ = world.inject(&Fault::Garbage(Garbage { node: NODE, ppm: 500_000 }));
         }
         world
@@ -169,12 +172,14 @@ impl Trial {
     }
 
     /// A world in which the run has begun.
-    fn begin(&self, ledger: &Rc<RefCell<Ledger>>) -> World<()> {
+    fn begin(&self, ledger: &Rc<RefCell<WriteLedger>>) -> World<()> {
         let world = self.world("nvme");
         let (fs, env) = (self.fs(&world), world.env(NODE));
         let (ledger, options, batches) = (Rc::clone(ledger), self.options, self.batches);
         world.env(NODE).spawn(async move {
-            let store = Store::open(&fs, "store", &options).await.expect("a healthy disk");
+            let store = Store::open(&fs, "store", &options)
+                .await
+                .expect("I/O should succeed on a disk without faults");
             env.spawn(writer(store.clone(), env.clone(), batches, Rc::clone(&ledger)));
             env.spawn(syncer(store.clone(), env.clone(), batches, Rc::clone(&ledger)));
             env.spawn(maintainer(store, (fs, env.clone()), batches, ledger));
@@ -189,33 +194,37 @@ impl Trial {
         machine
     }
 
-    fn image(&self, world: &World<()>, end: End, number: u64) -> Image {
-        if end == End::Kill { world.image_after_kill(NODE) } else { world.image_after_crash(NODE, number) }
+    fn image(&self, world: &World<()>, end: CrashKind, number: u64) -> Image {
+        if end == CrashKind::Kill {
+            world.image_after_kill(NODE)
+        } else {
+            world.image_after_crash(NODE, number)
+        }
     }
 
-    /// Tries about so many crashes over the moments of a run; the first loss, if there is one.
-    pub(crate) fn tries(&self, crashes: u64) -> Result<Tried, Loss> {
+    /// Spreads about `crashes` crashes over the disk operations of a run. Returns the first failure.
+    pub(crate) fn tries(&self, crashes: u64) -> Result<TrialStats, FailureMessage> {
         let script = Rc::new(Script::new(self.batches + 8));
-        let ledger = Rc::new(RefCell::new(Ledger::default()));
+        let ledger = Rc::new(RefCell::new(WriteLedger::default()));
         let whole = self.begin(&ledger);
-        assert_eq!(whole.next(Time::FAR), None, "the run ends");
-        // About: where the run is stopped now and then, its tasks meet otherwise.
+        assert_eq!(whole.next(Time::FAR), None, "the run should finish without an event");
+        // This count is only an estimate for the second run, whose breakpoints change how the tasks interleave.
         let operations = whole.disk_ops(NODE);
         let whole = ledger.take();
-        assert_eq!(whole.returned, self.batches, "the run came to its end");
+        assert_eq!(whole.returned, self.batches, "the run should write every batch");
         let (stats, checkpoints) = (whole.stats, whole.checkpoints.len());
-        let mut tried = Tried { operations, stats, checkpoints, ..Tried::default() };
+        let mut tried = TrialStats { operations, stats, checkpoints, ..TrialStats::default() };
         let world = self.begin(&ledger);
         let moments = operations * 2;
         let mut moment = 0;
-        let mut here = |world: &World<()>, n: u64, place: &str| -> Result<(), Loss> {
+        let mut here = |world: &World<()>, n: u64, phase: &str| -> Result<(), FailureMessage> {
             let numbers = moment * crashes / moments..(moment + 1) * crashes / moments;
             moment += 1;
             for number in numbers {
                 let image = self.image(world, self.end, number);
                 let ledger = ledger.borrow().clone();
                 tried.torn += u64::from(self.cycle(image, &script, ledger, number).map_err(|loss| {
-                    format!("{:?}, {place} operation {n} of {operations}, crash {number}: {loss}", self.end)
+                    format!("{:?}, {phase} operation {n} of {operations}, crash {number}: {loss}", self.end)
                 })?);
                 tried.crashes += 1;
             }
@@ -228,17 +237,27 @@ impl Trial {
             if event.is_none() {
                 break;
             }
-            assert_eq!(event, Some(Event::DiskOp { node: NODE, n }), "nothing else happens");
+            assert_eq!(
+                event,
+                Some(Event::DiskOp { node: NODE, n }),
+                "the only event should be the disk breakpoint"
+            );
             world.break_at_disk_op(NODE, n + 1);
             world.run_tasks();
             here(&world, n, "in")?;
         }
-        assert_eq!(ledger.borrow().returned, self.batches, "the run came to its end");
+        assert_eq!(ledger.borrow().returned, self.batches, "the run should write every batch");
         Ok(tried)
     }
 
     /// Recovers from an image, writes on, loses power, and recovers again. Whether something was cut off.
-    fn cycle(&self, image: Image, script: &Rc<Script>, ledger: Ledger, number: u64) -> Result<bool, Loss> {
+    fn cycle(
+        &self,
+        image: Image,
+        script: &Rc<Script>,
+        ledger: WriteLedger,
+        number: u64,
+    ) -> Result<bool, FailureMessage> {
         let mut machine = self.boot(image);
         if number % 4 == 3 {
             // The power fails during the recovery as well.
@@ -249,10 +268,10 @@ impl Trial {
             machine = self.boot(machine.image_after_crash(NODE, number));
         }
         let found = Rc::new(Cell::new((0, false)));
-        let (out, told) = (Rc::clone(&found), Rc::clone(script));
+        let (out, expected) = (Rc::clone(&found), Rc::clone(script));
         let (fs, options, copies) = (self.fs(&machine), self.options, number.is_multiple_of(3));
         run(&machine, async move {
-            out.set(recover(&fs, options, &told, &ledger, copies).await?);
+            out.set(recover(&fs, options, &expected, &ledger, copies).await?);
             Ok(())
         })?;
         let (count, torn) = found.get();
@@ -271,19 +290,18 @@ impl Trial {
     }
 }
 
-/// Opens the store, checks it, and writes on behind what was cut off; how many batches it has then, and
-/// whether something was cut off.
+/// Opens the store, checks it, and writes three more batches. Returns its batch count, and whether it had a torn tail.
 async fn recover(
     fs: &Disk,
     options: AnyOptions,
     script: &Script,
-    ledger: &Ledger,
+    ledger: &WriteLedger,
     copies: bool,
-) -> Result<(usize, bool), Loss> {
-    let store = Store::open(fs, "store", &options).await.map_err(told)?;
+) -> Result<(usize, bool), FailureMessage> {
+    let store = Store::open(fs, "store", &options).await.map_err(describe)?;
     let mut count = script.held(&store).await?;
     if count < ledger.promised || count > ledger.begun {
-        let Ledger { begun, promised, .. } = ledger;
+        let WriteLedger { begun, promised, .. } = ledger;
         return Err(format!("{count} batches are there, of {begun} begun and {promised} promised"));
     }
     if copies {
@@ -296,16 +314,19 @@ async fn recover(
         }
     }
     for _ in 0..3 {
-        store.write(batch(count), Durability::Lazy).await.map_err(told)?;
+        store.write(batch(count), Durability::Lazy).await.map_err(describe)?;
         count += 1;
     }
-    store.sync().await.map_err(told)?;
-    store.maintain().await.map_err(told)?;
+    store.sync().await.map_err(describe)?;
+    store.maintain().await.map_err(describe)?;
     Ok((count, !store.torn_tails().is_empty()))
 }
 
 /// Runs a future on a machine where nothing takes time.
-fn run(machine: &World<()>, future: impl Future<Output = Result<(), Loss>> + 'static) -> Result<(), Loss> {
+fn run(
+    machine: &World<()>,
+    future: impl Future<Output = Result<(), FailureMessage>> + 'static,
+) -> Result<(), FailureMessage> {
     let result = Rc::new(RefCell::new(None));
     let out = Rc::clone(&result);
     machine.env(NODE).spawn(async move {
@@ -313,34 +334,38 @@ fn run(machine: &World<()>, future: impl Future<Output = Result<(), Loss>> + 'st
         *out.borrow_mut() = Some(done);
     });
     while machine.next(Time::FAR).is_some() {}
-    result.take().expect("nothing is left to wait for")
+    result.take().expect("the future should have finished once the world is idle")
 }
 
-pub(crate) fn sound(_: &Faults) {}
+pub(crate) fn no_faults(_: &Faults) {}
 
 /// Batches of a run.
 const BATCHES: usize = 2000;
-/// Of the engines and ways to end.
+/// Five engines times four kinds of crash.
 const TRIALS: u64 = 5 * 4;
 
 /// How many crashes each trial tries.
 fn crashes() -> u64 {
-    let all = std::env::var("CRASHES").map_or(6000, |crashes| crashes.parse().expect("a number of crashes"));
+    let all =
+        std::env::var("CRASHES").map_or(6000, |crashes| crashes.parse().expect("CRASHES should be a number"));
     all / TRIALS
 }
 
-/// Tries an engine with all ways to end.
+/// Tests an engine with every kind of crash.
 fn survives(name: &str, options: AnyOptions) {
-    for end in ENDS {
-        let trial = Trial { options, end, batches: BATCHES, set: sound };
+    for end in CRASH_KINDS {
+        let trial = CrashTrial { options, end, batches: BATCHES, set: no_faults };
         let tried = trial.tries(crashes()).unwrap_or_else(|loss| panic!("{name}: {loss}"));
         println!("{name}, {end:?}: {tried:?}");
-        let Tried { stats, checkpoints, .. } = tried;
-        assert!(stats.flushes > 20 && stats.compactions > 3, "{name}: a run has all in it: {stats:?}");
-        assert!(checkpoints > 0, "{name}: a run has checkpoints in it");
+        let TrialStats { stats, checkpoints, .. } = tried;
+        assert!(
+            stats.flushes > 20 && stats.compactions > 3,
+            "{name}: too few flushes or compactions: {stats:?}"
+        );
+        assert!(checkpoints > 0, "{name}: the run took no checkpoint");
         assert!(
             tried.crashes.abs_diff(crashes()) <= 1 + crashes() / 20 && tried.operations > 300,
-            "{tried:?}"
+            "wrong number of crashes, or too few disk operations: {tried:?}"
         );
     }
 }
@@ -363,27 +388,27 @@ pub(crate) fn btree(mode: Mode) -> BTreeOptions {
 }
 
 #[test]
-fn the_lsm_survives() {
+fn leveled_lsm_survives_crash_cycles() {
     survives("lsm", AnyOptions::Lsm(lsm()));
 }
 
 #[test]
-fn the_tiered_lsm_survives() {
+fn tiered_lsm_survives_crash_cycles() {
     survives("lsm-tiered", AnyOptions::Lsm(lsm_tiered()));
 }
 
 #[test]
-fn the_log_structured_store_survives() {
+fn log_store_survives_crash_cycles() {
     survives("log", AnyOptions::LogStore(logstore()));
 }
 
 #[test]
-fn the_btree_with_a_log_survives() {
+fn wal_btree_survives_crash_cycles() {
     survives("btree", AnyOptions::BTree(btree(Mode::Wal)));
 }
 
 #[test]
-fn the_btree_with_a_rollback_journal_survives() {
+fn rollback_btree_survives_crash_cycles() {
     survives("btree-rollback", AnyOptions::BTree(btree(Mode::Rollback)));
 }
 
@@ -392,14 +417,14 @@ fn needs_its_syncs(name: &str, options: AnyOptions) {
     let no_file_syncs: fn(&Faults) = |faults| faults.ignores_file_syncs.set(true);
     let no_dir_syncs: fn(&Faults) = |faults| faults.ignores_dir_syncs.set(true);
     for set in [no_file_syncs, no_dir_syncs] {
-        let trial = Trial { options, end: End::NothingInOrder, batches: 200, set };
-        let loss = trial.tries(1000).expect_err("what is not flushed is lost");
+        let trial = CrashTrial { options, end: CrashKind::Unordered, batches: 200, set };
+        let loss = trial.tries(1000).expect_err("ignoring syncs should lose data");
         println!("{name}: {loss}");
     }
 }
 
 #[test]
-fn every_engine_needs_its_syncs() {
+fn every_engine_loses_data_if_syncs_are_ignored() {
     needs_its_syncs("lsm", AnyOptions::Lsm(lsm()));
     needs_its_syncs("lsm-tiered", AnyOptions::Lsm(lsm_tiered()));
     needs_its_syncs("log", AnyOptions::LogStore(logstore()));

@@ -3,7 +3,7 @@
 //! A run goes through once. Before each of its disk operations, and again with that operation under
 //! way, the disk's crash states are enumerated: each un-flushed sector and change of names or sizes kept or
 //! dropped in every combination, then each sector torn and each fresh one full of garbage in turn. From
-//! each image a store must recover to what its [`Subject`] may have been left as, go on, and find that
+//! each image a store must recover to what its [`Workload`] may have been left as, go on, and find that
 //! again after one more power loss that keeps nothing. The same enumeration must find a loss where a
 //! sync is skipped.
 //!
@@ -25,29 +25,30 @@ use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, Faults, disk};
 
 const NODE: NodeId = NodeId(1);
-/// So many things at most may be open at a moment of a run.
-const OPEN_MOST: usize = 12;
+/// The most unflushed sectors and changes of names or sizes that a run may have at once.
+const UNFLUSHED_MAX: usize = 12;
 
-/// What was found wrong.
-type Loss = String;
+/// Describes a failed check.
+type FailureMessage = String;
 
-/// Somebody who writes, and knows what must be there afterwards.
+/// A workload that writes to a store, and checks the store after a crash.
 ///
 /// To put another engine to this test, implement it, or call [`EngineRun`] with its options.
-trait Subject: Clone + 'static {
-    /// What was asked for and promised so far.
+trait Workload: Clone + 'static {
+    /// The writes that were begun and acknowledged so far.
     type Ledger: Clone + Default + 'static;
 
-    /// A small run: at no moment more than [`OPEN_MOST`] things may be un-flushed.
+    /// A small run: at no moment more than [`UNFLUSHED_MAX`] things may be un-flushed.
     fn work(self, fs: Disk, env: SimEnv<()>, ledger: Rc<RefCell<Self::Ledger>>) -> impl Future<Output = ()>;
 
-    /// Opens what a power loss left and says what it found, if the ledger allows that.
-    fn recover(self, fs: Disk, ledger: Self::Ledger) -> impl Future<Output = Result<Vec<u8>, Loss>>;
+    /// Recovers the store after a power loss, checks it against the ledger, and returns a summary of its content.
+    fn recover(self, fs: Disk, ledger: Self::Ledger)
+    -> impl Future<Output = Result<Vec<u8>, FailureMessage>>;
 }
 
-/// What was tried.
+/// Counts the crashes that were tried.
 #[derive(Clone, Copy, Debug, Default)]
-struct Tried {
+struct EnumerationStats {
     moments: u64,
     images: u64,
     spoiled: u64,
@@ -65,31 +66,31 @@ fn slow_disk() -> DiskConfig {
         slow_ppm: 0,
         torn_unit: 1,
         persistence: Persistence::PosixWeak,
-        ..disk_profile("nvme").expect("a known profile")
+        ..disk_profile("nvme").expect("the disk profile should exist")
     }
 }
 
-fn wrong(fs: Disk, set: fn(&Faults)) -> Disk {
+fn with_faults(fs: Disk, set: fn(&Faults)) -> Disk {
     set(&fs.faults);
     fs
 }
 
 /// Opens an image on a machine where nothing takes time.
-fn recover<S: Subject>(
-    subject: &S,
+fn recover<S: Workload>(
+    workload: &S,
     ledger: &S::Ledger,
     image: Image,
     set: fn(&Faults),
-) -> Result<Vec<u8>, Loss> {
-    let machine = world(disk_profile("ideal").expect("a known profile"));
+) -> Result<Vec<u8>, FailureMessage> {
+    let machine = world(disk_profile("ideal").expect("the disk profile should exist"));
     machine.put_disk(NODE, image);
-    let first = run(&machine, subject.clone().recover(wrong(disk(&machine), set), ledger.clone()))?;
-    // What it rests on after a recovery is durable: of all images the barest shows the same.
+    let first = run(&machine, workload.clone().recover(with_faults(disk(&machine), set), ledger.clone()))?;
+    // Recovery must make its result durable: a second crash that drops all unflushed data must change nothing.
     let states = machine.crash_states(NODE);
-    let barest = states.choices().next().expect("one image there is");
-    let machine = world(disk_profile("ideal").expect("a known profile"));
+    let barest = states.choices().next().expect("a disk has at least one crash image");
+    let machine = world(disk_profile("ideal").expect("the disk profile should exist"));
     machine.put_disk(NODE, states.image(&barest));
-    let again = run(&machine, subject.clone().recover(wrong(disk(&machine), set), ledger.clone()))?;
+    let again = run(&machine, workload.clone().recover(with_faults(disk(&machine), set), ledger.clone()))?;
     if again == first { Ok(first) } else { Err("a second power loss undid the recovery".to_owned()) }
 }
 
@@ -102,49 +103,53 @@ fn run<T: 'static>(machine: &World<()>, future: impl Future<Output = T> + 'stati
         *out.borrow_mut() = Some(done);
     });
     while machine.next(Time::FAR).is_some() {}
-    result.take().expect("nothing is left to wait for")
+    result.take().expect("the future should have finished once the world is idle")
 }
 
 /// Tries all images of all moments of a run; the first loss, if there is one.
-fn enumerate<S: Subject>(subject: &S, set: fn(&Faults)) -> Result<Tried, Loss> {
+fn enumerate<S: Workload>(workload: &S, set: fn(&Faults)) -> Result<EnumerationStats, FailureMessage> {
     let world = world(slow_disk());
     let ledger = Rc::new(RefCell::new(S::Ledger::default()));
     let env = world.env(NODE);
-    let fs = wrong(disk(&world), set);
-    env.spawn(subject.clone().work(fs, env.clone(), Rc::clone(&ledger)));
-    let mut tried = Tried::default();
+    let fs = with_faults(disk(&world), set);
+    env.spawn(workload.clone().work(fs, env.clone(), Rc::clone(&ledger)));
+    let mut tried = EnumerationStats::default();
     for n in 1.. {
         world.break_at_disk_op(NODE, n);
         let event = world.next(Time::FAR);
         tried
-            .moment(&world, subject, &ledger, set)
+            .moment(&world, workload, &ledger, set)
             .map_err(|loss| format!("before operation {n}: {loss}"))?;
         if event.is_none() {
             break;
         }
-        assert_eq!(event, Some(Event::DiskOp { node: NODE, n }), "nothing else happens");
+        assert_eq!(
+            event,
+            Some(Event::DiskOp { node: NODE, n }),
+            "the only event should be the disk breakpoint"
+        );
         world.break_at_disk_op(NODE, n + 1);
         world.run_tasks();
-        tried.moment(&world, subject, &ledger, set).map_err(|loss| format!("in operation {n}: {loss}"))?;
+        tried.moment(&world, workload, &ledger, set).map_err(|loss| format!("in operation {n}: {loss}"))?;
     }
     Ok(tried)
 }
 
-impl Tried {
+impl EnumerationStats {
     /// Tries all images of this moment.
-    fn moment<S: Subject>(
+    fn moment<S: Workload>(
         &mut self,
         world: &World<()>,
-        subject: &S,
+        workload: &S,
         ledger: &Rc<RefCell<S::Ledger>>,
         set: fn(&Faults),
-    ) -> Result<(), Loss> {
+    ) -> Result<(), FailureMessage> {
         let states = world.crash_states(NODE);
         self.moments += 1;
         self.widest = self.widest.max(states.open());
         let ledger = ledger.borrow().clone();
         let attempt = |choices: &sim::Choices| {
-            let found = recover(subject, &ledger, states.image(choices), set);
+            let found = recover(workload, &ledger, states.image(choices), set);
             found.map_err(|loss| format!("{loss}: survived {}", states.describe(choices)))
         };
         for choices in states.choices() {
@@ -171,14 +176,14 @@ struct JournalRun {
 
 /// Payloads in the order of the calls, and which were acknowledged.
 #[derive(Clone, Default)]
-struct Records {
+struct AppendLedger {
     payloads: Vec<Vec<u8>>,
     acknowledged: BTreeMap<usize, storage::SegmentId>,
     purged: usize,
 }
 
 impl JournalRun {
-    async fn writer(self, journal: Journal<Disk>, purges: bool, records: Rc<RefCell<Records>>) {
+    async fn writer(self, journal: Journal<Disk>, purges: bool, records: Rc<RefCell<AppendLedger>>) {
         for _ in 0..self.appends {
             let number = {
                 let records = &mut *records.borrow_mut();
@@ -187,32 +192,34 @@ impl JournalRun {
                 number
             };
             let payload = records.borrow().payloads[number].clone();
-            let segment = journal.append(1, vec![payload]).await.expect("a healthy disk");
+            let segment =
+                journal.append(1, vec![payload]).await.expect("I/O should succeed on a disk without faults");
             records.borrow_mut().acknowledged.insert(number, segment);
             if purges && number % 4 == 3 {
-                // Before the call: a purge may take effect in parts.
+                // Update the ledger before the purge, since a crash may leave the purge half done.
                 let first =
                     records.borrow().acknowledged.iter().find(|(_, s)| **s == segment).map(|(n, _)| *n);
-                let first = first.expect("it was just put there");
+                let first = first.expect("the segment should hold the record just acknowledged");
                 let safe = records.borrow().payloads.len().min(first);
                 records.borrow_mut().purged = safe;
-                journal.purge(segment).await.expect("a healthy disk");
+                journal.purge(segment).await.expect("I/O should succeed on a disk without faults");
             }
         }
     }
 }
 
-impl Subject for JournalRun {
-    type Ledger = Records;
+impl Workload for JournalRun {
+    type Ledger = AppendLedger;
 
-    async fn work(self, fs: Disk, env: SimEnv<()>, records: Rc<RefCell<Records>>) {
-        let (journal, _) = Journal::open(fs, "j", self.options).await.expect("a healthy disk");
+    async fn work(self, fs: Disk, env: SimEnv<()>, records: Rc<RefCell<AppendLedger>>) {
+        let (journal, _) =
+            Journal::open(fs, "j", self.options).await.expect("I/O should succeed on a disk without faults");
         for writer in 0..self.writers {
             env.spawn(self.writer(journal.clone(), writer == 0, Rc::clone(&records)));
         }
     }
 
-    async fn recover(self, fs: Disk, records: Records) -> Result<Vec<u8>, Loss> {
+    async fn recover(self, fs: Disk, records: AppendLedger) -> Result<Vec<u8>, FailureMessage> {
         let opened = Journal::open(fs, "j", self.options).await.map_err(|error| error.to_string())?;
         let entries = opened.1.entries;
         let is = |entry: &storage::JournalEntry, number: usize| {
@@ -243,20 +250,20 @@ impl Subject for JournalRun {
 struct EngineRun {
     options: AnyOptions,
     batches: usize,
-    /// Every so many batches one is synced.
+    /// The interval between synced batches.
     syncs_every: usize,
-    /// Every so many batches the engine does its background work.
+    /// The number of batches between rounds of maintenance.
     maintains_every: usize,
 }
 
 /// How many batches were begun, and how many of them are promised.
 #[derive(Clone, Copy, Default)]
-struct Batches {
+struct BatchCounts {
     begun: usize,
     promised: usize,
 }
 
-/// Every batch writes its own number too, so that what is recovered can be told.
+/// Every batch also writes its own number, which identifies the recovered prefix.
 fn batch(number: usize) -> Batch {
     let mut batch = Batch::default();
     batch.put("number", (number as u64).to_le_bytes());
@@ -277,39 +284,48 @@ fn content(batches: usize) -> Vec<(Vec<u8>, Vec<u8>)> {
         match change {
             contract::Change::Put { key, value, .. } => drop(content.insert(key, value)),
             contract::Change::Delete { key, .. } => drop(content.remove(&key)),
-            contract::Change::DeleteRange { .. } => unreachable!("no range is deleted here"),
+            contract::Change::DeleteRange { .. } => unreachable!("these batches contain no range deletion"),
         }
     }
     content.into_iter().collect()
 }
 
-impl Subject for EngineRun {
-    type Ledger = Batches;
+impl Workload for EngineRun {
+    type Ledger = BatchCounts;
 
-    async fn work(self, fs: Disk, _: SimEnv<()>, batches: Rc<RefCell<Batches>>) {
-        let store = Store::open(&fs, "s", &self.options).await.expect("a healthy disk");
+    async fn work(self, fs: Disk, _: SimEnv<()>, batches: Rc<RefCell<BatchCounts>>) {
+        let store =
+            Store::open(&fs, "s", &self.options).await.expect("I/O should succeed on a disk without faults");
         for number in 0..self.batches {
             batches.borrow_mut().begun = number + 1;
             let synced = number % self.syncs_every == self.syncs_every - 1;
             let durability = if synced { Durability::Synced } else { Durability::Lazy };
-            store.write(batch(number), durability).await.expect("a healthy disk");
+            store
+                .write(batch(number), durability)
+                .await
+                .expect("I/O should succeed on a disk without faults");
             if synced {
                 batches.borrow_mut().promised = number + 1;
             }
             if number % self.maintains_every == self.maintains_every - 1 {
-                while store.needs_maintenance() && store.maintain().await.expect("a healthy disk") {}
+                while store.needs_maintenance()
+                    && store.maintain().await.expect("I/O should succeed on a disk without faults")
+                {
+                }
             }
         }
     }
 
-    async fn recover(self, fs: Disk, batches: Batches) -> Result<Vec<u8>, Loss> {
+    async fn recover(self, fs: Disk, batches: BatchCounts) -> Result<Vec<u8>, FailureMessage> {
         let text = |error: contract::EngineError| error.to_string();
         let store = Store::open(&fs, "s", &self.options).await.map_err(text)?;
         store.verify().await.map_err(text)?;
         let number = store.get(b"number").await.map_err(text)?;
-        let found = number.map_or(0, |n| u64::from_le_bytes(n.try_into().expect("eight bytes")) as usize + 1);
+        let found = number.map_or(0, |n| {
+            u64::from_le_bytes(n.try_into().expect("the stored number should have 8 bytes")) as usize + 1
+        });
         if !(batches.promised..=batches.begun).contains(&found) {
-            let Batches { begun, promised } = batches;
+            let BatchCounts { begun, promised } = batches;
             return Err(format!("{found} batches are there, of {begun} begun and {promised} promised"));
         }
         if store.scan(Range::all(), usize::MAX).await.map_err(text)? != content(found) {
@@ -377,59 +393,63 @@ fn btrees(mode: Mode) -> impl Iterator<Item = EngineRun> {
 }
 
 /// All images of all runs are recovered from, and no run is too wide to try them all.
-fn survives<S: Subject>(runs: impl Iterator<Item = S>, images_least: u64) {
+fn survives<S: Workload>(runs: impl Iterator<Item = S>, images_least: u64) {
     let mut images = 0;
-    for (number, subject) in runs.enumerate() {
-        let tried = enumerate(&subject, healthy).unwrap_or_else(|loss| panic!("run {number}: {loss}"));
+    for (number, workload) in runs.enumerate() {
+        let tried = enumerate(&workload, healthy).unwrap_or_else(|loss| panic!("run {number}: {loss}"));
         println!("run {number}: {tried:?}");
-        assert!(tried.widest <= OPEN_MOST, "run {number} has {} things open at once", tried.widest);
+        assert!(
+            tried.widest <= UNFLUSHED_MAX,
+            "run {number} has {} unflushed changes at once, too many to enumerate",
+            tried.widest
+        );
         images += tried.images + tried.spoiled;
     }
     assert!(images >= images_least, "only {images} images were tried");
 }
 
 #[test]
-fn the_journal_recovers_from_every_image() {
+fn journal_recovers_from_every_crash_image() {
     survives(journals(), 15_000);
 }
 
 #[test]
-fn the_lsm_recovers_from_every_image() {
+fn lsm_recovers_from_every_crash_image() {
     survives(lsms(), 10_000);
 }
 
 #[test]
-fn the_log_structured_store_recovers_from_every_image() {
+fn log_store_recovers_from_every_crash_image() {
     survives(logstores(), 1_000);
 }
 
 #[test]
-fn the_btree_with_a_log_recovers_from_every_image() {
+fn wal_btree_recovers_from_every_crash_image() {
     survives(btrees(Mode::Wal), 1_000);
 }
 
 #[test]
-fn the_btree_with_a_rollback_journal_recovers_from_every_image() {
+fn rollback_btree_recovers_from_every_crash_image() {
     survives(btrees(Mode::Rollback), 1_000);
 }
 
-/// A sync that is skipped is found: of files, and of directories.
+/// The enumeration finds a loss if file syncs or directory syncs do nothing.
 #[test]
-fn a_skipped_sync_is_found() {
+fn crash_enumeration_detects_ignored_syncs() {
     let no_file_syncs: fn(&Faults) = |faults| faults.ignores_file_syncs.set(true);
     let no_dir_syncs: fn(&Faults) = |faults| faults.ignores_dir_syncs.set(true);
     for set in [no_file_syncs, no_dir_syncs] {
         for journal in journals() {
-            enumerate(&journal, set).expect_err("the journal rests on its syncs");
+            enumerate(&journal, set).expect_err("ignoring syncs should make the journal lose data");
         }
         for lsm in lsms() {
-            enumerate(&lsm, set).expect_err("the engine rests on its syncs");
+            enumerate(&lsm, set).expect_err("ignoring syncs should make the engine lose data");
         }
         for logstore in logstores() {
-            enumerate(&logstore, set).expect_err("the engine rests on its syncs");
+            enumerate(&logstore, set).expect_err("ignoring syncs should make the engine lose data");
         }
         for btree in btrees(Mode::Wal).chain(btrees(Mode::Rollback)) {
-            enumerate(&btree, set).expect_err("the engine rests on its syncs");
+            enumerate(&btree, set).expect_err("ignoring syncs should make the engine lose data");
         }
     }
 }

@@ -18,15 +18,15 @@ use storage::any::AnyOptions;
 use storage::{Journal, JournalOptions, Mode};
 
 use crate::engines::{self, SOUND, Store, on_every_engine, with};
-use crate::faulty::{Disk, Failing, Failure, disk};
-use crate::ground::{NODE, run, world};
-use crate::script::{Loss, Script, batch};
+use crate::faulty::{Disk, FailureKind, FailureWindow, disk};
+use crate::harness::{NODE, run, world};
+use crate::script::{FailureMessage, Script, batch};
 
 const BATCHES: usize = 130;
 
-/// What a run was told.
+/// The acknowledgements and errors that a run received.
 #[derive(Clone, Default)]
-struct Told {
+struct RunLedger {
     begun: usize,
     promised: usize,
     /// A checkpoint that was completed, and the number of batches it holds.
@@ -34,12 +34,12 @@ struct Told {
     errors: Vec<EngineError>,
 }
 
-type Ledger = Rc<RefCell<Told>>;
+type LedgerHandle = Rc<RefCell<RunLedger>>;
 
-/// Writes, flushes, reads, maintains, takes a checkpoint and opens the store anew. What fails is tried once
-/// more; then the run ends.
-async fn work(fs: Disk, options: AnyOptions, script: Rc<Script>, told: Ledger) {
-    let failed = |error: EngineError| told.borrow_mut().errors.push(error);
+/// Writes, flushes, reads, maintains, takes a checkpoint and reopens the store. A failed write or open is retried once.
+/// A second failure ends the run.
+async fn work(fs: Disk, options: AnyOptions, script: Rc<Script>, ledger: LedgerHandle) {
+    let failed = |error: EngineError| ledger.borrow_mut().errors.push(error);
     let open = async || match Store::open(&fs, "store", &options).await {
         Ok(store) => Some(store),
         Err(error) => {
@@ -49,18 +49,18 @@ async fn work(fs: Disk, options: AnyOptions, script: Rc<Script>, told: Ledger) {
     };
     let Some(mut store) = open().await else { return };
     for number in 0..BATCHES {
-        told.borrow_mut().begun = number + 1;
+        ledger.borrow_mut().begun = number + 1;
         let synced = number % 3 == 0 && number % 40 < 30;
         let durability = if synced { Durability::Synced } else { Durability::Lazy };
         if let Err(error) = store.write(batch(number), durability).await {
             failed(error);
             if let Err(error) = store.write(batch(number), durability).await {
                 failed(error);
-                return refuses(&store, &told).await;
+                return assert_stays_poisoned(&store, &ledger).await;
             }
         }
         if synced {
-            told.borrow_mut().promised = number + 1;
+            ledger.borrow_mut().promised = number + 1;
         }
         if number % 5 == 4 {
             let _ = store.maintain().await.map_err(failed);
@@ -73,23 +73,23 @@ async fn work(fs: Disk, options: AnyOptions, script: Rc<Script>, told: Ledger) {
         }
         if number == BATCHES / 2 {
             match store.checkpoint("copy").await {
-                Ok(()) => told.borrow_mut().copy = Some(number + 1),
+                Ok(()) => ledger.borrow_mut().copy = Some(number + 1),
                 Err(error) => failed(error),
             }
         }
         if number == BATCHES * 3 / 4 {
             if let Err(error) = store.sync().await {
                 failed(error);
-                return refuses(&store, &told).await;
+                return assert_stays_poisoned(&store, &ledger).await;
             }
-            told.borrow_mut().promised = number + 1;
+            ledger.borrow_mut().promised = number + 1;
             drop(store);
             let Some(opened) = open().await else { return };
             store = opened;
             match store.scan(contract::Range::all(), usize::MAX).await {
                 Ok(found) => {
                     let right = script.after(number + 1).scan(contract::Range::all(), usize::MAX);
-                    assert!(found == right, "a wrong answer at batch {number}");
+                    assert!(found == right, "the reopened store has the wrong content after batch {number}");
                 }
                 Err(error) => failed(error),
             }
@@ -97,24 +97,29 @@ async fn work(fs: Disk, options: AnyOptions, script: Rc<Script>, told: Ledger) {
     }
 }
 
-/// After a write that failed twice: once a store has refused to flush, it acknowledges nothing more, and tells
-/// the same failure again and again.
-async fn refuses(store: &Store, told: &Ledger) {
+/// Checks that a store whose sync has failed acknowledges nothing more, and keeps returning the same error.
+async fn assert_stays_poisoned(store: &Store, ledger: &LedgerHandle) {
     let mut refused: Option<EngineError> = None;
     for _ in 0..3 {
         match (store.sync().await, &refused) {
             (Err(error), None) => refused = Some(error),
-            (again, Some(first)) => assert_eq!(again.as_ref(), Err(first), "the first failure is told again"),
+            (again, Some(first)) => {
+                assert_eq!(again.as_ref(), Err(first), "a poisoned store must keep returning its first error")
+            }
             (Ok(()), None) => continue,
         }
-        // What it changes was changed before: it does no harm if it is applied.
+        // Use an empty batch, so that the content stays as expected even if the write is applied.
         let again = store.write(Batch::default(), Durability::Synced).await;
-        assert_eq!(again.as_ref().err(), refused.as_ref(), "the first failure is told again");
+        assert_eq!(
+            again.as_ref().err(),
+            refused.as_ref(),
+            "a poisoned store must keep returning its first error"
+        );
     }
-    told.borrow_mut().errors.extend(refused);
+    ledger.borrow_mut().errors.extend(refused);
 }
 
-/// Opens a store. A failure that was not told yet is told to whoever opens its file next, and once.
+/// Opens a store, with one retry: the next open of a file returns any unreported flush failure, once.
 async fn open(fs: &Disk, dir: &str, options: AnyOptions) -> Result<Store, EngineError> {
     match Store::open(fs, dir, &options).await {
         Err(EngineError::Fs(_)) => Store::open(fs, dir, &options).await,
@@ -123,18 +128,23 @@ async fn open(fs: &Disk, dir: &str, options: AnyOptions) -> Result<Store, Engine
 }
 
 /// Opens a store that a run left, and compares it; then writes, loses power and compares again.
-fn holds(image: Image, options: AnyOptions, script: &Rc<Script>, told: &Told) -> Result<(), Loss> {
+fn holds(
+    image: Image,
+    options: AnyOptions,
+    script: &Rc<Script>,
+    ledger: &RunLedger,
+) -> Result<(), FailureMessage> {
     let machine = world(1, "ideal");
     machine.put_disk(NODE, image);
-    let (fs, known, told) = (disk(&machine), Rc::clone(script), told.clone());
+    let (fs, known, ledger) = (disk(&machine), Rc::clone(script), ledger.clone());
     let count = run(&machine, async move {
         let store = open(&fs, "store", options).await.map_err(|error| error.to_string())?;
         let mut count = known.held(&store).await?;
-        let Told { begun, promised, .. } = told;
+        let RunLedger { begun, promised, .. } = ledger;
         if count < promised || count > begun {
             return Err(format!("{count} batches are there, of {begun} begun and {promised} promised"));
         }
-        if let Some(least) = told.copy {
+        if let Some(least) = ledger.copy {
             let copy = open(&fs, "copy", options).await.map_err(|error| format!("copy: {error}"))?;
             let held = known.held(&copy).await.map_err(|loss| format!("copy: {loss}"))?;
             if held != least {
@@ -159,50 +169,65 @@ fn holds(image: Image, options: AnyOptions, script: &Rc<Script>, told: &Told) ->
     })
 }
 
-/// Every so many calls, unless all are to be tried.
+/// The distance between injected failures: `default`, or 1 with `FAILURES=all`.
 fn stride(default: u64) -> usize {
     if std::env::var("FAILURES").is_ok_and(|which| which == "all") { 1 } else { default as usize }
 }
 
 fn failed_call_is_reported_and_loses_nothing(options: AnyOptions, _: AnyOptions) {
     let script = Rc::new(Script::new(BATCHES + 4));
-    let tries = |failing: Option<Failing>| {
+    let tries = |failing: Option<FailureWindow>| {
         let here = world(1, "ideal");
         let fs = disk(&here);
         fs.faults.failing.set(failing);
-        let (faults, told) = (Rc::clone(&fs.faults), Ledger::default());
-        run(&here, work(fs, options, Rc::clone(&script), Rc::clone(&told)));
-        (here, faults, told.take())
+        let (faults, ledger) = (Rc::clone(&fs.faults), LedgerHandle::default());
+        run(&here, work(fs, options, Rc::clone(&script), Rc::clone(&ledger)));
+        (here, faults, ledger.take())
     };
-    let (_, faults, told) = tries(None);
+    let (_, faults, ledger) = tries(None);
     let calls = faults.calls.get();
-    assert_eq!((told.errors.len(), told.begun), (0, BATCHES), "{:?}", told.errors);
+    assert_eq!(
+        (ledger.errors.len(), ledger.begun),
+        (0, BATCHES),
+        "the run without faults failed: {:?}",
+        ledger.errors
+    );
     let (mut failures, mut opened) = (0, 0);
-    let kinds = [(Failure::Io, 1), (Failure::Io, u64::MAX), (Failure::Full, 1), (Failure::Full, u64::MAX)];
+    let kinds = [
+        (FailureKind::Io, 1),
+        (FailureKind::Io, u64::MAX),
+        (FailureKind::Full, 1),
+        (FailureKind::Full, u64::MAX),
+    ];
     for (kind, (failure, lasts)) in kinds.into_iter().enumerate() {
         for from in (1 + kind as u64..=calls).step_by(stride(11)) {
-            let failing = Failing { from, calls: lasts, failure };
-            let (here, faults, told) = tries(Some(failing));
+            let failing = FailureWindow { from, calls: lasts, failure };
+            let (here, faults, ledger) = tries(Some(failing));
             let Some(action) = faults.failed.get() else { continue };
             failures += 1;
-            // Where there are no hard links, files are copied.
+            // A failed link needs no error: the engine copies the file instead.
             assert!(
-                !told.errors.is_empty() || action == "link",
-                "{failing:?} of a {action}: nobody was told"
+                !ledger.errors.is_empty() || action == "link",
+                "{failing:?}: the failed {action} was not reported"
             );
-            for error in &told.errors {
-                assert!(matches!(error, EngineError::Fs(_)), "{failing:?}: {error}");
+            for error in &ledger.errors {
+                assert!(
+                    matches!(error, EngineError::Fs(_)),
+                    "{failing:?}: expected a file system error, got: {error}"
+                );
             }
             opened += 1;
-            // The process starts again; or the power fails.
+            // Check recovery both after a process restart and after a power loss.
             for (end, image) in
                 [("restart", here.image_after_kill(NODE)), ("power loss", here.image_after_crash(NODE, from))]
             {
                 let machine = world(1, "ideal");
                 machine.put_disk(NODE, image);
                 let fs = disk(&machine);
-                let loss = recovers(&machine, fs, options, &script, &told);
-                loss.unwrap_or_else(|loss| panic!("{failing:?} of a {action}, {end}: {loss}"));
+                let loss = recovers(&machine, fs, options, &script, &ledger);
+                loss.unwrap_or_else(|loss| {
+                    panic!("{failing:?}: after a failed {action} and a {end}: {loss}")
+                });
             }
         }
     }
@@ -215,13 +240,13 @@ fn recovers(
     fs: Disk,
     options: AnyOptions,
     script: &Rc<Script>,
-    told: &Told,
-) -> Result<(), Loss> {
-    let (script, told) = (Rc::clone(script), told.clone());
+    ledger: &RunLedger,
+) -> Result<(), FailureMessage> {
+    let (script, ledger) = (Rc::clone(script), ledger.clone());
     run(machine, async move {
         let store = Store::open(&fs, "store", &options).await.map_err(|error| error.to_string())?;
         let count = script.held(&store).await?;
-        let Told { begun, promised, .. } = told;
+        let RunLedger { begun, promised, .. } = ledger;
         if count < promised || count > begun {
             return Err(format!("{count} batches are there, of {begun} begun and {promised} promised"));
         }
@@ -235,8 +260,7 @@ fn recovers(
 
 on_every_engine!(failed_call_is_reported_and_loses_nothing);
 
-/// Runs until disk operation `n` and lets it fail if it is a flush, and on to the end; `None` if it is
-/// another operation.
+/// Runs `work` to its end, failing disk operation `n`. Returns `None` if that operation is not a flush.
 fn flush_fails<W: Future<Output = ()> + 'static>(
     work: impl FnOnce(Disk) -> W,
     n: u64,
@@ -245,7 +269,11 @@ fn flush_fails<W: Future<Output = ()> + 'static>(
     let here = world(1, "ideal");
     here.break_at_disk_op(NODE, n);
     contract::Env::<()>::spawn(&here.env(NODE), work(disk(&here)));
-    assert_eq!(here.next(Time::FAR), Some(Event::DiskOp { node: NODE, n }), "the run is the same");
+    assert_eq!(
+        here.next(Time::FAR),
+        Some(Event::DiskOp { node: NODE, n }),
+        "the repeated run should reach the same disk operation"
+    );
     let fault = here.inject(&Fault::SyncError(SyncError { node: NODE, ppm: 1_000_000, manner }));
     here.break_at_disk_op(NODE, n + 1);
     here.run_tasks();
@@ -262,41 +290,42 @@ const MANNERS: [SyncFailure; 3] = [SyncFailure::Ext4Ordered, SyncFailure::Ext4Da
 fn failed_flush_is_reported_and_store_recovers(options: AnyOptions, _: AnyOptions) {
     let script = Rc::new(Script::new(BATCHES + 4));
     let whole = world(1, "ideal");
-    let told = Ledger::default();
-    run(&whole, work(disk(&whole), options, Rc::clone(&script), Rc::clone(&told)));
-    assert!(told.borrow().errors.is_empty());
+    let ledger = LedgerHandle::default();
+    run(&whole, work(disk(&whole), options, Rc::clone(&script), Rc::clone(&ledger)));
+    assert!(ledger.borrow().errors.is_empty());
     let (mut failed, mut bad) = (0, 0);
     for manner in MANNERS {
         for n in (1..=whole.disk_ops(NODE)).step_by(stride(3)) {
-            let told = Ledger::default();
-            let (known, log) = (Rc::clone(&script), Rc::clone(&told));
+            let ledger = LedgerHandle::default();
+            let (known, log) = (Rc::clone(&script), Rc::clone(&ledger));
             let run = flush_fails(|fs| work(fs, options, known, log), n, manner);
             let Some(here) = run else { continue };
             failed += 1;
-            let told = told.take();
+            let ledger = ledger.take();
             assert!(
-                !told.errors.is_empty() || manner == SyncFailure::Ext4Data,
-                "{manner:?}, {n}: nobody was told"
+                !ledger.errors.is_empty() || manner == SyncFailure::Ext4Data,
+                "{manner:?}: the failed flush at operation {n} was not reported"
             );
-            for error in &told.errors {
+            for error in &ledger.errors {
                 assert!(matches!(error, EngineError::Fs(_)), "{manner:?}, operation {n}: {error}");
             }
             let late = manner == SyncFailure::Ext4Data;
             for (end, image) in
                 [("restart", here.image_after_kill(NODE)), ("power loss", here.image_after_crash(NODE, n))]
             {
-                let place = format!("{manner:?}, operation {n}, {end}");
-                match holds(image, options, &script, &told) {
+                let context = format!("{manner:?}, operation {n}, {end}");
+                match holds(image, options, &script, &ledger) {
                     Ok(()) => {}
-                    // A sync that returned and did nothing: what is lost is told, or was not flushed since.
+                    // The failed flush reported success. So batches may be lost or reported as corrupt, but never read
+                    // wrongly.
                     Err(loss) if late => {
                         bad += 1;
-                        let told_which = loss.contains("corrupt at byte");
+                        let is_reported = loss.contains("corrupt at byte");
                         let lost_only =
                             loss.contains("batches are there") || loss.contains("batches instead of");
-                        assert!(told_which || lost_only, "{place}: {loss}");
+                        assert!(is_reported || lost_only, "{context}: {loss}");
                     }
-                    Err(loss) => panic!("{place}: {loss}"),
+                    Err(loss) => panic!("{context}: {loss}"),
                 }
             }
         }
@@ -307,24 +336,24 @@ fn failed_flush_is_reported_and_store_recovers(options: AnyOptions, _: AnyOption
 
 on_every_engine!(failed_flush_is_reported_and_store_recovers);
 
-/// A checkpoint that came to its end is whole after a power loss, also where a file system tells of a failed flush
-/// with the next one only: no log has what is in it.
+/// A completed checkpoint must survive a power loss, even if the file system reports a failed flush only on the next
+/// flush. No log backs a checkpoint.
 #[test]
-fn a_checkpoint_of_a_btree_outlives_failures_that_are_told_late() {
+fn btree_checkpoint_survives_late_flush_errors() {
     for mode in [Mode::Wal, Mode::Rollback] {
         let options = AnyOptions::BTree(engines::btree(mode, SOUND));
         let script = Rc::new(Script::new(BATCHES + 4));
         let whole = world(1, "ideal");
-        run(&whole, work(disk(&whole), options, Rc::clone(&script), Ledger::default()));
+        run(&whole, work(disk(&whole), options, Rc::clone(&script), LedgerHandle::default()));
         let mut survived = 0;
         for n in 1..=whole.disk_ops(NODE) {
-            let told = Ledger::default();
-            let (known, log) = (Rc::clone(&script), Rc::clone(&told));
+            let ledger = LedgerHandle::default();
+            let (known, log) = (Rc::clone(&script), Rc::clone(&ledger));
             let work = |fs| work(fs, options, known, log);
             let Some(here) = flush_fails(work, n, SyncFailure::Ext4Data) else { continue };
-            let told = told.take();
-            let is_copied = told.copy.is_some();
-            match holds(here.image_after_crash(NODE, n), options, &script, &told) {
+            let ledger = ledger.take();
+            let is_copied = ledger.copy.is_some();
+            match holds(here.image_after_crash(NODE, n), options, &script, &ledger) {
                 Err(loss) => assert!(!loss.starts_with("copy: "), "{mode:?}, operation {n}: {loss}"),
                 Ok(()) => survived += u32::from(is_copied),
             }
@@ -338,27 +367,37 @@ fn dropped_write_poisons_the_store(options: AnyOptions, _: AnyOptions) {
     let world = world(1, "nvme");
     let fs = disk(&world);
     run(&world, async move {
-        let store = Store::open(&fs, "store", &options).await.expect("opens");
+        let store = Store::open(&fs, "store", &options).await.expect("the store should open");
         let put = |key: &str| {
             let mut batch = Batch::default();
             batch.put(key, vec![7; 30]);
             batch
         };
-        store.write(put("written"), Durability::Synced).await.expect("writes");
+        store.write(put("written"), Durability::Synced).await.expect("the write should succeed");
         {
             let mut write = pin!(store.write(put("abandoned"), Durability::Synced));
-            // Twice: the first time it gives way to others that may share its flush.
+            // Poll twice: the first poll only yields, so that other writers can share the flush.
             for _ in 0..2 {
                 poll_fn(|cx| {
-                    assert!(write.as_mut().poll(cx).is_pending(), "the disk takes its time");
+                    assert!(
+                        write.as_mut().poll(cx).is_pending(),
+                        "the write should still be waiting for the disk"
+                    );
                     Poll::Ready(())
                 })
                 .await;
             }
         }
         let refused = store.write(put("refused"), Durability::Lazy).await;
-        assert!(matches!(refused, Err(EngineError::Fs(FsError::Io { action: "write", .. }))), "{refused:?}");
-        assert_eq!(store.get(b"written").await, Ok(Some(vec![7; 30])), "it still reads");
+        assert!(
+            matches!(refused, Err(EngineError::Fs(FsError::Io { action: "write", .. }))),
+            "expected an I/O error, got {refused:?}"
+        );
+        assert_eq!(
+            store.get(b"written").await,
+            Ok(Some(vec![7; 30])),
+            "a poisoned store must still serve reads"
+        );
         assert_eq!(store.get(b"refused").await, Ok(None));
     });
 }
@@ -377,9 +416,8 @@ async fn append(fs: Disk, bugs: Bugs, acknowledged: Rc<RefCell<u32>>) {
     }
 }
 
-/// What a journal holds must be all that was acknowledged, in order. A late failure may have cost the last of
-/// it, or is told.
-fn journal_holds(image: Image, acknowledged: u32) -> Result<(), Loss> {
+/// Checks that the journal holds all acknowledged records in order, and keeps them through a further power loss.
+fn journal_holds(image: Image, acknowledged: u32) -> Result<(), FailureMessage> {
     let machine = world(1, "ideal");
     machine.put_disk(NODE, image);
     let fs = disk(&machine);
@@ -399,7 +437,7 @@ fn journal_holds(image: Image, acknowledged: u32) -> Result<(), Loss> {
         if records < acknowledged * 2 {
             return Err(format!("{records} records are there, of {acknowledged} acknowledged pairs"));
         }
-        Ok::<_, Loss>(records + 1)
+        Ok::<_, FailureMessage>(records + 1)
     })?;
     let again = world(1, "ideal");
     again.put_disk(NODE, machine.image_after_crash(NODE, 3));
@@ -415,7 +453,7 @@ fn journal_holds(image: Image, acknowledged: u32) -> Result<(), Loss> {
 }
 
 /// Lets each flush of a journal fail in each manner; the first loss, if there is one.
-fn journal_survives_failed_syncs(bugs: Bugs) -> Result<u32, Loss> {
+fn journal_survives_failed_syncs(bugs: Bugs) -> Result<u32, FailureMessage> {
     let whole = world(1, "ideal");
     let acknowledged = Rc::new(RefCell::new(0));
     run(&whole, append(disk(&whole), SOUND, Rc::clone(&acknowledged)));
@@ -446,13 +484,13 @@ fn journal_survives_failed_syncs(bugs: Bugs) -> Result<u32, Loss> {
 }
 
 #[test]
-fn a_journal_survives_failed_syncs() {
+fn journal_recovers_after_any_failed_flush() {
     let failed = journal_survives_failed_syncs(SOUND).unwrap_or_else(|loss| panic!("{loss}"));
     assert!(failed > 100, "only {failed} flushes failed");
 }
 
 #[test]
-fn a_journal_that_tries_a_failed_sync_again_is_caught() {
+fn retrying_a_failed_journal_flush_loses_records() {
     let loss = journal_survives_failed_syncs(with(contract::Bug::SyncRetriedAfterFailure));
-    println!("{}", loss.expect_err("the pages are clean, and not on the disk"));
+    println!("{}", loss.expect_err("retrying a failed flush should lose acknowledged records"));
 }

@@ -10,12 +10,12 @@ use contract::{DirLock, File, Fs, FsError, OpenMode};
 use sim::{SimFs, World};
 use storage::StdFs;
 
-use crate::ground::NODE;
+use crate::harness::NODE;
 
 /// How a call fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Failure {
-    /// With EIO. Of a write that fails so every other has written a half.
+pub(crate) enum FailureKind {
+    /// With EIO. Every second such write stores the first half of its data.
     Io,
     /// With ENOSPC, if it needs space.
     Full,
@@ -23,29 +23,29 @@ pub(crate) enum Failure {
 
 /// Which calls fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Failing {
+pub(crate) struct FailureWindow {
     /// The first one, counted from 1.
     pub(crate) from: u64,
     /// How many from there on.
     pub(crate) calls: u64,
-    pub(crate) failure: Failure,
+    pub(crate) failure: FailureKind,
 }
 
-/// What is wrong with it.
+/// The faults of a file system, and its call counter.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
     /// Syncs of files return at once and do nothing.
     pub(crate) ignores_file_syncs: Cell<bool>,
     /// Syncs of directories return at once and do nothing.
     pub(crate) ignores_dir_syncs: Cell<bool>,
-    /// So many syncs of files succeed, and all later ones fail.
+    /// The number of file syncs that still succeed. All later ones fail.
     pub(crate) file_syncs_left: Cell<Option<u32>>,
-    /// So often a read that has its bytes gives way to others before it returns them.
+    /// How often a completed read yields before it returns its bytes.
     pub(crate) read_yields: Cell<u32>,
     /// How many calls there were.
     pub(crate) calls: Cell<u64>,
-    pub(crate) failing: Cell<Option<Failing>>,
-    /// What the call was to do that failed first.
+    pub(crate) failing: Cell<Option<FailureWindow>>,
+    /// The action of the first call that failed.
     pub(crate) failed: Cell<Option<&'static str>>,
 }
 
@@ -53,58 +53,58 @@ impl Faults {
     /// Counts a call; whether it fails.
     fn call(&self, action: &'static str, needs_space: bool) -> Result<(), FsError> {
         self.calls.set(self.calls.get() + 1);
-        let Some(Failing { from, calls, failure }) = self.failing.get() else { return Ok(()) };
+        let Some(FailureWindow { from, calls, failure }) = self.failing.get() else { return Ok(()) };
         let hit = self.calls.get() >= from && self.calls.get() - from < calls;
-        if !hit || failure == Failure::Full && !needs_space {
+        if !hit || failure == FailureKind::Full && !needs_space {
             return Ok(());
         }
         self.failed.set(self.failed.get().or(Some(action)));
         Err(match failure {
-            Failure::Io => FsError::Io { path: "faulty".into(), action, cause: "EIO".into() },
-            Failure::Full => FsError::NoSpace { path: "faulty".into() },
+            FailureKind::Io => FsError::Io { path: "faulty".into(), action, cause: "EIO".into() },
+            FailureKind::Full => FsError::NoSpace { path: "faulty".into() },
         })
     }
 }
 
-/// Where the bytes are: of a file system, or of a file.
+/// The simulated or real implementation of a file system or file.
 #[derive(Clone)]
-pub(crate) enum Place<S, F> {
+pub(crate) enum Backend<S, F> {
     Simulated(S),
     Folder(F),
 }
 
-/// Calls the same method of whichever it is.
-macro_rules! there {
-    ($place:expr, $name:ident($($argument:expr),*)) => {
-        match &$place {
-            Place::Simulated(there) => there.$name($($argument),*).await,
-            Place::Folder(there) => there.$name($($argument),*).await,
+/// Forwards a method call to the simulated or the real backend.
+macro_rules! forward {
+    ($backend:expr, $name:ident($($argument:expr),*)) => {
+        match &$backend {
+            Backend::Simulated(inner) => inner.$name($($argument),*).await,
+            Backend::Folder(inner) => inner.$name($($argument),*).await,
         }
     };
 }
 
 /// A file system, or one of its files, with [`Faults`].
 #[derive(Clone)]
-pub(crate) struct Faulty<P> {
-    place: P,
+pub(crate) struct FaultInjector<P> {
+    backend: P,
     pub(crate) faults: Rc<Faults>,
 }
 
 /// The file system that the tests open stores on.
-pub(crate) type Disk = Faulty<Place<SimFs, StdFs>>;
+pub(crate) type Disk = FaultInjector<Backend<SimFs, StdFs>>;
 
-type DiskFile = Faulty<Place<<SimFs as Fs>::File, <StdFs as Fs>::File>>;
+type DiskFile = FaultInjector<Backend<<SimFs as Fs>::File, <StdFs as Fs>::File>>;
 
 impl Disk {
     /// A folder of the real machine. Nothing is wrong with it yet.
     pub(crate) fn folder(fs: StdFs) -> Self {
-        Self { place: Place::Folder(fs), faults: Rc::default() }
+        Self { backend: Backend::Folder(fs), faults: Rc::default() }
     }
 }
 
 /// The disk of the only node. Nothing is wrong with it yet.
 pub(crate) fn disk(world: &World<()>) -> Disk {
-    Faulty { place: Place::Simulated(world.fs(NODE)), faults: Rc::default() }
+    FaultInjector { backend: Backend::Simulated(world.fs(NODE)), faults: Rc::default() }
 }
 
 async fn yield_once() {
@@ -130,56 +130,56 @@ impl Fs for Disk {
 
     async fn open(&self, path: &str, mode: OpenMode) -> Result<Self::File, FsError> {
         self.faults.call("open", mode != OpenMode::Existing)?;
-        let place = match &self.place {
-            Place::Simulated(fs) => Place::Simulated(fs.open(path, mode).await?),
-            Place::Folder(fs) => Place::Folder(fs.open(path, mode).await?),
+        let backend = match &self.backend {
+            Backend::Simulated(fs) => Backend::Simulated(fs.open(path, mode).await?),
+            Backend::Folder(fs) => Backend::Folder(fs.open(path, mode).await?),
         };
-        Ok(Faulty { place, faults: Rc::clone(&self.faults) })
+        Ok(FaultInjector { backend, faults: Rc::clone(&self.faults) })
     }
 
     async fn exists(&self, path: &str) -> Result<bool, FsError> {
         self.faults.call("look up", false)?;
-        there!(self.place, exists(path))
+        forward!(self.backend, exists(path))
     }
 
     async fn create_dir(&self, path: &str) -> Result<(), FsError> {
         self.faults.call("create", true)?;
-        there!(self.place, create_dir(path))
+        forward!(self.backend, create_dir(path))
     }
 
     async fn remove_dir(&self, path: &str) -> Result<(), FsError> {
         self.faults.call("remove", false)?;
-        there!(self.place, remove_dir(path))
+        forward!(self.backend, remove_dir(path))
     }
 
     async fn rename(&self, from: &str, to: &str) -> Result<(), FsError> {
         self.faults.call("rename", true)?;
-        there!(self.place, rename(from, to))
+        forward!(self.backend, rename(from, to))
     }
 
     async fn link(&self, from: &str, to: &str) -> Result<(), FsError> {
         self.faults.call("link", true)?;
-        there!(self.place, link(from, to))
+        forward!(self.backend, link(from, to))
     }
 
     async fn remove(&self, path: &str) -> Result<(), FsError> {
         self.faults.call("remove", false)?;
-        there!(self.place, remove(path))
+        forward!(self.backend, remove(path))
     }
 
     async fn list(&self, dir: &str) -> Result<Vec<String>, FsError> {
         self.faults.call("list", false)?;
-        there!(self.place, list(dir))
+        forward!(self.backend, list(dir))
     }
 
     async fn sync_dir(&self, dir: &str) -> Result<(), FsError> {
         self.faults.call("sync", true)?;
-        if self.faults.ignores_dir_syncs.get() { Ok(()) } else { there!(self.place, sync_dir(dir)) }
+        if self.faults.ignores_dir_syncs.get() { Ok(()) } else { forward!(self.backend, sync_dir(dir)) }
     }
 
     async fn lock(&self, dir: &str, file: &str) -> Result<DirLock, FsError> {
         self.faults.call("lock", false)?;
-        there!(self.place, lock(dir, file))
+        forward!(self.backend, lock(dir, file))
     }
 }
 
@@ -189,7 +189,7 @@ impl File for DiskFile {
             return (Err(error), buf);
         }
         let yields = self.faults.read_yields.get();
-        let read = there!(self.place, read_at(offset, buf));
+        let read = forward!(self.backend, read_at(offset, buf));
         for _ in 0..yields {
             yield_once().await;
         }
@@ -199,11 +199,11 @@ impl File for DiskFile {
     async fn write_at(&self, offset: u64, buf: Vec<u8>) -> (Result<(), FsError>, Vec<u8>) {
         if let Err(error) = self.faults.call("write", true) {
             if self.faults.calls.get().is_multiple_of(2) {
-                let _ = there!(self.place, write_at(offset, buf[..buf.len() / 2].to_vec()));
+                let _ = forward!(self.backend, write_at(offset, buf[..buf.len() / 2].to_vec()));
             }
             return (Err(error), buf);
         }
-        there!(self.place, write_at(offset, buf))
+        forward!(self.backend, write_at(offset, buf))
     }
 
     async fn sync_data(&self) -> Result<(), FsError> {
@@ -211,21 +211,21 @@ impl File for DiskFile {
         if used_up(&self.faults.file_syncs_left) {
             return Err(FsError::Io { path: "faulty".into(), action: "sync", cause: "EIO".into() });
         }
-        if self.faults.ignores_file_syncs.get() { Ok(()) } else { there!(self.place, sync_data()) }
+        if self.faults.ignores_file_syncs.get() { Ok(()) } else { forward!(self.backend, sync_data()) }
     }
 
     async fn allocate(&self, len: u64) -> Result<(), FsError> {
         self.faults.call("allocate", true)?;
-        there!(self.place, allocate(len))
+        forward!(self.backend, allocate(len))
     }
 
     async fn set_len(&self, len: u64) -> Result<(), FsError> {
         self.faults.call("resize", false)?;
-        there!(self.place, set_len(len))
+        forward!(self.backend, set_len(len))
     }
 
     async fn len(&self) -> Result<u64, FsError> {
         self.faults.call("measure", false)?;
-        there!(self.place, len())
+        forward!(self.backend, len())
     }
 }

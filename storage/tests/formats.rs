@@ -1,33 +1,38 @@
-//! The page about file formats says what the code says.
+//! `docs/formats.md` must agree with the crate's module comments.
 
 use std::fs;
 use std::path::Path;
 
-/// Every table in the module documents of the crate stands in the page too.
+/// Every table in the crate's module comments must appear in `docs/formats.md`.
 #[test]
-fn every_table_of_the_source_stands_in_the_page() {
+fn formats_doc_contains_every_source_table() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let page = fs::read_to_string(source.join("../../docs/formats.md")).expect("the page is there");
+    let page =
+        fs::read_to_string(source.join("../../docs/formats.md")).expect("docs/formats.md should be readable");
     let mut files = vec![source];
-    let mut rows = 0;
+    let mut lines = 0;
     while let Some(path) = files.pop() {
         if path.is_dir() {
-            files.extend(fs::read_dir(&path).expect("a folder").map(|entry| entry.expect("an entry").path()));
+            files.extend(
+                fs::read_dir(&path)
+                    .expect("the source folder should be readable")
+                    .map(|entry| entry.expect("the folder entry should be readable").path()),
+            );
             continue;
         }
-        let text = fs::read_to_string(&path).expect("a source file");
-        for row in text.lines().filter_map(|line| line.strip_prefix("//! |")) {
-            // Links to modules are links to sections there.
-            if row.contains("`log` module")
-                || row.contains("module;")
-                || row.contains("see `")
-                || row.contains("see the `")
+        let text = fs::read_to_string(&path).expect("the source file should be readable");
+        for line in text.lines().filter_map(|line| line.strip_prefix("//! |")) {
+            // Skip lines that refer to modules: the page links to its own sections instead.
+            if line.contains("`log` module")
+                || line.contains("module;")
+                || line.contains("see `")
+                || line.contains("see the `")
             {
                 continue;
             }
-            assert!(page.contains(row), "docs/formats.md lacks a row of {}: |{row}", path.display());
-            rows += 1;
+            assert!(page.contains(line), "docs/formats.md lacks a table line of {}: |{line}", path.display());
+            lines += 1;
         }
     }
-    assert!(rows > 100, "only {rows} rows were found");
+    assert!(lines > 100, "only {lines} table lines were found");
 }

@@ -10,7 +10,7 @@ use storage::{Journal, JournalEntry, JournalError, JournalOptions, SegmentId};
 
 use crate::engines::with;
 use crate::faulty::disk;
-use crate::ground::{Folder, NODE, block_on, run, world, world_with};
+use crate::harness::{Folder, NODE, block_on, run, world, world_with};
 
 fn small() -> JournalOptions {
     JournalOptions { segment_bytes: 256, ..JournalOptions::default() }
@@ -22,14 +22,18 @@ fn payload(i: u32) -> Vec<u8> {
 
 async fn append_each<F: Fs>(journal: &Journal<F>, numbers: std::ops::Range<u32>) {
     for i in numbers {
-        journal.append(i % 3, vec![payload(i)]).await.expect("appends");
+        journal.append(i % 3, vec![payload(i)]).await.expect("the append should succeed");
     }
 }
 
 fn numbers(entries: &[JournalEntry]) -> Vec<u32> {
     let number = |entry: &JournalEntry| {
-        let text = std::str::from_utf8(&entry.payload).expect("text");
-        let number: u32 = text.strip_prefix("record ").expect("a record").parse().expect("a number");
+        let text = std::str::from_utf8(&entry.payload).expect("the bytes should be UTF-8");
+        let number: u32 = text
+            .strip_prefix("record ")
+            .expect("the payload should start with `record `")
+            .parse()
+            .expect("the payload should end with a number");
         assert_eq!(entry.stream, number % 3);
         number
     };
@@ -41,21 +45,26 @@ fn numbers(entries: &[JournalEntry]) -> Vec<u32> {
 fn writers_share_flushes_on_a_real_folder() {
     let folder = Folder::new();
     let (stats, order) = block_on(async {
-        let (journal, _) =
-            Journal::open(folder.fs(), "journal", JournalOptions::default()).await.expect("opens");
+        let (journal, _) = Journal::open(folder.fs(), "journal", JournalOptions::default())
+            .await
+            .expect("the journal should open");
         let writer = |i: u32| {
             let journal = journal.clone();
             async move {
                 for round in 0..10 {
-                    journal.append(0, vec![payload(round * 64 + i)]).await.expect("appends");
+                    journal
+                        .append(0, vec![payload(round * 64 + i)])
+                        .await
+                        .expect("the append should succeed");
                 }
             }
         };
         join_all((0..64).map(writer)).await;
         let stats = journal.stats();
         drop(journal);
-        let (_, recovery) =
-            Journal::open(folder.fs(), "journal", JournalOptions::default()).await.expect("opens");
+        let (_, recovery) = Journal::open(folder.fs(), "journal", JournalOptions::default())
+            .await
+            .expect("the journal should open");
         (stats, recovery.entries.len())
     });
     assert_eq!((stats.appends, order), (640, 640));
@@ -65,17 +74,18 @@ fn writers_share_flushes_on_a_real_folder() {
 
 /// N closed-loop writers commit between N/(2f) and N/f times a second.
 #[test]
-fn group_commit_follows_the_law() {
+fn group_commit_throughput_matches_its_formula() {
     let flush = Duration::from_micros(1643);
     let nvme = DiskConfig {
         flush: Latency::Constant(flush),
         write: Latency::Constant(Duration::from_micros(20)),
-        ..disk_profile("ideal").expect("a named disk")
+        ..disk_profile("ideal").expect("the disk profile should exist")
     };
     let world = world_with(1, nvme);
     let (fs, env) = (disk(&world), world.env(NODE));
     let elapsed = run(&world, async move {
-        let (journal, _) = Journal::open(fs, "journal", JournalOptions::default()).await.expect("opens");
+        let (journal, _) =
+            Journal::open(fs, "journal", JournalOptions::default()).await.expect("the journal should open");
         let start = Env::<()>::now(&env);
         let writer = |_| {
             let journal = journal.clone();
@@ -89,45 +99,52 @@ fn group_commit_follows_the_law() {
     assert!(rate >= most / 2.0 && rate <= most, "{rate:.0} commits/s, not in {:.0} to {most:.0}", most / 2.0);
 }
 
-/// The calls' order counts, whoever is polled first.
+/// Records are ordered by call, even if their futures are polled in reverse.
 #[test]
-fn the_order_of_calls_is_the_order_on_disk() {
+fn records_are_stored_in_call_order() {
     let folder = Folder::new();
     block_on(async {
-        let (journal, _) = Journal::open(folder.fs(), "journal", small()).await.expect("opens");
+        let (journal, _) =
+            Journal::open(folder.fs(), "journal", small()).await.expect("the journal should open");
         let mut calls: Vec<_> = (0..20).map(|i| journal.append(i % 3, vec![payload(i)])).collect();
         calls.reverse();
         for outcome in join_all(calls).await {
-            outcome.expect("appends");
+            outcome.expect("the append should succeed");
         }
         drop(journal);
-        let (_, recovery) = Journal::open(folder.fs(), "journal", small()).await.expect("opens");
+        let (_, recovery) =
+            Journal::open(folder.fs(), "journal", small()).await.expect("the journal should open");
         assert_eq!(numbers(&recovery.entries), (0..20).collect::<Vec<_>>());
     });
 }
 
 #[test]
-fn purging_removes_whole_segments_from_the_oldest_on() {
+fn purge_removes_whole_segments_oldest_first() {
     let world = world(1, "nvme");
     let fs = disk(&world);
     run(&world, async move {
-        let (journal, _) = Journal::open(fs.clone(), "journal", small()).await.expect("opens");
+        let (journal, _) =
+            Journal::open(fs.clone(), "journal", small()).await.expect("the journal should open");
         append_each(&journal, 0..60).await;
         let active = journal.active_segment();
-        assert!(active > SegmentId(5), "small segments fill: {active}");
-        journal.purge(SegmentId(4)).await.expect("purges");
+        assert!(
+            active > SegmentId(5),
+            "the appends should fill several segments, but the active one is {active}"
+        );
+        journal.purge(SegmentId(4)).await.expect("the purge should succeed");
         drop(journal);
-        let (_, recovery) = Journal::open(fs.clone(), "journal", small()).await.expect("opens");
+        let (_, recovery) =
+            Journal::open(fs.clone(), "journal", small()).await.expect("the journal should open");
         let kept = numbers(&recovery.entries);
         assert_eq!(recovery.entries[0].segment, SegmentId(4));
         assert_eq!(kept, (kept[0]..60).collect::<Vec<_>>());
     });
-    // The active segment stays, however much is asked for.
+    // A purge never removes the active segment, even with the highest bound.
     let (fs, fs_again) = (disk(&world), disk(&world));
     run(&world, async move {
-        let (journal, _) = Journal::open(fs, "journal", small()).await.expect("opens");
+        let (journal, _) = Journal::open(fs, "journal", small()).await.expect("the journal should open");
         append_each(&journal, 60..61).await;
-        journal.purge(SegmentId(u64::MAX)).await.expect("purges");
+        journal.purge(SegmentId(u64::MAX)).await.expect("the purge should succeed");
         append_each(&journal, 61..62).await;
     });
     world.crash(NODE);
@@ -135,36 +152,38 @@ fn purging_removes_whole_segments_from_the_oldest_on() {
     drop(fs_again);
     let fs = disk(&world);
     run(&world, async move {
-        let (_, recovery) = Journal::open(fs, "journal", small()).await.expect("opens");
+        let (_, recovery) = Journal::open(fs, "journal", small()).await.expect("the journal should open");
         assert_eq!(numbers(&recovery.entries), [60, 61]);
     });
 }
 
 #[test]
-fn a_group_larger_than_a_segment_gets_a_larger_one() {
+fn oversized_commit_group_gets_a_larger_segment() {
     let folder = Folder::new();
     block_on(async {
-        let (journal, _) = Journal::open(folder.fs(), "journal", small()).await.expect("opens");
+        let (journal, _) =
+            Journal::open(folder.fs(), "journal", small()).await.expect("the journal should open");
         append_each(&journal, 0..1).await;
-        journal.append(7, vec![vec![7; 1000], Vec::new()]).await.expect("appends");
+        journal.append(7, vec![vec![7; 1000], Vec::new()]).await.expect("the append should succeed");
         append_each(&journal, 1..2).await;
         drop(journal);
-        let (_, recovery) = Journal::open(folder.fs(), "journal", small()).await.expect("opens");
+        let (_, recovery) =
+            Journal::open(folder.fs(), "journal", small()).await.expect("the journal should open");
         let lengths: Vec<_> = recovery.entries.iter().map(|entry| entry.payload.len()).collect();
         assert_eq!(lengths, [8, 1000, 0, 8]);
     });
 }
 
-/// Whatever byte is damaged: the journal tells where, or what is read is a prefix. Damage below what
-/// a later record or segment vouches for is never taken for a torn tail.
+/// For any damaged byte, the journal reports corruption or recovers a prefix. Damage to data that a later record or
+/// segment confirms is never taken for a torn tail.
 #[test]
-fn every_damaged_byte_is_told_or_cuts_the_tail() {
+fn damaged_byte_is_reported_or_truncates_the_tail() {
     damage_every_byte(small());
 }
 
 #[test]
 #[should_panic(expected = "more than the last record is gone")]
-fn a_journal_that_cuts_off_a_corrupt_interior_is_caught() {
+fn damage_suite_catches_truncation_at_interior_corruption() {
     damage_every_byte(JournalOptions { bugs: with(Bug::CorruptInteriorCut), ..small() });
 }
 
@@ -173,73 +192,94 @@ fn damage_every_byte(options: JournalOptions) {
     let world = world(1, "ideal");
     let fs = disk(&world);
     run(&world, async move {
-        let (journal, _) = Journal::open(fs.clone(), "journal", options).await.expect("opens");
+        let (journal, _) =
+            Journal::open(fs.clone(), "journal", options).await.expect("the journal should open");
         append_each(&journal, 0..RECORDS).await;
         let last = journal.active_segment();
         drop(journal);
-        let names = fs.list("journal").await.expect("lists");
+        let names = fs.list("journal").await.expect("listing the folder should succeed");
         assert_eq!(names.len() as u64, last.0);
         let mut torn = 0;
-        for (place, name) in names.iter().enumerate() {
+        for (index, name) in names.iter().enumerate() {
             let path = format!("journal/{name}");
-            let file = fs.open(&path, OpenMode::Existing).await.expect("exists");
-            let len = file.len().await.expect("has a length") as usize;
+            let file = fs.open(&path, OpenMode::Existing).await.expect("the file should exist");
+            let len = file.len().await.expect("the file's length should be readable") as usize;
             let bytes = file.read_at(0, vec![0; len]).await.1;
             let used = len - bytes.iter().rev().take_while(|byte| **byte == 0).count();
             for (at, byte) in bytes[..used].iter().enumerate() {
-                file.write_at(at as u64, vec![byte ^ 0x10]).await.0.expect("writes");
+                file.write_at(at as u64, vec![byte ^ 0x10]).await.0.expect("the write should succeed");
                 let opened = Journal::open(fs.clone(), "journal", options).await;
                 match opened {
                     Err(JournalError::Corrupt { file, offset, .. }) => {
                         assert_eq!(*file, *path);
-                        assert!(offset <= at as u64, "{path}: byte {at} is told as {offset}");
+                        assert!(
+                            offset <= at as u64,
+                            "{path}: damage at byte {at} was reported at the later offset {offset}"
+                        );
                     }
                     Err(other) => panic!("{path}: byte {at}: {other}"),
                     Ok((_, recovery)) => {
-                        assert_eq!(place + 1, names.len(), "{path}: byte {at}: damage inside the journal");
-                        let tail = recovery.torn.expect("damage is told");
+                        assert_eq!(
+                            index + 1,
+                            names.len(),
+                            "{path}: damage at byte {at} of a sealed segment was not reported"
+                        );
+                        let tail = recovery.torn.expect("the damage should be reported as a torn tail");
                         assert!(tail.offset <= at as u64);
                         let left = numbers(&recovery.entries);
                         assert!(left.into_iter().eq(0..RECORDS - 1), "more than the last record is gone");
                         torn += 1;
-                        // The next byte is damaged as if nothing had been opened.
-                        fs.remove(&format!("journal/{:010}.journal", last.0 + 1)).await.expect("removes");
+                        // Remove the segment that this open created, so that the next case starts from the same files.
+                        fs.remove(&format!("journal/{:010}.journal", last.0 + 1))
+                            .await
+                            .expect("the removal should succeed");
                     }
                 }
-                file.write_at(at as u64, vec![*byte]).await.0.expect("writes");
+                file.write_at(at as u64, vec![*byte]).await.0.expect("the write should succeed");
             }
         }
-        assert!(torn > 0, "nothing vouches for the last record");
-        fs.remove(&format!("journal/{}", names[1])).await.expect("removes");
+        assert!(torn > 0, "damage to the unconfirmed last record should look like a torn tail");
+        fs.remove(&format!("journal/{}", names[1])).await.expect("the removal should succeed");
         let opened = Journal::open(fs.clone(), "journal", options).await.map(|_| ());
-        assert!(matches!(opened, Err(JournalError::Corrupt { .. })), "a missing segment: {opened:?}");
+        assert!(
+            matches!(opened, Err(JournalError::Corrupt { .. })),
+            "a missing segment should be corruption, got {opened:?}"
+        );
     });
 }
 
 #[test]
-fn after_a_failed_flush_nothing_is_acknowledged() {
+fn journal_rejects_appends_after_a_failed_flush() {
     let folder = Folder::new();
     let fs = folder.fs();
     let faults = Rc::clone(&fs.faults);
     block_on(async {
-        let (journal, _) = Journal::open(fs, "journal", JournalOptions::default()).await.expect("opens");
+        let (journal, _) =
+            Journal::open(fs, "journal", JournalOptions::default()).await.expect("the journal should open");
         append_each(&journal, 0..3).await;
         faults.file_syncs_left.set(Some(0));
         let failed = journal.append(0, vec![payload(3)]).await;
-        assert!(matches!(failed, Err(JournalError::Fs(FsError::Io { action: "sync", .. }))), "{failed:?}");
+        assert!(
+            matches!(failed, Err(JournalError::Fs(FsError::Io { action: "sync", .. }))),
+            "expected the flush error, got {failed:?}"
+        );
         faults.file_syncs_left.set(None);
         let later = journal.append(0, vec![payload(4)]).await;
-        assert!(matches!(later, Err(JournalError::Stopped { .. })), "{later:?}");
+        assert!(
+            matches!(later, Err(JournalError::Stopped { .. })),
+            "expected a stopped journal, got {later:?}"
+        );
     });
 }
 
 #[test]
-fn an_abandoned_commit_stops_the_journal_and_an_abandoned_wait_does_not() {
+fn dropped_append_stops_the_journal_only_mid_commit() {
     let world = world(1, "nvme");
     let (fs, env) = (disk(&world), world.env(NODE));
     run(&world, async move {
-        let (journal, _) = Journal::open(fs, "journal", JournalOptions::default()).await.expect("opens");
-        // Dropped before its first poll: it still has its place in the order.
+        let (journal, _) =
+            Journal::open(fs, "journal", JournalOptions::default()).await.expect("the journal should open");
+        // An append that is dropped before its first poll is still committed with the next group.
         drop(journal.append(0, vec![payload(0)]));
         append_each(&journal, 1..2).await;
         assert_eq!(journal.stats().records, 2);

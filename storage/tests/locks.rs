@@ -1,6 +1,6 @@
-//! A store that is open cannot be opened again: not in its own process, not in another, and not until that is gone.
+//! An open store cannot be opened again, by any process, until its holder closes it or dies.
 //!
-//! The other process is this very program, which runs one of its tests again: `another_process`.
+//! The other process is this very program, which runs one of its tests again: `child_process_holds_a_store_until_killed`.
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use storage::{Journal, JournalOptions, Lsm, Mode, StdFs, verify};
 
 use crate::engines::{self, SOUND, Store, on_every_engine, with};
 use crate::faulty::{Disk, disk};
-use crate::ground::{Folder, NODE, block_on, run, world};
+use crate::harness::{Folder, NODE, block_on, run, world};
 
 /// Tells the other process in which folder to open which store.
 const FOLDER: &str = "SEEDBED_TEST_LOCKED_FOLDER";
@@ -30,16 +30,15 @@ async fn write(store: &Store, writer: u8) -> Result<(), EngineError> {
     Ok(())
 }
 
-/// Opens a store twice and writes to it from each side that could open it. What comes of it, if not what was
-/// promised.
+/// Tries to open a store twice, and writes through each handle that opened. Fails if an acknowledged key is lost.
 pub(crate) fn opened_twice(options: AnyOptions) -> Result<(), String> {
     let world = world(1, "ideal");
     let fs = disk(&world);
     run(&world, async move {
-        let first = Store::open(&fs, "store", &options).await.expect("nobody has it open");
+        let first = Store::open(&fs, "store", &options).await.expect("an unlocked store should open");
         let second = match Store::open(&fs, "store", &options).await {
             Err(refused) if refused.is_locked() => None,
-            second => Some(second.expect("it is as a crash would have left it")),
+            second => Some(second.expect("a second open that is not locked out should succeed")),
         };
         let writers = [Some(first), second];
         let mut promised = 0;
@@ -60,13 +59,13 @@ fn second_open_of_a_store_is_refused(options: AnyOptions, _: AnyOptions) {
 
 on_every_engine!(second_open_of_a_store_is_refused);
 
-/// Whoever still refers to a store of a node that went down keeps nobody out.
+/// A handle from before a crash does not keep the store locked.
 #[test]
-fn a_crash_ends_a_lock() {
+fn crash_releases_the_store_lock() {
     for power in [false, true] {
         let world = world(1, "ideal");
         let open = |fs: Disk| async move { Lsm::open(&fs, "store", &engines::lsm(SOUND)).await };
-        let before = run(&world, open(disk(&world))).expect("nobody has it open");
+        let before = run(&world, open(disk(&world))).expect("an unlocked store should open");
         assert!(run(&world, open(disk(&world))).is_err_and(|refused| refused.is_locked()));
         if power {
             world.crash(NODE);
@@ -74,28 +73,30 @@ fn a_crash_ends_a_lock() {
             world.kill(NODE);
         }
         world.restart(NODE);
-        let after = run(&world, open(disk(&world))).expect("who had it open is gone");
+        let after = run(&world, open(disk(&world))).expect("the store should open after its holder died");
         drop(before);
         assert!(
             run(&world, open(disk(&world))).is_err_and(|refused| refused.is_locked()),
-            "not its own lock"
+            "dropping the old handle must not release the new lock"
         );
         drop(after);
-        run(&world, open(disk(&world))).expect("it was closed");
+        run(&world, open(disk(&world))).expect("a closed store should open again");
     }
 }
 
 /// Every kind of store, by a name.
 const STORES: [&str; 5] = ["journal", "lsm", "log", "btree", "btree-rollback"];
 
-/// Opens a store of a real folder, writes to it, and does something before it is closed. The error is that of the
-/// opening.
+/// Opens a store in a real folder, writes to it, and calls `then` before closing it. Returns any error from the open.
 fn with_store(folder: &Path, name: &str, bug: Option<Bug>, then: fn()) -> Result<(), EngineError> {
     async fn fill(fs: Disk, options: AnyOptions, then: fn()) -> Result<(), EngineError> {
         let store = Store::open(&fs, "store", &options).await?;
         let before = store.get(&[1, 0]).await?;
-        assert!(before.is_none_or(|value| value == [0; 40]), "what is there was written here");
-        write(&store, 1).await.expect("writes");
+        assert!(
+            before.is_none_or(|value| value == [0; 40]),
+            "an existing value must be the one that this test writes"
+        );
+        write(&store, 1).await.expect("the write should succeed");
         then();
         Ok(())
     }
@@ -110,7 +111,7 @@ fn with_store(folder: &Path, name: &str, bug: Option<Bug>, then: fn()) -> Result
                     storage::JournalError::Fs(error) => EngineError::Fs(error),
                     other => panic!("{other}"),
                 })?;
-                journal.append(1, vec![vec![1; 40]]).await.expect("appends");
+                journal.append(1, vec![vec![1; 40]]).await.expect("the append should succeed");
                 then();
                 Ok(())
             }
@@ -122,93 +123,108 @@ fn with_store(folder: &Path, name: &str, bug: Option<Bug>, then: fn()) -> Result
     })
 }
 
-/// Not a test by itself: what the other process does. It has a store open until it is killed.
+/// The body of the child process, not a test by itself. It keeps a store open until it is killed.
 #[test]
-fn another_process() {
+fn child_process_holds_a_store_until_killed() {
     let Some(folder) = std::env::var_os(FOLDER) else { return };
-    let store = std::env::var(STORE).expect("it comes with the folder");
+    let store = std::env::var(STORE).expect("the parent process should set both variables");
     let opened = with_store(&PathBuf::from(folder), &store, None, || {
         println!("\nopen");
         let _ = std::io::stdin().read(&mut [0]);
     });
-    opened.expect("nobody has it open");
+    opened.expect("an unlocked store should open");
 }
 
 /// Another process that has a store open.
-struct Other(Child);
+struct HolderProcess(Child);
 
-impl Other {
+impl HolderProcess {
     fn open(folder: &Path, store: &str) -> Self {
-        let mut child = Command::new(std::env::current_exe().expect("a program"))
-            .args(["--exact", "locks::another_process", "--nocapture"])
-            .envs([(FOLDER, folder.as_os_str()), (STORE, store.as_ref())])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("this program runs");
-        let mut said = BufReader::new(child.stdout.take().expect("a pipe")).lines();
-        assert!(said.any(|line| line.expect("text") == "open"), "it opens the store");
+        let mut child =
+            Command::new(std::env::current_exe().expect("the test binary's path should be known"))
+                .args(["--exact", "locks::child_process_holds_a_store_until_killed", "--nocapture"])
+                .envs([(FOLDER, folder.as_os_str()), (STORE, store.as_ref())])
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()
+                .expect("the test binary should start as a child process");
+        let mut lines =
+            BufReader::new(child.stdout.take().expect("the child's stdout should be piped")).lines();
+        assert!(
+            lines.any(|line| line.expect("the bytes should be UTF-8") == "open"),
+            "the child process should report that the store is open"
+        );
         Self(child)
     }
 
     /// Ends it as `kill -9` does.
     fn kill(mut self) {
-        self.0.kill().expect("it runs");
-        self.0.wait().expect("it is ours");
+        self.0.kill().expect("killing the child process should succeed");
+        self.0.wait().expect("waiting for the child process should succeed");
     }
 }
 
 #[test]
-fn a_store_belongs_to_one_process_until_that_is_gone() {
+fn store_stays_locked_until_its_process_dies() {
     for store in STORES {
         let folder = Folder::new();
         let path = folder.path();
-        let other = Other::open(path, store);
+        let other = HolderProcess::open(path, store);
         let number = other.0.id();
-        let refused = with_store(path, store, None, || ()).expect_err("another process has it open");
-        assert!(refused.is_locked(), "{refused}");
-        let place = path.join("store");
-        let told = format!(
+        let refused = with_store(path, store, None, || ())
+            .expect_err("a store that another process has open should be refused");
+        assert!(refused.is_locked(), "expected a lock error, got: {refused}");
+        let store_path = path.join("store");
+        let expected = format!(
             "{}: the store in this folder is open in process {number}; close it there first",
-            place.display()
+            store_path.display()
         );
-        assert_eq!(refused.to_string(), told);
+        assert_eq!(refused.to_string(), expected);
         assert_eq!(
-            verify::holder(&place).map(|holder| holder.to_string()),
+            verify::holder(&store_path).map(|holder| holder.to_string()),
             Some(format!("process {number}"))
         );
         other.kill();
-        assert_eq!(verify::holder(&place), None, "{store}");
-        with_store(path, store, None, || ()).expect("who had it open is gone");
+        assert_eq!(verify::holder(&store_path), None, "{store}: a killed process must not hold the lock");
+        with_store(path, store, None, || ()).expect("the store should open after its holder died");
     }
 }
 
-/// Versions that know no locks are what a planted bug makes of this one.
+/// The planted bug `StoreNotLocked` stands in for an older version without locking.
 #[test]
-fn a_lock_file_disturbs_no_older_version() {
+fn version_without_locking_tolerates_the_lock_file() {
     for store in STORES {
         let folder = Folder::new();
         let path = folder.path();
         let lock_files = || {
-            let names = std::fs::read_dir(path.join("store")).expect("a store");
-            let names = names.map(|entry| entry.expect("an entry").file_name().into_string().expect("text"));
+            let names = std::fs::read_dir(path.join("store")).expect("the store's folder should be readable");
+            let names = names.map(|entry| {
+                entry
+                    .expect("the folder entry should be readable")
+                    .file_name()
+                    .into_string()
+                    .expect("the bytes should be UTF-8")
+            });
             names.filter(|name| name.starts_with("0000000000.")).count()
         };
         for _ in 0..2 {
-            with_store(path, store, None, || ()).expect("a store of an older version, or none");
-            assert_eq!(lock_files(), 1, "{store}");
-            with_store(path, store, Some(Bug::StoreNotLocked), || ()).expect("a store of this version");
-            assert_eq!(lock_files(), 0, "{store}: it went as something that was not completed");
+            with_store(path, store, None, || ()).expect("a store without a lock file should open");
+            assert_eq!(lock_files(), 1, "{store}: opening should create one lock file");
+            with_store(path, store, Some(Bug::StoreNotLocked), || ())
+                .expect("a version without locking should open a store with a lock file");
+            assert_eq!(lock_files(), 0, "{store}: a version without locking should remove the lock file");
         }
     }
 }
 
-/// Who mistakes a store for one of another engine leaves nothing in it that its own engine would refuse.
+/// Opening a store with the wrong engine must leave no file that the right engine would refuse.
 #[test]
-fn a_mistaken_engine_leaves_no_lock_file() {
+fn opening_with_wrong_engine_leaves_no_lock_file() {
     let folder = Folder::new();
-    with_store(folder.path(), "lsm", None, || ()).expect("an empty folder");
-    let mistaken = with_store(folder.path(), "btree", None, || ()).expect_err("it is none of its own");
-    assert!(!mistaken.is_locked(), "{mistaken}");
-    with_store(folder.path(), "lsm", None, || ()).expect("it is as it was");
+    with_store(folder.path(), "lsm", None, || ()).expect("a new store should open in an empty folder");
+    let mistaken = with_store(folder.path(), "btree", None, || ())
+        .expect_err("the B-tree should refuse an LSM's folder");
+    assert!(!mistaken.is_locked(), "the refusal should not be a lock error: {mistaken}");
+    with_store(folder.path(), "lsm", None, || ())
+        .expect("the LSM should still open after the wrong engine tried");
 }

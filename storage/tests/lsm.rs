@@ -5,62 +5,69 @@ use storage::Lsm;
 
 use crate::engines::{self, SOUND};
 use crate::faulty::disk;
-use crate::ground::{run, world};
+use crate::harness::{run, world};
 use crate::model::settle;
 
 async fn count(fs: &impl Fs, suffix: &str) -> usize {
-    let names = fs.list("store").await.expect("lists");
+    let names = fs.list("store").await.expect("listing the folder should succeed");
     names.iter().filter(|name| name.ends_with(suffix)).count()
 }
 
-/// Maintenance leaves no file that nobody needs.
+/// Maintenance removes all obsolete files.
 #[test]
-fn files_that_nobody_needs_go() {
+fn maintenance_removes_all_obsolete_files() {
     for seed in 0..20 {
         let world = world(seed, "ideal");
         let fs = disk(&world);
         run(&world, async move {
-            let engine = Lsm::open(&fs, "store", &engines::lsm(SOUND)).await.expect("opens");
+            let engine = Lsm::open(&fs, "store", &engines::lsm(SOUND)).await.expect("the store should open");
             for i in 0..100 * (seed as u32 + 1) {
                 let mut batch = Batch::default();
                 batch.put((i * 7919 % 200).to_be_bytes(), vec![i as u8; 30]);
-                engine.write(batch, Durability::Lazy).await.expect("writes");
+                engine.write(batch, Durability::Lazy).await.expect("the write should succeed");
                 if i.is_multiple_of(seed as u32 + 2) {
-                    engine.maintain().await.expect("maintains");
+                    engine.maintain().await.expect("maintenance should succeed");
                 }
             }
             settle(&engine).await;
-            // The log of the last memtable stays until an edit vouches for the one that names its table.
+            // A flushed memtable's log stays until a later manifest edit confirms the flush, so two logs may remain.
             assert!(count(&fs, ".manifest").await == 1 && count(&fs, ".wal").await <= 2);
-            // Opening removes what nobody names, and may write one table out of a log.
+            // Reopening removes orphan tables and may add one from the log. So the count drops only if there were
+            // orphans.
             let tables = count(&fs, ".table").await;
-            engine.sync().await.expect("syncs");
+            engine.sync().await.expect("the sync should succeed");
             drop(engine);
-            drop(Lsm::open(&fs, "store", &engines::lsm(SOUND)).await.expect("opens again"));
+            drop(Lsm::open(&fs, "store", &engines::lsm(SOUND)).await.expect("the store should reopen"));
             let named = count(&fs, ".table").await;
-            assert!(tables <= named && named <= tables + 1, "{tables} tables, {named} of them named");
+            assert!(
+                tables <= named && named <= tables + 1,
+                "{tables} table files before reopening, but {named} after"
+            );
         });
     }
 }
 
 /// The options of the other suites do reach every level of the machinery.
 #[test]
-fn tiny_options_reach_deep_levels() {
+fn tiny_test_options_cause_many_compactions() {
     let world = world(1, "ideal");
     let fs = disk(&world);
     let stats = run(&world, async move {
-        let engine = Lsm::open(&fs, "store", &engines::lsm(SOUND)).await.expect("opens");
+        let engine = Lsm::open(&fs, "store", &engines::lsm(SOUND)).await.expect("the store should open");
         for i in 0..2000u32 {
             let mut batch = Batch::default();
             batch.put((i * 7919 % 400).to_be_bytes(), vec![i as u8; 40]);
-            engine.write(batch, Durability::Lazy).await.expect("writes");
+            engine.write(batch, Durability::Lazy).await.expect("the write should succeed");
             if engine.needs_maintenance() {
-                engine.maintain().await.expect("maintains");
+                engine.maintain().await.expect("maintenance should succeed");
             }
         }
         engine.stats()
     });
-    assert!(stats.flushes > 100 && stats.compactions > 100, "{stats:?}");
+    assert!(stats.flushes > 100 && stats.compactions > 100, "too few flushes or compactions: {stats:?}");
     let amplification = stats.bytes_written_to_files / stats.bytes_written_by_callers;
-    assert!((3..40).contains(&amplification), "write amplification {amplification}");
+    assert!(
+        (3..40).contains(&amplification),
+        "write amplification {amplification} is outside the expected range"
+    );
 }

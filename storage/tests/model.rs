@@ -75,7 +75,7 @@ impl Model {
         }
     }
 
-    /// The first difference to all that a store holds, read in both directions; `None` if there is none.
+    /// Scans the whole store in both directions, and describes its first difference from the model.
     pub(crate) async fn difference(&self, store: &impl ReadStore) -> Option<String> {
         for range in FAMILIES.map(|family| Range::all().of(family)) {
             for range in [range, range.descending()] {
@@ -93,10 +93,10 @@ impl Model {
 /// Steps of maintenance until there is nothing left to do.
 pub(crate) async fn settle<E: Engine>(engine: &E) -> u32 {
     let mut steps = 0;
-    while engine.maintain().await.expect("maintains") {
+    while engine.maintain().await.expect("maintenance should succeed") {
         steps += 1;
-        assert!(steps < 10_000, "maintenance goes on for ever");
+        assert!(steps < 10_000, "maintenance did not finish in 10 000 steps");
     }
-    assert!(!engine.needs_maintenance(), "maintenance says that it is done");
+    assert!(!engine.needs_maintenance(), "needs_maintenance must be false once maintain returns false");
     steps
 }

@@ -13,22 +13,22 @@ use storage::any::AnyOptions;
 use crate::conformance::config;
 use crate::engines::{self, SOUND, Store, on_every_engine};
 use crate::faulty::{Disk, disk};
-use crate::ground::{run, world};
+use crate::harness::{run, world};
 
 const FAMILY: Family = Family(3);
 
-/// What stands in a version.
+/// The content of a version.
 #[derive(Clone, Debug, PartialEq)]
-enum Stands {
+enum VersionContent {
     Value(Option<Vec<u8>>),
     Mark,
 }
 
-type History = BTreeMap<(Vec<u8>, std::cmp::Reverse<u64>), Stands>;
+type VersionMap = BTreeMap<(Vec<u8>, std::cmp::Reverse<u64>), VersionContent>;
 
 #[derive(Clone, Debug)]
-enum Step {
-    Write(Vec<u8>, u64, Stands),
+enum Operation {
+    Write(Vec<u8>, u64, VersionContent),
     Get(Vec<u8>, u64),
     Scan(Vec<u8>, Option<Vec<u8>>, bool, u64, usize),
     /// Collects garbage up to there, checking what is read after each step.
@@ -43,31 +43,31 @@ fn key() -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn operation() -> impl Strategy<Value = Operation> {
     let value = prop_oneof![
-        7 => vec(any::<u8>(), 0..4).prop_map(|value| Stands::Value(Some(value))),
-        2 => Just(Stands::Value(None)),
-        1 => Just(Stands::Mark),
+        7 => vec(any::<u8>(), 0..4).prop_map(|value| VersionContent::Value(Some(value))),
+        2 => Just(VersionContent::Value(None)),
+        1 => Just(VersionContent::Mark),
     ];
     prop_oneof![
-        40 => (key(), 0u64..60, value).prop_map(|(key, at, value)| Step::Write(key, at, value)),
-        6 => (key(), 0u64..70).prop_map(|(key, at)| Step::Get(key, at)),
+        40 => (key(), 0u64..60, value).prop_map(|(key, at, value)| Operation::Write(key, at, value)),
+        6 => (key(), 0u64..70).prop_map(|(key, at)| Operation::Get(key, at)),
         6 => (key(), prop::option::of(key()), any::<bool>(), 0u64..70, 0usize..9)
-            .prop_map(|(from, to, down, at, limit)| Step::Scan(from, to, down, at, limit)),
-        1 => (0u64..40).prop_map(Step::Collect),
+            .prop_map(|(from, to, down, at, limit)| Operation::Scan(from, to, down, at, limit)),
+        1 => (0u64..40).prop_map(Operation::Collect),
     ]
 }
 
-fn newest<'a>(history: &'a History, key: &[u8], at: u64) -> Option<(u64, &'a Option<Vec<u8>>)> {
+fn newest<'a>(history: &'a VersionMap, key: &[u8], at: u64) -> Option<(u64, &'a Option<Vec<u8>>)> {
     let from = (key.to_vec(), std::cmp::Reverse(at));
     let versions = history.range(from..).take_while(|((other, _), _)| other == key);
-    versions.into_iter().find_map(|((_, written), stands)| match stands {
-        Stands::Value(value) => Some((written.0, value)),
-        Stands::Mark => None,
+    versions.into_iter().find_map(|((_, written), content)| match content {
+        VersionContent::Value(value) => Some((written.0, value)),
+        VersionContent::Mark => None,
     })
 }
 
-fn pairs_at(history: &History, range: Range<'_>, at: u64, limit: usize) -> Vec<contract::Pair> {
+fn pairs_at(history: &VersionMap, range: Range<'_>, at: u64, limit: usize) -> Vec<contract::Pair> {
     let mut keys: Vec<_> = history.keys().map(|(key, _)| key).collect();
     keys.dedup();
     keys.retain(|key| key.as_slice() >= range.from && range.to.is_none_or(|to| key.as_slice() < to));
@@ -80,7 +80,7 @@ fn pairs_at(history: &History, range: Range<'_>, at: u64, limit: usize) -> Vec<c
 
 /// What a collection leaves: all above the safepoint, and of each key the newest at or below it unless
 /// it is a deletion or a mark.
-fn collected(history: &History, safepoint: u64) -> History {
+fn collected(history: &VersionMap, safepoint: u64) -> VersionMap {
     let stays = |key: &Vec<u8>, at: u64| {
         at > safepoint || matches!(newest(history, key, safepoint), Some((newest, Some(_))) if newest == at)
     };
@@ -93,62 +93,78 @@ async fn remove(store: &Store, gone: Vec<contract::Pair>) {
     for (version, _) in gone {
         batch.delete_in(FAMILY, version);
     }
-    store.write(batch, Durability::Lazy).await.expect("writes");
+    store.write(batch, Durability::Lazy).await.expect("the write should succeed");
 }
 
-async fn versions_agree(fs: Disk, options: AnyOptions, steps: Vec<Step>) -> Result<(), TestCaseError> {
-    let store = Store::open(&fs, "store", &options).await.expect("opens");
+async fn versions_agree(
+    fs: Disk,
+    options: AnyOptions,
+    operations: Vec<Operation>,
+) -> Result<(), TestCaseError> {
+    let store = Store::open(&fs, "store", &options).await.expect("the store should open");
     let versions = Versions::new(&store, FAMILY);
-    let (mut history, mut safepoint) = (History::new(), 0);
-    for step in steps {
-        match step {
-            Step::Write(key, at, value) => {
+    let (mut history, mut safepoint) = (VersionMap::new(), 0);
+    for operation in operations {
+        match operation {
+            Operation::Write(key, at, value) => {
                 let at = at.max(safepoint + 1);
                 let mut batch = Batch::default();
                 match &value {
-                    Stands::Value(Some(value)) => mvcc::put(&mut batch, FAMILY, &key, Timestamp(at), value),
-                    Stands::Value(None) => mvcc::delete(&mut batch, FAMILY, &key, Timestamp(at)),
-                    Stands::Mark => batch.put_in(FAMILY, mvcc::version_key(&key, Timestamp(at)), [7, 7]),
+                    VersionContent::Value(Some(value)) => {
+                        mvcc::put(&mut batch, FAMILY, &key, Timestamp(at), value)
+                    }
+                    VersionContent::Value(None) => mvcc::delete(&mut batch, FAMILY, &key, Timestamp(at)),
+                    VersionContent::Mark => {
+                        batch.put_in(FAMILY, mvcc::version_key(&key, Timestamp(at)), [7, 7])
+                    }
                 }
-                store.write(batch, Durability::Lazy).await.expect("writes");
+                store.write(batch, Durability::Lazy).await.expect("the write should succeed");
                 history.insert((key, std::cmp::Reverse(at)), value);
             }
-            Step::Get(key, at) => {
+            Operation::Get(key, at) => {
                 let at = at.max(safepoint);
-                let found = versions.newest(&key, Timestamp(at)).await.expect("reads");
+                let found = versions.newest(&key, Timestamp(at)).await.expect("the read should succeed");
                 let expected = newest(&history, &key, at)
                     .map(|(at, value)| Version { at: Timestamp(at), value: value.clone() });
                 prop_assert_eq!(found, expected);
             }
-            Step::Scan(from, to, down, at, limit) => {
+            Operation::Scan(from, to, down, at, limit) => {
                 let at = at.max(safepoint);
                 let order = if down { Order::Descending } else { Order::Ascending };
                 let range = Range { from: &from, to: to.as_deref(), order, ..Range::all() };
-                let found = versions.scan(range, Timestamp(at), limit).await.expect("reads");
+                let found =
+                    versions.scan(range, Timestamp(at), limit).await.expect("the read should succeed");
                 prop_assert_eq!(found, pairs_at(&history, range, at, limit));
             }
-            Step::Collect(at) => {
+            Operation::Collect(at) => {
                 safepoint = safepoint.max(at);
                 let mut collection = GarbageCollection::new(Timestamp(safepoint));
                 let (mut more, mut removed) = (true, 0);
                 while more {
                     let gone;
-                    (gone, more) = collection.step(&store, FAMILY).await.expect("collects");
+                    (gone, more) =
+                        collection.step(&store, FAMILY).await.expect("garbage collection should succeed");
                     removed += gone.len();
                     remove(&store, gone).await;
-                    // What can be read stays as it is between the steps too.
+                    // Reads at or above the safepoint must not change, even between collection steps.
                     for at in [safepoint, safepoint + 5, u64::MAX] {
-                        let found =
-                            versions.scan(Range::all(), Timestamp(at), usize::MAX).await.expect("reads");
+                        let found = versions
+                            .scan(Range::all(), Timestamp(at), usize::MAX)
+                            .await
+                            .expect("the read should succeed");
                         prop_assert_eq!(found, pairs_at(&history, Range::all(), at, usize::MAX));
                     }
                 }
                 let before = history.len();
                 history = collected(&history, safepoint);
                 prop_assert_eq!(removed, before - history.len());
-                let left = store.scan(Range::all().of(FAMILY), usize::MAX).await.expect("reads").len();
+                let left = store
+                    .scan(Range::all().of(FAMILY), usize::MAX)
+                    .await
+                    .expect("the read should succeed")
+                    .len();
                 prop_assert_eq!(left, history.len());
-                store.maintain().await.expect("maintains");
+                store.maintain().await.expect("maintenance should succeed");
             }
         }
     }
@@ -156,34 +172,37 @@ async fn versions_agree(fs: Disk, options: AnyOptions, steps: Vec<Step>) -> Resu
 }
 
 fn mvcc_reads_match_the_version_model(options: AnyOptions, _: AnyOptions) {
-    let steps = (vec(step(), 1..400), any::<u64>());
-    let tried = TestRunner::new(config(4)).run(&steps, |(steps, seed)| {
+    let operations = (vec(operation(), 1..400), any::<u64>());
+    let tried = TestRunner::new(config(4)).run(&operations, |(operations, seed)| {
         let world = world(seed, "ideal");
-        run(&world, versions_agree(disk(&world), options, steps))
+        run(&world, versions_agree(disk(&world), options, operations))
     });
     tried.unwrap_or_else(|failure| panic!("{failure}"));
 }
 
 on_every_engine!(mvcc_reads_match_the_version_model);
 
-/// A history longer than a step: the deletion that hides it goes last.
+/// If collecting a key's versions takes several steps, the deletion that hides them must be removed last.
 #[test]
-fn a_deleted_history_never_comes_back_while_it_is_collected() {
+fn deleted_key_stays_deleted_during_garbage_collection() {
     let world = world(1, "ideal");
     let fs = disk(&world);
     run(&world, async move {
-        let store = Store::open(&fs, "store", &AnyOptions::Lsm(engines::lsm(SOUND))).await.expect("opens");
+        let store = Store::open(&fs, "store", &AnyOptions::Lsm(engines::lsm(SOUND)))
+            .await
+            .expect("the store should open");
         let mut batch = Batch::default();
         for at in 1..=300 {
             mvcc::put(&mut batch, FAMILY, b"k", Timestamp(at), b"old");
         }
         mvcc::delete(&mut batch, FAMILY, b"k", Timestamp(301));
         mvcc::put(&mut batch, FAMILY, b"l", Timestamp(1), b"stays");
-        store.write(batch, Durability::Lazy).await.expect("writes");
+        store.write(batch, Durability::Lazy).await.expect("the write should succeed");
         let mut collection = GarbageCollection::new(Timestamp(400));
         let (mut steps, mut removed) = (0, 0);
         loop {
-            let (gone, more) = collection.step(&store, FAMILY).await.expect("collects");
+            let (gone, more) =
+                collection.step(&store, FAMILY).await.expect("garbage collection should succeed");
             removed += gone.len();
             remove(&store, gone).await;
             if !more {
@@ -191,10 +210,18 @@ fn a_deleted_history_never_comes_back_while_it_is_collected() {
             }
             steps += 1;
             let versions = Versions::new(&store, FAMILY);
-            assert_eq!(versions.get(b"k", Timestamp(500)).await, Ok(None), "after step {steps}");
+            assert_eq!(
+                versions.get(b"k", Timestamp(500)).await,
+                Ok(None),
+                "the deleted key reappeared after collection step {steps}"
+            );
         }
-        assert_eq!((steps, removed), (4, 301), "the steps are bounded");
-        let left = store.scan(Range::all().of(FAMILY), 9).await.expect("reads");
+        assert_eq!(
+            (steps, removed),
+            (4, 301),
+            "collection should remove 301 versions in several bounded steps"
+        );
+        let left = store.scan(Range::all().of(FAMILY), 9).await.expect("the read should succeed");
         assert_eq!(left, [(mvcc::version_key(b"l", Timestamp(1)), b"\x01stays".to_vec())]);
     });
 }

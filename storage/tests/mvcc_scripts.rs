@@ -28,33 +28,33 @@ use storage::any::AnyOptions;
 
 use crate::engines::{self, Store};
 use crate::faulty::disk;
-use crate::ground::{run, world};
+use crate::harness::{run, world};
 
 const VALUES: Family = Family(0);
 const LOCKS: Family = Family(1);
 const WRITES: Family = Family(2);
 
-type Outcome<T> = Result<T, Box<dyn Error>>;
+type ScriptResult<T> = Result<T, Box<dyn Error>>;
 
-struct Script {
+struct PercolatorStore {
     store: Store,
 }
 
 /// A write record: what it did, and where its value is.
-struct Record {
+struct WriteRecord {
     kind: String,
     start: Timestamp,
 }
 
-impl Record {
-    fn parse(bytes: &[u8]) -> Outcome<Self> {
+impl WriteRecord {
+    fn parse(bytes: &[u8]) -> ScriptResult<Self> {
         let (kind, start) = std::str::from_utf8(bytes)?.split_once(' ').ok_or("a record has two parts")?;
         Ok(Self { kind: kind.into(), start: Timestamp(start.parse()?) })
     }
 }
 
-impl Script {
-    async fn write(&self, fill: impl FnOnce(&mut Batch)) -> Outcome<String> {
+impl PercolatorStore {
+    async fn write(&self, fill: impl FnOnce(&mut Batch)) -> ScriptResult<String> {
         let mut batch = Batch::default();
         fill(&mut batch);
         self.store.write(batch, Durability::Synced).await?;
@@ -62,17 +62,17 @@ impl Script {
     }
 
     /// Records of a key at or below a timestamp, the newest first.
-    async fn records(&self, key: &[u8], mut at: Timestamp) -> Outcome<Vec<(Timestamp, Record)>> {
+    async fn records(&self, key: &[u8], mut at: Timestamp) -> ScriptResult<Vec<(Timestamp, WriteRecord)>> {
         let mut records = Vec::new();
         while let Some((commit, bytes)) = newest_pair(&self.store, WRITES, key, at).await? {
-            records.push((commit, Record::parse(&bytes)?));
+            records.push((commit, WriteRecord::parse(&bytes)?));
             let Some(before) = commit.0.checked_sub(1) else { break };
             at = Timestamp(before);
         }
         Ok(records)
     }
 
-    async fn get(&self, key: &[u8], at: Timestamp) -> Outcome<Option<Vec<u8>>> {
+    async fn get(&self, key: &[u8], at: Timestamp) -> ScriptResult<Option<Vec<u8>>> {
         for (_, record) in self.records(key, at).await? {
             match record.kind.as_str() {
                 "put" => return Ok(self.store.get_in(VALUES, &version_key(key, record.start)).await?),
@@ -83,7 +83,7 @@ impl Script {
         Ok(None)
     }
 
-    async fn scan(&self, from: &[u8], at: Timestamp) -> Outcome<String> {
+    async fn scan(&self, from: &[u8], at: Timestamp) -> ScriptResult<String> {
         let range = Range { family: WRITES, from: &version_key(from, Timestamp::MAX), ..Range::all() };
         let mut keys = Vec::new();
         for (encoded, _) in self.store.scan(range, usize::MAX).await? {
@@ -93,16 +93,16 @@ impl Script {
         let mut output = String::new();
         for key in keys {
             if let Some(value) = self.get(&key, at).await? {
-                writeln!(output, "{} = {}", shown(&key), shown(&value))?;
+                writeln!(output, "{} = {}", lossy_text(&key), lossy_text(&value))?;
             }
         }
         Ok(output)
     }
 
-    async fn raw(&self, family: &str) -> Outcome<String> {
+    async fn raw(&self, family: &str) -> ScriptResult<String> {
         let family = match family {
             "values" => VALUES,
-            "writes" => WRITES,
+            "the write should succeed" => WRITES,
             "locks" => LOCKS,
             other => return Err(format!("no family {other}").into()),
         };
@@ -110,17 +110,17 @@ impl Script {
         for (encoded, value) in self.store.scan(Range::all().of(family), usize::MAX).await? {
             let at = if family == LOCKS { None } else { split_version_key(&encoded) };
             match at {
-                Some((key, at)) => writeln!(output, "{}{at} = {}", shown(&key), shown(&value))?,
-                None => writeln!(output, "{} = {}", shown(&encoded), shown(&value))?,
+                Some((key, at)) => writeln!(output, "{}{at} = {}", lossy_text(&key), lossy_text(&value))?,
+                None => writeln!(output, "{} = {}", lossy_text(&encoded), lossy_text(&value))?,
             }
         }
         Ok(output)
     }
 
-    async fn command(&self, command: &Command) -> Outcome<String> {
+    async fn command(&self, command: &Command) -> ScriptResult<String> {
         let arguments: Vec<String> = command.args.iter().map(ToString::to_string).collect();
         let key = |i: usize| arguments.get(i).map_or(&b""[..], |argument| argument.as_bytes());
-        let at = |i: usize| -> Outcome<Timestamp> {
+        let at = |i: usize| -> ScriptResult<Timestamp> {
             Ok(Timestamp(arguments.get(i).ok_or("a timestamp is missing")?.parse()?))
         };
         match command.name.as_str() {
@@ -141,21 +141,21 @@ impl Script {
             "delete-lock" => self.write(|batch| batch.delete_in(LOCKS, key(0))).await,
             "get-lock" => {
                 let lock = self.store.get_in(LOCKS, key(0)).await?;
-                Ok(lock.map_or("none\n".into(), |start| format!("locked since @{}\n", shown(&start))))
+                Ok(lock.map_or("none\n".into(), |start| format!("locked since @{}\n", lossy_text(&start))))
             }
             "get" => {
                 let value = self.get(key(0), at(1)?).await?;
-                Ok(value.map_or("none\n".into(), |value| format!("{}\n", shown(&value))))
+                Ok(value.map_or("none\n".into(), |value| format!("{}\n", lossy_text(&value))))
             }
             "most-recent-write" => {
                 let records = self.records(key(0), Timestamp::MAX).await?;
-                Ok(records.first().map_or("none\n".into(), |(at, record)| told(*at, record)))
+                Ok(records.first().map_or("none\n".into(), |(at, record)| describe(*at, record)))
             }
             "current-write" => {
                 let start = at(1)?;
                 let records = self.records(key(0), Timestamp::MAX).await?;
                 let found = records.iter().find(|(_, record)| record.start == start);
-                Ok(found.map_or("none\n".into(), |(at, record)| told(*at, record)))
+                Ok(found.map_or("none\n".into(), |(at, record)| describe(*at, record)))
             }
             "scan" => self.scan(key(1), at(0)?).await,
             "raw" => self.raw(&arguments[0]).await,
@@ -164,30 +164,34 @@ impl Script {
     }
 }
 
-fn told(commit: Timestamp, record: &Record) -> String {
+fn describe(commit: Timestamp, record: &WriteRecord) -> String {
     format!("{commit}: {} begun {}\n", record.kind, record.start)
 }
 
-fn shown(bytes: &[u8]) -> String {
+fn lossy_text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// Runs each command on the node of a world of its own.
-struct InWorld {
+struct EngineRunner {
     world: sim::World<()>,
-    script: Rc<Script>,
+    script: Rc<PercolatorStore>,
 }
 
-impl InWorld {
+impl EngineRunner {
     fn new(options: AnyOptions) -> Self {
         let world = world(1, "ideal");
         let fs = disk(&world);
-        let store = run(&world, async move { Store::open(&fs, "store", &options).await.expect("opens") });
-        Self { world, script: Rc::new(Script { store }) }
+        let store =
+            run(
+                &world,
+                async move { Store::open(&fs, "store", &options).await.expect("the store should open") },
+            );
+        Self { world, script: Rc::new(PercolatorStore { store }) }
     }
 }
 
-impl Runner for InWorld {
+impl Runner for EngineRunner {
     type Command = Command;
 
     fn run(&mut self, command: &Command, _context: &Context) -> Result<String, Box<dyn Error>> {
@@ -197,44 +201,44 @@ impl Runner for InWorld {
         run(&self.world, async move {
             *out.borrow_mut() = Some(script.command(&command).await.map_err(|error| error.to_string()));
         });
-        let outcome = outcome.take().expect("the command is done");
+        let outcome = outcome.take().expect("the script command should have finished");
         outcome.map_err(Into::into)
     }
 }
 
 /// A runner whose scripts run over every engine at once; all must say the same.
-struct Everywhere([InWorld; 5]);
+struct AllEnginesRunner([EngineRunner; 5]);
 
-impl Everywhere {
+impl AllEnginesRunner {
     fn new() -> Self {
-        Self(engines::all().map(|[options, _]| InWorld::new(options)))
+        Self(engines::all().map(|[options, _]| EngineRunner::new(options)))
     }
 }
 
-impl Runner for Everywhere {
+impl Runner for AllEnginesRunner {
     type Command = Command;
 
     fn run(&mut self, command: &Command, context: &Context) -> Result<String, Box<dyn Error>> {
         let [first, others @ ..] = &mut self.0;
-        let said = first.run(command, context)?;
+        let output = first.run(command, context)?;
         for other in others {
-            assert_eq!(other.run(command, context)?, said, "the engines differ");
+            assert_eq!(other.run(command, context)?, output, "all engines must give the same output");
         }
-        Ok(said)
+        Ok(output)
     }
 }
 
 #[test]
-fn percolator_layouts_read_as_scripts_say() {
+fn percolator_layout_matches_the_golden_scripts() {
     let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/testscripts/mvcc");
     let mut names: Vec<_> = std::fs::read_dir(dir)
-        .expect("the scripts are there")
-        .map(|entry| entry.expect("readable").path())
+        .expect("the folder of test scripts should be readable")
+        .map(|entry| entry.expect("the folder entry should be readable").path())
         .collect();
     names.sort();
-    assert!(names.len() >= 15, "TinyKV has fifteen cases");
+    assert!(names.len() >= 15, "each of TinyKV's 15 cases should have a script");
     for path in names {
-        let mut runner = Everywhere::new();
+        let mut runner = AllEnginesRunner::new();
         goldenscript::run(&mut runner, &path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     }
 }

@@ -7,12 +7,12 @@ use storage::{BTreeOptions, LogStoreOptions, LsmOptions, Mode};
 
 use crate::conformance::{config, simulated};
 use crate::corruption::{build, flip_all};
-use crate::crash_cycles::{self, End, Trial, sound};
+use crate::crash_cycles::{self, CrashKind, CrashTrial, no_faults};
 use crate::engines::{self, with};
 use crate::locks::opened_twice;
 
-fn crashes(options: AnyOptions, end: End) -> Result<(), String> {
-    Trial { options, end, batches: 600, set: sound }.tries(3000).map(|_| ())
+fn crashes(options: AnyOptions, end: CrashKind) -> Result<(), String> {
+    CrashTrial { options, end, batches: 600, set: no_faults }.tries(3000).map(|_| ())
 }
 
 /// Runs the conformance suite up to its first failure. The failure is expected, so it is not shrunk.
@@ -31,14 +31,14 @@ fn found(bug: Bug) -> Vec<Result<(), String>> {
     let tiny_btree = AnyOptions::BTree(engines::btree(Mode::Wal, bugs));
     match bug {
         Bug::RenameNotSynced => vec![
-            crashes(lsm, End::NothingInOrder),
-            crashes(logstore, End::NothingInOrder),
-            crashes(btree(Mode::Wal), End::PowerLoss),
+            crashes(lsm, CrashKind::Unordered),
+            crashes(logstore, CrashKind::Unordered),
+            crashes(btree(Mode::Wal), CrashKind::PowerLoss),
         ],
-        Bug::TornPageBelieved => vec![crashes(btree(Mode::Wal), End::NothingInOrder)],
-        Bug::RollbackJournalNotSynced => vec![crashes(btree(Mode::Rollback), End::PowerLoss)],
+        Bug::TornPageBelieved => vec![crashes(btree(Mode::Wal), CrashKind::Unordered)],
+        Bug::RollbackJournalNotSynced => vec![crashes(btree(Mode::Rollback), CrashKind::PowerLoss)],
         Bug::TombstoneDroppedEarly => vec![conformance(tiny_lsm)],
-        Bug::LogRemovedBeforeManifest => vec![crashes(lsm, End::PowerLoss)],
+        Bug::LogRemovedBeforeManifest => vec![crashes(lsm, CrashKind::PowerLoss)],
         Bug::LogRemovedUnvouched => {
             let options =
                 AnyOptions::Lsm(LsmOptions { memtable_bytes: 900, l0_tables: 100, ..engines::lsm(bugs) });
@@ -47,44 +47,46 @@ fn found(bug: Bug) -> Vec<Result<(), String>> {
                 (30..40).map(|batches| flip_all(&build(options, batches, true), options, batches));
             vec![flips.try_for_each(|found| found.map(|_| ()))]
         }
-        Bug::MergeOutlivesBatch => vec![crashes(tiny_logstore, End::PowerLoss)],
-        Bug::RecoveryNotDurable => vec![crashes(logstore, End::Kill), crashes(btree(Mode::Wal), End::Kill)],
+        Bug::MergeOutlivesBatch => vec![crashes(tiny_logstore, CrashKind::PowerLoss)],
+        Bug::RecoveryNotDurable => {
+            vec![crashes(logstore, CrashKind::Kill), crashes(btree(Mode::Wal), CrashKind::Kill)]
+        }
         Bug::SnapshotPageLost => vec![conformance(tiny_btree)],
         Bug::StoreNotLocked => [tiny_lsm, tiny_logstore, tiny_btree].map(opened_twice).into(),
-        other => panic!("{other} is not one of the engines'"),
+        other => panic!("{other} is not a bug of a storage engine"),
     }
 }
 
-/// A row per bug: without it the same suites are the tests of their own modules, which find nothing.
+/// Declares a test per bug. The suites' own tests show that they pass without a bug.
 macro_rules! caught {
     ($($name:ident: $bug:ident,)*) => {
         $(#[test]
         fn $name() {
             for found in found(Bug::$bug) {
-                println!("{}: {}", Bug::$bug, found.expect_err("a suite finds it"));
+                println!("{}: {}", Bug::$bug, found.expect_err("the suite should find the planted bug"));
             }
         })*
 
         #[test]
-        fn every_bug_of_the_engines_has_its_row() {
-            let mut rows = vec![$(Bug::$bug),*];
-            rows.sort_unstable();
+        fn every_planted_engine_bug_has_a_test() {
+            let mut tested = vec![$(Bug::$bug),*];
+            tested.sort_unstable();
             let mut all = Bug::OF_ENGINES.to_vec();
             all.sort_unstable();
-            assert_eq!(rows, all);
+            assert_eq!(tested, all);
         }
     };
 }
 
 caught! {
-    rename_not_synced: RenameNotSynced,
-    torn_page_believed: TornPageBelieved,
-    rollback_journal_not_synced: RollbackJournalNotSynced,
-    tombstone_dropped_early: TombstoneDroppedEarly,
-    log_removed_before_manifest: LogRemovedBeforeManifest,
-    log_removed_unvouched: LogRemovedUnvouched,
-    merge_outlives_batch: MergeOutlivesBatch,
-    recovery_not_durable: RecoveryNotDurable,
-    snapshot_page_lost: SnapshotPageLost,
-    store_not_locked: StoreNotLocked,
+    suite_catches_bug_rename_not_synced: RenameNotSynced,
+    suite_catches_bug_torn_page_believed: TornPageBelieved,
+    suite_catches_bug_rollback_journal_not_synced: RollbackJournalNotSynced,
+    suite_catches_bug_tombstone_dropped_early: TombstoneDroppedEarly,
+    suite_catches_bug_log_removed_before_manifest: LogRemovedBeforeManifest,
+    suite_catches_bug_log_removed_unvouched: LogRemovedUnvouched,
+    suite_catches_bug_merge_outlives_batch: MergeOutlivesBatch,
+    suite_catches_bug_recovery_not_durable: RecoveryNotDurable,
+    suite_catches_bug_snapshot_page_lost: SnapshotPageLost,
+    suite_catches_bug_store_not_locked: StoreNotLocked,
 }

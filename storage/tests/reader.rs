@@ -1,5 +1,5 @@
-//! A reader of every file format, written from `docs/formats.md` and from nothing else of the crate: what it
-//! finds in the files of stores must be what was written.
+//! An independent reader of every file format, written only from `docs/formats.md`. The content that it decodes from a
+//! store's files must equal the content written.
 
 use std::collections::BTreeMap;
 
@@ -7,21 +7,21 @@ use contract::Range;
 use storage::any::AnyOptions;
 use storage::{BTreeOptions, Journal, JournalOptions, Mode};
 
-use crate::corruption::{Files, build, read_files};
+use crate::corruption::{FileContents, build, read_files};
 use crate::engines::{self, SOUND};
 use crate::faulty::disk;
-use crate::ground::{run, world};
+use crate::harness::{run, world};
 use crate::model::FAMILIES;
 use crate::script::Script;
 
-/// Keys behind their families, with values.
+/// Values by family and key.
 type Content = BTreeMap<(u8, Vec<u8>), Vec<u8>>;
 
 /// Bytes that are read from front to back.
 #[derive(Clone)]
-struct Bytes<'a>(&'a [u8]);
+struct ByteReader<'a>(&'a [u8]);
 
-impl<'a> Bytes<'a> {
+impl<'a> ByteReader<'a> {
     fn take(&mut self, len: usize) -> &'a [u8] {
         let (taken, rest) = self.0.split_at(len);
         self.0 = rest;
@@ -51,10 +51,10 @@ impl<'a> Bytes<'a> {
 }
 
 fn field(bytes: &[u8], at: usize, len: usize) -> u64 {
-    Bytes(&bytes[at..]).fixed(len)
+    ByteReader(&bytes[at..]).fixed(len)
 }
 
-/// CRC32C of all parts, one behind the other.
+/// CRC32C of the concatenated parts.
 fn crc(parts: &[&[u8]]) -> u64 {
     u64::from(parts.iter().fold(0, |sum, part| crc32c::crc32c_append(sum, part)))
 }
@@ -75,24 +75,28 @@ fn log<'a>(bytes: &'a [u8], magic: &[u8; 8], number: u64) -> Vec<Record<'a>> {
     while at + 16 <= bytes.len() && field(bytes, at + 4, 4) > 0 {
         let record = &bytes[at..at + field(bytes, at + 4, 4) as usize];
         let start = crc(&[magic, &number.to_le_bytes()]) as u32 ^ at as u32;
-        assert_eq!(field(record, 0, 4), u64::from(crc32c::crc32c_append(start, &record[4..])), "at {at}");
-        assert!(field(record, 8, 4) <= at as u64, "what is durable was written before");
+        assert_eq!(
+            field(record, 0, 4),
+            u64::from(crc32c::crc32c_append(start, &record[4..])),
+            "wrong checksum of the record at offset {at}"
+        );
+        assert!(field(record, 8, 4) <= at as u64, "a record's durable offset must not exceed its own offset");
         records.push(Record { offset: at as u64, tag: field(record, 12, 4), payload: &record[16..] });
         at += record.len();
     }
-    assert!(bytes[at..].iter().all(|byte| *byte == 0), "behind the records there are zeros");
+    assert!(bytes[at..].iter().all(|byte| *byte == 0), "only zeros may follow a log's last record");
     records
 }
 
 /// Files with a suffix, and their numbers, in order.
-fn numbered<'a>(files: &'a Files, suffix: &str) -> BTreeMap<u64, &'a [u8]> {
+fn numbered<'a>(files: &'a FileContents, suffix: &str) -> BTreeMap<u64, &'a [u8]> {
     let number = |name: &str| name.strip_suffix(suffix)?.parse().ok();
     files.iter().filter_map(|(name, bytes)| Some((number(name)?, &bytes[..]))).collect()
 }
 
 /// A key without its family, which is one byte, or of the last family two.
 fn split(key: &[u8]) -> (u8, Vec<u8>) {
-    let (family, rest) = key.split_first().expect("a family");
+    let (family, rest) = key.split_first().expect("a stored key should start with its family");
     (*family, if *family == 255 { rest[1..].to_vec() } else { rest.to_vec() })
 }
 
@@ -109,7 +113,7 @@ fn delete_range(content: &mut Content, from: &[u8], to: &[u8]) {
 
 /// Applies a batch; its sequence number.
 fn batch(content: &mut Content, record: &Record<'_>) -> u64 {
-    let mut payload = Bytes(record.payload);
+    let mut payload = ByteReader(record.payload);
     let seq = payload.fixed(8);
     for _ in 0..record.tag {
         let key = payload.string();
@@ -119,7 +123,7 @@ fn batch(content: &mut Content, record: &Record<'_>) -> u64 {
             length => drop(content.insert(split(key), payload.take(length as usize - 2).to_vec())),
         }
     }
-    assert!(payload.0.is_empty(), "a batch fills its record");
+    assert!(payload.0.is_empty(), "a batch must fill its whole record");
     seq
 }
 
@@ -128,7 +132,7 @@ fn batches(content: &mut Content, logs: &BTreeMap<u64, &[u8]>, magic: &[u8; 8], 
     for (number, bytes) in logs.range(from..) {
         for record in log(bytes, magic, *number) {
             seq += 1;
-            assert_eq!(batch(content, &record), seq, "batches are numbered without gaps");
+            assert_eq!(batch(content, &record), seq, "batch sequence numbers must be consecutive");
         }
     }
 }
@@ -156,22 +160,26 @@ fn filter_says_perhaps(filter: &[u8], key: &[u8]) -> bool {
 /// Applies a table over what is older.
 fn table(content: &mut Content, number: u64, bytes: &[u8]) {
     let footer_at = bytes.len() - 64;
-    let place = |offset: usize| [number.to_le_bytes(), (offset as u64).to_le_bytes()].concat();
+    let position = |offset: usize| [number.to_le_bytes(), (offset as u64).to_le_bytes()].concat();
     let checked = |from: usize, to: usize| {
-        assert_eq!(field(bytes, to - 4, 4), crc(&[&place(from), &bytes[from..to - 4]]), "{from} to {to}");
+        assert_eq!(
+            field(bytes, to - 4, 4),
+            crc(&[&position(from), &bytes[from..to - 4]]),
+            "wrong checksum of table bytes {from}..{to}"
+        );
         &bytes[from..to - 4]
     };
     let footer = checked(footer_at, bytes.len());
     let at = |field_at| field(footer, field_at, 8) as usize;
     let (ranges_at, filter_at, index_at) = (at(0), at(8), at(16));
     assert_eq!((field(footer, 44, 4), &footer[48..56], field(footer, 56, 4)), (3, &b"SBtable\n"[..], 0));
-    let mut ranges = Bytes(checked(ranges_at, filter_at));
+    let mut ranges = ByteReader(checked(ranges_at, filter_at));
     while !ranges.0.is_empty() {
         let from = ranges.string();
         delete_range(content, from, ranges.string());
     }
     let filter = checked(filter_at, index_at);
-    let mut index = Bytes(checked(index_at, footer_at));
+    let mut index = ByteReader(checked(index_at, footer_at));
     let (mut offset, mut blocks, mut entries, mut tombstones) = (0, 0, 0, 0);
     while !index.0.is_empty() {
         let last_key = index.string();
@@ -182,16 +190,16 @@ fn table(content: &mut Content, number: u64, bytes: &[u8]) {
         let block = if size == 0 {
             stored.to_vec()
         } else {
-            lz4_flex::block::decompress(stored, size).expect("an LZ4 block")
+            lz4_flex::block::decompress(stored, size).expect("the block should be valid LZ4")
         };
         let restarts = field(&block, block.len() - 4, 4) as usize;
-        let mut rest = Bytes(&block[..block.len() - 4 - 4 * restarts]);
+        let mut rest = ByteReader(&block[..block.len() - 4 - 4 * restarts]);
         let mut key = Vec::new();
         while !rest.0.is_empty() {
             let (shared, own, value) = (rest.varint() as usize, rest.varint() as usize, rest.varint());
             key.truncate(shared);
             key.extend_from_slice(rest.take(own));
-            assert!(filter_says_perhaps(filter, &key), "a filter denies no key");
+            assert!(filter_says_perhaps(filter, &key), "the Bloom filter must accept every key of its table");
             entries += 1;
             match value.checked_sub(1) {
                 None => {
@@ -208,17 +216,17 @@ fn table(content: &mut Content, number: u64, bytes: &[u8]) {
     assert_eq!((entries, tombstones), (at(24), at(32)));
 }
 
-fn lsm(files: &Files) -> Content {
+fn lsm(files: &FileContents) -> Content {
     let current = &files["CURRENT"];
     assert_eq!((&current[..8], current.len()), (&b"SBlsmcur"[..], 20));
     assert_eq!(field(current, 16, 4), crc(&[&current[..16]]));
     let number = field(current, 8, 8);
     let (mut floor, mut flushed) = (0, 0);
-    // By level, then by number.
+    // The size of each live table, keyed by level and table number.
     let mut tables: BTreeMap<(u64, u64), u64> = BTreeMap::new();
     for record in log(numbered(files, ".manifest")[&number], b"SBlsmmf2", number) {
         assert_eq!(record.tag, 0);
-        let mut edit = Bytes(record.payload);
+        let mut edit = ByteReader(record.payload);
         floor = edit.varint();
         flushed = edit.varint();
         let next_file = edit.varint();
@@ -236,7 +244,7 @@ fn lsm(files: &Files) -> Content {
     }
     let mut content = Content::new();
     let bytes = numbered(files, ".table");
-    // What is deeper is older; of level 0 what has a lower number is.
+    // Deeper levels are older. Within level 0, lower numbers are older.
     let mut oldest_first: Vec<_> = tables.into_iter().collect();
     oldest_first.sort_by_key(|((level, number), _)| (std::cmp::Reverse(*level), *number));
     for ((_, number), size) in oldest_first {
@@ -247,24 +255,24 @@ fn lsm(files: &Files) -> Content {
     content
 }
 
-fn log_store(files: &Files) -> Content {
+fn log_store(files: &FileContents) -> Content {
     let (mut content, mut seq, mut from) = (Content::new(), 0, 0);
     if let Some((number, bytes)) = numbered(files, ".merged").pop_last() {
         let records = log(bytes, b"SBlogmg2", number);
-        let (last, values) = records.split_last().expect("a trailer");
-        let mut trailer = Bytes(last.payload);
+        let (last, values) = records.split_last().expect("a merged segment should end with a trailer");
+        let mut trailer = ByteReader(last.payload);
         assert_eq!((last.tag, trailer.0.len()), (u64::from(u32::MAX), 28));
         seq = trailer.fixed(8);
         values.iter().for_each(|record| assert_eq!(batch(&mut content, record), seq));
         assert_eq!(trailer.fixed(8), content.len() as u64);
         let hints = log(numbered(files, ".hint")[&number], b"SBloghin", number);
-        let (end, hints) = hints.split_last().expect("an end");
+        let (end, hints) = hints.split_last().expect("a hint should have an end record");
         assert_eq!((end.tag, field(end.payload, 0, 8)), (u64::from(u32::MAX), last.offset));
         let parts: Vec<&[u8]> = hints.iter().map(|hint| hint.payload).collect();
         assert_eq!(trailer.fixed(4), crc(&parts));
         let mut hinted = Content::new();
         for hint in hints {
-            let mut entries = Bytes(hint.payload);
+            let mut entries = ByteReader(hint.payload);
             for _ in 0..hint.tag {
                 let key = split(entries.string());
                 let (at, len) = (entries.varint() as usize, entries.varint() as usize);
@@ -272,7 +280,7 @@ fn log_store(files: &Files) -> Content {
                 hinted.insert(key, bytes[at..at + len].to_vec());
             }
         }
-        assert_eq!(hinted, content, "a hint leads to every value");
+        assert_eq!(hinted, content, "the hint must list every value of its segment");
         from = number + 1;
     }
     batches(&mut content, &numbered(files, ".segment"), b"SBlogseg", from, seq);
@@ -280,20 +288,24 @@ fn log_store(files: &Files) -> Content {
 }
 
 /// The pages of a data file.
-struct Pages<'a>(BTreeMap<u64, &'a [u8]>, usize);
+struct DataFile<'a>(BTreeMap<u64, &'a [u8]>, usize);
 
-impl<'a> Pages<'a> {
-    /// A page in use, whose checksum is looked at; its kind.
+impl<'a> DataFile<'a> {
+    /// Checks a used page's checksum, and returns its kind and bytes.
     fn page(&self, no: u64) -> (u8, &'a [u8]) {
         let page = self.0[&no];
-        assert_eq!(field(page, 0, 4), u64::from(crc32c::crc32c_append(no as u32, &page[4..])), "page {no}");
+        assert_eq!(
+            field(page, 0, 4),
+            u64::from(crc32c::crc32c_append(no as u32, &page[4..])),
+            "wrong checksum of page {no}"
+        );
         assert_eq!((field(page, 4, 4), page[19], field(page, 26, 2)), (no, 0, 0));
-        assert!(field(page, 8, 8) > 0, "a group wrote it");
+        assert!(field(page, 8, 8) > 0, "a used page must carry a commit group's number");
         (page[16], page)
     }
 
-    /// Key and value of a cell behind its lengths.
-    fn payload(&self, cell: &mut Bytes<'a>, len: usize) -> Vec<u8> {
+    /// Reads a cell's key and value, including overflow pages. `cell` must be past the length fields.
+    fn payload(&self, cell: &mut ByteReader<'a>, len: usize) -> Vec<u8> {
         let most = (self.1 - 28) / 4 - 16;
         let mut bytes = cell.take(len.min(most)).to_vec();
         let mut next = if len > most { cell.fixed(4) } else { 0 };
@@ -315,7 +327,7 @@ impl<'a> Pages<'a> {
         let (mut used, start) = (field(page, 24, 2) as usize, field(page, 22, 2) as usize);
         for i in 0..field(page, 20, 2) as usize {
             let slot = field(page, 28 + 2 * i, 2) as usize;
-            let mut cell = Bytes(&page[slot..]);
+            let mut cell = ByteReader(&page[slot..]);
             let before = cell.0.len();
             if kind == 4 {
                 let (key, value) = (cell.varint() as usize, cell.varint() as usize);
@@ -330,7 +342,7 @@ impl<'a> Pages<'a> {
             }
             used += before - cell.0.len();
         }
-        assert_eq!(start + used, self.1, "cells and holes fill a page from its end");
+        assert_eq!(start + used, self.1, "cells and holes must add up to the page's cell area");
     }
 }
 
@@ -340,13 +352,16 @@ fn images(payload: &[u8], count: u64) -> BTreeMap<u64, &[u8]> {
     payload.chunks(size).take(count as usize).map(|page| (field(page, 4, 4), page)).collect()
 }
 
-fn btree(files: &Files) -> Content {
+fn btree(files: &FileContents) -> Content {
     let data = &files["data"];
     let size = field(data, 28 + 8, 4) as usize;
-    let mut pages = Pages((0..).zip(data.chunks_exact(size)).collect(), size);
+    let mut pages = DataFile((0..).zip(data.chunks_exact(size)).collect(), size);
     let mut group = None;
     for (number, bytes) in numbered(files, ".wal") {
-        assert!(*group.get_or_insert(number - 1) < number, "a log is named by its first group");
+        assert!(
+            *group.get_or_insert(number - 1) < number,
+            "a log's number must exceed all groups of earlier logs"
+        );
         for record in log(bytes, b"SBbtrwal", number) {
             assert_eq!((record.offset as usize + 16 + record.payload.len()) % 512, 0);
             if record.tag > 0 {
@@ -378,7 +393,11 @@ fn btree(files: &Files) -> Content {
             let bits = (size as u64 - 28) * 8;
             let (kind, map) = pages.page(if root < bits { map } else { root / bits * bits });
             let bit = (root % bits) as usize;
-            assert_eq!((kind, map[28 + bit / 8] >> (bit % 8) & 1), (3, 1), "a root is in use");
+            assert_eq!(
+                (kind, map[28 + bit / 8] >> (bit % 8) & 1),
+                (3, 1),
+                "a root page must be marked as used in the map"
+            );
         }
     }
     content
@@ -393,30 +412,33 @@ fn expected(batches: usize) -> Content {
     FAMILIES.into_iter().flat_map(of).collect()
 }
 
-fn reads(options: AnyOptions, read: fn(&Files) -> Content) {
+fn reads(options: AnyOptions, read: fn(&FileContents) -> Content) {
     for batches in [1, 7, 60, 150, 333] {
         for settled in [false, true] {
             let origin = build(options, batches, settled);
             let fs = disk(&origin);
             let files = run(&origin, async move { read_files(&fs, "store").await });
-            assert!(read(&files) == expected(batches), "{batches} batches, settled: {settled}");
+            assert!(
+                read(&files) == expected(batches),
+                "the files differ from the model after {batches} batches (settled: {settled})"
+            );
         }
     }
 }
 
 #[test]
-fn the_files_of_an_lsm() {
+fn lsm_files_match_the_documented_format() {
     reads(AnyOptions::Lsm(engines::lsm(SOUND)), lsm);
     reads(AnyOptions::Lsm(engines::lsm_tiered(SOUND)), lsm);
 }
 
 #[test]
-fn the_files_of_a_log_structured_store() {
+fn log_store_files_match_the_documented_format() {
     reads(AnyOptions::LogStore(engines::logstore(SOUND)), log_store);
 }
 
 #[test]
-fn the_files_of_a_btree() {
+fn btree_files_match_the_documented_format() {
     for mode in [Mode::Wal, Mode::Rollback] {
         reads(AnyOptions::BTree(engines::btree(mode, SOUND)), btree);
         reads(AnyOptions::BTree(BTreeOptions { page_bytes: 4096, ..engines::btree(mode, SOUND) }), btree);
@@ -424,21 +446,22 @@ fn the_files_of_a_btree() {
 }
 
 #[test]
-fn the_files_of_a_journal() {
+fn journal_files_match_the_documented_format() {
     let here = world(1, "ideal");
     let fs = disk(&here);
     let files = run(&here, async move {
         let options = JournalOptions { segment_bytes: 300, ..JournalOptions::default() };
-        let (journal, _) = Journal::open(fs.clone(), "store", options).await.expect("opens");
+        let (journal, _) =
+            Journal::open(fs.clone(), "store", options).await.expect("the journal should open");
         for i in 0..50u8 {
-            journal.append(u32::from(i % 3), vec![vec![i; 20]]).await.expect("appends");
+            journal.append(u32::from(i % 3), vec![vec![i; 20]]).await.expect("the append should succeed");
         }
         read_files(&fs, "store").await
     });
     let segments = numbered(&files, ".journal");
     let (mut found, mut end) = (Vec::new(), 0);
     for (number, bytes) in &segments {
-        assert_eq!(field(bytes, 12, 4), end, "a header says where the segment before it ends");
+        assert_eq!(field(bytes, 12, 4), end, "a segment's header must record the previous segment's end");
         let records = log(bytes, b"SBjournl", *number);
         end = records.last().map_or(32, |last| last.offset + 16 + last.payload.len() as u64);
         found.extend(records.iter().map(|record| (record.tag, record.payload.to_vec())));

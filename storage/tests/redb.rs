@@ -24,18 +24,18 @@ const TABLE: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("t");
 /// The key under which every commit leaves its number.
 const NUMBER: u64 = u64::MAX;
 
-/// What was found wrong.
-type Loss = String;
+/// Describes a failed check.
+type FailureMessage = String;
 /// Keys with their values.
 type Content = BTreeMap<u64, Vec<u8>>;
 
-/// A disk that loses its power after so many operations.
+/// A disk that loses power after `operations_left` operations.
 #[derive(Debug)]
 struct Machine {
     platter: Platter,
     operations_left: u64,
     syncs: u64,
-    /// One in so many syncs does nothing.
+    /// If set to `n`, every `n`-th sync does nothing.
     lies: Option<u64>,
 }
 
@@ -50,21 +50,22 @@ fn no_power() -> io::Error {
 impl Backend {
     /// Whether there is still power for an operation that changes something.
     fn operate(&self, change: impl FnOnce(&mut Machine)) -> io::Result<()> {
-        let machine = &mut *self.0.lock().expect("nobody panics with it");
+        let machine = &mut *self.0.lock().expect("the machine's mutex should not be poisoned");
         machine.operations_left = machine.operations_left.checked_sub(1).ok_or_else(no_power)?;
         change(machine);
-        // The last operation is under way when the power fails: nobody hears of it.
+        // The power fails during the last operation: it takes effect, but the caller gets an error.
         if machine.operations_left == 0 { Err(no_power()) } else { Ok(()) }
     }
 }
 
 impl StorageBackend for Backend {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.lock().expect("nobody panics with it").platter.len())
+        Ok(self.0.lock().expect("the machine's mutex should not be poisoned").platter.len())
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let read = self.0.lock().expect("nobody panics with it").platter.read_at(offset, out);
+        let read =
+            self.0.lock().expect("the machine's mutex should not be poisoned").platter.read_at(offset, out);
         if read == out.len() { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 
@@ -88,36 +89,36 @@ impl StorageBackend for Backend {
     }
 }
 
-/// What the commits did, in order, and how many are promised.
+/// The content after each commit, and how many commits must survive a crash.
 #[derive(Default)]
-struct Commits {
+struct CommitLedger {
     /// After each number of commits.
     contents: Vec<Content>,
     promised: usize,
 }
 
-fn text(error: impl std::fmt::Display) -> Loss {
+fn text(error: impl std::fmt::Display) -> FailureMessage {
     error.to_string()
 }
 
 /// One transaction. Whether it was promised to survive.
-fn commit(db: &Database, commits: &mut Commits, dice: &mut ChaCha8Rng) -> Result<bool, Loss> {
-    let mut content = commits.contents.last().expect("there is a beginning").clone();
+fn commit(db: &Database, commits: &mut CommitLedger, rng: &mut ChaCha8Rng) -> Result<bool, FailureMessage> {
+    let mut content = commits.contents.last().expect("the ledger always holds the initial content").clone();
     let number = commits.contents.len() as u64;
     let mut transaction = db.begin_write().map_err(text)?;
-    let lazy = dice.random_ratio(1, 5);
+    let lazy = rng.random_ratio(1, 5);
     transaction.set_durability(if lazy { Durability::None } else { Durability::Immediate }).map_err(text)?;
-    transaction.set_two_phase_commit(dice.random());
+    transaction.set_two_phase_commit(rng.random());
     {
         let mut table = transaction.open_table(TABLE).map_err(text)?;
-        for _ in 0..1 << dice.random_range(0..7) {
-            let key = dice.random_range(0..300);
-            if dice.random_ratio(1, 4) {
+        for _ in 0..1 << rng.random_range(0..7) {
+            let key = rng.random_range(0..300);
+            if rng.random_ratio(1, 4) {
                 table.remove(key).map_err(text)?;
                 content.remove(&key);
             } else {
-                let most = 1 << dice.random_range(1..13);
-                let value = vec![dice.random(); dice.random_range(0..most)];
+                let most = 1 << rng.random_range(1..13);
+                let value = vec![rng.random(); rng.random_range(0..most)];
                 table.insert(key, &*value).map_err(text)?;
                 content.insert(key, value);
             }
@@ -130,7 +131,7 @@ fn commit(db: &Database, commits: &mut Commits, dice: &mut ChaCha8Rng) -> Result
     Ok(!lazy)
 }
 
-fn content(db: &Database) -> Result<Content, Loss> {
+fn content(db: &Database) -> Result<Content, FailureMessage> {
     let transaction = db.begin_read().map_err(text)?;
     let table = match transaction.open_table(TABLE) {
         Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Content::new()),
@@ -144,13 +145,14 @@ fn content(db: &Database) -> Result<Content, Loss> {
 }
 
 /// Compares with the model, which forgets what the power loss took.
-fn check(db: &mut Database, commits: &mut Commits) -> Result<(), Loss> {
+fn check(db: &mut Database, commits: &mut CommitLedger) -> Result<(), FailureMessage> {
     if !db.check_integrity().map_err(text)? {
         return Err("redb's own check of its integrity fails".to_owned());
     }
     let found = content(db)?;
-    let number =
-        found.get(&NUMBER).map_or(0, |n| u64::from_le_bytes((&**n).try_into().expect("eight bytes")));
+    let number = found
+        .get(&NUMBER)
+        .map_or(0, |n| u64::from_le_bytes((&**n).try_into().expect("the stored number should have 8 bytes")));
     let number = number as usize;
     if number < commits.promised {
         return Err(format!("commit {} is gone, {number} are there", commits.promised));
@@ -164,38 +166,41 @@ fn check(db: &mut Database, commits: &mut Commits) -> Result<(), Loss> {
 }
 
 /// Cycles of work and power loss; the first loss, if there is one.
-fn cycles(cycles: u64, disk: DiskConfig, lies: Option<u64>) -> Result<usize, Loss> {
-    let mut dice = ChaCha8Rng::seed_from_u64(disk.torn_unit.into());
+fn cycles(cycles: u64, disk: DiskConfig, lies: Option<u64>) -> Result<usize, FailureMessage> {
+    let mut rng = ChaCha8Rng::seed_from_u64(disk.torn_unit.into());
     let start = |platter, lies| {
         Backend(Arc::new(Mutex::new(Machine { platter, operations_left: u64::MAX, syncs: 0, lies })))
     };
     let backend = start(Platter::new(&disk), lies);
-    let mut commits = Commits { contents: vec![Content::new()], promised: 0 };
+    let mut commits = CommitLedger { contents: vec![Content::new()], promised: 0 };
     for cycle in 0..cycles {
-        let at = |loss: Loss| format!("cycle {cycle}: {loss}");
-        // The first cycle creates the database in peace; in some the power fails while it recovers.
-        let most = 1 << dice.random_range(0..10);
-        let power = dice.random_range(1..=most);
-        backend.0.lock().expect("nobody panics with it").operations_left =
+        let at = |loss: FailureMessage| format!("cycle {cycle}: {loss}");
+        // The first cycle creates the database without a power loss. Later cycles may lose power even during recovery.
+        let most = 1 << rng.random_range(0..10);
+        let power = rng.random_range(1..=most);
+        backend.0.lock().expect("the machine's mutex should not be poisoned").operations_left =
             if cycle == 0 { u64::MAX } else { power };
         if let Ok(db) = Database::builder().create_with_backend(backend.clone()) {
             for _ in 0..if cycle == 0 { 1 } else { 40 } {
-                match commit(&db, &mut commits, &mut dice) {
+                match commit(&db, &mut commits, &mut rng) {
                     Ok(true) => commits.promised = commits.contents.len() - 1,
                     Ok(false) => {}
                     Err(_) => break,
                 }
             }
-            // As a process dies: what closing would write finds no power.
-            backend.0.lock().expect("nobody panics with it").operations_left = 0;
+            // Cut the power before `db` is dropped, so that it cannot shut down cleanly.
+            backend.0.lock().expect("the machine's mutex should not be poisoned").operations_left = 0;
         }
         {
-            let machine = &mut *backend.0.lock().expect("nobody panics with it");
+            let machine = &mut *backend.0.lock().expect("the machine's mutex should not be poisoned");
             machine.platter.power_loss(Seed(cycle));
             machine.operations_left = u64::MAX;
         }
-        // Looked at as it was left, on a copy: what opening repairs is no part of the next cycle.
-        let copy = start(backend.0.lock().expect("nobody panics with it").platter.clone(), None);
+        // Check a copy of the disk, so that the next cycle still has to recover by itself.
+        let copy = start(
+            backend.0.lock().expect("the machine's mutex should not be poisoned").platter.clone(),
+            None,
+        );
         let mut db = Database::builder().create_with_backend(copy).map_err(text).map_err(at)?;
         check(&mut db, &mut commits).map_err(at)?;
     }
@@ -204,25 +209,30 @@ fn cycles(cycles: u64, disk: DiskConfig, lies: Option<u64>) -> Result<usize, Los
 
 /// Sectors that the device writes whole, and sectors that are torn at any byte.
 fn disks() -> [DiskConfig; 2] {
-    let nvme = disk_profile("nvme").expect("a known profile");
+    let nvme = disk_profile("nvme").expect("the disk profile should exist");
     [nvme, DiskConfig { torn_unit: 1, ..nvme }]
 }
 
 #[test]
-fn redb_loses_no_commit_and_invents_none() {
-    let count = std::env::var("REDB_CYCLES").map_or(500, |count| count.parse().expect("a number of cycles"));
+fn redb_keeps_its_commits_across_power_losses() {
+    let count = std::env::var("REDB_CYCLES")
+        .map_or(500, |count| count.parse().expect("REDB_CYCLES should be a number"));
     for disk in disks() {
         let commits = cycles(count / 2, disk, None).unwrap_or_else(|loss| panic!("{loss}"));
         println!("torn unit {}: {} cycles left {commits} commits", disk.torn_unit, count / 2);
-        assert!(commits as u64 > count / 2, "{commits} commits in {count} cycles say little");
+        assert!(
+            commits as u64 > count / 2,
+            "only {commits} commits in {count} cycles: too few to test anything"
+        );
     }
 }
 
 #[test]
-fn redb_on_a_disk_whose_syncs_lie_is_caught() {
+fn redb_loses_commits_if_syncs_are_ignored() {
     for disk in disks() {
         for one_in in [1, 7] {
-            let loss = cycles(200, disk, Some(one_in)).expect_err("what it synced was not durable");
+            let loss =
+                cycles(200, disk, Some(one_in)).expect_err("ignored syncs should make redb lose a commit");
             println!("torn unit {}, one sync in {one_in} lies: {loss}", disk.torn_unit);
         }
     }

@@ -1,5 +1,5 @@
-//! A fixed sequence of batches, so that what a store holds can be told: each batch writes its own number
-//! too. A store must hold exactly what the first so many batches leave.
+//! A fixed sequence of batches. Each batch also writes its own number, which identifies the prefix that a store holds.
+//! The store's content must equal the result of that prefix.
 
 use std::cell::OnceCell;
 
@@ -8,14 +8,14 @@ use contract::{Batch, Engine, EngineError, ReadStore};
 use crate::engines::Store;
 use crate::model::{FAMILIES, Model};
 
-/// What was found wrong.
-pub(crate) type Loss = String;
+/// Describes a failed check.
+pub(crate) type FailureMessage = String;
 
-pub(crate) fn told(error: EngineError) -> Loss {
+pub(crate) fn describe(error: EngineError) -> FailureMessage {
     error.to_string()
 }
 
-/// A content is kept after every so many batches.
+/// The number of batches between precomputed contents.
 const STRIDE: usize = 32;
 
 /// The batches, and the contents that they lead to.
@@ -58,7 +58,7 @@ pub(crate) fn batch(number: usize) -> Batch {
 }
 
 impl Script {
-    /// The first so many batches.
+    /// A script of `batches` batches.
     pub(crate) fn new(batches: usize) -> Self {
         let mut contents = vec![Model::default()];
         let mut content = Model::default();
@@ -71,7 +71,7 @@ impl Script {
         Self { contents, cache: vec![OnceCell::new(); batches + 1], batches }
     }
 
-    /// The content after so many batches.
+    /// The content after the first `batches` batches.
     pub(crate) fn after(&self, batches: usize) -> &Model {
         assert!(batches <= self.batches, "the script ends before batch {batches}");
         self.cache[batches].get_or_init(|| {
@@ -81,12 +81,14 @@ impl Script {
         })
     }
 
-    /// How many batches a store holds, which must say that it is intact; a loss if it is not exactly the
-    /// content after so many.
-    pub(crate) async fn held(&self, store: &Store) -> Result<usize, Loss> {
-        store.verify().await.map_err(told)?;
-        let number = store.get(b"number").await.map_err(told)?;
-        let count = number.map_or(0, |n| u64::from_le_bytes(n.try_into().expect("eight bytes")) as usize + 1);
+    /// Verifies a store and returns how many batches it holds. Fails unless its content is exactly that prefix's
+    /// result.
+    pub(crate) async fn held(&self, store: &Store) -> Result<usize, FailureMessage> {
+        store.verify().await.map_err(describe)?;
+        let number = store.get(b"number").await.map_err(describe)?;
+        let count = number.map_or(0, |n| {
+            u64::from_le_bytes(n.try_into().expect("the stored number should have 8 bytes")) as usize + 1
+        });
         if count > self.batches {
             return Err(format!("{count} batches are there, and nobody wrote so many"));
         }

@@ -14,7 +14,7 @@ mod engines;
 mod failing;
 mod faulty;
 mod formats;
-mod ground;
+mod harness;
 mod journal;
 mod locks;
 mod logstore;

@@ -1,4 +1,4 @@
-//! What the tests stand on: a simulated disk, and a folder of the real machine.
+//! Runs the tests' futures, on a simulated disk or in a real folder.
 
 use std::cell::{Cell, RefCell};
 use std::future::Future;
@@ -20,7 +20,7 @@ pub(crate) const NODE: NodeId = NodeId(1);
 
 /// A world of one node with a named disk.
 pub(crate) fn world(seed: u64, disk: &str) -> World<()> {
-    world_with(seed, disk_profile(disk).expect("a named disk"))
+    world_with(seed, disk_profile(disk).expect("the disk profile should exist"))
 }
 
 /// A world of one node with any disk.
@@ -29,7 +29,7 @@ pub(crate) fn world_with(seed: u64, disk: DiskConfig) -> World<()> {
         seed: Seed(seed),
         nodes: 1,
         clients: 0,
-        net: net_profile("ideal").expect("a named network"),
+        net: net_profile("ideal").expect("the network profile should exist"),
         disk,
         clock_skew: Duration::ZERO,
         ..WorldConfig::default()
@@ -41,7 +41,7 @@ pub(crate) fn run<T: 'static>(world: &World<()>, future: impl Future<Output = T>
     let result = Rc::new(RefCell::new(None));
     let out = Rc::clone(&result);
     drive(world, Box::pin(async move { *out.borrow_mut() = Some(future.await) }));
-    result.take().expect("the future is done")
+    result.take().expect("the future should have finished")
 }
 
 /// Compiled once for all the futures of the tests.
@@ -54,7 +54,7 @@ fn drive(world: &World<()>, future: Pin<Box<dyn Future<Output = ()>>>) {
     });
     while !done.get() {
         let event = world.next(Time::FAR);
-        assert!(event.is_some() || done.get(), "the future waits for what never comes");
+        assert!(event.is_some() || done.get(), "the future is stuck: nothing will wake it");
     }
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
             return done;
         }
     }
-    panic!("the future waits for what never comes");
+    panic!("the future is stuck: nothing will wake it");
 }
 
 /// An empty folder of the real machine, removed with this value.
@@ -78,7 +78,7 @@ impl Folder {
         static FOLDERS: AtomicU64 = AtomicU64::new(0);
         let number = FOLDERS.fetch_add(1, Ordering::Relaxed);
         let path = std::env::temp_dir().join(format!("seedbed-storage-{}-{number}", std::process::id()));
-        std::fs::create_dir_all(&path).expect("the temporary folder can be written");
+        std::fs::create_dir_all(&path).expect("the temporary folder should be writable");
         Self(path)
     }
 
@@ -93,6 +93,6 @@ impl Folder {
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        std::fs::remove_dir_all(&self.0).expect("the folder is ours");
+        std::fs::remove_dir_all(&self.0).expect("the test's own folder should be removable");
     }
 }
