@@ -222,48 +222,67 @@ mod tests {
     use contract::Bug;
 
     use super::*;
+    use crate::LogStoreOptions;
 
-    /// The sizes that a tuning may change, and the bugs.
-    fn sizes(name: &str, tuning: &Tuning) -> (Vec<usize>, Bugs) {
-        match AnyOptions::named(name).expect("the engine should be registered").tuned(tuning) {
-            AnyOptions::Lsm(lsm) => {
-                let (level, cache) = (lsm.level_bytes as usize, lsm.block_cache_bytes);
-                (vec![lsm.memtable_bytes, lsm.block_bytes, level, lsm.table_bytes, cache], lsm.bugs)
-            }
-            AnyOptions::BTree(btree) => {
-                (vec![btree.wal_bytes as usize, btree.page_bytes, btree.pool_bytes], btree.bugs)
-            }
-            AnyOptions::LogStore(log) => (vec![log.segment_bytes as usize], log.bugs),
-        }
+    const BUGS: Bugs = Bugs(Some(Bug::RenameNotSynced));
+
+    #[track_caller]
+    fn assert_tuned(name: &str, tuning: &Tuning, expected: AnyOptions) {
+        let options = AnyOptions::named(name).expect("the engine should be registered");
+        // `AnyOptions` does not implement `PartialEq`, so compare the debug output.
+        assert_eq!(format!("{:?}", options.tuned(tuning)), format!("{expected:?}"));
     }
 
     #[test]
     fn default_tuning_leaves_options_unchanged() {
         for (name, _) in NAMES {
             let options = AnyOptions::named(name).expect("every listed name should have options");
-            assert_eq!(format!("{:?}", options.tuned(&Tuning::default())), format!("{options:?}"));
+            assert_tuned(name, &Tuning::default(), options);
         }
     }
 
     #[test]
     fn tuning_sets_sizes_and_bugs_of_each_engine() {
-        let bugs = Bugs(Some(Bug::RenameNotSynced));
         let tuning = Tuning {
             memtable_bytes: Some(10_000),
             page_bytes: Some(512),
             level_bytes: Some(80_000),
             cache_bytes: Some(30_000),
-            bugs,
+            bugs: BUGS,
         };
-        assert_eq!(sizes("lsm", &tuning), (vec![10_000, 512, 80_000, 20_000, 30_000], bugs));
-        assert_eq!(sizes("btree", &tuning), (vec![10_000, 512, 30_000], bugs));
-        assert_eq!(sizes("log", &tuning), (vec![10_000], bugs));
+        let lsm = LsmOptions {
+            memtable_bytes: 10_000,
+            block_bytes: 512,
+            level_bytes: 80_000,
+            table_bytes: 20_000,
+            block_cache_bytes: 30_000,
+            bugs: BUGS,
+            ..LsmOptions::default()
+        };
+        assert_tuned("lsm", &tuning, AnyOptions::Lsm(lsm));
+        let btree = BTreeOptions {
+            page_bytes: 512,
+            pool_bytes: 30_000,
+            mode: Mode::Rollback,
+            wal_bytes: 10_000,
+            bugs: BUGS,
+        };
+        assert_tuned("btree-rollback", &tuning, AnyOptions::BTree(btree));
+        let log = LogStoreOptions { segment_bytes: 10_000, bugs: BUGS, ..LogStoreOptions::default() };
+        assert_tuned("log", &tuning, AnyOptions::LogStore(log));
     }
 
     #[test]
     fn tuning_keeps_tables_and_btree_logs_above_a_minimum() {
         let tuning = Tuning { memtable_bytes: Some(1000), level_bytes: Some(2000), ..Tuning::default() };
-        assert_eq!(sizes("lsm", &tuning).0[3], 1000, "a table must be at least as large as a memtable");
-        assert_eq!(sizes("btree", &tuning).0[0], 16 * 4096, "a B-tree's log must hold 16 pages");
+        let lsm = LsmOptions {
+            memtable_bytes: 1000,
+            level_bytes: 2000,
+            table_bytes: 1000,
+            ..LsmOptions::default()
+        };
+        assert_tuned("lsm", &tuning, AnyOptions::Lsm(lsm));
+        let btree = BTreeOptions { wal_bytes: 16 * 4096, ..BTreeOptions::default() };
+        assert_tuned("btree", &tuning, AnyOptions::BTree(btree));
     }
 }

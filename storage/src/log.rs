@@ -400,12 +400,16 @@ mod tests {
             let (tags, end) = tags(&flipped);
             let data_end = starts[2] + RECORD_HEADER_BYTES + 5;
             if bit / 8 >= data_end {
-                assert_eq!((tags.len(), end.is_ok_and(|e| e.is_some())), (3, true), "bit {bit}");
+                assert_eq!(
+                    (tags.len(), end.is_ok_and(|e| e.is_some())),
+                    (3, true),
+                    "flipped bit {bit} should be a torn tail"
+                );
                 continue;
             }
-            assert_eq!(tags.len(), hit, "bit {bit}");
+            assert_eq!(tags.len(), hit, "reading should stop at the record with flipped bit {bit}");
             // The third record confirms that the first two were durable. No record confirms the third.
-            assert_eq!(end.is_err(), hit < 2, "bit {bit}: {end:?}");
+            assert_eq!(end.is_err(), hit < 2, "flipped bit {bit} was misclassified: {end:?}");
         }
     }
 

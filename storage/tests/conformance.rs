@@ -352,7 +352,7 @@ fn snapshots_are_stable_under_concurrent_work(options: AnyOptions, _: AnyOptions
         };
         futures::future::join4(write, maintain, read, check).await;
         assert!(copies.get() > 5, "only {} snapshots were taken", copies.get());
-        assert_eq!(model.apply().difference(&engine).await, None);
+        assert_eq!(model.take().difference(&engine).await, None);
         settle(&engine).await;
         engine.verify().await.expect("the store should pass verification");
         engine.stats()

@@ -13,7 +13,7 @@ use std::sync::LazyLock;
 use contract::{Batch, Durability, Engine, EngineError, File, Fs, OpenMode, ReadStore, TornTail};
 use sim::World;
 use storage::any::AnyOptions;
-use storage::{BTree, BTreeOptions, LogStoreOptions, LsmOptions, Mode};
+use storage::{BTreeOptions, LogStoreOptions, LsmOptions, Mode};
 
 use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, disk};
@@ -69,10 +69,15 @@ fn damaged(origin: &World<()>, path: &str, offset: usize, bytes: &[u8]) -> World
 /// Checks that an error reports corruption at a valid offset in one of the store's files.
 fn check_location(error: &EngineError, files: &FileContents) -> Result<(), FailureMessage> {
     let EngineError::Corrupt { file, offset, .. } = error else { return Err(error.to_string()) };
-    let name = file.strip_prefix("store/").ok_or_else(|| format!("{error}: it is no file of the store"))?;
+    let name =
+        file.strip_prefix("store/").ok_or_else(|| format!("{error}: the file is not part of the store"))?;
     let len = files.get(name).ok_or_else(|| format!("{error}: there was no such file"))?.len();
     // The offset may equal the length: that reports data missing at the end of the file.
-    if *offset <= len as u64 { Ok(()) } else { Err(format!("{error}: the file ends before")) }
+    if *offset <= len as u64 {
+        Ok(())
+    } else {
+        Err(format!("{error}: the offset is beyond the end of the file"))
+    }
 }
 
 fn check_torn_tail_location(torn: &TornTail, files: &FileContents) -> Result<(), FailureMessage> {
@@ -129,7 +134,7 @@ async fn outcome(
         }
     }
     match store.verify().await {
-        Ok(()) if reported => Err("what cannot be read is called intact".to_owned()),
+        Ok(()) if reported => Err("verify passed although a read reported corruption".to_owned()),
         Ok(()) if held != written => Ok(FlipOutcome::LastBatchLost),
         Ok(()) => Ok(if cut { FlipOutcome::CorrectWithTornTail } else { FlipOutcome::Correct }),
         Err(error) => check_location(&error, files).map(|()| FlipOutcome::Reported),
@@ -294,7 +299,8 @@ fn half_committed(options: &BTreeOptions, last: Batch) -> World<()> {
     let origin = build(AnyOptions::BTree(*options), 24, false);
     let (fs, options) = (disk(&origin), *options);
     run(&origin, async move {
-        let store = BTree::open(&fs, "store", &options).await.expect("the store should open");
+        let store =
+            Store::open(&fs, "store", &AnyOptions::BTree(options)).await.expect("the store should open");
         fs.faults.file_syncs_left.set(Some(1));
         store
             .write(last, Durability::Synced)
@@ -310,7 +316,7 @@ fn bit_flips_in_unfinished_commit_are_reported_or_harmless() {
     let options = engines::btree(Mode::Rollback, SOUND);
     let origin = half_committed(&options, batch(24));
     let outcomes = flip_all(&origin, AnyOptions::BTree(options), 24).unwrap_or_else(|loss| panic!("{loss}"));
-    println!("unexpected outcomes of the bit flips: {outcomes:?}");
+    println!("{outcomes:?}");
     assert!(
         of(&outcomes, "journal").contains(&FlipOutcome::Reported),
         "unexpected outcomes of the bit flips: {outcomes:?}"
@@ -338,7 +344,7 @@ fn damaged_rollback_journal_is_not_treated_as_torn() {
         let machine = damaged(&origin, "store/journal", at, &[journal[at] ^ 1]);
         let (fs, script, files) = (disk(&machine), Rc::clone(&script), files.clone());
         run(&machine, async move {
-            match BTree::open(&fs, "store", &options).await {
+            match Store::open(&fs, "store", &AnyOptions::BTree(options)).await {
                 Err(error) => {
                     check_location(&error, &files).unwrap_or_else(|loss| panic!("byte {at}: {loss}"));
                     assert!(at < end, "damage at byte {at} was reported, but the journal ends at {end}");
@@ -365,7 +371,8 @@ fn damaged_unsynced_tail_is_truncated() {
     let origin = world(1, "ideal");
     let fs = disk(&origin);
     let files = run(&origin, async move {
-        let store = BTree::open(&fs, "store", &options).await.expect("the store should open");
+        let store =
+            Store::open(&fs, "store", &AnyOptions::BTree(options)).await.expect("the store should open");
         for number in 0..60 {
             store.write(batch(number), Durability::Lazy).await.expect("the write should succeed");
             if number == 11 {
@@ -384,7 +391,7 @@ fn damaged_unsynced_tail_is_truncated() {
         let machine = damaged(&origin, &format!("store/{name}"), at, &[bytes[at] ^ 4]);
         let (fs, script, files) = (disk(&machine), Rc::clone(&script), files.clone());
         let held = run(&machine, async move {
-            let store = match BTree::open(&fs, "store", &options).await {
+            let store = match Store::open(&fs, "store", &AnyOptions::BTree(options)).await {
                 Ok(store) => store,
                 Err(error) => return check_location(&error, &files).map(|()| None),
             };

@@ -237,7 +237,7 @@ fn engine_refuses_another_engines_store() {
         batch.put("key", "value");
         store.write(batch, Durability::Synced).await.expect("the write should succeed");
         drop(store);
-        // Reopen once, so that an LSM's folder holds no `.wal` file, which the B-tree also uses.
+        // Reopen once, so that an LSM must be recognised without its write-ahead log.
         drop(Store::open(&fs, "store", &a).await.expect("the store should reopen"));
         let opened = Store::open(&fs, "store", &b).await.map(|_| ());
         assert!(

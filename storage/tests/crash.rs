@@ -112,10 +112,10 @@ fn check_journal(entries: &[JournalEntry], ledger: &AppendLedger) -> Result<(), 
     let first = entries.first().map_or(0, number);
     for (entry, index) in entries.iter().zip(first..) {
         if ledger.payloads.get(index) != Some(&entry.payload) {
-            return Err(format!("record {index} was never written so"));
+            return Err(format!("record {index} differs from the appended record"));
         }
         if ledger.acknowledged.get(&index).is_some_and(|segment| *segment != entry.segment) {
-            return Err(format!("record {index} is in another segment than was told"));
+            return Err(format!("record {index} is not in the segment that acknowledged it"));
         }
     }
     if first > ledger.keep_from {

@@ -260,7 +260,7 @@ impl CrashTrial {
     ) -> Result<bool, FailureMessage> {
         let mut machine = self.boot(image);
         if number % 4 == 3 {
-            // The power fails during the recovery as well.
+            // In every fourth cycle, cut the power again in the middle of the recovery.
             machine.break_at_disk_op(NODE, 1 + number / 4 % 13);
             let (fs, options) = (self.fs(&machine), self.options);
             machine.env(NODE).spawn(async move { drop(Store::open(&fs, "store", &options).await) });

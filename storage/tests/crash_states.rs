@@ -227,10 +227,10 @@ impl Workload for JournalRun {
         };
         let first =
             entries.first().map_or(Some(0), |entry| (0..records.payloads.len()).find(|n| is(entry, *n)));
-        let first = first.ok_or("the first record is one that nobody wrote")?;
+        let first = first.ok_or("the first record was never appended")?;
         for (entry, number) in entries.iter().zip(first..) {
             if !is(entry, number) {
-                return Err(format!("record {number} was never written so"));
+                return Err(format!("record {number} differs from the appended record"));
             }
         }
         if first > records.purged {

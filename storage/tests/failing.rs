@@ -253,7 +253,7 @@ fn recovers(
         store.write(batch(count), Durability::Synced).await.map_err(|error| error.to_string())?;
         match script.held(&store).await? {
             held if held == count + 1 => Ok(()),
-            held => Err(format!("{held} batches after one was written behind {count}")),
+            held => Err(format!("{held} batches after adding one to {count}")),
         }
     })
 }
@@ -430,7 +430,7 @@ fn journal_holds(image: Image, acknowledged: u32) -> Result<(), FailureMessage> 
             (0u32..).zip(found.entries.iter().filter(|entry| entry.stream == 1).collect::<Vec<_>>().chunks(2))
         {
             if pair[0].payload != i.to_le_bytes() {
-                return Err(format!("record {i} is another"));
+                return Err(format!("record {i} has the wrong payload"));
             }
         }
         let records = found.entries.len() as u32;

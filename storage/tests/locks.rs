@@ -1,6 +1,6 @@
 //! An open store cannot be opened again, by any process, until its holder closes it or dies.
 //!
-//! The other process is this very program, which runs one of its tests again: `child_process_holds_a_store_until_killed`.
+//! The other process is this test binary, running `child_process_holds_a_store_until_killed`.
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};

@@ -102,7 +102,7 @@ impl PercolatorStore {
     async fn raw(&self, family: &str) -> ScriptResult<String> {
         let family = match family {
             "values" => VALUES,
-            "the write should succeed" => WRITES,
+            "writes" => WRITES,
             "locks" => LOCKS,
             other => return Err(format!("no family {other}").into()),
         };

@@ -7,8 +7,8 @@
 //! that after some number of commits, with all that were promised and none that was never begun.
 //!
 //! The default of 500 cycles takes a second. `REDB_CYCLES=40000 cargo test -p seedbed-storage --test storage redb` runs
-//! 40 000 power losses, in which redb 4.4 loses no commit and invents none. If one flush in seven is ignored, it loses a
-//! commit within 100 cycles; the test allows 200.
+//! 40 000 power losses, in which redb 4.4 loses no commit and invents none. If one flush in seven is ignored, it loses
+//! a commit within 100 cycles; the test allows 200.
 
 use std::collections::BTreeMap;
 use std::io;

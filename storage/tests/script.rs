@@ -90,7 +90,7 @@ impl Script {
             u64::from_le_bytes(n.try_into().expect("the stored number should have 8 bytes")) as usize + 1
         });
         if count > self.batches {
-            return Err(format!("{count} batches are there, and nobody wrote so many"));
+            return Err(format!("{count} batches are there, more than were written"));
         }
         match self.after(count).difference(store).await {
             Some(difference) => Err(format!("the content is not that after {count} batches: {difference}")),

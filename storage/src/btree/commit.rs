@@ -14,7 +14,7 @@ use super::rollback::RollbackJournal;
 use super::{BTree, Mode};
 
 /// Pages that become durable together.
-pub(super) struct Group {
+pub(super) struct CommitGroup {
     pub(super) number: u64,
     /// In ascending order; the first is the meta page.
     pub(super) pages: Vec<Page>,
@@ -118,7 +118,7 @@ impl<F: Fs> BTree<F> {
     }
 
     /// Returns the last batch's number and the pages changed since the previous group.
-    fn take_group(&self) -> Result<(u64, Option<Group>), EngineError> {
+    fn take_group(&self) -> Result<(u64, Option<CommitGroup>), EngineError> {
         let state = &mut *self.0.state.borrow_mut();
         self.0.poison.check()?;
         if state.dirty.is_empty() && Rc::ptr_eq(&state.header, &state.grouped) {
@@ -143,6 +143,6 @@ impl<F: Fs> BTree<F> {
             pages.last().is_some_and(|page| page.no().0 < store_pages),
             "a commit group has a page beyond the end of the store"
         );
-        Ok((state.seq, Some(Group { number, pages, originals, store_pages })))
+        Ok((state.seq, Some(CommitGroup { number, pages, originals, store_pages })))
     }
 }

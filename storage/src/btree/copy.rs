@@ -8,7 +8,7 @@ use contract::{EngineError, File, Fs};
 use super::BTree;
 use super::page::{Page, PageNo};
 use super::recovery::NewStore;
-use super::search::Pages;
+use super::search::PageSource;
 use super::snapshot::BTreeSnapshot;
 use crate::paths::create_dir_durably;
 

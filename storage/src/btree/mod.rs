@@ -101,7 +101,7 @@ use history::PageHistory;
 pub(crate) use inspect::FORMAT;
 use load::{DataFile, PendingLoads};
 use page::{Page, PageNo};
-use pool::Pool;
+use pool::BufferPool;
 use rollback::RollbackJournal;
 pub use snapshot::BTreeSnapshot;
 use txn::Txn;
@@ -205,7 +205,7 @@ struct State<F: Fs> {
     header: Rc<Header>,
     /// The header as of the last group.
     grouped: Rc<Header>,
-    pool: Pool,
+    pool: BufferPool,
     /// Pages that were changed since the last group.
     dirty: BTreeSet<PageNo>,
     /// In mode `Rollback`, the data file's content of each dirty page.

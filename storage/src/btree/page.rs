@@ -269,7 +269,7 @@ impl Page {
     /// Prefetches cells by touching each of their cache lines, so that the CPU stalls once instead of per cell. The
     /// hardware cannot predict the pattern: each cell is read forwards, but cells are laid out backwards.
     pub(super) fn fetch(&self, cells: Range<usize>) {
-        // The first cell ends where its predecessor begins, unless the predecessor was inserted later.
+        // Cells fill the page backwards, so the first wanted cell usually ends where its predecessor begins.
         let end = cells.start.checked_sub(1).map_or(self.size(), |before| self.slot(before));
         let slots = cells.map(|i| self.slot(i));
         let (low, high) = slots.fold((end, end), |(low, high), slot| (low.min(slot), high.max(slot)));

@@ -27,7 +27,7 @@ struct Frame {
     used: Cell<bool>,
 }
 
-pub(super) struct Pool {
+pub(super) struct BufferPool {
     frames: Vec<Frame>,
     /// The frame of each page, plus one; 0 if it has none. Four bytes per page of the file.
     table: Vec<u32>,
@@ -45,7 +45,7 @@ pub(super) struct Pool {
 /// The minimum capacity: a path through a tree, plus the pages that a split needs.
 const FRAMES_MIN: usize = 16;
 
-impl Pool {
+impl BufferPool {
     pub(super) fn new(bytes: usize, page_bytes: usize) -> Self {
         let capacity = (bytes / page_bytes).max(FRAMES_MIN);
         Self {

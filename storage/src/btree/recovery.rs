@@ -18,7 +18,7 @@ use super::header::{Header, page_size_in};
 use super::history::PageHistory;
 use super::load::{DataFile, PendingLoads, data_path};
 use super::page::{Page, PageNo, SMALLEST};
-use super::pool::Pool;
+use super::pool::BufferPool;
 use super::rollback::{self, JournalContent, PreviousGroup, RollbackJournal};
 use super::vacuum::VacuumCursor;
 use super::wal::{self, WalRecord, WalSet};
@@ -80,7 +80,7 @@ pub(super) async fn open<F: Fs>(
         group,
         grouped: Rc::clone(&header),
         header,
-        pool: Pool::new(options.pool_bytes, options.page_bytes),
+        pool: BufferPool::new(options.pool_bytes, options.page_bytes),
         dirty: BTreeSet::new(),
         originals: (options.mode == Mode::Rollback).then(BTreeMap::new),
         history: PageHistory::default(),

@@ -17,7 +17,7 @@ use std::rc::Rc;
 use contract::{Bug, EngineError, File, Fs, OpenMode};
 
 use super::BTree;
-use super::commit::Group;
+use super::commit::CommitGroup;
 use super::header::page_size_in;
 use super::page::{Page, PageNo};
 use crate::log::{LogIdentity, LogReader, LogTail, RECORD_HEADER_BYTES};
@@ -66,7 +66,7 @@ impl<F: Fs> BTree<F> {
     pub(super) async fn commit_in_place(
         &self,
         rollback: &mut RollbackJournal<F>,
-        mut group: Group,
+        mut group: CommitGroup,
     ) -> Result<(), EngineError> {
         let mut originals = std::mem::take(&mut group.originals);
         let fixed = group.pages.iter().filter_map(|page| rollback.fixed.get_key_value(&page.no()));

@@ -153,7 +153,7 @@ pub(super) async fn verify<F: Fs>(engine: &BTree<F>, snapshot: &BTreeSnapshot<F>
     let uncached = UncachedPages { engine, snapshot };
     let header = snapshot.header();
     {
-        // A commit overwrites the fixed pages in place.
+        // Block commits during this check, because they overwrite the fixed pages in place.
         let _committing = engine.committing().await;
         let grouped = engine.0.state.borrow().grouped.clone();
         for no in (0..grouped.pages()).map(PageNo).filter(|no| grouped.is_fixed(*no)) {

@@ -18,7 +18,7 @@ use std::rc::Rc;
 use contract::{EngineError, File, Fs, OpenMode};
 
 use super::BTree;
-use super::commit::Group;
+use super::commit::CommitGroup;
 use super::page::{Page, PageNo};
 use super::rollback::{SECTOR, decode as decode_pages, fill_sector};
 use crate::log::{LogIdentity, LogReader, LogTail, RECORD_HEADER_BYTES};
@@ -218,7 +218,7 @@ impl<F: Fs> Wal<F> {
 
 impl<F: Fs> BTree<F> {
     /// Appends a group to the last log, or to a new log if the last is full.
-    pub(super) async fn append(&self, group: Group) -> Result<(), EngineError> {
+    pub(super) async fn append(&self, group: CommitGroup) -> Result<(), EngineError> {
         let last = self.0.state.borrow().wals.logs.back().cloned();
         let log = match last {
             Some(log) if log.bytes() < self.0.options.wal_bytes => log,

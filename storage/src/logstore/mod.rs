@@ -238,7 +238,7 @@ impl<F: Fs> LogStore<F> {
             return Ok(value);
         }
         if !location.is_in_file() {
-            // The write is in flight, and its writer holds the lock.
+            // The value's write is in flight. Its writer holds the logging lock, so wait for that lock.
             let _logging = self.0.logging.lock().await;
             if !location.is_in_file() {
                 return Err(self

@@ -14,7 +14,7 @@ use super::merge::MergeCursor;
 use super::ranges::RangeSet;
 use super::source::{BlockReadMode, Source};
 use super::table::{self, Table, TableBuilder, WrittenTable};
-use super::version::{LEVELS, Run, Version, VersionChange};
+use super::version::{LEVELS, SortedRun, Version, VersionChange};
 use super::wal::Wal;
 use super::{Lsm, MemtableWithLog};
 
@@ -281,7 +281,7 @@ impl<F: Fs> Lsm<F> {
         let mut kept = state.full.iter().chain([&state.active]).skip(usize::from(flushed.is_some()));
         let edit = ManifestEdit {
             log_floor: kept.next().expect("the active memtable must remain after a flush").wal.number(),
-            flushed: flushed.map_or(state.flushed, |memtable| memtable.memtable.last_seq()),
+            flushed: flushed.map_or(state.flushed, |full| full.memtable.last_seq()),
             next_file: state.next_file,
             removed: change.removed.clone(),
             added: change.added.iter().map(|(level, table)| (*level, table.meta.clone())).collect(),
@@ -332,7 +332,7 @@ impl<F: Fs> RunningCompaction<F> {
             "a compaction's output level must exist and be below level 0"
         );
         let ahead = BlockReadMode::Ahead(readahead_bytes);
-        let run = |run: &Vec<u64>| Rc::new(Run::new(version.find(run)));
+        let run = |run: &Vec<u64>| Rc::new(SortedRun::new(version.find(run)));
         let source = |numbers| Source::tables(run(numbers), ahead.clone(), Order::Ascending);
         let sources = choice.runs.iter().map(source).collect();
         let merge = MergeCursor::new(sources, b"", Order::Ascending).await?;

@@ -59,7 +59,7 @@ impl<F: Fs> MergeCursor<F> {
             };
             by_key.then(other.cmp(&source)).is_lt()
         };
-        // The source that just advanced usually comes first again.
+        // Try the front of the queue before searching: the source that just advanced usually comes first again.
         let index = match self.queue.first() {
             Some(first) if comes_before(first) => self.queue.partition_point(comes_before),
             _ => 0,
@@ -107,7 +107,7 @@ impl<F: Fs> MergeCursor<F> {
     pub(super) async fn advance(&mut self) -> Result<(), EngineError> {
         assert!(!self.queue.is_empty(), "advance called on an exhausted merge");
         let lead = self.queue.remove(0);
-        // A source holds a key once. Other sources with this key are older and come next.
+        // Skip older entries for the same key. Their sources are next in the queue.
         while let Some(&older) = self.queue.first() {
             if self.key_of(lead) != self.key_of(older) {
                 break;

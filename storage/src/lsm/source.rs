@@ -12,7 +12,7 @@ use super::cache::BlockCache;
 use super::memtable::MemtableView;
 use super::ranges::RangeSet;
 use super::table::{Block, BlockCursor, ReverseCursor};
-use super::version::Run;
+use super::version::SortedRun;
 use crate::batch::KeyChange;
 
 /// Pairs taken out of a memtable at once: at first, and at most. Each chunk is twice the one before, so that a
@@ -124,7 +124,7 @@ impl Cursor {
 
 /// The tables of a run.
 pub(super) struct TableSource<F: Fs> {
-    run: Rc<Run<F>>,
+    run: Rc<SortedRun<F>>,
     blocks: BlockReadMode,
     order: Order,
     /// The table that is being read, while `fetched` holds blocks of it.
@@ -271,7 +271,7 @@ impl<F: Fs> Source<F> {
         Self::Memory(MemorySource { view, order, chunk: VecDeque::new(), next_chunk: FIRST_CHUNK })
     }
 
-    pub(super) fn tables(run: Rc<Run<F>>, blocks: BlockReadMode, order: Order) -> Self {
+    pub(super) fn tables(run: Rc<SortedRun<F>>, blocks: BlockReadMode, order: Order) -> Self {
         let cursor = match order {
             Order::Ascending => Cursor::Forward(BlockCursor::default()),
             Order::Descending => {

@@ -19,17 +19,17 @@ pub(super) const LEVELS: usize = 64;
 pub(super) struct Version<F: Fs> {
     levels: Vec<Vec<Rc<Table<F>>>>,
     /// The runs that a read searches, newest first: each table of level 0, then each non-empty deeper level.
-    runs: Vec<Rc<Run<F>>>,
+    runs: Vec<Rc<SortedRun<F>>>,
 }
 
 /// Tables in key order whose ranges are disjoint.
-pub(super) struct Run<F: Fs> {
+pub(super) struct SortedRun<F: Fs> {
     pub(super) tables: Vec<Rc<Table<F>>>,
     /// Whether one of them has a range tombstone.
     pub(super) has_ranges: bool,
 }
 
-impl<F: Fs> Run<F> {
+impl<F: Fs> SortedRun<F> {
     pub(super) fn new(tables: Vec<Rc<Table<F>>>) -> Self {
         assert!(
             tables.is_sorted_by(|a, b| a.meta.end <= b.meta.smallest),
@@ -80,7 +80,7 @@ impl<F: Fs> Version<F> {
         }
         let single = levels[0].iter().rev().map(|table| vec![Rc::clone(table)]);
         let deeper = levels[1..].iter().filter(|level| !level.is_empty()).cloned();
-        let runs = single.chain(deeper).map(Run::new).map(Rc::new).collect();
+        let runs = single.chain(deeper).map(SortedRun::new).map(Rc::new).collect();
         let version = Self { levels, runs };
         assert_eq!(
             version.tables().count(),
@@ -109,7 +109,7 @@ impl<F: Fs> Version<F> {
     }
 
     /// The runs that a read searches, newest first.
-    pub(super) fn runs(&self) -> &[Rc<Run<F>>] {
+    pub(super) fn runs(&self) -> &[Rc<SortedRun<F>>] {
         &self.runs
     }
 

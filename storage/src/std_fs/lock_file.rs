@@ -38,7 +38,7 @@ const LOCK_ATTEMPTS: u32 = 100_000;
 pub(crate) fn take(folder: &Path, name: &str) -> io::Result<Result<DirLock, Holder>> {
     let path = folder.join(name);
     let file = match OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path) {
-        // The store's files may still be writable, and locking needs only a readable file.
+        // The lock file is read-only, but the store's files may be writable. Locking needs only read access.
         Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
             readable(folder, name)?
         }

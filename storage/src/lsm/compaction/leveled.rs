@@ -135,7 +135,7 @@ mod tests {
         };
         let cases = [(100, 4), (101, 3), (1_009, 3), (1_010, 2), (10_100, 1), (10_000_000, 1)];
         for (bytes, base) in cases {
-            assert_eq!(output(bytes), Some(base), "{bytes} bytes");
+            assert_eq!(output(bytes), Some(base), "wrong base level for a deepest level of {bytes} bytes");
         }
     }
 

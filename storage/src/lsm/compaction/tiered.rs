@@ -10,19 +10,19 @@ use crate::lsm::LsmOptions;
 use crate::lsm::table::TableMeta;
 
 /// Tables in key order, and the level where they are.
-struct Run<'a> {
+struct SortedRun<'a> {
     tables: Vec<&'a TableMeta>,
     level: usize,
     tier: u32,
 }
 
 /// The runs, newest first.
-fn runs<'a>(levels: &[Vec<&'a TableMeta>], options: &LsmOptions) -> Vec<Run<'a>> {
+fn runs<'a>(levels: &[Vec<&'a TableMeta>], options: &LsmOptions) -> Vec<SortedRun<'a>> {
     let newest = levels[0].iter().rev().map(|table| (0, vec![*table]));
     let deeper = levels.iter().enumerate().skip(1).filter(|(_, tables)| !tables.is_empty());
     let run = |(level, tables): (usize, Vec<&'a TableMeta>)| {
         let tier = tier(bytes(&tables), options);
-        Run { tables, level, tier }
+        SortedRun { tables, level, tier }
     };
     newest.chain(deeper.map(|(level, tables)| (level, tables.clone()))).map(run).collect()
 }
@@ -60,7 +60,7 @@ pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<C
 
 /// Finds consecutive runs that include at least `most` of this tier and none larger. Smaller runs between them are
 /// included.
-fn too_many(runs: &[Run<'_>], tier: u32, most: usize) -> Option<(usize, usize)> {
+fn too_many(runs: &[SortedRun<'_>], tier: u32, most: usize) -> Option<(usize, usize)> {
     let mut end = 0;
     runs.split(|run| run.tier > tier).find_map(|stretch| {
         end += stretch.len() + 1;
@@ -72,7 +72,7 @@ fn too_many(runs: &[Run<'_>], tier: u32, most: usize) -> Option<(usize, usize)> 
 
 /// Returns the new `end` and the output level for runs `first..end`: the deepest free level above the older runs. An
 /// older run on level 0 or 1 leaves no such level, so it joins the compaction.
-fn output_level(runs: &[Run<'_>], first: usize, mut end: usize, levels: usize) -> (usize, usize) {
+fn output_level(runs: &[SortedRun<'_>], first: usize, mut end: usize, levels: usize) -> (usize, usize) {
     assert!(first < end, "a compaction needs at least one run");
     while runs.get(end).is_some_and(|older| older.level < 2) {
         end += 1;
