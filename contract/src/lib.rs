@@ -25,6 +25,7 @@ pub mod kv;
 mod log;
 pub mod membership;
 pub mod observe;
+pub mod region;
 pub mod replica;
 pub mod service;
 pub mod time;

@@ -7,8 +7,7 @@ use contract::Bytes;
 use crate::mvcc::Timestamp;
 
 use super::op::{
-    Content, Held, LockInfo, Mutation, MutationKind, Op, Prewrite, Region, Ret, SchedulerOp, ShardOp, Span,
-    Stale,
+    Content, Held, LockInfo, Mutation, MutationKind, Op, Prewrite, Ret, SchedulerOp, ShardOp, Stale,
 };
 
 struct CommaList<'a, T>(&'a [T]);
@@ -30,20 +29,6 @@ impl Display for OptionalValue<'_> {
             Some(value) => write!(f, "\"{value}\""),
             None => f.write_str("nothing"),
         }
-    }
-}
-
-impl Display for Span {
-    fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        write!(f, "{}..", self.start)?;
-        self.end.as_ref().map_or(Ok(()), |end| end.fmt(f))
-    }
-}
-
-impl Display for Region {
-    fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        write!(f, "{} v{} {}", self.span, self.version, self.group)?;
-        self.moving_from.map_or(Ok(()), |from| write!(f, " moving from {from}"))
     }
 }
 

@@ -2,54 +2,11 @@
 
 use std::collections::BTreeSet;
 
+pub use contract::region::{Region, Span};
 use contract::{Bytes, Epoch, GroupId, NodeId, WireSize};
 use serde::{Deserialize, Serialize};
 
 use crate::mvcc::Timestamp;
-
-/// The keys from `start` on and, if there is an end, below it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Span {
-    /// The first key.
-    pub start: Bytes,
-    /// The exclusive end.
-    pub end: Option<Bytes>,
-}
-
-impl Span {
-    /// Every key.
-    pub fn all() -> Self {
-        Self { start: Bytes::default(), end: None }
-    }
-
-    /// Whether a key lies in it.
-    pub fn contains(&self, key: &[u8]) -> bool {
-        *self.start <= *key && self.end.as_ref().is_none_or(|end| *key < **end)
-    }
-
-    /// Whether all of another span lies in it.
-    pub fn covers(&self, other: &Self) -> bool {
-        let ends = match (&self.end, &other.end) {
-            (None, _) => true,
-            (Some(_), None) => false,
-            (Some(mine), Some(other)) => other <= mine,
-        };
-        self.start <= other.start && ends
-    }
-}
-
-/// A span of keys, and which replica group holds it.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Region {
-    /// Its keys.
-    pub span: Span,
-    /// Raised whenever its span or its group changes: a request that names another version is refused.
-    pub version: u64,
-    /// The group that holds it, or is about to.
-    pub group: GroupId,
-    /// The previous group, until the data has moved.
-    pub moving_from: Option<GroupId>,
-}
 
 /// A request to the scheduler or to a data group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -34,26 +34,6 @@ pub(super) struct SpanEntry {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SpanTable(Vec<SpanEntry>);
 
-impl Span {
-    /// The overlap of two spans, if any.
-    fn intersection(&self, other: &Self) -> Option<Self> {
-        let start = self.start.clone().max(other.start.clone());
-        let end = match (&self.end, &other.end) {
-            (Some(a), Some(b)) => Some(a.clone().min(b.clone())),
-            (a, b) => a.clone().or_else(|| b.clone()),
-        };
-        let some = end.as_ref().is_none_or(|end| start < *end);
-        some.then_some(Self { start, end })
-    }
-
-    /// The parts of this span before and after `other`.
-    fn without(&self, other: &Self) -> Vec<Self> {
-        let before = Self { start: Bytes::default(), end: Some(other.start.clone()) };
-        let after = other.end.clone().map(|end| Self { start: end, end: None });
-        [Some(before), after].into_iter().flatten().filter_map(|part| self.intersection(&part)).collect()
-    }
-}
-
 impl SpanTable {
     /// A group's initial spans.
     pub(super) fn founding(regions: &[Region], group: GroupId) -> Self {
