@@ -8,18 +8,19 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use contract::{Seed, Time};
+use run::{RunContext, RunSpec};
 use serde::Serialize;
 use sim::rng::{Keys, Purpose};
 use timeline::Keep;
 use view::story::{self, Step};
 
-use crate::plan::{Branch, Draw, Kind, Plan};
+pub use crate::compat::explain;
+use crate::plan::{Branch, Draw, Kind};
 use crate::planning::branch::strikes;
-use crate::registry::{is_program, run};
+use crate::registry::{is_program, run_spec};
 use crate::report::{Report, Verdict};
-use crate::run::RunOptions;
 use crate::scenario::Scenario;
-use crate::show::Recording;
+use crate::show::record;
 use crate::shrink::{DoesNotFail, Workers};
 
 /// How much later than the original a future may fail. With no limit, futures would run into the same bug anew.
@@ -89,36 +90,36 @@ fn evenly(end: Time, points: u64) -> impl Iterator<Item = Time> {
     })
 }
 
-/// Explains a failing plan of a scenario. `progress` is called after each moment.
+/// Explains a failing run of a scenario. `progress` is called after each moment.
 ///
 /// # Errors
-/// If the plan does not fail.
-pub fn explain(
+/// If the run does not fail.
+pub fn explain_spec(
     scenario: &Scenario,
-    plan: &Plan,
+    spec: &RunSpec,
     resolution: Resolution,
     workers: &dyn Workers,
     mut progress: impl FnMut(),
 ) -> Result<Explanation, DoesNotFail> {
-    let (original, timeline) = Recording { keep: Keep::OPERATIONS, ..Recording::default() }.run(plan);
+    let (original, timeline) = record(spec, Keep::OPERATIONS, None);
     let mut report = original.report;
     let Verdict::Violation(finding) = &report.verdict else {
         return Err(DoesNotFail { verdict: report.verdict });
     };
     let failure = timeline.blame.map_or(report.simulated, |blame| blame.at);
-    let mut base = plan.clone();
+    let mut base = spec.clone();
     // Liveness, costs and expectations are judged at the end. Any other failure has its own moment.
     let is_of_end =
         ["liveness", "locks", "cost"].contains(&&*finding.check) || finding.check.starts_with("expect/");
     if !is_of_end {
         (base.until, base.checks.liveness, base.expectations) = (failure + GRACE, None, Vec::new());
         // Shrinking cuts a run off at its failure. In its futures, the faults go on.
-        if plan.quiet_from == plan.until {
+        if spec.quiet_from == spec.until {
             base.quiet_from = base.until;
             for fired in &mut report.fired {
                 let action = fired.action.as_mut().filter(|action| action.kind != Kind::Swizzle);
                 if let Some(Draw::Fixed(lasts)) = action.and_then(|action| action.lasts.as_mut())
-                    && fired.at + *lasts >= plan.until
+                    && fired.at + *lasts >= spec.until
                 {
                     *lasts += GRACE;
                 }
@@ -133,7 +134,8 @@ pub fn explain(
     };
     let mut curve: Vec<Chance> =
         evenly(Time(failure.0 + 1), u64::from(resolution.moments) * 2 / 3).map(&mut measure).collect();
-    let faults = strikes(&report.fired).into_iter().filter(|strike| strike.fault.action.kind != Kind::Branch);
+    let faults =
+        strikes(&report.fired, spec.branches()).into_iter().filter(|strike| strike.entry.fault().is_some());
     let edges: Vec<Time> = faults.flat_map(|strike| [strike.at, Time(strike.at.0 + 1)]).collect();
     while curve.len() < resolution.moments as usize
         && let Some((place, at)) = next_moment(&curve, &edges)
@@ -142,7 +144,7 @@ pub fn explain(
     }
     let told = |[before, after]: [Chance; 2]| {
         let keep = Keep { until: after.at + GRACE, ..Keep::default() };
-        let (_, timeline) = Recording { keep, ..Recording::default() }.run(plan);
+        let (_, timeline) = record(spec, keep, None);
         // What decided may be that something has not happened yet. The next steps then show the outcome.
         let ends = [0, 1, 4, 16, 64, 256].map(|more| after.at + Duration::from_millis(more));
         let mut steps = ends.into_iter().map(|end| story::tell_within(&timeline, before.at..=end, STEPS_MAX));
@@ -153,7 +155,7 @@ pub fn explain(
 
 struct Futures<'a> {
     scenario: &'a Scenario,
-    base: Plan,
+    base: RunSpec,
     report: &'a Report,
     is_of_end: bool,
     count: u32,
@@ -166,12 +168,13 @@ impl Futures<'_> {
         workers.until(self.count as usize, &|number| {
             // All moments use the same seeds, so that neighbours differ by what happened between them.
             let seed = Seed(Keys::new(self.base.seed).key(Purpose::new("future"), number as u64));
-            let mut plan = self.scenario.branch(&self.base, &self.report.fired, Branch { at, seed, pace });
+            let mut spec =
+                self.scenario.branch_spec(&self.base, &self.report.fired, Branch { at, seed, pace });
             // Clients of a shrunk run go back to work. A program may number its operations in its own way.
-            if let Some(only) = plan.only.as_deref().filter(|_| !is_program(&plan.protocol)) {
-                plan.only = Some([only, &plan.arrivals_after(at)].concat());
+            if let Some(only) = spec.only.as_deref().filter(|_| !is_program(&spec.system.name)) {
+                spec.only = Some([only, &spec.arrivals_after(at)].concat());
             }
-            let fails = match run(&plan, RunOptions::default()).report.verdict {
+            let fails = match run_spec(&spec, RunContext::default()).report.verdict {
                 verdict if self.is_of_end => verdict.agrees(&self.report.verdict),
                 // It is chance which check notices the same damage first.
                 verdict => matches!(verdict, Verdict::Violation(_)),

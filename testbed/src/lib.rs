@@ -1,24 +1,28 @@
 //! The testbed: from a scenario and a seed to a verdict.
 //!
 //! ```text
-//! Scenario + Seed → Plan → World { nodes, clients, nemesis } → History → Verdict → Report, Replay
+//! Scenario + Seed → RunSpec → World { nodes, clients, nemesis } → History → Verdict → Report, Replay
 //! ```
 //!
-//! Reading order: [`scenario`] (the input), [`plan`] (a scenario with its random choices made), [`run`](mod@run)
-//! (executes a plan), [`client`] and [`workload`], [`nemesis`], [`watch`] and [`monitor`], then [`report`], [`replay`]
-//! with its [`trail`], [`shrink`](mod@shrink) and [`sweep`]. [`hunt`] and [`explain`] branch runs.
-//! [`registry`] maps names to types.
+//! Reading order: [`scenario`] (the input), [`spec`] (a scenario with its random choices made), [`run_spec`],
+//! [`workload`], [`nemesis`], [`watch`] and [`monitor`], then [`report`], [`replay`] with its [`trail`],
+//! [`shrink`](mod@shrink) and [`sweep`]. [`hunt`] and [`explain`](mod@explain) branch runs. [`registry`] maps names to
+//! types.
+//!
+//! The default feature `built-in` has the protocols and the storage engines, and `explore` has the explorer. Programs
+//! need neither.
 //!
 //! ```no_run
-//! use seedbed_testbed::{RunOptions, Seed, run, scenario::Scenario};
+//! use seedbed_testbed::{RunContext, Seed, run_spec, scenario::Scenario};
 //!
 //! let text = "name = \"small\"\n[[workload]]\nkind = \"kv\"\n";
-//! let scenario = Scenario::parse("small.toml", text, &[]).expect("it is well formed");
-//! let plan = scenario.plan(Seed(7), None).expect("it can be planned");
-//! println!("{}", run(&plan, RunOptions::default()).report.verdict);
+//! let scenario = Scenario::parse("small.toml", text, &[]).expect("the scenario should parse");
+//! let spec = scenario.spec(Seed(7), None).expect("the options should suit every seed");
+//! println!("{}", run_spec(&spec, RunContext::default()).report.verdict);
 //! ```
 
 pub mod compare;
+mod compat;
 pub mod explain;
 pub mod hunt;
 pub mod limits;
@@ -34,14 +38,19 @@ pub mod trail;
 pub mod twice;
 pub mod units;
 
-pub use checker;
+pub use ::run::compat::{Run, RunOptions};
+pub use ::run::limit::{Exceeded, Unfinished};
+pub use ::run::{
+    Harness, NotRecorded, Recorded, RunContext, RunResult, RunSpec, SystemUnderTest, TransactionHistory,
+};
+pub use ::run::{cost, measure, monitor, nemesis, plan, programs, report, spec, watch, workload};
+pub use compat::{client, run, run_plan as run, run_within};
 pub use contract::{Bug, Bugs, Control, Engine, EngineError, Seed, TornTail};
+#[cfg(feature = "explore")]
 pub use explore;
-pub use registry::{run, run_within};
+pub use registry::{run_spec, run_spec_within};
 pub use report::{Report, TransactionCounts, Verdict};
-pub use run::{Run, RunOptions};
-pub use runner::limit::{Exceeded, Unfinished};
-pub use runner::{NotRecorded, Recorded, TransactionHistory};
-pub use runner::{client, cost, measure, monitor, nemesis, plan, programs, report, run, watch, workload};
 pub use sim::Digest;
-pub use {storage, timeline, view};
+#[cfg(feature = "built-in")]
+pub use storage;
+pub use {checker, timeline, view};

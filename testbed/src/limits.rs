@@ -6,7 +6,8 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::plan::{Draw, Plan};
+use crate::plan::Draw;
+use crate::spec::RunSpec;
 use crate::units::{UnitError, parse_bytes, parse_duration};
 
 /// The upper limit of one field.
@@ -185,18 +186,18 @@ impl Load {
         beyond.map(|product| (product.field, format!("{} is more than {}", product.of, product.shown)))
     }
 
-    fn of(plan: &Plan) -> Self {
-        let time = Duration::from_nanos(plan.until.0);
+    fn of(spec: &RunSpec) -> Self {
+        let time = Duration::from_nanos(spec.until.0);
         let left = |workload: &crate::plan::WorkloadPlan| {
-            bytes(workload.rate, time, plan.events, workload.value_size as u64)
+            bytes(workload.rate, time, spec.events, workload.value_size as u64)
         };
-        let transactions = plan.transactions.as_ref();
+        let transactions = spec.transactions.as_ref();
         Self {
-            nodes: plan.world.nodes.into(),
-            clients: plan.world.clients.into(),
-            groups: transactions.map_or(1.0, |plan| 1.0 + f64::from(plan.shards) + f64::from(plan.spares)),
-            keys: plan.workloads.iter().map(|workload| workload.keys).max().unwrap_or(0).into(),
-            bytes: plan.workloads.iter().map(left).sum(),
+            nodes: spec.world.nodes.into(),
+            clients: spec.world.clients.into(),
+            groups: transactions.map_or(1.0, |store| 1.0 + f64::from(store.shards) + f64::from(store.spares)),
+            keys: spec.workloads.iter().map(|workload| workload.keys).max().unwrap_or(0).into(),
+            bytes: spec.workloads.iter().map(left).sum(),
             // A plan already lists its faults individually.
             faults: 0.0,
         }
@@ -204,33 +205,33 @@ impl Load {
 }
 
 /// The first limit that a plan exceeds, as the JSON key and a message.
-pub(crate) fn excess_of(plan: &Plan) -> Option<(&'static str, String)> {
+pub(crate) fn excess_of(spec: &RunSpec) -> Option<(&'static str, String)> {
     let count = |number: u64| Amount::Count(number.into());
     let size = |bytes: usize| Amount::Size(bytes as u128);
     let time = |time: Duration| Amount::Time(time.as_nanos());
     let mut numbers = vec![
-        ("nodes", "cluster.nodes", count(plan.world.nodes.into())),
-        ("clients", "cluster.clients", count(plan.world.clients.into())),
-        ("memtable_bytes", "engine.memtable", size(plan.memtable_bytes)),
-        ("until", "budget.time", Amount::Time(plan.until.0.into())),
-        ("events", "budget.events", count(plan.events)),
-        ("steps", "check.steps", count(plan.checks.steps)),
-        ("clock_skew", "clock.skew", time(plan.world.clock_skew)),
+        ("nodes", "cluster.nodes", count(spec.world.nodes.into())),
+        ("clients", "cluster.clients", count(spec.world.clients.into())),
+        ("memtable_bytes", "engine.memtable", size(spec.engine.memtable_bytes)),
+        ("until", "budget.time", Amount::Time(spec.until.0.into())),
+        ("events", "budget.events", count(spec.events)),
+        ("steps", "check.steps", count(spec.checks.steps)),
+        ("clock_skew", "clock.skew", time(spec.world.clock_skew)),
     ];
-    if let Some(transactions) = &plan.transactions {
+    if let Some(transactions) = &spec.transactions {
         numbers.push(("shards", "transactions.shards", count(transactions.shards.into())));
         numbers.push(("spares", "transactions.spares", count(transactions.spares.into())));
         numbers.push(("keys", "workload.keys", count(transactions.keys.into())));
         numbers.push(("lock_ttl", "transactions.lock-ttl", time(transactions.lock_ttl)));
     }
-    for workload in &plan.workloads {
+    for workload in &spec.workloads {
         numbers.push(("keys", "workload.keys", count(workload.keys.into())));
         numbers.push(("value_size", "workload.value-size", size(workload.value_size)));
         numbers.push(("actions", "workload.actions", count(workload.actions.1.into())));
         numbers.push(("timeout", "workload.timeout", time(workload.timeout)));
         numbers.push(("retry_after", "workload.retry-after", time(workload.retry_after.1)));
     }
-    for fault in &plan.faults {
+    for fault in spec.faults() {
         let lasts = fault.action.lasts.as_ref().map_or(Duration::ZERO, Draw::max);
         numbers.push(("lasts", "fault.for", time(lasts)));
         for (measure, draw) in &fault.action.measures {
@@ -247,7 +248,7 @@ pub(crate) fn excess_of(plan: &Plan) -> Option<(&'static str, String)> {
     if let Some((key, limit, field)) = single {
         return Some((key, format!("{field} is more than {}", limit.shown())));
     }
-    let (field, message) = Load::of(plan).excess().next()?;
+    let (field, message) = Load::of(spec).excess().next()?;
     let key = ["shards", "keys", "value_size"];
     let key = key.into_iter().find(|key| field.ends_with(&key.replace('_', "-"))).unwrap_or("world");
     Some((key, message))

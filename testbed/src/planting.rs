@@ -1,6 +1,7 @@
 //! Checks whether a run uses the component that contains a planted bug.
 
 use contract::Bug;
+#[cfg(feature = "explore")]
 use explore::Exploration;
 
 use crate::plan::Draw;
@@ -23,7 +24,7 @@ impl Scenario {
     pub fn spared(&self, bug: Bug) -> Option<String> {
         let cluster = &self.file.cluster;
         let protocol = cluster.protocol.text;
-        let replicates = registry::by_name(protocol).is_some_and(|known| known.replicates);
+        let replicates = registry::find(protocol).is_some_and(|known| known.replicates);
         let service = if self.file.transactions.is_some() { "percolator" } else { "kv" };
         let engines = match cluster.engine.map(|engine| engine.text) {
             _ if !replicates => Vec::new(),
@@ -43,8 +44,9 @@ impl Scenario {
 }
 
 /// The reason that an exploration cannot reach a planted bug at any bounds, if there is one.
+#[cfg(feature = "explore")]
 pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
-    let replicates = registry::by_name(&exploration.protocol).is_some_and(|known| known.replicates);
+    let replicates = registry::find(&exploration.protocol).is_some_and(|known| known.replicates);
     let parts = Parts {
         protocol: &exploration.protocol,
         engines: Vec::new(),
@@ -62,7 +64,8 @@ pub fn spared_by_server(protocol: &str, engine: &str, bug: Bug) -> Option<String
 
 impl Parts<'_> {
     fn spared(&self, bug: Bug) -> Option<String> {
-        let places = places(bug);
+        // Only the author of a declared bug knows its component.
+        let places = places(bug)?;
         let is_spared = !places.clone().any(|place| self.has(place));
         is_spared.then(|| format!("{bug} lives in {}", places.collect::<Vec<_>>().join(" and ")))
     }
@@ -92,10 +95,10 @@ impl Parts<'_> {
     }
 }
 
-/// The components that contain a bug. Its description lists them before the colon.
-fn places(bug: Bug) -> impl Iterator<Item = &'static str> + Clone {
-    let (.., about) = Bug::ALL.iter().find(|(known, ..)| *known == bug).expect("all are listed");
-    about.split_once(": ").expect("a description begins with a place").0.split(", ")
+/// The components that contain a built-in bug. Its description lists them before the colon.
+fn places(bug: Bug) -> Option<impl Iterator<Item = &'static str> + Clone> {
+    let (.., about) = Bug::ALL.iter().find(|(known, ..)| *known == bug)?;
+    Some(about.split_once(": ").expect("a bug's description begins with its components").0.split(", "))
 }
 
 #[cfg(test)]
@@ -104,7 +107,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::replay::{Replay, Saved};
+    use crate::replay::{ReplayFile, SavedRun};
 
     /// Every replay of the project shows its bug, so none of them may be said to spare it.
     #[test]
@@ -113,14 +116,14 @@ mod tests {
         let mut planted = 0;
         for entry in fs::read_dir(folder).expect("the project's replays") {
             let path = entry.expect("a file").path();
-            match Saved::load(&path).expect("a replay") {
-                Saved::Run(replay) => {
-                    let Replay { scenario, plan, .. } = *replay;
-                    let Some(bug) = plan.bugs.0 else { continue };
+            match ReplayFile::load(&path).expect("a replay") {
+                ReplayFile::Run(replay) => {
+                    let SavedRun { scenario, spec, .. } = *replay;
+                    let Some(bug) = spec.bugs.0 else { continue };
                     let scenario = scenario.parse().expect("a scenario of the project");
                     assert_eq!(scenario.spared(bug), None, "{}", path.display());
                 }
-                Saved::Exploration(trace) => {
+                ReplayFile::Exploration(trace) => {
                     let Some(bug) = trace.exploration.bugs.0 else { continue };
                     assert_eq!(spared_by(&trace.exploration, bug), None, "{}", path.display());
                 }
@@ -137,7 +140,7 @@ mod tests {
             registry::ENGINES.iter().chain(&registry::protocols()).any(|known| known.name == place)
         };
         for (bug, ..) in Bug::ALL {
-            for place in places(*bug) {
+            for place in places(*bug).expect("a built-in bug names its components") {
                 assert!(others.contains(&place) || named(place), "{bug}: {place}");
             }
         }

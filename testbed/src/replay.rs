@@ -1,34 +1,37 @@
-//! Replays: failed runs, saved so that they can be reproduced.
+//! Replays: failed runs, saved so that they can be reproduced. `docs/formats.md` describes the files.
 
 use std::path::Path;
 
 use checker::formats::text;
+#[cfg(feature = "explore")]
 use explore::Trace;
-use runner::saved::{Kind, refuse, save};
+pub use run::saved::{FORMAT, ReplayError, SPEC_FORMAT};
+use run::saved::{Kind, refuse, save};
+use run::{RunContext, RunSpec, panics};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
+pub use crate::compat::{Replay, Saved};
 use crate::limits;
-use crate::plan::{self, EnginePlan, Plan};
-use crate::registry;
+use crate::plan::{self, Branch};
+use crate::registry::{self, Named};
 use crate::report::{Fired, Report, Verdict};
-use crate::run::RunOptions;
 use crate::scenario::Source;
 use crate::trail::{Recorder, Trail};
 
-pub use runner::saved::{FORMAT, ReplayError};
-
 /// A reproducible run and its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Replay {
-    /// [`FORMAT`].
-    pub format: u32,
+#[non_exhaustive]
+pub struct SavedRun {
+    /// Always [`SPEC_FORMAT`]. A file of an older format is converted when it is read.
+    pub(crate) format: u32,
     /// The version of Seedbed that wrote it.
     pub seedbed: String,
-    /// The scenario that the plan was made from.
+    /// The scenario that the spec was made from.
     pub scenario: Source,
-    /// The plan that was run.
-    pub plan: Plan,
+    /// The description of the run.
+    pub spec: RunSpec,
     /// The verdict of the run.
     pub verdict: Verdict,
     /// Covers every event of the run.
@@ -40,77 +43,42 @@ pub struct Replay {
     pub trail: Trail,
 }
 
-impl Replay {
-    /// A replay of this version's format.
-    pub fn new(scenario: Source, plan: Plan, report: &Report, trail: Trail) -> Self {
+impl SavedRun {
+    /// The replay of a run that ended with `report`.
+    pub fn new(scenario: Source, spec: RunSpec, report: &Report, trail: Trail) -> Self {
         let seedbed = env!("CARGO_PKG_VERSION").to_owned();
         let (verdict, digest, fired) = (report.verdict.clone(), report.digest, report.fired.clone());
-        Self { format: FORMAT, seedbed, scenario, plan, verdict, digest, fired, trail }
+        Self { format: SPEC_FORMAT, seedbed, scenario, spec, verdict, digest, fired, trail }
     }
 
-    /// Runs a plan once more to make a replay of it.
-    pub fn record(scenario: Source, plan: Plan) -> Self {
+    /// Carries out a run once more to make a replay of it.
+    pub fn record(scenario: Source, spec: RunSpec) -> Self {
         let recorder = Recorder::default();
-        let options = RunOptions { trace: Some(recorder.sink()), ..RunOptions::default() };
-        let report = registry::run(&plan, options).report;
-        Self::new(scenario, plan, &report, recorder.trail())
+        let report = registry::run_spec(&spec, RunContext::tracing(Some(recorder.sink()))).report;
+        Self::new(scenario, spec, &report, recorder.trail())
+    }
+
+    /// Whether a report has the saved digest and verdict.
+    ///
+    /// A panic's signature holds its text and its file, and a refactoring may change both. So two panics after the same
+    /// events count as the same verdict.
+    pub fn is_reproduced_by(&self, report: &Report) -> bool {
+        let is_panic =
+            |verdict: &Verdict| matches!(verdict, Verdict::Violation(it) if it.check == panics::CHECK);
+        let both_panic = is_panic(&self.verdict) && is_panic(&report.verdict);
+        report.digest == self.digest && (both_panic || report.verdict.agrees(&self.verdict))
     }
 
     /// Reads a file.
     ///
     /// # Errors
-    /// If the file is unreadable, truncated, not a replay of a run, or in another format version.
+    /// If the file is unreadable, truncated, not a replay of a run, or in an unknown format version.
     pub fn load(path: &Path) -> Result<Self, ReplayError> {
-        match Saved::load(path)? {
-            Saved::Run(replay) => Ok(*replay),
-            Saved::Exploration(_) => Err(ReplayError::NotARun { path: path.display().to_string() }),
+        match ReplayFile::load(path)? {
+            ReplayFile::Run(run) => Ok(*run),
+            #[cfg(feature = "explore")]
+            ReplayFile::Exploration(_) => Err(ReplayError::NotARun { path: path.display().to_string() }),
         }
-    }
-
-    fn parse(name: &str, text: &str) -> Result<Self, ReplayError> {
-        let replay: Self = serde_json::from_str(text).map_err(|error| refuse(name, &error))?;
-        if let Some((what, unknown)) = replay.unknown_name() {
-            return Err(ReplayError::UnknownName {
-                path: name.to_owned(),
-                what,
-                name: unknown,
-                seedbed: replay.seedbed,
-            });
-        }
-        if let Some((key, excess)) = limits::excess_of(&replay.plan) {
-            return Err(too_much(name, text, key, &excess));
-        }
-        let Plan { protocol, options, .. } = &replay.plan;
-        match registry::check_options(protocol, options, Some(replay.plan.founders().voters.len())) {
-            Ok(()) => Ok(replay),
-            Err(cause) => {
-                Err(ReplayError::Options { path: name.to_owned(), protocol: protocol.clone(), cause })
-            }
-        }
-    }
-
-    /// A name in the plan that is not registered.
-    fn unknown_name(&self) -> Option<(&'static str, String)> {
-        let plan = &self.plan;
-        // The first lookup registers a list of program versions.
-        let _ = registry::by_name(&plan.protocol);
-        let protocols = registry::protocols();
-        let workloads =
-            plan.workloads.iter().map(|workload| ("workload", registry::WORKLOADS, &workload.kind));
-        let monitors = plan.checks.monitors.iter().map(|name| ("monitor", registry::MONITORS, name));
-        let engine = EnginePlan::parse(&plan.engine).map_or(&*plan.engine, |engine| engine.name).to_owned();
-        let mut branches = plan.faults.iter().filter(|fault| fault.action.kind == plan::Kind::Branch);
-        if let Some(malformed) = branches.find(|fault| fault.branch().is_none()) {
-            return Some(("branch", malformed.name.clone()));
-        }
-        let single = [
-            ("protocol", protocols.as_slice(), &plan.protocol),
-            ("engine", registry::ENGINES, &engine),
-            ("history check", registry::HISTORY_CHECKS, &plan.checks.history),
-        ];
-        let mut names = single.into_iter().chain(workloads).chain(monitors);
-        let unknown = names.find(|(_, table, name)| !table.iter().any(|known| known.name == **name))?;
-        Some((unknown.0, unknown.2.clone()))
     }
 
     /// Writes the file. On failure, an existing file is unchanged.
@@ -118,61 +86,123 @@ impl Replay {
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), ReplayError> {
-        save(path, &self.to_json())
+        save_json(self, path)
     }
 
-    fn to_json(&self) -> String {
-        let text = serde_json::to_string_pretty(self).expect("a replay is plain data") + "\n";
-        let again: Self = serde_json::from_str(&text).expect("what was just written");
-        assert_eq!(again.plan, self.plan, "a plan comes back from its text as it went in");
-        text
+    /// Refuses a run that this version cannot carry out. `path` and `text` are those of its file.
+    fn validate(self, path: &str, text: &str) -> Result<Self, ReplayError> {
+        let spec = &self.spec;
+        if let Some((what, name)) = unknown_name(spec) {
+            return Err(ReplayError::UnknownName {
+                path: path.to_owned(),
+                what,
+                name,
+                seedbed: self.seedbed,
+            });
+        }
+        if let Some(key) = key_out_of_range(spec) {
+            return Err(error_at_key(path, text, key, format!("`{key}` is out of range")));
+        }
+        if let Some((key, excess)) = limits::excess_of(spec) {
+            return Err(error_at_key(path, text, key, format!("{excess}, which cannot be run; lower it")));
+        }
+        if let Err(cause) = registry::check_system(&spec.system, Some(spec.founders().voters.len())) {
+            return Err(ReplayError::Options {
+                path: path.to_owned(),
+                protocol: spec.system.to_string(),
+                cause,
+            });
+        }
+        Ok(self)
     }
 }
 
-/// The error for a plan that exceeds a limit. `key` is the JSON key of the number.
-fn too_much(name: &str, text: &str, key: &str, excess: &str) -> ReplayError {
-    // The scenario's text comes before the plan; in it quotes are escaped.
-    let plan = text.find("\"plan\":").unwrap_or(0);
-    let at = plan + text[plan..].find(&format!("\"{key}\":")).unwrap_or(0);
+/// Writes a replay of any format, after checking that it reads back unchanged.
+pub(crate) fn save_json<T: Serialize + DeserializeOwned + PartialEq>(
+    replay: &T,
+    path: &Path,
+) -> Result<(), ReplayError> {
+    let text = serde_json::to_string_pretty(replay).expect("a replay always serialises to JSON") + "\n";
+    let read_back: T = serde_json::from_str(&text).expect("a replay's own JSON should parse");
+    assert!(read_back == *replay, "a replay changed on its way through JSON");
+    save(path, &text)
+}
+
+/// The kind and the text of the first name in a spec that is not registered.
+fn unknown_name(spec: &RunSpec) -> Option<(&'static str, String)> {
+    // Format 2 lists branches as faults. A malformed one stays a fault when it is converted.
+    if let Some(malformed) = spec.faults().find(|fault| fault.action.kind == plan::Kind::Branch) {
+        return Some(("branch", malformed.name.clone()));
+    }
+    let protocols = registry::protocols();
+    let mut names: Vec<(&str, &[Named], &str)> = Vec::new();
+    names.extend(spec.system.names().map(|name| ("protocol", &protocols[..], name)));
+    // A build without engines runs only programs, which ignore the engine.
+    if cfg!(feature = "built-in") {
+        names.push(("engine", registry::ENGINES, &spec.engine.name));
+    }
+    names.push(("history check", registry::HISTORY_CHECKS, &spec.checks.history));
+    names.extend(spec.workloads.iter().map(|workload| ("workload", registry::WORKLOADS, &*workload.kind)));
+    names.extend(spec.checks.monitors.iter().map(|name| ("monitor", registry::MONITORS, &**name)));
+    let (what, _, name) =
+        names.into_iter().find(|(_, table, name)| table.iter().all(|known| known.name != *name))?;
+    Some((what, name.to_owned()))
+}
+
+/// The JSON key of the first engine size, machine or branch that no scenario could have produced.
+fn key_out_of_range(spec: &RunSpec) -> Option<&'static str> {
+    let machine = spec.settings.machine.filter(|machine| !machine.is_valid()).map(|_| "machine");
+    let branch = spec.branches().find(|branch| !Branch::PACES.contains(&branch.pace)).map(|_| "pace");
+    spec.engine.invalid_field().or(machine).or(branch)
+}
+
+/// An error that points at the first occurrence of a JSON key.
+fn error_at_key(path: &str, text: &str, key: &str, cause: String) -> ReplayError {
+    // The scenario's text cannot match, because its quotes are escaped.
+    let at = text.find(&format!("\"{key}\":")).unwrap_or(0);
     let line_start = text[..at].rfind('\n').map_or(0, |at| at + 1);
     ReplayError::NotAReplay {
-        path: name.to_owned(),
+        path: path.to_owned(),
         line: text[..at].matches('\n').count() + 1,
         column: text[line_start..at].chars().count() + 1,
-        cause: format!("{excess}, which cannot be run; lower it"),
+        cause,
     }
 }
 
 /// The content of a replay file.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Saved {
+#[non_exhaustive]
+pub enum ReplayFile {
     /// A run.
-    Run(Box<Replay>),
+    Run(Box<SavedRun>),
     /// The counterexample of an exploration.
+    #[cfg(feature = "explore")]
     Exploration(Box<Trace>),
 }
 
-impl Saved {
+impl ReplayFile {
     /// Reads a file.
     ///
     /// # Errors
-    /// If the file is unreadable, truncated, of neither kind, or in another format version.
+    /// If the file is unreadable, truncated, of neither kind, or in an unknown format version.
     pub fn load(path: &Path) -> Result<Self, ReplayError> {
         let name = path.display().to_string();
         let text = text::read(path).map_err(|cause| ReplayError::Io { path: name.clone(), cause })?;
+        let not_a_replay = |error| refuse(&name, &error);
         // Check the format version first, because other versions may have any layout.
-        let header: Header = serde_json::from_str(&text).map_err(|error| refuse(&name, &error))?;
-        if header.format != FORMAT {
-            let (found, seedbed) = (header.format, header.seedbed);
-            return Err(ReplayError::OtherFormat { path: name, found, seedbed });
-        }
-        match header.kind {
-            Kind::Run => Ok(Self::Run(Box::new(Replay::parse(&name, &text)?))),
-            Kind::Exploration => {
-                let trace: Trace = serde_json::from_str(&text).map_err(|error| refuse(&name, &error))?;
-                Ok(Self::Exploration(Box::new(trace)))
+        let Header { format, seedbed, kind } = serde_json::from_str(&text).map_err(not_a_replay)?;
+        let run: SavedRun = match (kind, format) {
+            (Kind::Run, SPEC_FORMAT) => serde_json::from_str(&text).map_err(not_a_replay)?,
+            (Kind::Run, FORMAT) => serde_json::from_str::<Replay>(&text).map_err(not_a_replay)?.into(),
+            #[cfg(feature = "explore")]
+            (Kind::Exploration, FORMAT) => {
+                return serde_json::from_str(&text).map(Self::Exploration).map_err(not_a_replay);
             }
-        }
+            #[cfg(not(feature = "explore"))]
+            (Kind::Exploration, FORMAT) => return Err(ReplayError::NotARun { path: name }),
+            (_, found) => return Err(ReplayError::OtherFormat { path: name, found, seedbed }),
+        };
+        Ok(Self::Run(Box::new(run.validate(&name, &text)?)))
     }
 }
 

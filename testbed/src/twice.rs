@@ -4,10 +4,10 @@ use std::cell::RefCell;
 use std::fmt;
 use std::rc::Rc;
 
-use crate::plan::Plan;
-use crate::registry::run;
+use run::{RunContext, RunSpec};
+
+use crate::registry::run_spec;
 use crate::report::{Report, Verdict};
-use crate::run::RunOptions;
 
 /// A sweep repeats one in this many seeds, even if it passes.
 const EVERY: u64 = 50;
@@ -43,13 +43,13 @@ struct Parting {
 
 impl Difference {
     /// Runs a plan whose runs did not [`agree`] a few more times, and finds the first event that differs.
-    pub fn of(plan: &Plan) -> Self {
-        let first = trace(plan);
-        Self((0..ATTEMPTS).find_map(|_| parting(&first, &trace(plan))))
+    pub fn of_spec(spec: &RunSpec) -> Self {
+        let first = trace(spec);
+        Self((0..ATTEMPTS).find_map(|_| parting(&first, &trace(spec))))
     }
 }
 
-fn trace(plan: &Plan) -> Vec<String> {
+fn trace(spec: &RunSpec) -> Vec<String> {
     let lines: Rc<RefCell<Vec<String>>> = Rc::default();
     let kept = Rc::clone(&lines);
     let keep = move |line: &str| {
@@ -58,7 +58,7 @@ fn trace(plan: &Plan) -> Vec<String> {
             kept.push(line.to_owned());
         }
     };
-    run(plan, RunOptions { trace: Some(Box::new(keep)), ..RunOptions::default() });
+    run_spec(spec, RunContext::tracing(Some(Box::new(keep))));
     lines.take()
 }
 

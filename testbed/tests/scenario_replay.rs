@@ -91,7 +91,7 @@ fn what_is_no_replay_says_why() {
     assert_eq!(
         told(r#"{"format": 9, "seedbed": "7.1.0", "plan": "of another shape"}"#),
         format!(
-            "R: written by Seedbed 7.1.0 in replay format 9, and this is Seedbed {version} with format 2; \
+            "R: written by Seedbed 7.1.0 in replay format 9, and this is Seedbed {version} with formats 2 and 3; \
              run its scenario and seed again, or replay it with that version"
         )
     );

@@ -7,15 +7,16 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use contract::{Address, ClientId, Env as _, GroupId, OpId, Outcome, Response, Time, TimerId};
+use run::RunSpec;
+use run::arrivals::{Arrivals, of_client};
+use run::plan::WorkloadPlan;
+use run::records::SharedRecords;
+use run::workload::Operations;
 
-use crate::arrivals::Arrivals;
-use crate::plan::{Plan, WorkloadPlan};
-use crate::records::SharedRecords;
 use crate::service::{Answer, Ask};
-use crate::session::{ARRIVAL, Ended, Env, Session, Wire, of_client};
-use crate::workload::Operations;
+use crate::session::{ARRIVAL, Ended, Env, Session, Wire};
 
-pub use crate::records::Records;
+pub use run::records::Records;
 
 /// One client.
 pub(crate) struct Client<M> {
@@ -41,7 +42,7 @@ impl<M: Wire> Client<M> {
     /// retried requests.
     pub(crate) fn start(
         (me, env): (ClientId, Env<M>),
-        plan: &Plan,
+        spec: &RunSpec,
         workload: &WorkloadPlan,
         retries: bool,
         records: &SharedRecords,
@@ -50,14 +51,14 @@ impl<M: Wire> Client<M> {
         let mut client = Self {
             me,
             env: env.clone(),
-            session: Session::new((me, env), plan.world.nodes, ways, SharedRecords::clone(records)),
-            arrivals: Arrivals::new(plan, me),
+            session: Session::new((me, env), spec.world.nodes, ways, SharedRecords::clone(records)),
+            arrivals: Arrivals::new(spec, me),
             timeout: workload.timeout,
-            ops: Operations::new(plan.seed, me, workload, plan.bugs),
+            ops: Operations::new(spec.seed, me, workload, spec.bugs),
             records: SharedRecords::clone(records),
             under_way: None,
             arrived: 0,
-            only: plan.only.as_ref().map(|only| of_client(only, me)),
+            only: spec.only.as_ref().map(|only| of_client(only, me)),
             queued: VecDeque::new(),
         };
         client.await_arrival();

@@ -1,17 +1,14 @@
 //! One type for all kinds of clients in a run.
 
-use std::rc::Rc;
-
 use contract::{Address, ClientId, Response, TimerId};
+use run::RunSpec;
+use run::records::SharedRecords;
 
 use crate::client::Client;
-use crate::plan::Plan;
-use crate::records::SharedRecords;
 use crate::service::Answer;
 use crate::session::{Env, Wire};
-use crate::transaction::Link;
 use crate::transaction::operator::chores;
-use crate::transaction_client;
+use crate::transaction::{self, Link, Store};
 
 /// A client of either kind of store, or an operator.
 pub(crate) enum AnyClient<M> {
@@ -24,27 +21,25 @@ impl<M: Wire> AnyClient<M> {
     /// Starts a plan's clients and then its operators, each in its own environment. `retries` says whether the protocol
     /// deduplicates retried requests.
     pub(crate) fn start_all(
-        plan: &Plan,
+        spec: &RunSpec,
         env: impl Fn(ClientId) -> Env<M>,
         retries: bool,
         records: &SharedRecords,
     ) -> Vec<Self> {
-        let transactions = plan.transactions.clone().map(Rc::new);
+        let store = spec.transactions.clone().map(Store::new);
         let client = |me: ClientId| {
-            let place = me.slot() % plan.workloads.len();
-            let (me, work) = ((me, env(me)), &plan.workloads[place]);
-            match &transactions {
-                None => Self::Operations(Box::new(Client::start(me, plan, work, retries, records))),
-                Some(transactions) => {
-                    Self::Tasks(transaction_client::start(me, plan, transactions, work, records))
-                }
+            let place = me.slot() % spec.workloads.len();
+            let (me, work) = ((me, env(me)), &spec.workloads[place]);
+            match &store {
+                None => Self::Operations(Box::new(Client::start(me, spec, work, retries, records))),
+                Some(store) => Self::Tasks(transaction::client::start(me, spec, store, work, records)),
             }
         };
-        let mut clients: Vec<Self> = (1..=plan.world.clients).map(ClientId).map(client).collect();
-        let operators = (plan.world.clients + 1..).map(ClientId).zip(chores(plan));
+        let mut clients: Vec<Self> = (1..=spec.world.clients).map(ClientId).map(client).collect();
+        let operators = (spec.world.clients + 1..).map(ClientId).zip(chores(spec));
         clients.extend(operators.map(|(me, chore)| {
-            let transactions = transactions.as_ref().expect("only a database has chores");
-            Self::Tasks(chore.start((me, env(me)), plan, transactions, records))
+            let store = store.as_ref().expect("only a database has chores");
+            Self::Tasks(chore.start((me, env(me)), spec, store, records))
         }));
         clients
     }

@@ -6,15 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contract::{ClientId, Membership, NodeId};
-
-/// Counts of requests to servers that are cut off.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct MinorityCounts {
-    /// Requests that reached such a server.
-    pub(crate) asked: u64,
-    /// Those of them that it answered before the partition was over.
-    pub(crate) answered: u64,
-}
+use run::measure::MinorityCounts;
 
 /// Tracks which servers are cut off, and the requests to them.
 #[derive(Debug, Default)]
@@ -72,13 +64,13 @@ mod tests {
         minority.asked(n1, client, 2);
         minority.asked(n2, client, 2);
         minority.answered(n2, client, 2);
-        assert_eq!(minority.counts, MinorityCounts { asked: 1, answered: 0 }, "n2 has a majority");
+        assert_eq!((minority.counts.asked, minority.counts.answered), (1, 0), "n2 has a majority");
         minority.answered(n1, client, 2);
-        assert_eq!(minority.counts, MinorityCounts { asked: 1, answered: 1 });
+        assert_eq!((minority.counts.asked, minority.counts.answered), (1, 1));
         minority.asked(n1, client, 3);
         minority.look(3, &members, |_, _| true);
         minority.answered(n1, client, 3);
-        assert_eq!(minority.counts, MinorityCounts { asked: 2, answered: 1 }, "the cut is over");
+        assert_eq!((minority.counts.asked, minority.counts.answered), (2, 1), "the cut is over");
     }
 
     #[test]

@@ -9,8 +9,7 @@ use contract::{
     WireSize,
 };
 use protocols::KvService;
-
-use crate::plan::Plan;
+use run::RunSpec;
 
 type OpOf<S> = <S as Service>::Op;
 
@@ -42,10 +41,10 @@ macro_rules! services {
 
         impl AnyService {
             /// Creates the service of a group in a plan.
-            pub(crate) fn of(plan: &Plan, group: GroupId) -> Self {
+            pub(crate) fn of(spec: &RunSpec, group: GroupId) -> Self {
                 $(
-                    let of: fn(&Plan, GroupId) -> Option<$service> = $of;
-                    if let Some(service) = of(plan, group) {
+                    let of: fn(&RunSpec, GroupId) -> Option<$service> = $of;
+                    if let Some(service) = of(spec, group) {
                         return Self::$name(service);
                     }
                 )*
@@ -149,9 +148,9 @@ macro_rules! services {
 // Each service, how its requests and answers are held, and what a plan makes of it: `None` where it asks for none.
 // The first that there is serves, so that the one for every plan stands last.
 services! {
-    Percolator Box protocols::PercolatorService: |plan, group| {
-        let regions = plan.transactions.as_ref()?.regions();
-        Some(protocols::PercolatorService::new(plan.bugs, group, regions))
+    Percolator Box protocols::PercolatorService: |spec, group| {
+        let regions = spec.transactions.as_ref()?.regions();
+        Some(protocols::PercolatorService::new(spec.bugs, group, regions))
     };
-    Kv Plain KvService: |plan, _| Some(KvService { bugs: plan.bugs });
+    Kv Plain KvService: |spec, _| Some(KvService { bugs: spec.bugs });
 }

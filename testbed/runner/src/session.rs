@@ -4,7 +4,7 @@
 //! protocol deduplicates requests, usually through the service's sessions. A request that timed out may still take
 //! effect at any later time, so its outcome is unknown.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -13,11 +13,9 @@ use contract::{
     Address, ClientId, Env as _, GroupId, NodeId, Packet, Rejection, Request, Response, Service as _,
     TimerId, WireSize,
 };
-use rand::Rng;
-use rand_chacha::ChaCha8Rng;
+use run::records::SharedRecords;
 use sim::SimEnv;
 
-use crate::records::SharedRecords;
 use crate::service::{Answer, AnyService, Ask};
 
 /// How many redirects in a row are followed without a pause. Two servers may each name the other as leader.
@@ -177,15 +175,4 @@ impl<M: Wire> Session<M> {
         self.records.borrow_mut().asks_no_more(group, !AnyService::is_read(&ask));
         Ended { seq, ask, answer }
     }
-}
-
-/// Selects one client's arrivals.
-pub(crate) fn of_client(only: &[(ClientId, u64)], me: ClientId) -> BTreeSet<u64> {
-    only.iter().filter(|(client, _)| *client == me).map(|(_, arrival)| *arrival).collect()
-}
-
-/// Draws an exponentially distributed delay with a mean of `mean` seconds.
-pub(crate) fn gap(mean: f64, draws: &mut ChaCha8Rng) -> Duration {
-    let uniform: f64 = draws.random();
-    Duration::from_secs_f64(-libm::log(1.0 - uniform) * mean)
 }

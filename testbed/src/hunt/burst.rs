@@ -13,12 +13,13 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use crate::plan::{
-    Action, Draw, Drawable, Event, Kind, Length, Measure, Plan, PlannedFault, Predicate, Settings, Target,
-    Targets, Trigger,
+    Action, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, Settings, Target, Targets,
+    Trigger,
 };
 use crate::planning::branch::Strike;
 use crate::planning::schedule::{MOMENTS, make_extreme, open, thinned, usual};
 use crate::scenario::fault::SwarmSpec;
+use crate::spec::RunSpec;
 
 /// The faults that change who takes part, each with the event that it waits for, if any. Without one of them, little
 /// happens in a replicated system.
@@ -62,7 +63,7 @@ const RELAPSE_FAULTS_MAX: usize = 16;
 
 pub(super) struct Burst<'a> {
     pub(super) swarm: &'a SwarmSpec,
-    pub(super) plan: &'a Plan,
+    pub(super) spec: &'a RunSpec,
     pub(super) at: Time,
     /// The node that has just reached a rare state.
     pub(super) node: Option<NodeId>,
@@ -111,18 +112,18 @@ impl Burst<'_> {
     /// Draws a relapse instead: one node restarts again and again, while its disk is in one kind of trouble. A recovery
     /// reads what nothing else reads, and few faults of a swarm overlap one.
     pub(super) fn relapse(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
-        let (node, left) = (self.focus(rng), self.plan.quiet_from.since(self.at));
+        let (node, left) = (self.focus(rng), self.spec.quiet_from.since(self.at));
         // A node that has lost durable data does not restart.
         let is_trouble = |kind: &&Kind| kind.troubles_disk() && !kind.takes_durable(&Settings::new());
         let troubles: Vec<_> = self.swarm.kinds.iter().filter(is_trouble).collect();
         // A slow disk has many writes in flight when it loses power.
         let lasting = troubles.choose(rng).map(|kind| **kind).into_iter();
         let lasting = lasting.chain(rng.random_bool(0.5).then_some(Kind::SlowDisk));
-        let mut plan: Vec<_> = lasting.map(|kind| (kind, self.at, self.swarm.lasts.max())).collect();
+        let mut planned: Vec<_> = lasting.map(|kind| (kind, self.at, self.swarm.lasts.max())).collect();
         let mut at = self.at + spread(Duration::ZERO, left / 2, rng);
-        while at < self.plan.quiet_from && plan.len() < RELAPSE_FAULTS_MAX {
+        while at < self.spec.quiet_from && planned.len() < RELAPSE_FAULTS_MAX {
             let lasts = spread(self.shortest(true), self.shortest(false), rng);
-            plan.push((if rng.random_bool(0.8) { Kind::Crash } else { Kind::Kill }, at, lasts));
+            planned.push((if rng.random_bool(0.8) { Kind::Crash } else { Kind::Kill }, at, lasts));
             at = at + lasts + spread(left / 32, left / 8, rng);
         }
         let strike = |(kind, at, lasts)| {
@@ -135,12 +136,12 @@ impl Burst<'_> {
             action.aim = Targets::Nodes(vec![Target::Node(node)]);
             fault(Trigger::At(at), action.drawn(rng))
         };
-        let faults = plan.into_iter().filter(|(kind, ..)| self.allows(*kind)).map(strike).collect();
+        let faults = planned.into_iter().filter(|(kind, ..)| self.allows(*kind)).map(strike).collect();
         thinned(faults, self.heal(past, rng), self.swarm.at_once.draw(rng))
     }
 
     fn focus(&self, rng: &mut ChaCha8Rng) -> NodeId {
-        self.node.unwrap_or_else(|| NodeId(rng.random_range(1..=self.plan.world.nodes)))
+        self.node.unwrap_or_else(|| NodeId(rng.random_range(1..=self.spec.world.nodes)))
     }
 
     fn allows(&self, kind: Kind) -> bool {
@@ -161,12 +162,12 @@ impl Burst<'_> {
         node: NodeId,
         rng: &mut ChaCha8Rng,
     ) -> Option<PlannedFault> {
-        let mut action = open(usual(kind, &Draw::Fixed(lasts), false, rng), self.plan.world.nodes).drawn(rng);
+        let mut action = open(usual(kind, &Draw::Fixed(lasts), false, rng), self.spec.world.nodes).drawn(rng);
         if rng.random_bool(0.4) {
             aim_at(&mut action.aim, node);
         }
         let at = self.at + spread(Duration::ZERO, self.swarm.every.min() / 8, rng);
-        (self.allows(kind) && at < self.plan.quiet_from).then(|| fault(Trigger::At(at), action))
+        (self.allows(kind) && at < self.spec.quiet_from).then(|| fault(Trigger::At(at), action))
     }
 
     /// A tactic fixes a kind of fault, its targets, how long it lasts, and its tempo or trigger. `rng` draws the rest.
@@ -183,7 +184,7 @@ impl Burst<'_> {
             }
             ref other => other.clone(),
         };
-        let mut action = open(usual(kind, &lasts, moment.is_some(), habit), self.plan.world.nodes);
+        let mut action = open(usual(kind, &lasts, moment.is_some(), habit), self.spec.world.nodes);
         if habit.random_bool(self.swarm.extreme.max().0) {
             make_extreme(&mut action);
         }
@@ -207,7 +208,7 @@ impl Burst<'_> {
                 Duration::between(Duration::ZERO, gap, rng)
             };
         let mut faults = Vec::new();
-        while at < self.plan.quiet_from {
+        while at < self.spec.quiet_from {
             let mut action = action.drawn(rng);
             if rng.random_bool(if faults.is_empty() { 0.5 } else { focus }) {
                 aim_at(&mut action.aim, node);
@@ -229,7 +230,8 @@ impl Burst<'_> {
 
     /// Shortens some faults in force, and returns when each ends.
     fn heal(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<Time> {
-        let end = |Strike { at, fault }: &mut Strike| {
+        let end = |Strike { at, entry }: &mut Strike| {
+            let fault = entry.fault_mut().filter(|fault| fault.name.starts_with(PREFIX))?;
             let (begun, lasts) = (*at, fault.action.lasts.as_mut()?);
             let least = (self.at.since(begun) + Duration::from_nanos(1)).max(self.swarm.lasts.min());
             // The steps of a swizzle depend on its length, so shortening it would change the past.
@@ -238,7 +240,7 @@ impl Burst<'_> {
             }
             Some(begun + lasts.max())
         };
-        past.iter_mut().filter(|strike| strike.fault.name.starts_with(PREFIX)).filter_map(end).collect()
+        past.iter_mut().filter_map(end).collect()
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use contract::Seed;
 use rand::Rng;
-use runner::coverage::{Nearness, Visit};
+use run::coverage::{Nearness, Visit};
 use serde::{Deserialize, Serialize};
 
 use crate::planning::branch::Strike;

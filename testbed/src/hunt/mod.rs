@@ -1,7 +1,7 @@
 //! Hunting: a search for failures that branches where runs reach rare states.
 //!
 //! ```text
-//! Corpus → a rare state, and the cheapest run to it → Branch + burst of faults → Plan → Trial → Corpus
+//! Corpus → a rare state, and the cheapest run to it → Branch + burst of faults → RunSpec → Trial → Corpus
 //! ```
 //!
 //! This follows Go-Explore (Ecoffet and others, *First return, then explore*, 2021). A run cannot be copied, so a trial
@@ -20,19 +20,19 @@ use contract::{Bug, Seed, Time};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
-use runner::coverage::{self, Interest, Visit};
-use runner::limit::{Ask, Unfinished};
+use run::coverage::{Coverage, Interest, Visit};
+use run::limit::{Ask, Unfinished};
+use run::{RunContext, RunSpec};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 use sim::rng::{Keys, Purpose};
 
 use self::burst::{Burst, spread};
 use self::corpus::{Corpus, Trunk};
-use crate::plan::{Branch, Draw, Plan, nano};
+use crate::plan::{Branch, Draw, nano};
 use crate::planning::branch::{due, graft, past, strikes};
-use crate::registry::run_within;
+use crate::registry::run_spec_within;
 use crate::report::Verdict;
-use crate::run::RunOptions;
 use crate::scenario::{Scenario, ScenarioError};
 
 /// Rounds start small, so that the search learns early. They grow, so that many workers have work.
@@ -104,26 +104,26 @@ impl<'a> Hunt<'a> {
         self.trials..self.trials + (self.trials / 8).clamp(ROUND.start, ROUND.end)
     }
 
-    /// The plan of a trial of the current round.
+    /// The run of a trial of the current round.
     ///
     /// # Errors
     /// If the protocol refuses the options that its seed draws.
-    pub fn plan(&self, number: u64) -> Result<Plan, ScenarioError> {
-        self.draw(number).map(|(plan, ..)| plan)
+    pub fn spec(&self, number: u64) -> Result<RunSpec, ScenarioError> {
+        self.draw(number).map(|(spec, ..)| spec)
     }
 
     /// Runs a trial of the current round.
     ///
     /// # Errors
-    /// As [`Hunt::plan`].
+    /// As [`Hunt::spec`].
     pub fn run(&self, number: u64, exceeded: &mut Ask<'_>) -> Result<Trial, ScenarioError> {
-        let (plan, origin, tactics) = self.draw(number)?;
+        let (spec, origin, tactics) = self.draw(number)?;
         let (verdict, rare) = (Verdict::Ok, Vec::new());
         let mut trial =
             Trial { verdict, digest: Digest(0), met_bug: false, events: 0, origin, rare, gains: None };
-        if let Err(unfinished) = self.fill(&mut trial, &plan, tactics, exceeded) {
+        if let Err(unfinished) = self.fill(&mut trial, &spec, tactics, exceeded) {
             (trial.verdict, trial.events) =
-                (Verdict::Inconclusive { what: unfinished.to_string() }, plan.events);
+                (Verdict::Inconclusive { what: unfinished.to_string() }, spec.events);
         }
         Ok(Trial { met_bug: self.bug.is_some_and(Bug::was_consulted), ..trial })
     }
@@ -131,28 +131,31 @@ impl<'a> Hunt<'a> {
     fn fill(
         &self,
         trial: &mut Trial,
-        plan: &Plan,
+        spec: &RunSpec,
         tactics: Vec<u32>,
         exceeded: &mut Ask<'_>,
     ) -> Result<(), Unfinished> {
-        let interest = match plan.branches().next_back() {
+        let interest = match spec.branches().next_back() {
             Some(branch) => {
-                Interest { within: branch.at..plan.quiet_from, enough: plan.quiet_from + HEALING }
+                Interest { within: branch.at..spec.quiet_from, enough: spec.quiet_from + HEALING }
             }
-            None => Interest { within: Time::ZERO..plan.quiet_from, enough: Time::FAR },
+            None => Interest { within: Time::ZERO..spec.quiet_from, enough: Time::FAR },
         };
-        let mut run = || run_within(plan, RunOptions::default(), exceeded).map(|run| run.report);
-        let (report, mut visits) = coverage::collect(interest, &mut run);
-        let mut report = report?;
+        let coverage = Coverage::new(interest);
+        let mut context = RunContext::default();
+        context.coverage = coverage.clone();
+        let mut report = run_spec_within(spec, context, exceeded)?.report;
+        let mut visits = coverage.take();
         if report.verdict == Verdict::Ok {
             trial.rare =
                 visits.iter().map(|visit| visit.state).filter(|state| self.corpus.is_rare(*state)).collect();
             visits.retain(|visit| self.corpus.gains(visit));
-            trial.gains = (!visits.is_empty())
-                .then(|| (Trunk { seed: plan.seed, strikes: strikes(&report.fired), tactics }, visits));
+            trial.gains = (!visits.is_empty()).then(|| {
+                (Trunk { seed: spec.seed, strikes: strikes(&report.fired, spec.branches()), tactics }, visits)
+            });
         } else if matches!(report.verdict, Verdict::Violation(_)) {
             // The run may have ended early. What counts is the verdict that a replay will have.
-            report = run()?;
+            report = run_spec_within(spec, RunContext::default(), exceeded)?.report;
         }
         (trial.verdict, trial.digest, trial.events) = (report.verdict, report.digest, report.world.events);
         Ok(())
@@ -195,12 +198,12 @@ impl<'a> Hunt<'a> {
         self.digest
     }
 
-    fn draw(&self, number: u64) -> Result<(Plan, Origin, Vec<u32>), ScenarioError> {
+    fn draw(&self, number: u64) -> Result<(RunSpec, Origin, Vec<u32>), ScenarioError> {
         let rng = &mut self.keys.stream(Purpose::new("hunt"), number);
         let fresh =
             Trunk { seed: Seed(rng.random::<u32>().into()), strikes: Vec::new(), tactics: Vec::new() };
         if number.is_multiple_of(16) && self.plain_events * WHOLE_RUNS <= self.events {
-            return Ok((self.scenario.plan(fresh.seed, self.bug)?, Origin::Plain, Vec::new()));
+            return Ok((self.scenario.spec(fresh.seed, self.bug)?, Origin::Plain, Vec::new()));
         }
         let picked = self.corpus.pick(rng).filter(|_| !rng.random_bool(AFRESH));
         let tactics = burst::tactics(picked.map_or(&[], |(trunk, _)| &trunk.tactics), rng);
@@ -219,11 +222,11 @@ impl<'a> Hunt<'a> {
         visit: Option<&Visit>,
         tactics: &[u32],
         rng: &mut ChaCha8Rng,
-    ) -> Result<Plan, ScenarioError> {
-        let mut plan = self.scenario.plan(trunk.seed, self.bug)?;
+    ) -> Result<RunSpec, ScenarioError> {
+        let mut spec = self.scenario.spec(trunk.seed, self.bug)?;
         // Before or after the faults of that very moment.
         let at = visit.map_or(Time::ZERO, |visit| Time(visit.at.0 + rng.random_range(0..2)));
-        let (whole, tail) = (plan.quiet_from.since(Time::ZERO), plan.until.since(plan.quiet_from));
+        let (whole, tail) = (spec.quiet_from.since(Time::ZERO), spec.until.since(spec.quiet_from));
         let swarm = self.scenario.swarm.as_ref();
         let siege = swarm.filter(|_| rng.random_bool(SIEGES));
         let is_relapse = swarm.is_some() && siege.is_none() && rng.random_bool(RELAPSES);
@@ -233,15 +236,15 @@ impl<'a> Hunt<'a> {
             (None, Some(_)) => spread(whole / 16, whole / 3, rng),
             (None, None) => spread(whole / 8, whole, rng),
         };
-        plan.quiet_from = plan.quiet_from.min(at + length);
-        plan.until = plan.until.min(plan.quiet_from + tail.max(3 * HEALING));
+        spec.quiet_from = spec.quiet_from.min(at + length);
+        spec.until = spec.until.min(spec.quiet_from + tail.max(3 * HEALING));
         // They are about whole runs.
-        plan.expectations.clear();
+        spec.expectations.clear();
         let mut past = past(&trunk.strikes, at);
         let mut branch = Branch { at, seed: Seed(rng.random::<u32>().into()), pace: 1.0 };
-        let mut future = self.scenario.future(&plan, &past, branch, None);
+        let mut future = self.scenario.future(&spec, &past, branch, None);
         if let Some(swarm) = swarm {
-            let burst = Burst { swarm, plan: &plan, at, node: visit.and_then(|visit| visit.node) };
+            let burst = Burst { swarm, spec: &spec, at, node: visit.and_then(|visit| visit.node) };
             future.extend(match siege {
                 Some(_) => burst.siege(&mut past, rng),
                 None if is_relapse => burst.relapse(&mut past, rng),
@@ -250,16 +253,17 @@ impl<'a> Hunt<'a> {
         }
         // Only a busy node has writes in flight when it crashes.
         if !is_relapse && !future.iter().any(burst::interrupts_flush) {
-            let rate: f64 = plan.workloads.iter().map(|workload| workload.rate).sum();
+            let rate: f64 = spec.workloads.iter().map(|workload| workload.rate).sum();
             let operations = OPERATIONS.choose(rng).expect("there are some");
             branch.pace =
-                nano((operations / (rate * plan.quiet_from.since(at).as_secs_f64())).clamp(1e-6, 1.0));
+                nano((operations / (rate * spec.quiet_from.since(at).as_secs_f64())).clamp(1e-6, 1.0));
         }
         // The nemesis ends all other faults in time, but it does not know the fault points of programs.
-        for point in &mut plan.faults {
-            let left = plan.quiet_from.since(due(point));
+        let quiet_from = spec.quiet_from;
+        for point in spec.faults_mut() {
+            let left = quiet_from.since(due(point));
             point.action.lasts = point.action.lasts.as_ref().map(|lasts| Draw::Fixed(lasts.max().min(left)));
         }
-        Ok(graft(plan, past, branch, future))
+        Ok(graft(spec, past, branch, future))
     }
 }

@@ -1,4 +1,4 @@
-//! From a run and a branch to a plan: the faults that had struck until then, and new ones after it.
+//! From a run and a branch to a new run: the faults that had struck until then, and new ones after it.
 
 use contract::Time;
 use serde::{Deserialize, Serialize};
@@ -6,31 +6,54 @@ use sim::rng::Keys;
 
 use super::Choices;
 use super::schedule::Faults;
-use crate::plan::{Branch, Kind, Plan, PlannedFault, Trigger};
+use crate::plan::{Branch, Kind, PlannedFault, Trigger};
 use crate::registry;
 use crate::report::Fired;
 use crate::scenario::Scenario;
 use crate::scenario::fault::{Schedule, SwarmSpec};
+use crate::spec::{RunSpec, ScheduleEntry};
 
-/// A fault that has struck, planned so that it strikes in the same way again.
+/// A fault or a branch that has fired, scheduled so that it fires in the same way again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Strike {
     pub(crate) at: Time,
-    pub(crate) fault: PlannedFault,
+    pub(crate) entry: ScheduleEntry,
+}
+
+/// Turns the entries of a report that had an effect into schedule entries. `branches` are those of the report's run, and
+/// `trigger` chooses each fault's trigger.
+pub(crate) fn reschedule(
+    fired: &[Fired],
+    mut branches: impl Iterator<Item = Branch>,
+    trigger: impl Fn(&Fired) -> Trigger,
+) -> Vec<Strike> {
+    let strike = |fired: &Fired| {
+        let action = fired.action.clone()?;
+        let entry = match action.kind {
+            // A report lists the branches in the order of the schedule.
+            Kind::Branch => branches.next()?.into(),
+            _ => PlannedFault { id: 0, name: fired.name.clone(), trigger: trigger(fired), action }.into(),
+        };
+        Some(Strike { at: fired.at, entry })
+    };
+    fired.iter().filter_map(strike).collect()
+}
+
+/// The trigger that repeats a fault exactly. A time would not do for a fault with a cause: a node can restart and reach a
+/// condition in the same instant.
+pub(crate) fn exact_trigger(fired: &Fired) -> Trigger {
+    fired.cause.clone().map_or(Trigger::At(fired.at), Trigger::Nth)
 }
 
 /// A run's strikes. Fault points of programs are not among them.
-pub(crate) fn strikes(fired: &[Fired]) -> Vec<Strike> {
-    let strike = |fired: &Fired| {
-        let action = fired.action.clone().filter(|action| action.kind != Kind::Chance)?;
-        // A time would not do: a node can restart and reach a condition in the same instant.
-        let trigger = fired.cause.clone().map_or(Trigger::At(fired.at), Trigger::Nth);
-        Some(Strike {
-            at: fired.at,
-            fault: PlannedFault { id: 0, name: fired.name.clone(), trigger, action },
-        })
-    };
-    fired.iter().filter_map(strike).collect()
+pub(crate) fn strikes(fired: &[Fired], branches: impl Iterator<Item = Branch>) -> Vec<Strike> {
+    let mut strikes = reschedule(fired, branches, exact_trigger);
+    strikes.retain(|strike| !is_fault_point(&strike.entry));
+    strikes
+}
+
+fn is_fault_point(entry: &ScheduleEntry) -> bool {
+    entry.fault().is_some_and(|fault| fault.action.kind == Kind::Chance)
 }
 
 /// When a fault is due. A fault that waits for a state comes last.
@@ -43,45 +66,57 @@ pub(crate) fn past(strikes: &[Strike], at: Time) -> Vec<Strike> {
     strikes.iter().take_while(|strike| strike.at < at).cloned().collect()
 }
 
-/// Replaces the faults of a plan. Its fault points stay.
-pub(crate) fn graft(mut plan: Plan, past: Vec<Strike>, branch: Branch, future: Vec<PlannedFault>) -> Plan {
-    plan.faults.retain(|fault| fault.action.kind == Kind::Chance);
-    plan.faults.extend(past.into_iter().map(|strike| strike.fault).chain([branch.into()]).chain(future));
-    plan.faults.sort_by_key(due);
-    (0..).zip(&mut plan.faults).for_each(|(id, fault)| fault.id = id);
-    plan
+/// Replaces the schedule of a spec. Its fault points stay.
+pub(crate) fn graft(
+    mut spec: RunSpec,
+    past: Vec<Strike>,
+    branch: Branch,
+    future: Vec<PlannedFault>,
+) -> RunSpec {
+    spec.schedule.retain(is_fault_point);
+    spec.schedule.extend(past.into_iter().map(|strike| strike.entry));
+    spec.schedule.push(branch.into());
+    spec.schedule.extend(future.into_iter().map(ScheduleEntry::from));
+    spec.sort_schedule();
+    (0..).zip(&mut spec.schedule).for_each(|(id, entry)| entry.set_id(id));
+    spec
 }
 
 impl Scenario {
-    /// A plan that repeats a run up to a branch, and then draws the world and the faults from the branch's seed.
+    /// A spec that repeats a run up to a branch, and then draws the world and the faults from the branch's seed.
     /// `fired` comes from the report of that run. Faults in force end when they would have.
-    pub fn branch(&self, plan: &Plan, fired: &[Fired], branch: Branch) -> Plan {
-        let past = past(&strikes(fired), branch.at);
-        let future = self.future(plan, &past, branch, self.swarm.as_ref());
-        graft(plan.clone(), past, branch, future)
+    pub fn branch_spec(&self, spec: &RunSpec, fired: &[Fired], branch: Branch) -> RunSpec {
+        self.branch_after(spec, &strikes(fired, spec.branches()), branch)
+    }
+
+    pub(crate) fn branch_after(&self, spec: &RunSpec, strikes: &[Strike], branch: Branch) -> RunSpec {
+        let past = past(strikes, branch.at);
+        let future = self.future(spec, &past, branch, self.swarm.as_ref());
+        graft(spec.clone(), past, branch, future)
     }
 
     /// The faults that a branch's seed draws for the time after it. Together with `past` they keep to their schedules.
     pub(crate) fn future(
         &self,
-        plan: &Plan,
+        spec: &RunSpec,
         past: &[Strike],
         branch: Branch,
         swarm: Option<&SwarmSpec>,
     ) -> Vec<PlannedFault> {
-        let nodes = plan.world.nodes;
-        let (choices, versions) = (Choices(Keys::new(branch.seed)), registry::versions(plan));
-        let planner = Faults { choices, nodes, zones: &plan.zones, quiet_from: plan.quiet_from, versions };
-        let mut specs = self.faults.clone();
+        let nodes = spec.world.nodes;
+        let (choices, versions) = (Choices(Keys::new(branch.seed)), registry::versions(&spec.system));
+        let planner = Faults { choices, nodes, zones: &spec.zones, quiet_from: spec.quiet_from, versions };
+        let mut rules = self.faults.clone();
         // A shrunk plan may have fewer nodes than its scenario.
-        specs.retain(|spec| {
-            spec.action.aim.targets().iter().all(|it| it.node().is_none_or(|node| node.0 <= nodes))
+        rules.retain(|rule| {
+            rule.action.aim.targets().iter().all(|it| it.node().is_none_or(|node| node.0 <= nodes))
         });
-        let mut future = planner.plan(&specs, swarm);
+        let mut future = planner.plan(&rules, swarm);
         future.retain_mut(|fault| {
             let origin = fault.name.split('#').next();
-            let mut earlier = past.iter().filter(|struck| struck.fault.name.split('#').next() == origin);
-            let schedule = specs.iter().find(|spec| Some(&*spec.name) == origin).map(|spec| &spec.schedule);
+            let is_of_origin = |fault: &PlannedFault| fault.name.split('#').next() == origin;
+            let mut earlier = past.iter().filter(|strike| strike.entry.fault().is_some_and(is_of_origin));
+            let schedule = rules.iter().find(|rule| Some(&*rule.name) == origin).map(|rule| &rule.schedule);
             let is_open = match (&mut fault.trigger, schedule) {
                 (Trigger::When { at_most, .. }, _) => {
                     *at_most = at_most.saturating_sub(earlier.count() as u32);
@@ -92,7 +127,7 @@ impl Scenario {
                 }
                 (Trigger::At(at), Some(Schedule::At(times))) => {
                     *at = (*at).max(branch.at.min(Time::ZERO + times.max()));
-                    earlier.next().is_none() && *at < plan.quiet_from
+                    earlier.next().is_none() && *at < spec.quiet_from
                 }
                 _ => true,
             };

@@ -1,4 +1,4 @@
-//! From a scenario and a seed to a plan.
+//! From a scenario and a seed to a run spec.
 //!
 //! Every choice has its own random stream. The key is the field's path and, for a repeated fault, the occurrence
 //! number. Paths identify faults by name. Adding a fault or a draw therefore changes no other choice.
@@ -13,7 +13,7 @@ use contract::{Bug, Bugs, Membership, NodeId, Seed, Time};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
-use runner::cost::COSTS;
+use run::cost::COSTS;
 use sim::config::{self, Bandwidth, CpuConfig, DiskConfig, LinkRule, Machine, NetConfig, WorldConfig};
 use sim::rng::{Keys, Purpose};
 
@@ -21,14 +21,15 @@ use schedule::Faults;
 
 use crate::measure::Expectation;
 use crate::plan::{
-    Checks, Core, Kind, KvMix, Limits, Liveness, Plan, Sometimes, Target, TransactionPlan, WorkloadPlan,
+    Checks, Core, Kind, KvMix, Limits, Liveness, Sometimes, Target, TransactionPlan, WorkloadPlan,
 };
-use crate::plan::{Draw, Drawable, EnginePlan, nano};
+use crate::plan::{Draw, Drawable, nano};
 use crate::registry::{self, STABILITY};
 use crate::scenario::latency::Latency;
 use crate::scenario::scalar::{Drawn, Share};
 use crate::scenario::sections::{Cluster, Workload};
 use crate::scenario::{Scenario, ScenarioError, numbered};
+use crate::spec::{EngineSpec, RunSpec, SystemSpec};
 use crate::workload::{own_operations, transactions};
 
 const PURPOSE: Purpose = Purpose::new("plan");
@@ -56,21 +57,23 @@ pub(super) fn hash(text: &str) -> u64 {
 }
 
 impl Scenario {
-    /// The plan of one seed, with a bug planted if one is named. The same scenario, seed and bug always give the same plan.
+    /// The run of one seed, with a bug planted if one is named. The same scenario, seed and bug always give the same spec.
     ///
     /// # Errors
     /// If the protocol refuses the options that this seed draws.
-    pub fn plan(&self, seed: Seed, bug: Option<Bug>) -> Result<Plan, ScenarioError> {
+    pub fn spec(&self, seed: Seed, bug: Option<Bug>) -> Result<RunSpec, ScenarioError> {
         let file = &self.file;
         let choices = Choices(Keys::new(seed));
         let cluster = &file.cluster;
         let nodes = choices.make("cluster.nodes", &cluster.nodes.value);
         let founders = founders(cluster, nodes, choices);
         let voters = founders.as_ref().map_or(usize::from(nodes), |founders| founders.voters.len());
-        let mut options = cluster.options.draw(cluster.protocol.text, &|path: &str| choices.stream(path, 0));
-        registry::check_options(cluster.protocol.text, &options, Some(voters))
+        let options = cluster.options.draw(cluster.protocol.text, &|path: &str| choices.stream(path, 0));
+        let mut system = SystemSpec::new(cluster.protocol.text, options);
+        system.later_versions.clone_from(&self.later_versions);
+        registry::check_system(&system, Some(voters))
             .map_err(|message| self.error_at(&cluster.options.0.span, &message))?;
-        self.vary(&mut options, voters, choices);
+        self.vary(&mut system, voters, choices);
         let until = Time::ZERO + choices.make("budget.time", &file.budget.time.value);
         let liveness = file.check.liveness.as_ref().map(|liveness| Liveness {
             after_heal: choices.make("check.liveness.after-heal", &liveness.value.after_heal.value),
@@ -91,86 +94,82 @@ impl Scenario {
         let between = config::net_profile(file.net.between_zones.text).expect("a known profile");
         let between = NetConfig { latency: between.latency, ..net };
         let transactions = self.transactions(choices);
-        let promised = transactions.as_ref().map_or("linearizable", |plan| plan.isolation.promises());
-        let memtable = choices.make("engine.memtable", &file.engine.memtable.value).0;
-        let mut plan = Plan {
-            scenario: self.name(),
+        let promised = transactions.as_ref().map_or("linearizable", |store| store.isolation.promises());
+        let world = WorldConfig {
             seed,
-            bugs: Bugs(bug),
-            protocol: cluster.protocol.text.to_owned(),
-            engine: self.engine(choices).to_string(),
-            options,
-            memtable_bytes: usize::try_from(memtable).expect("a memtable fits an address space"),
-            world: WorldConfig {
-                seed,
-                nodes,
-                clients: choices.make("cluster.clients", &cluster.clients.value),
-                net,
-                links: LinkRule::zones(&zones, between),
-                disk: self.disk(choices),
-                clock_skew: choices.make("clock.skew", &file.clock.skew),
-                clock_drift_ppm: choices.make("clock.drift", &file.clock.drift),
-                cpu: CpuConfig {
-                    per_message: choices.make("cpu.per-message", &file.cpu.per_message),
-                    // Converts nanoseconds per KiB to picoseconds per byte.
-                    ps_per_byte: choices.make("cpu.per-kib", &file.cpu.per_kib).as_nanos() as u64 * 1000
-                        / 1024,
-                },
-                ..WorldConfig::default()
+            nodes,
+            clients: choices.make("cluster.clients", &cluster.clients.value),
+            net,
+            links: LinkRule::zones(&zones, between),
+            disk: self.disk(choices),
+            clock_skew: choices.make("clock.skew", &file.clock.skew),
+            clock_drift_ppm: choices.make("clock.drift", &file.clock.drift),
+            cpu: CpuConfig {
+                per_message: choices.make("cpu.per-message", &file.cpu.per_message),
+                // Converts nanoseconds per KiB to picoseconds per byte.
+                ps_per_byte: choices.make("cpu.per-kib", &file.cpu.per_kib).as_nanos() as u64 * 1000 / 1024,
             },
-            workloads: self.workloads(choices),
-            transactions,
-            founders,
-            only: None,
-            faults: Vec::new(),
-            limits: if file.limits.text == "any" { Limits::Any } else { Limits::Survivable },
-            zones,
-            checks: Checks {
-                history: file.check.history.map_or(promised, |given| given.text).to_owned(),
-                steps: choices.make("check.steps", &file.check.steps),
-                monitors,
-                liveness,
-                sometimes: self.sometimes(),
-                stop_at_first: file.check.stop_at_first,
-            },
-            expectations: self.expectations(choices, until),
-            until,
-            quiet_from,
-            events: choices.make("budget.events", &file.budget.events.value),
+            ..WorldConfig::default()
         };
-        let versions = registry::versions(&plan);
+        let checks = Checks {
+            history: file.check.history.map_or(promised, |given| given.text).to_owned(),
+            steps: choices.make("check.steps", &file.check.steps),
+            monitors,
+            liveness,
+            sometimes: self.sometimes(),
+            stop_at_first: file.check.stop_at_first,
+        };
+        let mut spec = RunSpec::new(
+            self.name(),
+            system,
+            self.engine(choices),
+            world,
+            self.workloads(choices),
+            checks,
+            until,
+        );
+        spec.bugs = Bugs(bug);
+        spec.settings.machine = self.machine(choices);
+        spec.transactions = transactions;
+        spec.founders = founders;
+        spec.limits = if file.limits.text == "any" { Limits::Any } else { Limits::Survivable };
+        spec.zones = zones;
+        spec.expectations = self.expectations(choices, until);
+        spec.quiet_from = quiet_from;
+        spec.events = choices.make("budget.events", &file.budget.events.value);
+        let versions = registry::versions(&spec.system);
         let mut upgrades = self.faults.iter().filter(|fault| fault.action.kind == Kind::Upgrade);
         if let (1, Some(fault)) = (versions, upgrades.next()) {
             let message = "there is no version to which a node could be upgraded";
             return Err(self.error_at(&fault.span, message));
         }
-        let faults = Faults { choices, nodes, zones: &plan.zones, quiet_from, versions };
-        plan.faults = faults.plan(&self.faults, self.swarm.as_ref());
-        Ok(plan)
+        let faults = Faults { choices, nodes, zones: &spec.zones, quiet_from, versions };
+        spec.schedule = faults.plan(&self.faults, self.swarm.as_ref()).into_iter().map(Into::into).collect();
+        Ok(spec)
     }
 
     /// Draws a share of the options that the scenario leaves open. A value that conflicts with others is skipped.
-    fn vary(&self, options: &mut serde_json::Value, voters: usize, choices: Choices) {
+    fn vary(&self, system: &mut SystemSpec, voters: usize, choices: Choices) {
         let Some(swarm) = &self.file.swarm else { return };
         let (share, protocol) =
             (choices.make("swarm.options", &swarm.value.options).0, self.file.cluster.protocol.text);
-        for (name, values) in registry::by_name(protocol).expect("a known name").ranges {
+        for (name, values) in registry::find(protocol).expect("a known name").ranges {
             let rng = &mut choices.stream(&format!("swarm.options.{name}"), 0);
-            if options.get(name).is_some() || !rng.random_bool(share) {
+            if system.options.get(name).is_some() || !rng.random_bool(share) {
                 continue;
             }
             let values: Vec<serde_json::Value> = serde_json::from_str(values)
                 .unwrap_or_else(|error| panic!("the range of {protocol}'s {name} is a JSON array: {error}"));
             let Some(value) = values.choose(rng) else { continue };
-            let mut varied = options.clone();
-            varied[name] = value.clone();
-            if registry::check_options(protocol, &varied, Some(voters)).is_ok() {
-                *options = varied;
+            let mut varied = system.clone();
+            varied.options[name] = value.clone();
+            if registry::check_system(&varied, Some(voters)).is_ok() {
+                *system = varied;
             }
         }
     }
 
-    fn engine(&self, choices: Choices) -> EnginePlan<'static> {
+    fn engine(&self, choices: Choices) -> EngineSpec {
         let given = &self.file.engine;
         let sizes = [
             ("engine.page", &given.page),
@@ -178,20 +177,16 @@ impl Scenario {
             ("engine.cache", &given.cache),
             ("engine.journal", &given.journal),
         ];
-        let [page, level, cache, journal] =
+        let memtable = choices.make("engine.memtable", &given.memtable.value).0;
+        let memtable =
+            usize::try_from(memtable).expect("the size of a memtable is limited, so it fits in usize");
+        let mut engine =
+            EngineSpec::new(choices.make("cluster.engine", &self.file.cluster.engine).text, memtable);
+        [engine.page_bytes, engine.level_bytes, engine.cache_bytes, engine.journal_bytes] =
             sizes.map(|(path, size)| Some(choices.make(path, &size.as_ref()?.value).0 as usize));
-        EnginePlan {
-            name: choices.make("cluster.engine", &self.file.cluster.engine).text,
-            page,
-            level,
-            cache,
-            flush_every: given
-                .flush_every
-                .as_ref()
-                .map(|it| choices.make("engine.flush-every", &it.value) as usize),
-            journal,
-            machine: self.machine(choices),
-        }
+        engine.flush_every =
+            given.flush_every.as_ref().map(|it| choices.make("engine.flush-every", &it.value) as usize);
+        engine
     }
 
     fn machine(&self, choices: Choices) -> Option<Machine> {
@@ -321,7 +316,7 @@ impl Scenario {
     fn workloads(&self, choices: Choices) -> Vec<WorkloadPlan> {
         let given = self.file.workloads.iter().map(|workload| &workload.value);
         let names = numbered(given.clone().map(|workload| (None, workload.kind.value.text)));
-        let serves = registry::by_name(self.file.cluster.protocol.text).expect("a known name").operations;
+        let serves = registry::find(self.file.cluster.protocol.text).expect("a known name").operations;
         names.iter().zip(given).map(|(name, given)| workload(name, given, serves, choices)).collect()
     }
 

@@ -14,8 +14,9 @@ use super::sections::{Cluster, File, Workload};
 use crate::Recorded;
 use crate::limits::{self, Load};
 use crate::plan::Draw;
-use crate::plan::{EnginePlan, KINDS, Target};
+use crate::plan::{KINDS, Target};
 use crate::registry;
+use crate::spec::EngineSpec;
 use crate::units::format_duration;
 use crate::workload::{own_operations, transactions};
 
@@ -43,7 +44,7 @@ pub(super) fn check(file: &File, problems: &mut Problems) -> (Vec<FaultSpec>, Op
     at_least(&file.cluster.clients, 1, "a run needs at least one client", problems);
     at_least(&file.engine.memtable, Size(1024), "a memtable holds at least 1KiB", problems);
     for size in [&file.engine.level, &file.engine.cache].into_iter().flatten() {
-        let least = EnginePlan::SMALLEST;
+        let least = EngineSpec::SMALLEST;
         at_least(size, Size(least as u64), &format!("this size is at least {least}B"), problems);
     }
     if let Some(entries) = &file.engine.flush_every {
@@ -51,11 +52,11 @@ pub(super) fn check(file: &File, problems: &mut Problems) -> (Vec<FaultSpec>, Op
     }
     if let Some(journal) = &file.engine.journal {
         let [least, most] =
-            [EnginePlan::JOURNALS.start(), EnginePlan::JOURNALS.end()].map(|it| Size(*it as u64));
+            [EngineSpec::JOURNALS.start(), EngineSpec::JOURNALS.end()].map(|it| Size(*it as u64));
         within(journal, least..=most, "a journal's segment has 1KiB to 64MiB", problems);
     }
     check_machine(file, problems);
-    if let Some(page) = file.engine.page.as_ref().filter(|page| !is_power_of_two(page, EnginePlan::PAGES)) {
+    if let Some(page) = file.engine.page.as_ref().filter(|page| !is_power_of_two(page, EngineSpec::PAGES)) {
         let help = "for example \"4KiB\", or { one_of = [\"512B\", \"4KiB\"] }";
         problems.add_with_help::<()>(page.span.clone(), "a page is a power of two from 512B to 32KiB", help);
     }
@@ -253,7 +254,7 @@ fn check_transactions(file: &File, problems: &mut Problems) {
     let transactional = |kind: &str| transactions::kind(kind).is_some();
     let workloads = file.workloads.iter().map(|workload| (&workload.span, workload.value.kind.value.text));
     let protocol = file.cluster.protocol.text;
-    let known = registry::by_name(protocol).expect("a known name");
+    let known = registry::find(protocol).expect("a known name");
     let of_program = known.transacts();
     let Some(At { value: given, span }) = &file.transactions else {
         if of_program == Some(true) {
@@ -314,7 +315,7 @@ fn check_workload(workload: &Workload, protocol: &str, problems: &mut Problems) 
     at_least(&workload.keys, 1, "a workload needs at least one key", problems);
     at_least(&workload.retry_after, Duration::from_millis(1), "a client waits at least 1ms", problems);
     at_least(&workload.timeout, Duration::from_nanos(1), "a timeout is more than 0", problems);
-    let serves = registry::by_name(protocol).expect("a known name").operations;
+    let serves = registry::find(protocol).expect("a known name").operations;
     if let Some(needed) = own_operations(workload.kind.value.text) {
         if !needed.iter().all(|needed| serves.contains(needed)) {
             let message = format!("{protocol} does not serve {}", needed.join(" and "));

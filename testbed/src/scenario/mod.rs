@@ -14,8 +14,8 @@
 //! nodes = { one_of = [3, 5] }
 //! "#;
 //! let scenario = Scenario::parse("example.toml", text, &["net.loss=0.1".to_owned()])?;
-//! let plan = scenario.plan(Seed(7), None)?;
-//! assert_eq!(plan.world.net.loss, 0.1);
+//! let spec = scenario.spec(Seed(7), None)?;
+//! assert_eq!(spec.world.net.loss, 0.1);
 //! # Ok::<(), seedbed_testbed::scenario::ScenarioError>(())
 //! ```
 
@@ -66,6 +66,8 @@ pub struct Scenario {
     /// The source texts, for errors that depend on the seed.
     texts: Arc<Sources>,
     pub(crate) file: File,
+    /// The versions of the program after the first, which `file` has as its protocol.
+    pub(crate) later_versions: Vec<String>,
     pub(crate) faults: Vec<FaultSpec>,
     pub(crate) swarm: Option<SwarmSpec>,
 }
@@ -168,7 +170,7 @@ impl Scenario {
             // The tree of a malformed text is unreliable, so its fields are not checked.
             return Err(problems.into_error(&sources));
         }
-        take_program(root.get_mut(), text.len(), &mut problems);
+        let later_versions = take_program(root.get_mut(), text.len(), &mut problems);
         if !problems.is_empty() {
             // The remaining checks depend on the protocol or program.
             return Err(problems.into_error(&sources));
@@ -185,16 +187,17 @@ impl Scenario {
             (&decoded, root.get_ref().get("cluster").and_then(|c| c.get_ref().get("options")))
             && file.cluster.options.is_fixed()
         {
-            options::check(file.cluster.protocol.text, options, &mut problems);
+            options::check(file.cluster.protocol.text, &later_versions, options, &mut problems);
         }
         let (Some(decoded), Some((faults, swarm)), true) = (decoded, faults, problems.is_empty()) else {
             return Err(problems.into_error(&sources));
         };
         let row = row.map(str::to_owned);
         let source = Source { file: file.to_owned(), text: text.to_owned(), set: set.to_vec(), row };
-        let scenario = Self { source, texts: Arc::new(sources), file: decoded, faults, swarm };
-        // Drawn options can be validated only in a plan.
-        scenario.plan(Seed(0), None).map(|_| scenario)
+        let scenario =
+            Self { source, texts: Arc::new(sources), file: decoded, later_versions, faults, swarm };
+        // Drawn options can be validated only once they are drawn.
+        scenario.spec(Seed(0), None).map(|_| scenario)
     }
 
     /// The scenario's name, followed by the row's name if there is one.
@@ -272,47 +275,50 @@ pub(crate) fn numbered<'a>(of: impl Iterator<Item = (Option<&'a str>, &'a str)>)
     .collect()
 }
 
-/// Moves `cluster.program` to `cluster.protocol`. If both are given, the one from `--set` wins. Its span lies beyond
-/// the first `file` bytes.
-fn take_program(root: &mut DeTable<'_>, file: usize, problems: &mut Problems) {
-    let Some(DeValue::Table(cluster)) = root.get_mut("cluster").map(toml::Spanned::get_mut) else { return };
-    let Some((key, program)) = cluster.remove_entry("program") else { return };
-    let Some(program) = one_program(program, problems) else { return };
-    let place = program.span();
+/// Moves the first version of `cluster.program` to `cluster.protocol`, and returns the later versions. If both keys are
+/// given, the one from `--set` wins. Its span lies beyond the first `file` bytes.
+fn take_program(root: &mut DeTable<'_>, file: usize, problems: &mut Problems) -> Vec<String> {
+    let Some(DeValue::Table(cluster)) = root.get_mut("cluster").map(toml::Spanned::get_mut) else {
+        return Vec::new();
+    };
+    let Some((key, program)) = cluster.remove_entry("program") else { return Vec::new() };
+    let Some((program, later_versions)) = split_versions(program, problems) else { return Vec::new() };
+    let span = program.span();
     let other = cluster.get("protocol").map(toml::Spanned::span);
     match other {
-        Some(other) if other.start >= file && place.start < file => return,
-        Some(other) if place.start < file => {
+        Some(other) if other.start >= file && span.start < file => return Vec::new(),
+        Some(other) if span.start < file => {
             let help = "a cluster runs one or the other: leave one out";
             problems.add_with_help::<()>(other, "the cluster has a program, too", help);
         }
         _ => {}
     }
     cluster.insert(toml::Spanned::new(key.span(), "protocol".into()), program);
+    later_versions
 }
 
-/// Converts a list of program versions to its registry name.
-fn one_program<'i>(
+/// Splits a list of program versions into the first one and the names of the others.
+fn split_versions<'i>(
     program: toml::Spanned<DeValue<'i>>,
     problems: &mut Problems,
-) -> Option<toml::Spanned<DeValue<'i>>> {
-    let DeValue::Array(versions) = program.get_ref() else { return Some(program) };
+) -> Option<(toml::Spanned<DeValue<'i>>, Vec<String>)> {
+    let DeValue::Array(versions) = program.get_ref() else { return Some((program, Vec::new())) };
     let name = |version: &toml::Spanned<DeValue<'_>>| {
         let name = version.get_ref().as_str().unwrap_or_default();
         if registry::is_program(name) {
             return Some(name.to_owned());
         }
         let programs = registry::protocols().into_iter().map(|known| known.name);
-        let programs: Vec<_> =
-            programs.filter(|name| registry::is_program(name) && !name.contains(registry::AND)).collect();
+        let programs: Vec<_> = programs.filter(|name| registry::is_program(name)).collect();
         problems.add_with_help(version.span(), format!("unknown program `{name}`"), suggest(name, programs))
     };
     let names: Vec<Option<String>> = versions.iter().map(name).collect();
-    let names = names.into_iter().collect::<Option<Vec<_>>>()?;
+    let mut names = names.into_iter().collect::<Option<Vec<_>>>()?;
     if names.is_empty() {
         return problems.add(program.span(), "the list of programs is empty");
     }
-    Some(toml::Spanned::new(program.span(), DeValue::String(names.join(registry::AND).into())))
+    let first = names.remove(0);
+    Some((toml::Spanned::new(program.span(), DeValue::String(first.into())), names))
 }
 
 /// The JSON schema of scenario files, for editors.

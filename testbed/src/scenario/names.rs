@@ -16,6 +16,9 @@ use crate::registry::{self, Named};
 use crate::report::SITUATIONS;
 use crate::units::format_duration;
 
+/// The engine of a scenario that names none.
+pub(super) const DEFAULT_ENGINE: &str = "lsm";
+
 /// A set of known names.
 pub(crate) trait Names: Clone + Copy + Debug {
     /// The noun for error messages, as in "unknown protocol".
@@ -152,6 +155,9 @@ impl Names for Protocols {
         let known = Self::known();
         match nearest(text, known.iter().copied()) {
             Some(_) => suggest(text, known),
+            None if !cfg!(feature = "built-in") => {
+                format!("{}; the built-in protocols need the feature `built-in`", suggest(text, known))
+            }
             None => {
                 format!(
                     "{}; for a protocol of your own crate, use its binary: cargo run -- run SCENARIO",
@@ -163,8 +169,8 @@ impl Names for Protocols {
 }
 
 sets! {
-    /// Storage engines.
-    Engines, "engine", of(registry::ENGINES);
+    /// Storage engines. The default stays valid in a build without engines, where only programs run.
+    Engines, "engine", if cfg!(feature = "built-in") { of(registry::ENGINES) } else { vec![DEFAULT_ENGINE] };
     /// Client workloads.
     Workloads, "workload", of(registry::WORKLOADS);
     /// Consistency checks.

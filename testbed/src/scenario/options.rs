@@ -14,6 +14,7 @@ use toml::{Spanned, Value};
 use super::decode::{At, Decode, Node, mismatch};
 use super::diagnostic::{Problems, suggest};
 use crate::plan::Drawable;
+use crate::spec::SystemSpec;
 use crate::{registry, units};
 
 /// A table for the protocol, with draws not yet made.
@@ -72,7 +73,7 @@ impl Options {
 }
 
 /// Validates the options for the selected protocol, and for each protocol that has a subtable.
-pub(super) fn check(protocol: &str, node: &Node<'_>, problems: &mut Problems) {
+pub(super) fn check(protocol: &str, later_versions: &[String], node: &Node<'_>, problems: &mut Problems) {
     let table = node.get_ref().as_table().expect("options are a table");
     let names = registry::protocols();
     let is_protocol = |key: &str| names.iter().any(|known| known.name == key);
@@ -83,14 +84,17 @@ pub(super) fn check(protocol: &str, node: &Node<'_>, problems: &mut Problems) {
         if let Some(DeValue::Table(options)) = own(known.name).map(Spanned::get_ref) {
             merged.extend(options.iter().map(|(key, value)| (key.clone(), value.clone())));
         }
-        check_one(known.name, &Spanned::new(node.span(), DeValue::Table(merged)), problems);
+        let later_versions = if known.name == protocol { later_versions } else { &[] };
+        check_one(known.name, later_versions, &Spanned::new(node.span(), DeValue::Table(merged)), problems);
     }
 }
 
-fn check_one(protocol: &str, node: &Node<'_>, problems: &mut Problems) {
+fn check_one(protocol: &str, later_versions: &[String], node: &Node<'_>, problems: &mut Problems) {
     let told = |node: &Node<'_>| {
         let options = serde_json::Value::deserialize(ValueDeserializer::from(node.clone())).ok()?;
-        registry::check_options(protocol, &options, None).err()
+        let mut system = SystemSpec::new(protocol, options);
+        system.later_versions = later_versions.to_vec();
+        registry::check_system(&system, None).err()
     };
     let Some(message) = told(node) else { return };
     let table = node.get_ref().as_table().expect("options are a table");

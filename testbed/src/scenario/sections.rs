@@ -6,8 +6,8 @@ use super::condition::{ClaimText, Condition, Sometimes};
 use super::decode::{At, section};
 use super::latency::Latency;
 use super::names::{
-    Cores, DiskProfiles, Engines, Faults, HistoryChecks, LimitNames, Monitors, Name, NetProfiles,
-    Persistences, Programs, Protocols, Submissions, Workloads,
+    Cores, DEFAULT_ENGINE, DiskProfiles, Engines, Faults, HistoryChecks, LimitNames, Monitors, Name,
+    NetProfiles, Persistences, Programs, Protocols, Submissions, Workloads,
 };
 use super::options::Options;
 use super::parameters::Parameters;
@@ -106,7 +106,7 @@ section! {
         #[schemars(with = "Option<Programs>")]
         "program" program: Option<Name<Protocols>>,
         /// The storage engine.
-        "engine" engine: Drawn<Name<Engines>> = "lsm",
+        "engine" engine: Drawn<Name<Engines>> = DEFAULT_ENGINE,
         /// Options for the protocol.
         "options" options: Options = "{}",
     }

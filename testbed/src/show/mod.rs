@@ -3,64 +3,61 @@
 mod curves;
 
 use contract::Bug;
-use runner::limit::{Ask, Unfinished};
-use runner::observe;
-pub use runner::observe::{BadFilter, Filter, Logging};
-use timeline::{Keep, Timeline};
+use run::limit::{Ask, Unfinished};
+pub use run::observe::{BadFilter, Filter, Logging};
+use run::{RunContext, RunResult, RunSpec};
+use timeline::{Keep, Recorder, Timeline};
 use view::page::{Chapter, Tone};
 
 pub use self::curves::Curves;
-use crate::plan::Plan;
-use crate::registry::run_within;
+pub use crate::compat::{Recording, chapter};
+use crate::registry::{self, run_spec_within};
 use crate::report::{Report, Verdict};
-use crate::run::{Run, RunOptions};
 
-/// How a run is recorded.
-#[derive(Default)]
-pub struct Recording {
-    /// Which events are kept.
-    pub keep: Keep,
-    /// What is logged.
-    pub logging: Option<Logging>,
-    /// The usual run options.
-    pub options: RunOptions,
+/// Carries out a run and records it. Recording changes neither the run nor its digest.
+///
+/// # Panics
+/// As [`run_spec`](crate::run_spec) does.
+pub fn record(spec: &RunSpec, keep: Keep, logging: Option<Logging>) -> (RunResult, Timeline) {
+    let recorded = record_within(spec, RunContext::default(), keep, logging, &mut || None);
+    recorded.expect("a run without limits always finishes")
 }
 
-impl Recording {
-    /// Runs a plan and records it. Recording changes neither the run nor its digest.
-    ///
-    /// # Panics
-    /// As [`run`](fn@crate::run) does.
-    pub fn run(self, plan: &Plan) -> (Run, Timeline) {
-        self.run_within(plan, &mut || None).expect("nothing limits it")
-    }
-
-    /// Runs and records a plan within limits. If a checker blames a moment whose events were already dropped, the plan
-    /// is run again to record up to that moment.
-    ///
-    /// # Errors
-    /// If a limit was reached.
-    pub fn run_within(self, plan: &Plan, exceeded: &mut Ask<'_>) -> Result<(Run, Timeline), Unfinished> {
-        let Self { keep, logging, options } = self;
-        let mut once = |keep, logging, options| {
-            let timeline = Timeline::new(&plan.protocol, plan.world.nodes, keep);
-            let (run, timeline) = observe::record(timeline, logging, || run_within(plan, options, exceeded));
-            run.map(|run| (run, timeline))
+/// Carries out and records a run within limits. The context's own recorder is replaced. If a checker blames a moment
+/// whose events were already dropped, the run is repeated to record up to that moment.
+///
+/// # Errors
+/// If a limit was reached.
+pub fn record_within(
+    spec: &RunSpec,
+    context: RunContext,
+    keep: Keep,
+    logging: Option<Logging>,
+    exceeded: &mut Ask<'_>,
+) -> Result<(RunResult, Timeline), Unfinished> {
+    let mut once = |keep, logging: Option<Logging>, mut context: RunContext| {
+        let recorder = Recorder::new(Timeline::new(&spec.system.to_string(), spec.world.nodes, keep));
+        context.recorder = recorder.clone();
+        let run = || run_spec_within(spec, context, exceeded);
+        let result = match logging {
+            Some(logging) => logging.during(run),
+            None => run(),
         };
-        let filter = logging.as_ref().map(|logging| logging.filter.clone());
-        let (run, timeline) = once(keep, logging, options)?;
-        let is_forgotten = timeline.left_out > 0 && timeline.events_to_failure() < keep.events / 2;
-        let Some(until) = timeline.blame.as_ref().map(|blame| blame.at).filter(|_| is_forgotten) else {
-            return Ok((run, timeline));
-        };
-        drop(timeline);
-        let quietly = filter.map(|filter| Logging { filter, echo: Box::new(|_| ()) });
-        Ok((run, once(Keep { until, ..keep }, quietly, RunOptions::default())?.1))
-    }
+        result.map(|result| (result, recorder.take()))
+    };
+    let filter = logging.as_ref().map(|logging| logging.filter.clone());
+    let (result, timeline) = once(keep, logging, context)?;
+    let is_forgotten = timeline.left_out > 0 && timeline.events_to_failure() < keep.events / 2;
+    let Some(until) = timeline.blame.as_ref().map(|blame| blame.at).filter(|_| is_forgotten) else {
+        return Ok((result, timeline));
+    };
+    drop(timeline);
+    let quietly = filter.map(|filter| Logging { filter, echo: Box::new(|_| ()) });
+    Ok((result, once(Keep { until, ..keep }, quietly, RunContext::default())?.1))
 }
 
 /// The report chapter for a run, without its timeline.
-pub fn chapter(plan: &Plan, report: &Report, reproduce: String) -> Chapter {
+pub fn run_chapter(spec: &RunSpec, report: &Report, reproduce: String) -> Chapter {
     let title = format!("{}, seed {}", report.scenario, report.seed);
     let mut chapter = Chapter::new(title, Tone::Open, report.verdict.to_string());
     match &report.verdict {
@@ -72,10 +69,10 @@ pub fn chapter(plan: &Plan, report: &Report, reproduce: String) -> Chapter {
         }
     }
     chapter.reproduce = reproduce;
-    let has_engine = crate::registry::by_name(&plan.protocol).is_some_and(|known| known.replicates);
-    let engine = if has_engine { format!(" on {}", plan.engine_alone()) } else { String::new() };
+    let has_engine = registry::find(&spec.system.name).is_some_and(|known| known.replicates);
+    let engine = if has_engine { format!(" on {}", spec.engine) } else { String::new() };
     chapter.facts = vec![
-        ("Nodes", format!("{} × {}{engine}", plan.world.nodes, plan.protocol)),
+        ("Nodes", format!("{} × {}{engine}", spec.world.nodes, spec.system)),
         ("Answered", format!("{} of {}", report.operations.answered, report.operations.invoked)),
         ("Messages", report.world.messages_sent.to_string()),
         ("Digest", report.digest.to_string()),
@@ -94,6 +91,5 @@ pub fn chapter(plan: &Plan, report: &Report, reproduce: String) -> Chapter {
 
 /// A chapter fact that names and describes the planted bug.
 pub fn planted(bug: Option<Bug>) -> Option<(&'static str, String)> {
-    let (_, name, about) = Bug::ALL.iter().find(|(known, ..)| Some(*known) == bug)?;
-    Some(("Planted bug", format!("{name} ({about})")))
+    bug.map(|bug| ("Planted bug", format!("{bug} ({})", bug.about())))
 }

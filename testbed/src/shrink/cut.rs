@@ -6,7 +6,8 @@ use contract::Time;
 
 use super::fault_steps::as_struck;
 use super::search::Search;
-use crate::plan::{Plan, Trigger};
+use crate::plan::Trigger;
+use crate::spec::RunSpec;
 
 /// The resolution of the search for the earliest end.
 const TIME_GRAIN: Duration = Duration::from_millis(20);
@@ -14,15 +15,15 @@ const TIME_GRAIN: Duration = Duration::from_millis(20);
 impl Search<'_> {
     pub(super) fn cut(&mut self) {
         self.expect_less();
-        let concrete = as_struck(&self.best, |_| None);
+        let concrete = as_struck(&self.best, |fired| Trigger::At(fired.at));
         self.accept(concrete);
         self.cut_time();
-        let faults = self.best.plan.faults.clone();
-        self.reduce(faults, |plan, faults| plan.faults = faults);
+        let schedule = self.best.spec.schedule.clone();
+        self.reduce(schedule, |spec, schedule| spec.schedule = schedule);
         self.cut_time();
         if !self.needs_whole_run() {
             let invoked = self.best.invoked.clone();
-            self.reduce(invoked, |plan, only| plan.only = Some(only));
+            self.reduce(invoked, |spec, only| spec.only = Some(only));
             self.cut_time();
         }
     }
@@ -30,17 +31,17 @@ impl Search<'_> {
     /// Drops all other expectations, and the demand for progress. A smaller run could miss them even without the bug.
     fn expect_less(&mut self) {
         if !self.needs_whole_run()
-            && let Some(liveness) = &mut self.best.plan.checks.liveness
+            && let Some(liveness) = &mut self.best.spec.checks.liveness
         {
             // No event depends on this number, so the best run stays as it is.
             liveness.operations = 0;
         }
-        let mut plan = self.best.plan.clone();
-        plan.expectations.retain(|expected| {
+        let mut spec = self.best.spec.clone();
+        spec.expectations.retain(|expected| {
             self.signature.strip_prefix("expect/").unwrap_or(&self.signature) == expected.name
         });
-        if plan != self.best.plan {
-            self.accept(plan);
+        if spec != self.best.spec {
+            self.accept(spec);
         }
     }
 
@@ -50,14 +51,14 @@ impl Search<'_> {
             return;
         }
         let end = self.best.report.simulated + Duration::from_nanos(1);
-        if end < self.best.plan.until {
-            let sooner = ending(&self.best.plan, end);
+        if end < self.best.spec.until {
+            let sooner = ending(&self.best.spec, end);
             self.accept(sooner);
         }
         let mut too_short = Time::ZERO;
-        while !self.stopped && self.best.plan.until.since(too_short) > TIME_GRAIN {
-            let middle = Time(too_short.0.midpoint(self.best.plan.until.0));
-            let sooner = ending(&self.best.plan, middle);
+        while !self.stopped && self.best.spec.until.since(too_short) > TIME_GRAIN {
+            let middle = Time(too_short.0.midpoint(self.best.spec.until.0));
+            let sooner = ending(&self.best.spec, middle);
             if !self.accept(sooner) {
                 too_short = middle;
             }
@@ -65,18 +66,18 @@ impl Search<'_> {
     }
 
     /// Delta debugging: leaves out all of a list, then halves, and so on down to single elements.
-    fn reduce<T: Clone>(&mut self, mut list: Vec<T>, put: impl Fn(&mut Plan, Vec<T>)) {
+    fn reduce<T: Clone>(&mut self, mut list: Vec<T>, put: impl Fn(&mut RunSpec, Vec<T>)) {
         let mut chunk = list.len();
         while chunk > 0 && !self.stopped {
             let mut from = 0;
             while from < list.len() {
                 let starts: Vec<usize> = (from..list.len()).step_by(chunk).collect();
-                let (plan, whole) = (self.best.plan.clone(), list.clone());
+                let (spec, whole) = (self.best.spec.clone(), list.clone());
                 let shorter = starts.iter().map(|start| {
-                    let (mut plan, mut rest) = (plan.clone(), whole.clone());
+                    let (mut spec, mut rest) = (spec.clone(), whole.clone());
                     rest.drain(*start..(start + chunk).min(whole.len()));
-                    put(&mut plan, rest);
-                    plan
+                    put(&mut spec, rest);
+                    spec
                 });
                 let Some(place) = self.first(shorter) else { break };
                 from = starts[place];
@@ -88,13 +89,10 @@ impl Search<'_> {
 }
 
 /// Truncates a plan at `end`.
-pub(super) fn ending(plan: &Plan, end: Time) -> Plan {
-    let mut plan = plan.clone();
-    (plan.until, plan.quiet_from) = (end, plan.quiet_from.min(end));
-    plan.checks.liveness = None;
-    plan.faults.retain(|fault| match fault.trigger {
-        Trigger::At(time) => time < end,
-        Trigger::When { .. } | Trigger::Nth(_) => true,
-    });
-    plan
+pub(super) fn ending(spec: &RunSpec, end: Time) -> RunSpec {
+    let mut spec = spec.clone();
+    (spec.until, spec.quiet_from) = (end, spec.quiet_from.min(end));
+    spec.checks.liveness = None;
+    spec.schedule.retain(|entry| entry.time().is_none_or(|time| time < end));
+    spec
 }

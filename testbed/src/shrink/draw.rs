@@ -1,4 +1,4 @@
-//! Draws: small random plans built from the faults that struck in the failing run.
+//! Draws: small random specs built from the faults that struck in the failing run.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -11,15 +11,14 @@ use rand_chacha::ChaCha8Rng;
 use sim::config::{Latency, NetConfig};
 use sim::rng::{Keys, Purpose};
 
-use super::fault_steps::{in_order, isolated, with_nodes};
+use super::fault_steps::{isolated, with_nodes};
 use super::search::Best;
 use super::steps::{PLAIN_LATENCY, with_clients};
 use super::weight::ideal_disk;
 use crate::plan::nano;
-use crate::plan::{
-    Action, Cause, Draw, Event, Kind, Plan, PlannedFault, Predicate, Target, Targets, Trigger,
-};
+use crate::plan::{Action, Cause, Draw, Event, Kind, PlannedFault, Predicate, Target, Targets, Trigger};
 use crate::report::Fired;
+use crate::spec::RunSpec;
 
 const PURPOSE: Purpose = Purpose::new("shrink");
 /// The maximum number of faults in a drawn plan.
@@ -31,9 +30,9 @@ const BEGIN: Range<u64> = 100..1_200;
 /// How long a plan goes on after its faults, in milliseconds.
 const TAIL: Range<u64> = 200..1_500;
 
-/// The material for small plans: the original plan and every fault that struck.
+/// The material for small specs: the original plan and every fault that struck.
 pub(super) struct Quarry {
-    original: Plan,
+    original: RunSpec,
     struck: Vec<Strike>,
     keys: Keys,
 }
@@ -42,21 +41,21 @@ type Strike = (Fired, Action);
 
 impl Quarry {
     pub(super) fn new(best: &Best) -> Self {
-        Self { original: best.plan.clone(), struck: struck(best), keys: Keys::new(best.plan.seed) }
+        Self { original: best.spec.clone(), struck: struck(best), keys: Keys::new(best.spec.seed) }
     }
 
-    /// Generates small plans. Each depends only on its number, the original plan and the best plan so far.
+    /// Generates small specs. Each depends only on its number, the original plan and the best plan so far.
     pub(super) fn small<'a>(
         &'a self,
         best: &Best,
         numbers: Range<u64>,
-    ) -> impl Iterator<Item = Plan> + use<'a> {
-        let (plan, since) = (best.plan.clone(), struck(best));
+    ) -> impl Iterator<Item = RunSpec> + use<'a> {
+        let (spec, since) = (best.spec.clone(), struck(best));
         numbers.map(move |number| {
             let rng = &mut self.keys.stream(PURPOSE, number);
-            let base = if rng.random_bool(0.5) { &self.original } else { &plan };
+            let base = if rng.random_bool(0.5) { &self.original } else { &spec };
             let struck = if rng.random_bool(0.5) { &self.struck } else { &since };
-            let most = if struck.is_empty() { 0 } else { plan.faults.len().min(FAULTS) };
+            let most = if struck.is_empty() { 0 } else { spec.schedule.len().min(FAULTS) };
             small(base, struck, most, rng)
         })
     }
@@ -71,27 +70,28 @@ fn struck(best: &Best) -> Vec<Strike> {
         .collect()
 }
 
-fn small(base: &Plan, struck: &[Strike], most: usize, rng: &mut ChaCha8Rng) -> Plan {
-    let mut plan = Plan { faults: Vec::new(), only: None, ..base.clone() };
-    plan.world.seed = Seed(plan.seed.0.wrapping_add(rng.random::<u32>().into()));
-    plan.checks.liveness = None;
-    simplify_world(&mut plan, rng);
+fn small(base: &RunSpec, struck: &[Strike], most: usize, rng: &mut ChaCha8Rng) -> RunSpec {
+    let mut spec = base.clone();
+    (spec.schedule, spec.only) = (Vec::new(), None);
+    spec.world.seed = Seed(spec.seed.0.wrapping_add(rng.random::<u32>().into()));
+    spec.checks.liveness = None;
+    simplify_world(&mut spec, rng);
     let mut at = Time::ZERO + Duration::from_millis(rng.random_range(BEGIN));
     let mut end = at;
     let none = most == 0 || rng.random_bool(WITHOUT_FAULTS);
     let number = if none { 0 } else { rng.random_range(1..=most) };
     for id in 0..number as u32 {
         let (fired, action) = draw_strike(struck, rng);
-        let fault = draw_fault(fired, action, at, plan.world.nodes, rng);
+        let fault = draw_fault(fired, action, at, spec.world.nodes, rng);
         end = end.max(fault.action.lasts.as_ref().map_or(at, |lasts| at + lasts.max()));
-        plan.faults.push(PlannedFault { id, ..fault });
+        spec.schedule.push(PlannedFault { id, ..fault }.into());
         at = at + draw_gap(rng);
     }
     let until = end.max(at) + Duration::from_millis(rng.random_range(TAIL));
-    (plan.until, plan.quiet_from) = (until, until);
-    draw_operations(&mut plan, rng);
-    in_order(&mut plan);
-    plan
+    (spec.until, spec.quiet_from) = (until, until);
+    draw_operations(&mut spec, rng);
+    spec.sort_schedule();
+    spec
 }
 
 /// Picks a strike. All faults of the scenario are equally likely, however often each struck.
@@ -122,21 +122,21 @@ fn draw_fault(fired: &Fired, action: &Action, at: Time, nodes: u16, rng: &mut Ch
     PlannedFault { id: 0, name: fired.name.clone(), trigger, action }
 }
 
-fn simplify_world(plan: &mut Plan, rng: &mut ChaCha8Rng) {
+fn simplify_world(spec: &mut RunSpec, rng: &mut ChaCha8Rng) {
     if rng.random_bool(0.7)
-        && plan.world.nodes > 3
-        && let Some(few) = with_nodes(plan, 3)
+        && spec.world.nodes > 3
+        && let Some(few) = with_nodes(spec, 3)
     {
-        *plan = few;
+        *spec = few;
     }
-    let latency = plan.world.net.latency;
-    plan.world.net = match rng.random_range(0..10) {
-        0..5 => plan.world.net,
+    let latency = spec.world.net.latency;
+    spec.world.net = match rng.random_range(0..10) {
+        0..5 => spec.world.net,
         5..7 => NetConfig::with_latency(latency),
         _ => NetConfig::with_latency(Latency::Constant(PLAIN_LATENCY)),
     };
     if rng.random_bool(0.2) {
-        plan.world.disk = ideal_disk(&plan.world.disk).unwrap_or(plan.world.disk);
+        spec.world.disk = ideal_disk(&spec.world.disk).unwrap_or(spec.world.disk);
     }
 }
 
@@ -195,28 +195,28 @@ fn draw_trigger(fired: &Fired, at: Time, nodes: u16, rng: &mut ChaCha8Rng) -> Tr
 }
 
 /// Draws a light load for the plan's duration, possibly with no operations.
-fn draw_operations(plan: &mut Plan, rng: &mut ChaCha8Rng) {
-    let seconds = plan.until.as_secs_f64();
+fn draw_operations(spec: &mut RunSpec, rng: &mut ChaCha8Rng) {
+    let seconds = spec.until.as_secs_f64();
     let number = match rng.random_range(0..3) {
         0 => {
-            plan.only = Some(Vec::new());
+            spec.only = Some(Vec::new());
             return;
         }
         1 => rng.random_range(2..12),
         _ => rng.random_range(12..60),
     };
-    let workloads = plan.workloads.len();
-    for workload in &mut plan.workloads {
+    let workloads = spec.workloads.len();
+    for workload in &mut spec.workloads {
         workload.rate = nano(f64::from(number) / seconds / workloads as f64);
         if rng.random_bool(0.5) {
             workload.keys = 1;
         }
     }
     let clients = rng.random_range(1..=3).max(workloads as u16);
-    if clients < plan.world.clients {
-        let rates: Vec<f64> = plan.workloads.iter().map(|workload| workload.rate).collect();
-        *plan = with_clients(plan, clients);
-        for (workload, rate) in plan.workloads.iter_mut().zip(rates) {
+    if clients < spec.world.clients {
+        let rates: Vec<f64> = spec.workloads.iter().map(|workload| workload.rate).collect();
+        *spec = with_clients(spec, clients);
+        for (workload, rate) in spec.workloads.iter_mut().zip(rates) {
             workload.rate = rate;
         }
     }

@@ -5,95 +5,82 @@ use std::time::Duration;
 use contract::{NodeId, Time};
 
 use super::search::Best;
-use crate::plan::{Draw, Plan, PlannedFault, Target, Targets, Trigger};
+use crate::plan::{Action, Draw, PlannedFault, Target, Targets, Trigger};
+use crate::planning::branch::{exact_trigger, reschedule};
 use crate::registry;
 use crate::report::Fired;
+use crate::spec::RunSpec;
 
 /// Faults are not shortened below this, because it would not help a reader.
 const SHORT: Duration = Duration::from_millis(1);
 
 const MILLISECOND: u64 = 1_000_000;
 
-/// Replaces the plan's faults with one concrete fault per strike, without draws or roles. `trigger` may replace the
-/// original strike time. Other events at the same time still run first, as in the original run.
-pub(super) fn as_struck(best: &Best, trigger: impl Fn(&Fired) -> Option<Trigger>) -> Plan {
-    let struck = best.report.fired.iter().filter_map(|fired| Some((fired, fired.action.clone()?)));
-    let concrete = (0..).zip(struck).map(|(id, (fired, action))| PlannedFault {
-        id,
-        name: fired.name.clone(),
-        trigger: trigger(fired).unwrap_or(Trigger::At(fired.at)),
-        action,
-    });
-    let mut plan = Plan { faults: concrete.collect(), ..best.plan.clone() };
-    in_order(&mut plan);
-    plan
+/// Replaces the schedule with one concrete entry per strike, without draws or roles. `trigger` chooses each fault's
+/// trigger. Other events at the same time still run first, as in the original run.
+pub(super) fn as_struck(best: &Best, trigger: impl Fn(&Fired) -> Trigger) -> RunSpec {
+    let strikes = reschedule(&best.report.fired, best.spec.branches(), trigger);
+    let mut spec = best.spec.clone();
+    spec.schedule = strikes.into_iter().map(|strike| strike.entry).collect();
+    (0..).zip(&mut spec.schedule).for_each(|(id, entry)| entry.set_id(id));
+    spec.sort_schedule();
+    spec
 }
 
-/// Timed faults first, by time.
-pub(super) fn in_order(plan: &mut Plan) {
-    plan.faults.sort_by_key(|fault| moment(fault).unwrap_or(Time::FAR));
-}
-
-pub(super) fn moment(fault: &PlannedFault) -> Option<Time> {
-    match fault.trigger {
-        Trigger::At(time) => Some(time),
-        Trigger::When { .. } | Trigger::Nth(_) => None,
+/// All specs that simplify the schedule in one way.
+pub(super) fn fault_steps(best: &Best) -> Vec<RunSpec> {
+    let spec = &best.spec;
+    let indices = 0..spec.schedule.len();
+    let mut steps: Vec<RunSpec> = indices.clone().map(|index| without(spec, index)).collect();
+    if spec.faults().any(|fault| matches!(fault.trigger, Trigger::When { .. })) {
+        steps.push(as_struck(best, exact_trigger));
+        steps.push(as_struck(best, |fired| Trigger::At(fired.at)));
     }
-}
-
-/// All plans that simplify the faults in one way.
-pub(super) fn fault_steps(best: &Best) -> Vec<Plan> {
-    let plan = &best.plan;
-    let mut steps = Vec::new();
-    for place in 0..plan.faults.len() {
-        steps.push(without(plan, place));
+    for index in indices.clone() {
+        steps.extend(indices.clone().filter_map(|other| merged(spec, index, other)));
     }
-    if plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::When { .. })) {
-        steps.push(as_struck(best, |fired| fired.cause.clone().map(Trigger::Nth)));
-        steps.push(as_struck(best, |_| None));
-    }
-    for place in 0..plan.faults.len() {
-        for other in 0..plan.faults.len() {
-            steps.extend(merged(plan, place, other));
+    for index in indices {
+        if let Some(PlannedFault { action, .. }) = spec.schedule[index].fault() {
+            let simpler =
+                aims(&action.aim, spec.world.nodes).into_iter().map(|aim| Action { aim, ..action.clone() });
+            steps.extend(simpler.chain(shorter(action)).map(|action| with_action(spec, index, action)));
         }
-    }
-    for place in 0..plan.faults.len() {
-        steps.extend(aims(&plan.faults[place].action.aim, plan.world.nodes).into_iter().map(|aim| {
-            let mut plan = plan.clone();
-            plan.faults[place].action.aim = aim;
-            plan
-        }));
-        steps.extend(shorter(plan, place));
-        steps.push(even(plan, place));
+        steps.push(rounded(spec, index));
     }
     steps
 }
 
-/// Rounds a fault's time and duration up to whole milliseconds.
-fn even(plan: &Plan, place: usize) -> Plan {
-    let mut plan = plan.clone();
-    let fault = &mut plan.faults[place];
-    if let Trigger::At(time) = &mut fault.trigger {
+/// Rounds an entry's time and duration up to whole milliseconds.
+fn rounded(spec: &RunSpec, index: usize) -> RunSpec {
+    let mut spec = spec.clone();
+    let entry = &mut spec.schedule[index];
+    if let Some(time) = entry.time_mut() {
         *time = Time(time.0.div_ceil(MILLISECOND) * MILLISECOND);
     }
-    if let Some(lasts) = &mut fault.action.lasts {
+    if let Some(lasts) = entry.fault_mut().and_then(|fault| fault.action.lasts.as_mut()) {
         *lasts = Draw::Fixed(Duration::from_micros(lasts.max().as_micros().div_ceil(1_000) as u64 * 1_000));
     }
-    in_order(&mut plan);
-    plan
+    spec.sort_schedule();
+    spec
 }
 
-fn without(plan: &Plan, place: usize) -> Plan {
-    let mut plan = plan.clone();
-    plan.faults.remove(place);
-    plan
+fn without(spec: &RunSpec, index: usize) -> RunSpec {
+    let mut spec = spec.clone();
+    spec.schedule.remove(index);
+    spec
+}
+
+fn with_action(spec: &RunSpec, index: usize, action: Action) -> RunSpec {
+    let mut spec = spec.clone();
+    spec.schedule[index].fault_mut().expect("only a fault has an action to replace").action = action;
+    spec
 }
 
 /// Merges two node faults of the same kind, at the time of the first.
-fn merged(plan: &Plan, place: usize, other: usize) -> Option<Plan> {
-    let (one, two) = (&plan.faults[place].action, &plan.faults[other].action);
+fn merged(spec: &RunSpec, index: usize, other: usize) -> Option<RunSpec> {
+    let (one, two) = (&spec.schedule[index].fault()?.action, &spec.schedule[other].fault()?.action);
     let (Targets::Nodes(mine), Targets::Nodes(theirs)) = (&one.aim, &two.aim) else { return None };
-    if place == other || one.kind != two.kind || theirs.iter().all(|target| mine.contains(target)) {
+    if index == other || one.kind != two.kind || theirs.iter().all(|target| mine.contains(target)) {
         return None;
     }
     let mut both = [mine.clone(), theirs.clone()].concat();
@@ -102,10 +89,9 @@ fn merged(plan: &Plan, place: usize, other: usize) -> Option<Plan> {
         _ => u16::MAX,
     });
     both.dedup();
-    let mut plan = plan.clone();
-    plan.faults[place].action.aim = Targets::Nodes(both);
-    plan.faults.remove(other);
-    Some(plan)
+    let mut spec = with_action(spec, index, Action { aim: Targets::Nodes(both), ..one.clone() });
+    spec.schedule.remove(other);
+    Some(spec)
 }
 
 /// Simpler targets: fewer nodes, or one isolated node.
@@ -135,30 +121,25 @@ pub(super) fn isolated(node: NodeId, nodes: u16) -> Targets {
     Targets::Groups(vec![vec![Target::Node(node)], others.map(Target::Node).collect()])
 }
 
-fn shorter(plan: &Plan, place: usize) -> Vec<Plan> {
-    let Some(lasts) = &plan.faults[place].action.lasts else { return Vec::new() };
-    let lasts = lasts.max();
-    let shorter = [lasts / 8, lasts / 2].into_iter().filter(|shorter| *shorter >= SHORT);
-    let plans = shorter.map(|shorter| {
-        let mut plan = plan.clone();
-        plan.faults[place].action.lasts = Some(Draw::Fixed(shorter));
-        plan
-    });
-    plans.collect()
+fn shorter(action: &Action) -> impl Iterator<Item = Action> {
+    let lengths = action.lasts.iter().flat_map(|lasts| [lasts.max() / 8, lasts.max() / 2]);
+    lengths
+        .filter(|lasts| *lasts >= SHORT)
+        .map(|lasts| Action { lasts: Some(Draw::Fixed(lasts)), ..action.clone() })
 }
 
-/// The plan with fewer nodes. `None` if a fault would lose all its targets, the membership is custom, or the protocol's
+/// The plan with fewer nodes. `None` if a fault would lose all its targets, the membership is custom, the run has a branch, or the protocol's
 /// options need more nodes.
-pub(super) fn with_nodes(plan: &Plan, nodes: u16) -> Option<Plan> {
-    let suits = registry::check_options(&plan.protocol, &plan.options, Some(usize::from(nodes))).is_ok();
-    if plan.founders.is_some() || !suits {
+pub(super) fn with_nodes(spec: &RunSpec, nodes: u16) -> Option<RunSpec> {
+    let suits = registry::check_system(&spec.system, Some(usize::from(nodes))).is_ok();
+    if spec.founders.is_some() || spec.branches().next().is_some() || !suits {
         return None;
     }
     let stays = |target: &Target| !matches!(target, Target::Node(node) if node.0 > nodes);
-    let mut plan = plan.clone();
-    plan.world.nodes = nodes;
-    (plan.zones, plan.world.links) = (Vec::new(), Vec::new());
-    for fault in &mut plan.faults {
+    let mut spec = spec.clone();
+    spec.world.nodes = nodes;
+    (spec.zones, spec.world.links) = (Vec::new(), Vec::new());
+    for fault in spec.faults_mut() {
         match &mut fault.action.aim {
             Targets::Groups(groups) => {
                 groups.iter_mut().for_each(|group| group.retain(stays));
@@ -175,5 +156,5 @@ pub(super) fn with_nodes(plan: &Plan, nodes: u16) -> Option<Plan> {
             }
         }
     }
-    Some(plan)
+    Some(spec)
 }

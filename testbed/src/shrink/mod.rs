@@ -1,6 +1,6 @@
 //! Shrinking: from a plan that fails to a small one that still fails in the same way.
 //!
-//! Two plans fail in the same way if their findings have the same signature. Size is a weight that estimates reading
+//! Two specs fail in the same way if their findings have the same signature. Size is a weight that estimates reading
 //! effort: faults count most, then operations, nodes, clients, time and irregularities of the world. Three kinds of
 //! change alternate until none finds a lighter plan:
 //!
@@ -15,7 +15,7 @@
 //!    an ideal disk or one key. Each step is tried with the current world seed, then with others. A smaller plan is
 //!    useful even if it fails for only one world seed in a hundred.
 //!
-//! The result is an ordinary plan with its own digest. Effort is counted in runs and events, never in time. Among plans
+//! The result is an ordinary plan with its own digest. Effort is counted in runs and events, never in time. Among specs
 //! tried in parallel, the first success in order wins. The result therefore depends only on the plan and the effort,
 //! not on the number of threads.
 
@@ -29,8 +29,9 @@ mod workers;
 
 use contract::Time;
 
-use crate::plan::Plan;
+pub use crate::compat::{Shrunk, shrink};
 use crate::report::{Report, Verdict};
+use crate::spec::RunSpec;
 use search::{Best, Search};
 
 pub use workers::{InTurn, Shared, Workers};
@@ -76,9 +77,10 @@ pub struct Progress {
 }
 
 /// The result of shrinking.
-pub struct Shrunk {
+#[non_exhaustive]
+pub struct ShrunkRun {
     /// The smallest plan that was found.
-    pub plan: Plan,
+    pub spec: RunSpec,
     /// The report of its run.
     pub report: Report,
     /// The size of the original plan.
@@ -104,13 +106,13 @@ pub struct DoesNotFail {
 ///
 /// # Errors
 /// If the plan does not fail.
-pub fn shrink(
-    plan: &Plan,
+pub fn shrink_spec(
+    spec: &RunSpec,
     effort: Effort,
     workers: &dyn Workers,
     mut proceed: impl FnMut(Progress) -> bool,
-) -> Result<Shrunk, DoesNotFail> {
-    let first = Best::of(plan.clone());
+) -> Result<ShrunkRun, DoesNotFail> {
+    let first = Best::of(spec.clone());
     let Verdict::Violation(finding) = &first.report.verdict else {
         return Err(DoesNotFail { verdict: first.report.verdict });
     };
@@ -121,7 +123,7 @@ pub fn shrink(
     let after = search.best.size();
     let Search { best, runs, stopped: cut_short, .. } = search;
     assert!(matches!(best.report.verdict, Verdict::Violation(_)), "only what fails is ever the best");
-    Ok(Shrunk { plan: best.plan, report: best.report, before, after, runs, cut_short })
+    Ok(ShrunkRun { spec: best.spec, report: best.report, before, after, runs, cut_short })
 }
 
 /// The maximum number of draws before the first success.
@@ -161,7 +163,7 @@ impl Search<'_> {
                 continue;
             }
             let worlds = (0..SALTS).flat_map(|_| &steps);
-            let salted: Vec<Plan> = worlds.map(|plan| self.salted(plan.clone())).collect();
+            let salted: Vec<RunSpec> = worlds.map(|spec| self.salted(spec.clone())).collect();
             if self.first(salted).is_none() {
                 return;
             }

@@ -3,21 +3,20 @@
 use std::sync::OnceLock;
 
 use contract::{Bugs, ClientId, Seed};
+use run::{RunContext, RunSpec};
 
 use super::weight::{least, weight};
 use super::{Effort, Progress, Size, Workers};
-use crate::plan::Plan;
 use crate::registry;
 use crate::report::{Report, Verdict};
-use crate::run::RunOptions;
 
-/// The number of plans per batch. The result depends neither on this nor on the workers, because only the first success
+/// The number of specs per batch. The result depends neither on this nor on the workers, because only the first success
 /// in order counts.
 const BATCH: usize = 32;
 
 /// A plan that reproduces the failure, and its run.
 pub(super) struct Best {
-    pub(super) plan: Plan,
+    pub(super) spec: RunSpec,
     pub(super) report: Report,
     pub(super) invoked: Vec<(ClientId, u64)>,
     weight: u64,
@@ -25,20 +24,22 @@ pub(super) struct Best {
 
 impl Best {
     /// Runs and weighs a plan.
-    pub(super) fn of(plan: Plan) -> Self {
-        let run = registry::run(&plan, RunOptions::default());
+    pub(super) fn of(spec: RunSpec) -> Self {
+        let run = registry::run_spec(&spec, RunContext::default());
         let struck = run.report.fired.iter().filter(|fired| fired.action.is_some()).count();
-        let weight = weight(&plan, struck, run.invoked.len(), run.report.simulated);
-        Self { plan, report: run.report, invoked: run.invoked, weight }
+        let weight = weight(&spec, struck, run.invoked.len(), run.report.simulated);
+        Self { spec, report: run.report, invoked: run.invoked, weight }
     }
 
     pub(super) fn size(&self) -> Size {
         let struck = self.report.fired.iter().filter(|fired| fired.action.is_some()).count();
         Size {
-            faults: struck.max(self.plan.faults.iter().filter(|fault| !fault.is_all_points()).count()),
+            faults: struck.max(
+                self.spec.schedule.len() - self.spec.faults().filter(|fault| fault.is_all_points()).count(),
+            ),
             operations: self.invoked.len(),
-            clients: self.plan.world.clients,
-            nodes: self.plan.world.nodes,
+            clients: self.spec.world.clients,
+            nodes: self.spec.world.nodes,
             time: self.report.simulated,
         }
     }
@@ -80,7 +81,7 @@ impl<'a> Search<'a> {
         workers: &'a dyn Workers,
         proceed: &'a mut dyn FnMut(Progress) -> bool,
     ) -> Self {
-        let bug_decides = best.plan.bugs != Bugs::NONE && passes_without_its_bug(&best.plan);
+        let bug_decides = best.spec.bugs != Bugs::NONE && passes_without_its_bug(&best.spec);
         Self {
             best,
             signature,
@@ -95,16 +96,16 @@ impl<'a> Search<'a> {
         }
     }
 
-    pub(super) fn accept(&mut self, plan: Plan) -> bool {
-        self.first([plan]).is_some()
+    pub(super) fn accept(&mut self, spec: RunSpec) -> bool {
+        self.first([spec]).is_some()
     }
 
-    /// Tries plans in order. The first lighter plan that fails in the same way becomes the best. Returns its index.
-    pub(super) fn first(&mut self, plans: impl IntoIterator<Item = Plan>) -> Option<usize> {
-        let mut plans = plans.into_iter();
+    /// Tries specs in order. The first lighter plan that fails in the same way becomes the best. Returns its index.
+    pub(super) fn first(&mut self, specs: impl IntoIterator<Item = RunSpec>) -> Option<usize> {
+        let mut specs = specs.into_iter();
         let mut before = 0;
         while !self.stopped {
-            let batch: Vec<Plan> = plans.by_ref().take(BATCH).collect();
+            let batch: Vec<RunSpec> = specs.by_ref().take(BATCH).collect();
             if batch.is_empty() {
                 return None;
             }
@@ -116,11 +117,11 @@ impl<'a> Search<'a> {
         None
     }
 
-    fn batch(&mut self, plans: &[Plan]) -> Option<usize> {
-        let outcomes: Vec<OnceLock<Option<Outcome>>> = plans.iter().map(|_| OnceLock::new()).collect();
+    fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
+        let outcomes: Vec<OnceLock<Option<Outcome>>> = specs.iter().map(|_| OnceLock::new()).collect();
         let (signature, lighter, bug_decides) = (&self.signature, self.best.weight, self.bug_decides);
-        self.workers.until(plans.len(), &|place| {
-            let outcome = attempt(&plans[place], signature, lighter, bug_decides);
+        self.workers.until(specs.len(), &|place| {
+            let outcome = attempt(&specs[place], signature, lighter, bug_decides);
             let better = outcome.as_ref().is_some_and(|outcome| outcome.better.is_some());
             assert!(outcomes[place].set(outcome).is_ok(), "each job is done once");
             better
@@ -144,28 +145,29 @@ impl<'a> Search<'a> {
     }
 
     /// The same plan with a new world seed.
-    pub(super) fn salted(&mut self, mut plan: Plan) -> Plan {
+    pub(super) fn salted(&mut self, mut spec: RunSpec) -> RunSpec {
         self.salts += 1;
-        plan.world.seed = Seed(plan.seed.0.wrapping_add(self.salts));
-        plan
+        spec.world.seed = Seed(spec.seed.0.wrapping_add(self.salts));
+        spec
     }
 }
 
 /// Whether the plan has no violation once its planted bug is removed.
-fn passes_without_its_bug(plan: &Plan) -> bool {
-    let healthy = Plan { bugs: Bugs::NONE, ..plan.clone() };
-    !matches!(registry::run(&healthy, RunOptions::default()).report.verdict, Verdict::Violation(_))
+fn passes_without_its_bug(spec: &RunSpec) -> bool {
+    let mut healthy = spec.clone();
+    healthy.bugs = Bugs::NONE;
+    !matches!(registry::run_spec(&healthy, RunContext::default()).report.verdict, Verdict::Violation(_))
 }
 
 /// Tries a plan. Returns `None` without running it if its minimum weight is too high.
-fn attempt(plan: &Plan, signature: &str, lighter: u64, bug_decides: bool) -> Option<Outcome> {
-    if least(plan) >= lighter {
+fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> Option<Outcome> {
+    if least(spec) >= lighter {
         return None;
     }
-    let best = Best::of(plan.clone());
+    let best = Best::of(spec.clone());
     let events = best.report.world.events;
     let better =
-        best.fails_as(signature) && best.weight < lighter && (!bug_decides || passes_without_its_bug(plan));
+        best.fails_as(signature) && best.weight < lighter && (!bug_decides || passes_without_its_bug(spec));
     let better = better.then(|| Box::new(best));
     Some(Outcome { events, better })
 }

@@ -6,12 +6,13 @@ use contract::Time;
 use sim::config::{CpuConfig, Latency, NetConfig};
 
 use super::cut::ending;
-use super::fault_steps::{fault_steps, in_order, moment, with_nodes};
+use super::fault_steps::{fault_steps, with_nodes};
 use super::search::Best;
 use super::weight::ideal_disk;
 use crate::plan::nano;
-use crate::plan::{CommitMode, Isolation, KvMix, Plan, TransactionPlan, Trigger};
+use crate::plan::{CommitMode, Isolation, KvMix, TransactionPlan};
 use crate::registry;
+use crate::spec::{RunSpec, ScheduleEntry};
 
 /// How many pieces of the list of operations are left out in turn.
 const PIECES: usize = 32;
@@ -20,38 +21,38 @@ const WARM_UP: Duration = Duration::from_millis(100);
 /// How long a message takes in a plain world.
 pub(super) const PLAIN_LATENCY: Duration = Duration::from_millis(1);
 
-/// All plans that are simpler in one way, largest gains first. For a liveness failure, the clients and the quiet tail
+/// All specs that are simpler in one way, largest gains first. For a liveness failure, the clients and the quiet tail
 /// stay unchanged.
-pub(super) fn steps(best: &Best, liveness: bool) -> Vec<Plan> {
+pub(super) fn steps(best: &Best, liveness: bool) -> Vec<RunSpec> {
     let mut steps = fault_steps(best);
     if !liveness {
         steps.extend(operations(best));
         steps.extend(times(best));
         steps.extend(clients(best));
     }
-    steps.extend(store(&best.plan));
-    steps.extend(cluster(&best.plan));
-    steps.extend(world(&best.plan));
-    steps.retain(|plan| *plan != best.plan);
+    steps.extend(store(&best.spec));
+    steps.extend(cluster(&best.spec));
+    steps.extend(world(&best.spec));
+    steps.retain(|spec| *spec != best.spec);
     steps
 }
 
-fn changed(plan: &Plan, change: impl FnOnce(&mut Plan)) -> Plan {
-    let mut plan = plan.clone();
-    change(&mut plan);
-    plan
+fn changed(spec: &RunSpec, change: impl FnOnce(&mut RunSpec)) -> RunSpec {
+    let mut spec = spec.clone();
+    change(&mut spec);
+    spec
 }
 
-fn operations(best: &Best) -> Vec<Plan> {
-    let (plan, invoked) = (&best.plan, &best.invoked);
-    let only = |only| changed(plan, |plan| plan.only = Some(only));
+fn operations(best: &Best) -> Vec<RunSpec> {
+    let (spec, invoked) = (&best.spec, &best.invoked);
+    let only = |only| changed(spec, |spec| spec.only = Some(only));
     let slower = |factor: f64| {
-        changed(plan, |plan| {
-            plan.workloads.iter_mut().for_each(|workload| workload.rate = nano(workload.rate * factor))
+        changed(spec, |spec| {
+            spec.workloads.iter_mut().for_each(|workload| workload.rate = nano(workload.rate * factor))
         })
     };
     let mut steps = vec![only(Vec::new())];
-    if plan.only.is_none() {
+    if spec.only.is_none() {
         steps.extend([slower(0.25), slower(0.5), slower(0.8)]);
     }
     let piece = invoked.len().div_ceil(PIECES).max(1);
@@ -64,64 +65,62 @@ fn operations(best: &Best) -> Vec<Plan> {
     steps
 }
 
-fn times(best: &Best) -> Vec<Plan> {
-    let (plan, end) = (&best.plan, best.report.simulated);
-    let mut steps = vec![ending(plan, end + Duration::from_nanos(1))];
+fn times(best: &Best) -> Vec<RunSpec> {
+    let (spec, end) = (&best.spec, best.report.simulated);
+    let mut steps = vec![ending(spec, end + Duration::from_nanos(1))];
     for eighths in [4, 6, 7] {
-        steps.push(ending(plan, Time(plan.until.0 / 8 * eighths)));
+        steps.push(ending(spec, Time(spec.until.0 / 8 * eighths)));
     }
-    if let Some(first) = plan.faults.iter().filter_map(moment).min() {
+    if let Some(first) = spec.schedule.iter().filter_map(ScheduleEntry::time).min() {
         let most = first.since(Time::ZERO + WARM_UP);
-        steps.extend([most, most / 2, most / 4].map(|by| sooner(plan, by)));
+        steps.extend([most, most / 2, most / 4].map(|by| sooner(spec, by)));
     }
     steps
 }
 
 /// Moves all timed faults and the end earlier.
-fn sooner(plan: &Plan, by: Duration) -> Plan {
+fn sooner(spec: &RunSpec, by: Duration) -> RunSpec {
     let earlier = |time: Time| Time::ZERO + time.since(Time::ZERO + by);
-    let mut plan = plan.clone();
-    for fault in &mut plan.faults {
-        if let Trigger::At(time) = &mut fault.trigger {
-            *time = earlier(*time);
-        }
+    let mut spec = spec.clone();
+    for time in spec.schedule.iter_mut().filter_map(ScheduleEntry::time_mut) {
+        *time = earlier(*time);
     }
-    (plan.until, plan.quiet_from) = (earlier(plan.until), earlier(plan.quiet_from));
-    in_order(&mut plan);
-    plan
+    (spec.until, spec.quiet_from) = (earlier(spec.until), earlier(spec.quiet_from));
+    spec.sort_schedule();
+    spec
 }
 
-fn clients(best: &Best) -> Vec<Plan> {
-    let plan = &best.plan;
+fn clients(best: &Best) -> Vec<RunSpec> {
+    let spec = &best.spec;
     let mut steps = Vec::new();
     let needed = best.invoked.iter().map(|(client, _)| client.0).max().unwrap_or(1);
     for clients in [1, needed, needed.saturating_sub(1)] {
-        if clients >= 1 && clients < plan.world.clients && usize::from(clients) >= plan.workloads.len() {
-            steps.push(with_clients(plan, clients));
+        if clients >= 1 && clients < spec.world.clients && usize::from(clients) >= spec.workloads.len() {
+            steps.push(with_clients(spec, clients));
         }
     }
-    for place in 0..plan.workloads.len() {
-        let workload = &plan.workloads[place];
+    for place in 0..spec.workloads.len() {
+        let workload = &spec.workloads[place];
         for keys in [1, workload.keys / 2, workload.keys - 1] {
             if keys >= 1 && keys < workload.keys {
-                steps.push(changed(plan, |plan| plan.workloads[place].keys = keys));
+                steps.push(changed(spec, |spec| spec.workloads[place].keys = keys));
             }
         }
         for mix in simpler_mixes(&workload.mix) {
-            steps.push(changed(plan, |plan| plan.workloads[place].mix = mix));
+            steps.push(changed(spec, |spec| spec.workloads[place].mix = mix));
         }
-        steps.push(changed(plan, |plan| plan.workloads[place].value_size = 1));
+        steps.push(changed(spec, |spec| spec.workloads[place].value_size = 1));
     }
     steps
 }
 
 /// The plan with fewer clients, each at its previous rate.
-pub(super) fn with_clients(plan: &Plan, clients: u16) -> Plan {
-    let mut few = plan.clone();
+pub(super) fn with_clients(spec: &RunSpec, clients: u16) -> RunSpec {
+    let mut few = spec.clone();
     few.world.clients = clients;
-    for place in 0..plan.workloads.len() {
-        let share = few.clients_of(place) as f64 / plan.clients_of(place) as f64;
-        few.workloads[place].rate = nano(plan.workloads[place].rate * share);
+    for place in 0..spec.workloads.len() {
+        let share = few.clients_of(place) as f64 / spec.clients_of(place) as f64;
+        few.workloads[place].rate = nano(spec.workloads[place].rate * share);
     }
     few
 }
@@ -139,9 +138,9 @@ fn simpler_mixes(mix: &KvMix) -> Vec<KvMix> {
 }
 
 /// Plans with fewer shards or keys, or simpler transaction settings.
-fn store(plan: &Plan) -> Vec<Plan> {
-    let Some(store) = &plan.transactions else { return Vec::new() };
-    if registry::is_program(&plan.protocol) {
+fn store(spec: &RunSpec) -> Vec<RunSpec> {
+    let Some(store) = &spec.transactions else { return Vec::new() };
+    if registry::is_program(&spec.system.name) {
         // A program has its own store.
         return Vec::new();
     }
@@ -161,32 +160,33 @@ fn store(plan: &Plan) -> Vec<Plan> {
     ];
     let plainer = plainer.into_iter().chain(fewer_shards).chain(fewer_keys);
     let with = |store: TransactionPlan| {
-        changed(plan, |plan| {
+        changed(spec, |spec| {
             // Check the level that the new settings guarantee.
-            plan.checks.history = store.isolation.promises().to_owned();
-            plan.transactions = Some(store);
+            spec.checks.history = store.isolation.promises().to_owned();
+            spec.transactions = Some(store);
         })
     };
     plainer.map(with).collect()
 }
 
-fn cluster(plan: &Plan) -> Vec<Plan> {
-    let fewer = [3, 5].into_iter().filter(|nodes| *nodes < plan.world.nodes);
-    let mut steps: Vec<Plan> = fewer.filter_map(|nodes| with_nodes(plan, nodes)).collect();
-    let options = plan.options.as_object().map_or(Vec::new(), |options| options.keys().cloned().collect());
+fn cluster(spec: &RunSpec) -> Vec<RunSpec> {
+    let fewer = [3, 5].into_iter().filter(|nodes| *nodes < spec.world.nodes);
+    let mut steps: Vec<RunSpec> = fewer.filter_map(|nodes| with_nodes(spec, nodes)).collect();
+    let options =
+        spec.system.options.as_object().map_or(Vec::new(), |options| options.keys().cloned().collect());
     for name in options {
-        let mut plain = plan.clone();
-        plain.options.as_object_mut().expect("it was one").remove(&name);
+        let mut plain = spec.clone();
+        plain.system.options.as_object_mut().expect("it was one").remove(&name);
         let voters = plain.founders().voters.len();
-        if registry::check_options(&plain.protocol, &plain.options, Some(voters)).is_ok() {
+        if registry::check_system(&plain.system, Some(voters)).is_ok() {
             steps.push(plain);
         }
     }
     steps
 }
 
-fn world(plan: &Plan) -> Vec<Plan> {
-    let net = plan.world.net;
+fn world(spec: &RunSpec) -> Vec<RunSpec> {
+    let net = spec.world.net;
     let plain = Latency::Constant(PLAIN_LATENCY);
     let nets = [
         NetConfig::with_latency(plain),
@@ -198,12 +198,12 @@ fn world(plan: &Plan) -> Vec<Plan> {
         NetConfig { bandwidth: None, ..net },
         NetConfig { weather: None, ..net },
     ];
-    let mut steps: Vec<Plan> = nets.map(|net| changed(plan, |plan| plan.world.net = net)).into();
-    steps.extend(ideal_disk(&plan.world.disk).map(|disk| changed(plan, |plan| plan.world.disk = disk)));
-    steps.push(changed(plan, |plan| (plan.zones, plan.world.links) = (Vec::new(), Vec::new())));
-    steps.push(changed(plan, |plan| plan.world.clock_skew = Duration::ZERO));
-    steps.push(changed(plan, |plan| plan.world.clock_drift_ppm = 0));
-    steps.push(changed(plan, |plan| plan.world.cpu = CpuConfig::default()));
-    steps.extend(plan.machine().map(|_| Plan { engine: plan.engine_alone().to_owned(), ..plan.clone() }));
+    let mut steps: Vec<RunSpec> = nets.map(|net| changed(spec, |spec| spec.world.net = net)).into();
+    steps.extend(ideal_disk(&spec.world.disk).map(|disk| changed(spec, |spec| spec.world.disk = disk)));
+    steps.push(changed(spec, |spec| (spec.zones, spec.world.links) = (Vec::new(), Vec::new())));
+    steps.push(changed(spec, |spec| spec.world.clock_skew = Duration::ZERO));
+    steps.push(changed(spec, |spec| spec.world.clock_drift_ppm = 0));
+    steps.push(changed(spec, |spec| spec.world.cpu = CpuConfig::default()));
+    steps.push(changed(spec, |spec| spec.settings.machine = None));
     steps
 }

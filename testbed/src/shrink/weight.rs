@@ -1,6 +1,6 @@
 //! The weight of a failing plan: an estimate of the effort to understand it.
 //!
-//! The search accepts only lighter plans, so it terminates and never makes a plan worse. The weights are heuristic. Ten
+//! The search accepts only lighter specs, so it terminates and never makes a plan worse. The weights are heuristic. Ten
 //! operations weigh as much as one fault. Global effects such as loss and jitter weigh less than one operation.
 
 use std::time::Duration;
@@ -8,10 +8,8 @@ use std::time::Duration;
 use contract::Time;
 use sim::config::{DiskConfig, Latency, NetConfig, disk_profile};
 
-use super::fault_steps::moment;
-use crate::plan::{
-    CommitMode, Draw, Isolation, Plan, PlannedFault, Targets, TransactionPlan, Trigger, WorkloadPlan,
-};
+use crate::plan::{CommitMode, Draw, Isolation, Targets, TransactionPlan, Trigger, WorkloadPlan};
+use crate::spec::{RunSpec, ScheduleEntry};
 
 const FAULT: u64 = 100_000;
 const TARGET: u64 = 3_000;
@@ -31,16 +29,16 @@ const ALL_POINTS: u64 = 10_000 * FAULT;
 const SECOND: u64 = 4_000;
 
 /// The weight of a plan, given the results of its run.
-pub(super) fn weight(plan: &Plan, struck: usize, operations: usize, simulated: Time) -> u64 {
+pub(super) fn weight(spec: &RunSpec, struck: usize, operations: usize, simulated: Time) -> u64 {
     // A state-aware fault counts as often as it strikes.
-    let more = struck.saturating_sub(plan.faults.len()) as u64;
-    least(plan) + more * FAULT + operations as u64 * OPERATION + time(simulated)
+    let more = struck.saturating_sub(spec.schedule.len()) as u64;
+    least(spec) + more * FAULT + operations as u64 * OPERATION + time(simulated)
 }
 
 /// A lower bound on the weight that needs no run.
-pub(super) fn least(plan: &Plan) -> u64 {
-    let expected = plan.expectations.len() as u64 * CHOICE;
-    faults(plan) + world(plan) + clients(plan) + expected + plan.transactions.as_ref().map_or(0, store)
+pub(super) fn least(spec: &RunSpec) -> u64 {
+    let expected = spec.expectations.len() as u64 * CHOICE;
+    faults(spec) + world(spec) + clients(spec) + expected + spec.transactions.as_ref().map_or(0, store)
 }
 
 fn store(store: &TransactionPlan) -> u64 {
@@ -61,8 +59,11 @@ fn odd(time: Time) -> u64 {
     if time.0.is_multiple_of(1_000_000) { 0 } else { ODD }
 }
 
-fn faults(plan: &Plan) -> u64 {
-    let of = |fault: &PlannedFault| {
+fn faults(spec: &RunSpec) -> u64 {
+    let of = |entry: &ScheduleEntry| {
+        let odd_start = entry.time().map_or(0, odd);
+        // A branch weighs as much as a fault without targets.
+        let Some(fault) = entry.fault() else { return FAULT + odd_start };
         if fault.is_all_points() {
             return ALL_POINTS;
         }
@@ -77,23 +78,22 @@ fn faults(plan: &Plan) -> u64 {
         let trigger = if matches!(fault.trigger, Trigger::When { .. }) { STATE_AWARE } else { 0 };
         let shape = if matches!(fault.action.aim, Targets::Shape(..)) { IRREGULAR } else { 0 };
         let lasts = Time::ZERO + fault.action.lasts.as_ref().map_or(Duration::ZERO, Draw::max);
-        let odd = odd(lasts) + moment(fault).map_or(0, odd);
-        FAULT + targets as u64 * TARGET + trigger + shape + time(lasts) / 8 + odd
+        FAULT + targets as u64 * TARGET + trigger + shape + time(lasts) / 8 + odd(lasts) + odd_start
     };
-    plan.faults.iter().map(of).sum()
+    spec.schedule.iter().map(of).sum()
 }
 
-fn world(plan: &Plan) -> u64 {
-    let world = &plan.world;
+fn world(spec: &RunSpec) -> u64 {
+    let world = &spec.world;
     let irregular = irregular_net(&world.net)
         + irregular_disk(&world.disk)
         + world.links.len() as u64
         + u64::from(!world.clock_skew.is_zero())
         + u64::from(world.clock_drift_ppm > 0)
         + u64::from(!world.cpu.is_free())
-        + u64::from(plan.machine().is_some());
-    let options = plan.options.as_object().map_or(0, |options| options.len() as u64);
-    u64::from(world.nodes) * NODE + (irregular + plan.zones.len() as u64) * IRREGULAR + options * CHOICE
+        + u64::from(spec.settings.machine.is_some());
+    let options = spec.system.options.as_object().map_or(0, |options| options.len() as u64);
+    u64::from(world.nodes) * NODE + (irregular + spec.zones.len() as u64) * IRREGULAR + options * CHOICE
 }
 
 fn irregular_net(net: &NetConfig) -> u64 {
@@ -113,12 +113,12 @@ pub(super) fn ideal_disk(disk: &DiskConfig) -> Option<DiskConfig> {
     disk_profile("ideal").map(|ideal| DiskConfig { persistence: disk.persistence, ..ideal })
 }
 
-fn clients(plan: &Plan) -> u64 {
+fn clients(spec: &RunSpec) -> u64 {
     let of = |workload: &WorkloadPlan| {
         let kinds = workload.mix.shares();
         let kinds = kinds.iter().filter(|share| **share > 0.0).count() as u64;
         u64::from(workload.keys) * KEY + kinds * CHOICE + workload.value_size as u64
     };
-    let only = plan.only.as_ref().map_or(0, |only| only.len() as u64);
-    u64::from(plan.world.clients) * CLIENT + plan.workloads.iter().map(of).sum::<u64>() + only * LISTED
+    let only = spec.only.as_ref().map_or(0, |only| only.len() as u64);
+    u64::from(spec.world.clients) * CLIENT + spec.workloads.iter().map(of).sum::<u64>() + only * LISTED
 }

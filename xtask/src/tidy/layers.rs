@@ -9,7 +9,8 @@ pub(super) const FILE: &str = "xtask/layers.toml";
 /// The top-level modules of each crate, lowest first.
 pub(super) type Layers = BTreeMap<String, Vec<String>>;
 
-/// Reports each higher module that a file uses. The file's unit tests may use the whole crate.
+/// Reports each higher module that a file uses. The file's unit tests may use the whole crate. Any module may
+/// export items of `compat` at their released paths.
 pub(super) fn check(layers: &Layers, source: &SourceFile<'_>) -> Vec<String> {
     let &SourceFile { crate_name, path, module, text } = source;
     let Some(layers) = layers.get(crate_name).filter(|_| module != "lib") else { return Vec::new() };
@@ -18,6 +19,7 @@ pub(super) fn check(layers: &Layers, source: &SourceFile<'_>) -> Vec<String> {
     };
     let code = text.split("#[cfg(test)]").next().unwrap_or_default();
     let code: String = code.lines().filter_map(|line| line.split("//").next()).collect();
+    let code = code.replace("pub use crate::compat::", "");
     let higher = layers[index + 1..].iter().filter(|higher| uses(&code, higher));
     higher.map(|higher| format!("{path}: `{module}` lies below `{higher}` and must not use it")).collect()
 }
@@ -40,13 +42,16 @@ mod tests {
 
     #[test]
     fn import_of_a_higher_module_is_reported() {
-        let layers: Layers = toml::from_str(r#"testbed = ["units", "limits", "scenario", "replay"]"#)
-            .expect("the test layers should parse");
+        let layers: Layers =
+            toml::from_str(r#"testbed = ["units", "limits", "scenario", "replay", "compat"]"#)
+                .expect("the test layers should parse");
         let count = |path, text| apply(|source| check(&layers, source), path, text).len();
         assert_eq!(count("testbed/src/units.rs", "use crate::scenario::Scenario;"), 1);
         assert_eq!(count("testbed/src/scenario/check.rs", "use crate::{limits, replay::Replay};"), 1);
         assert_eq!(count("testbed/src/scenario/check.rs", "use crate::limits;"), 0);
         assert_eq!(count("testbed/src/units.rs", "#[cfg(test)]\nmod tests { use crate::scenario; }"), 0);
+        assert_eq!(count("testbed/src/replay.rs", "pub use crate::compat::Replay;"), 0);
+        assert_eq!(count("testbed/src/replay.rs", "use crate::compat::Replay;"), 1);
         assert_eq!(count("testbed/src/new.rs", ""), 1, "a module without a layer should be reported");
         assert_eq!(count("sim/src/new.rs", ""), 0, "a crate without layers should be skipped");
     }

@@ -6,9 +6,10 @@ use std::time::Duration;
 use contract::{Bug, Time};
 use protocols::percolator::{Ret, ShardOp, Timestamp};
 use rand_chacha::ChaCha8Rng;
+use run::arrivals::gap;
 
 use super::database::{Database, Unanswered};
-use crate::session::{Wire, gap};
+use crate::session::Wire;
 
 /// How long one collection may take before it is left to the next one.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -43,7 +44,7 @@ async fn collect<M: Wire>(
     if !database.bugs.has(Bug::CollectedBeforeResolved) {
         database.resolve_all(until).await?;
     }
-    for group in database.plan.all_shards() {
+    for group in database.store.layout.all_shards() {
         loop {
             match database.ask_group(group, ShardOp::Collect { safepoint }, until).await? {
                 Ret::Done => break,

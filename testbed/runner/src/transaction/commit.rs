@@ -13,10 +13,11 @@ use std::collections::BTreeMap;
 
 use contract::{Bug, Bytes, Time};
 use protocols::percolator::{Mutation, MutationKind, Prewrite, Ret, ShardOp, Timestamp};
+use run::plan::CommitMode;
+use run::report::Finding;
+use run::workload::transactions;
 
 use super::database::{Database, Parts, Unanswered};
-use crate::plan::CommitMode;
-use crate::report::Finding;
 use crate::session::Wire;
 
 /// How long work goes on in the background after the client has its answer, in nanoseconds.
@@ -73,7 +74,7 @@ impl<M: Wire> Transaction<M> {
             acquired: Vec::new(),
             leaves_after,
         };
-        if database.plan.mode == CommitMode::Pessimistic && !may_write.is_empty() {
+        if database.store.layout.mode == CommitMode::Pessimistic && !may_write.is_empty() {
             transaction.acquired = may_write.to_vec();
             if let Err(failed) = transaction.acquire(may_write).await {
                 transaction.abandon();
@@ -116,31 +117,7 @@ impl<M: Wire> Transaction<M> {
     }
 
     fn ttl(&self) -> u64 {
-        u64::try_from(self.database.plan.lock_ttl.as_micros()).expect("a life of a lock fits")
-    }
-
-    /// Reads a key from the transaction's own writes, or else from its snapshot.
-    pub(crate) async fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, Failed> {
-        if let Some(value) = self.writes.get(key) {
-            return Ok(Some(value.clone()));
-        }
-        if let Some(value) = self.reads.get(key) {
-            return Ok(value.clone());
-        }
-        let value = self.database.get(key, self.snapshot, self.until).await?;
-        self.reads.insert(key.clone(), value.clone());
-        Ok(value)
-    }
-
-    /// All pairs of its snapshot.
-    pub(crate) async fn scan(&self) -> Result<Vec<(Bytes, Bytes)>, Failed> {
-        assert!(self.writes.is_empty(), "a scan does not see the transaction's own writes");
-        Ok(self.database.scan(self.snapshot, self.until).await?)
-    }
-
-    /// Writes a key once the transaction commits.
-    pub(crate) fn put(&mut self, key: Bytes, value: Bytes) {
-        self.writes.insert(key, value);
+        u64::try_from(self.database.store.layout.lock_ttl.as_micros()).expect("a life of a lock fits")
     }
 
     /// Commits the writes, if there are any.
@@ -160,7 +137,7 @@ impl<M: Wire> Transaction<M> {
         let keys: Vec<Bytes> = mutations.keys().cloned().collect();
         assert!(keys.contains(&primary), "the key that decides is locked with the others");
         self.leave_if_due()?;
-        let mut mode = self.database.plan.mode;
+        let mut mode = self.database.store.layout.mode;
         if mode == CommitMode::OnePhase {
             if let Some(done) = self.commit_at_once(&mutations, &primary, &keys).await {
                 return done;
@@ -371,5 +348,33 @@ impl<M: Wire> Transaction<M> {
                 if *steps == 0 { Err(Failed::Unknown) } else { Ok(()) }
             }
         }
+    }
+}
+
+impl<M: Wire> transactions::Transaction for Transaction<M> {
+    type Error = Failed;
+
+    /// Reads a key from the transaction's own writes, or else from its snapshot.
+    async fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, Failed> {
+        if let Some(value) = self.writes.get(key) {
+            return Ok(Some(value.clone()));
+        }
+        if let Some(value) = self.reads.get(key) {
+            return Ok(value.clone());
+        }
+        let value = self.database.get(key, self.snapshot, self.until).await?;
+        self.reads.insert(key.clone(), value.clone());
+        Ok(value)
+    }
+
+    /// All pairs of its snapshot.
+    async fn scan(&mut self) -> Result<Vec<(Bytes, Bytes)>, Failed> {
+        assert!(self.writes.is_empty(), "a scan does not see the transaction's own writes");
+        Ok(self.database.scan(self.snapshot, self.until).await?)
+    }
+
+    /// Writes a key once the transaction commits.
+    fn put(&mut self, key: Bytes, value: Bytes) {
+        self.writes.insert(key, value);
     }
 }

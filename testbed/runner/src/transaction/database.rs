@@ -1,17 +1,19 @@
 //! A client's view of the store: one key space and a timestamp oracle.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{Bug, Bugs, Bytes, ClientId, GroupId, Time};
 use futures::future::join_all;
 use protocols::percolator::{LockInfo, Op, Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, Timestamp};
+use run::RunSpec;
+use run::plan::TransactionPlan;
+use run::records::SharedRecords;
+use run::report::Finding;
 use sim::rng::{Keys, Purpose};
 
 use super::link::Link;
-use crate::plan::{Plan, TransactionPlan};
-use crate::records::SharedRecords;
 use crate::session::{Env, Session, Wire};
 
 /// How long to wait for a region on the move, in milliseconds.
@@ -23,10 +25,23 @@ const LOCKED_MS: (u64, u64) = (5, 40);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Unanswered;
 
+/// The state that all clients and operators of a store share.
+pub(crate) struct Store {
+    pub(crate) layout: TransactionPlan,
+    /// The latest timestamp that the oracle gave to any client. Only the check of the oracle reads it.
+    latest_timestamp: Cell<Timestamp>,
+}
+
+impl Store {
+    pub(crate) fn new(layout: TransactionPlan) -> Rc<Self> {
+        Rc::new(Self { layout, latest_timestamp: Cell::new(Timestamp::ZERO) })
+    }
+}
+
 /// A client's view of the store. A clone is another handle on the same one.
 pub(crate) struct Database<M> {
     pub(crate) link: Link<M>,
-    pub(crate) plan: Rc<TransactionPlan>,
+    pub(crate) store: Rc<Store>,
     /// Bugs planted in clients.
     pub(crate) bugs: Bugs,
     pub(crate) records: SharedRecords,
@@ -38,7 +53,7 @@ impl<M> Clone for Database<M> {
     fn clone(&self) -> Self {
         Self {
             link: self.link.clone(),
-            plan: Rc::clone(&self.plan),
+            store: Rc::clone(&self.store),
             bugs: self.bugs,
             records: Rc::clone(&self.records),
             regions: Rc::clone(&self.regions),
@@ -50,11 +65,11 @@ impl<M> Clone for Database<M> {
 pub(crate) type Parts = Vec<(Vec<Bytes>, Ret)>;
 
 impl<M: Wire> Database<M> {
-    /// The store of a plan, over a session of its own.
+    /// Opens the store, over a session of its own.
     pub(crate) fn open(
         (me, env): (ClientId, Env<M>),
-        Plan { seed, world, bugs, .. }: &Plan,
-        plan: &Rc<TransactionPlan>,
+        RunSpec { seed, world, bugs, .. }: &RunSpec,
+        store: &Rc<Store>,
         retry_after: (Duration, Duration),
         records: &SharedRecords,
     ) -> Self {
@@ -63,28 +78,32 @@ impl<M: Wire> Database<M> {
         let session = Session::new((me, env.clone()), world.nodes, ways, Rc::clone(records));
         let draws = Keys::new(*seed).stream(Purpose::new("transaction link"), u64::from(me.0));
         let (link, bugs) = (Link::new(env, session, draws), *bugs);
-        let mut regions = plan.regions();
+        let mut regions = store.layout.regions();
         if bugs.has(Bug::MapGuessed) {
             let group = regions[0].group;
             regions.iter_mut().for_each(|region| region.group = group);
         }
         let regions = Rc::new(RefCell::new(regions));
-        Self { link, plan: Rc::clone(plan), bugs, records: Rc::clone(records), regions }
+        Self { link, store: Rc::clone(store), bugs, records: Rc::clone(records), regions }
     }
 
     /// Whether transactions lock the keys that they read, so that the reads are still valid at the commit.
     pub(crate) fn locks_reads(&self) -> bool {
         let (never, always) = (self.bugs.has(Bug::ReadsNotLocked), self.bugs.has(Bug::ReadsAlwaysLocked));
-        (self.plan.serializable() || always) && !never
+        (self.store.layout.serializable() || always) && !never
     }
 
     /// Returns a timestamp above all those issued before this call.
     pub(crate) async fn timestamp(&self, until: Time) -> Result<Timestamp, Unanswered> {
-        let before = self.records.borrow().latest;
+        let before = self.store.latest_timestamp.get();
         let op = Op::Scheduler(SchedulerOp::Timestamps { count: 1 });
         match self.link.ask(SCHEDULER, op, until).await.ok_or(Unanswered)? {
             Ret::Timestamp(timestamp) => {
-                self.records.borrow_mut().gave(timestamp, before);
+                if timestamp <= before {
+                    let message = format!("the oracle gave {timestamp} after it had given {before}");
+                    self.records.borrow_mut().found(Finding::of_run("timestamps", message, Vec::new()));
+                }
+                self.store.latest_timestamp.update(|latest| latest.max(timestamp));
                 Ok(timestamp)
             }
             other => unreachable!("the oracle answered {other}"),
@@ -204,7 +223,7 @@ impl<M: Wire> Database<M> {
         at: Timestamp,
         until: Time,
     ) -> Result<Option<Bytes>, Unanswered> {
-        let noted = self.plan.mode.shards_choose();
+        let noted = self.store.layout.mode.shards_choose();
         loop {
             let op = ShardOp::Get { key: key.clone(), at, noted };
             match self.ask(key, op, until).await? {
@@ -217,7 +236,7 @@ impl<M: Wire> Database<M> {
 
     /// All pairs as of a timestamp, region by region.
     pub(crate) async fn scan(&self, at: Timestamp, until: Time) -> Result<Vec<(Bytes, Bytes)>, Unanswered> {
-        self.scan_all(at, self.plan.mode.shards_choose(), until).await
+        self.scan_all(at, self.store.layout.mode.shards_choose(), until).await
     }
 
     /// Waits until every lock that exists at the call is gone.

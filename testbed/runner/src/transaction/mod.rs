@@ -14,13 +14,13 @@
 //!
 //! # The path of a transaction
 //!
-//! 1. A client (`transaction_client.rs`) gets a timestamp from the scheduler. It reads at that timestamp from the
+//! 1. A client (`client.rs`) gets a timestamp from the scheduler. It reads at that timestamp from the
 //!    shards that its cached map names (`database.rs`), through its session (`link.rs`). If a shard does not hold that
 //!    version of the region, the client refreshes the map.
 //! 2. The client locks its written keys in all shards at once, gets a second timestamp and commits the primary key. The
 //!    other keys follow in the background. `commit.rs` has this and the other commit modes.
 //! 3. A client that meets a lock checks the primary, and resolves the lock if its transaction has ended.
-//! 4. Clients record transactions beside operations (`records.rs`), and `judge.rs` passes them to `checker::isolation`.
+//! 4. Clients record transactions beside operations (`run::records`), and the run passes them to `checker::isolation`.
 //!    Account totals, the order of timestamps and leftover locks are checked separately.
 //!
 //! # Maintenance
@@ -40,6 +40,7 @@
 //! would miss.
 
 mod balance;
+pub(crate) mod client;
 mod collect;
 mod commit;
 mod database;
@@ -47,6 +48,5 @@ mod link;
 mod mover;
 pub(crate) mod operator;
 
-pub(crate) use commit::{Failed, Transaction};
-pub(crate) use database::Database;
+pub(crate) use database::Store;
 pub(crate) use link::Link;

@@ -10,10 +10,11 @@ use contract::Time;
 use protocols::percolator::{Op, Region, Ret, SCHEDULER, SchedulerOp, ShardOp};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
+use run::arrivals::gap;
 
 use super::balance;
 use super::database::{Database, Unanswered};
-use crate::session::{Wire, gap};
+use crate::session::Wire;
 
 /// How long one move may take before it is left to the next one, or to others.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -39,8 +40,8 @@ pub(crate) async fn run<M: Wire>(
         let (pause, left) = (gap(every.as_secs_f64(), &mut draws), quiet_from.since(database.link.now()));
         // What the faults have interrupted is taken up once they end: nobody can reach those keys until then.
         database.link.sleep(if left.is_zero() { pause } else { pause.min(left) }).await;
-        let at = database.plan.key(draws.random_range(0..database.plan.keys));
-        let to = database.plan.shard(draws.random_range(0..database.plan.groups()));
+        let at = database.store.layout.key(draws.random_range(0..database.store.layout.keys));
+        let to = database.store.layout.shard(draws.random_range(0..database.store.layout.groups()));
         let until = database.link.now() + PATIENCE;
         let regions = match moves {
             _ if database.link.now() >= quiet_from => {

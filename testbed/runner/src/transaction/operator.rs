@@ -4,14 +4,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{ClientId, Time};
+use run::RunSpec;
+use run::plan::TransactionPlan;
+use run::records::SharedRecords;
 use sim::rng::{Keys, Purpose};
 
 use super::collect;
-use super::database::Database;
+use super::database::{Database, Store};
 use super::link::Link;
 use super::mover::{self, Moves};
-use crate::plan::{Plan, TransactionPlan};
-use crate::records::SharedRecords;
 use crate::session::{Env, Wire};
 
 /// The number of movers, which race each other.
@@ -28,13 +29,13 @@ pub(crate) enum Chore {
 }
 
 /// The chores of a plan's database.
-pub(crate) fn chores(plan: &Plan) -> Vec<Chore> {
-    let Some(transactions) = &plan.transactions else { return Vec::new() };
+pub(crate) fn chores(spec: &RunSpec) -> Vec<Chore> {
+    let Some(transactions) = &spec.transactions else { return Vec::new() };
     let TransactionPlan { move_every, balance_every, split_above, collect_every, .. } = *transactions;
     let mover = |number| Some(Chore::Move(Moves::AtRandom, move_every?, "mover", number));
     let evenly = Moves::Evenly { split_above };
     let balancer = balance_every.map(|every| Chore::Move(evenly, every, "balancer", 1));
-    let audit = plan.checks.liveness.map(|liveness| Chore::Audit(plan.quiet_from + liveness.after_heal / 2));
+    let audit = spec.checks.liveness.map(|liveness| Chore::Audit(spec.quiet_from + liveness.after_heal / 2));
     let others = [balancer, collect_every.map(Chore::Collect), audit];
     (1..=MOVERS).map(mover).chain(others).flatten().collect()
 }
@@ -44,19 +45,19 @@ impl Chore {
     pub(crate) fn start<M: Wire>(
         self,
         me: (ClientId, Env<M>),
-        plan: &Plan,
-        transactions: &Rc<TransactionPlan>,
+        spec: &RunSpec,
+        store: &Rc<Store>,
         records: &SharedRecords,
     ) -> Link<M> {
-        let draws = |name, number| Keys::new(plan.seed).stream(Purpose::new(name), number);
-        let database = Database::open(me, plan, transactions, plan.workloads[0].retry_after, records);
-        let (link, quiet_from) = (database.link.clone(), plan.quiet_from);
+        let draws = |name, number| Keys::new(spec.seed).stream(Purpose::new(name), number);
+        let database = Database::open(me, spec, store, spec.workloads[0].retry_after, records);
+        let (link, quiet_from) = (database.link.clone(), spec.quiet_from);
         match self {
             Self::Move(moves, every, name, number) => {
                 link.spawn(mover::run(database, moves, every, quiet_from, draws(name, number)));
             }
             Self::Collect(every) => {
-                let lifetime = plan.workloads.iter().map(|workload| workload.timeout).max();
+                let lifetime = spec.workloads.iter().map(|workload| workload.timeout).max();
                 let lifetime = lifetime.expect("a client runs a workload");
                 link.spawn(collect::run(database, every, lifetime, quiet_from, draws("collector", 1)));
             }

@@ -1,0 +1,56 @@
+//! The observers that a caller attaches to a run, and the result that it gets back.
+
+use contract::kv::{Op, Ret};
+use contract::{ClientId, History, OpId};
+use timeline::Recorder;
+
+use crate::coverage::Coverage;
+use crate::records::TransactionHistory;
+use crate::report::Report;
+
+/// Takes the lines of a trace.
+pub type TraceSink = Box<dyn FnMut(&str)>;
+
+/// The observers of one run. None of them changes its events or its digest. The default observes nothing.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct RunContext {
+    /// Gets one line for each event.
+    pub trace: Option<TraceSink>,
+    /// Records the timeline. Keep a clone, and take the timeline from it after the run.
+    pub recorder: Recorder,
+    /// Collects the abstract states that the run reaches. Keep a clone, and take the visits from it after the run.
+    pub coverage: Coverage,
+    /// Whether to keep [`RunResult::history`] even if it is checked during the run.
+    pub keep_history: bool,
+}
+
+impl RunContext {
+    /// A context that only traces.
+    pub fn tracing(trace: Option<TraceSink>) -> Self {
+        Self { trace, ..Self::default() }
+    }
+
+    /// Whether the run is traced or recorded, so that a person will read its events.
+    pub fn is_watched(&self) -> bool {
+        self.trace.is_some() || self.recorder.with(|_| ()).is_some()
+    }
+}
+
+/// A finished run.
+///
+/// The fields of [`Report`] are fixed, because programs may construct one. A new result of a run becomes a field here.
+#[non_exhaustive]
+pub struct RunResult {
+    /// The verdict and the measurements.
+    pub report: Report,
+    /// The history of operations.
+    pub history: History<Op, Ret>,
+    /// The history of transactions.
+    pub transactions: TransactionHistory,
+    /// The observed order in which the service applied operations. It is not collected if the history is checked during
+    /// the run.
+    pub order: Vec<OpId>,
+    /// The arrivals that became operations, in order of invocation.
+    pub invoked: Vec<(ClientId, u64)>,
+}

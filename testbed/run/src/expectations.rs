@@ -1,0 +1,54 @@
+//! Checks a run's measurements against its expectations.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contract::Time;
+
+use crate::cost;
+use crate::measure::{Expectation, Sample};
+use crate::nemesis::{FaultTarget, Wake};
+use crate::report::Finding;
+use crate::spec::RunSpec;
+
+/// The samples at the bounds of the expectations' windows.
+#[derive(Default)]
+pub(crate) struct Expectations {
+    samples: BTreeMap<Time, Sample>,
+}
+
+impl Expectations {
+    /// Schedules a wake-up at each bound, except the start and the end of the run.
+    pub(crate) fn schedule(spec: &RunSpec, system: &impl FaultTarget) -> Self {
+        let bounds = spec.expectations.iter().flat_map(|expected| [expected.from, expected.until]);
+        let within: BTreeSet<Time> = bounds.filter(|at| *at > Time::ZERO && *at < spec.until).collect();
+        for at in within {
+            system.wake_at(at, Wake::Measure);
+        }
+        Self::default()
+    }
+
+    pub(crate) fn measure(&mut self, sample: Sample) {
+        self.samples.insert(sample.at, sample);
+    }
+
+    /// Returns the first unmet expectation of a completed run.
+    pub(crate) fn unmet(&self, expected: &[Expectation], end: &Sample) -> Option<Finding> {
+        let at = |time: Time| match self.samples.get(&time) {
+            _ if time == Time::ZERO => Sample::default(),
+            Some(sample) => *sample,
+            None => *end,
+        };
+        expected.iter().find_map(|expected| {
+            let (holds, value) = expected.that.judge_samples(&at(expected.from), &at(expected.until));
+            let Expectation { name, that, from, until } = expected;
+            (!holds).then(|| {
+                let message = format!(
+                    "{name}: expected {that} from {from} to {until}, but {} was {value}",
+                    that.subject()
+                );
+                cost::exceeded(expected, value)
+                    .unwrap_or_else(|| Finding::of_run(&format!("expect/{name}"), message, Vec::new()))
+            })
+        })
+    }
+}

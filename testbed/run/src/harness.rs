@@ -1,0 +1,291 @@
+//! The event loop and the verdict of a run, for any system under test.
+
+use std::cell::RefCell;
+use std::fmt::Display;
+use std::hash::Hash;
+use std::rc::Rc;
+
+use contract::{Address, GroupId, LogShape, NodeId, Replica, WireSize};
+use sim::{Event, World, WorldConfig};
+use timeline::{Blame, Recorder};
+
+use crate::context::{RunContext, RunResult};
+use crate::counts::Operations;
+use crate::coverage::Coverage;
+use crate::expectations::Expectations;
+use crate::judge::{Judge, liveness};
+use crate::limit::{self, Ask, Exceeded, Unfinished};
+use crate::measure::Sample;
+use crate::nemesis::{Nemesis, SharedAlarms, Wake};
+use crate::records::{Records, SharedRecords};
+use crate::report::{Finding, Latency, Report, Verdict};
+use crate::spec::RunSpec;
+use crate::system::SystemUnderTest;
+use crate::watch::{Alert, Surroundings, Watch};
+use crate::{observe, panics};
+
+/// The parts of a run that are the same for every system under test. `M` is the system's message type.
+#[non_exhaustive]
+pub struct Harness<M> {
+    /// The description of the run.
+    pub spec: Rc<RunSpec>,
+    /// The simulated network, disks and clocks.
+    pub world: World<M>,
+    /// The clients record their operations here.
+    pub records: SharedRecords,
+    /// The alerts that wait for the nemesis.
+    pub alarms: SharedAlarms,
+    pub(crate) recorder: Recorder,
+    pub(crate) coverage: Coverage,
+    pub(crate) judge: Judge,
+}
+
+/// The reason why a run ended before its time.
+enum EarlyEnd {
+    Finding(Finding),
+    /// The budget of events ran out. The text says so.
+    Budget(String),
+    /// A limit of the real machine was reached.
+    Limit(Exceeded),
+    /// The cluster answers again, and a search needs no more of the run.
+    Recovered,
+}
+
+impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
+    /// Creates the world of a run, with `operators` more clients than the spec names.
+    ///
+    /// `running` names the node or client whose code runs now, if the world cannot know that. Log lines show it.
+    pub fn new(
+        spec: &RunSpec,
+        context: RunContext,
+        operators: u16,
+        running: fn() -> Option<Address>,
+    ) -> Self {
+        let RunContext { trace, recorder, coverage, keep_history } = context;
+        let config = WorldConfig { clients: spec.world.clients + operators, ..spec.world.clone() };
+        let world = World::with_settings(&config, &spec.settings);
+        if let Some(trace) = trace {
+            world.set_trace(trace);
+        }
+        observe::begin(&recorder, &world, running);
+        let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, recorder.clone())));
+        let (judge, alarms) = (Judge::new(spec, keep_history), SharedAlarms::default());
+        Self { spec: Rc::new(spec.clone()), world, records, alarms, recorder, coverage, judge }
+    }
+
+    /// Creates the watch of a replica group, which alerts the nemesis. The system must [close](Watch::close) it, because
+    /// the watch holds the world.
+    pub fn watch<R: Replica>(&self, group: GroupId, log: LogShape) -> Watch<R> {
+        let (alarms, clock, world) = (Rc::clone(&self.alarms), self.world.clone(), self.world.clone());
+        let alarm = Box::new(move |alert| {
+            match alert {
+                Alert::Reached(condition, node) => alarms.borrow_mut().reached.push_back((condition, node)),
+                Alert::Stopped(node) => alarms.borrow_mut().stopped.push_back(node),
+            }
+            world.schedule(world.now(), Wake::Alarm.encode());
+        });
+        let callbacks = Surroundings { alarm, clock: Box::new(move || clock.now()) };
+        let (spec, records) = (&self.spec, Rc::clone(&self.records));
+        let nodes = usize::from(spec.world.nodes);
+        let watch =
+            Watch::of_log((group, log), &spec.checks.monitors, nodes, spec.conditions(), records, callbacks)
+                .observed_by(&self.recorder, &self.coverage);
+        watch.cover(|replicas| replicas.founded_by(spec.founders()));
+        watch
+    }
+
+    /// Whether the checker uses [`SystemUnderTest::operation_order`]. Otherwise the system should not collect the order,
+    /// which grows with the run.
+    pub fn uses_operation_order(&self) -> bool {
+        self.judge.takes_order()
+    }
+
+    /// Runs the system to its verdict. A panic becomes a finding, because assertions state invariants.
+    ///
+    /// `exceeded` is polled every few hundred events, and during the check of a whole history. It does not interrupt a
+    /// call to the transaction checker or to the on-the-fly checker. If it returns a limit, the run ends and frees its
+    /// memory.
+    ///
+    /// # Errors
+    /// If a limit was reached.
+    pub fn run<S: SystemUnderTest<Message = M>>(
+        mut self,
+        mut system: S,
+        exceeded: &mut Ask<'_>,
+    ) -> Result<RunResult, Unfinished> {
+        let (model, drift_bound) = (system.failure_model(), system.clock_drift_bound());
+        let alarms = Rc::clone(&self.alarms);
+        let mut nemesis =
+            Nemesis::of_spec(&self.spec, model, drift_bound, alarms, self.recorder.clone(), &system);
+        let mut expectations = Expectations::schedule(&self.spec, &system);
+        let clock = self.world.clone();
+        self.coverage.set_clock(Some(Box::new(move || (clock.now(), clock.stats().events))));
+        let end = panics::catch(|| self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded));
+        self.coverage.set_clock(None);
+        let last_line = match &end {
+            Ok(None) => Some("The run ends"),
+            // The last event shows the reason.
+            Ok(Some(_)) => None,
+            Err(_) => Some("An assertion fails"),
+        };
+        observe::end(&self.recorder, self.world.now(), last_line);
+        let end = end.unwrap_or_else(|panic| Some(EarlyEnd::Finding(system.finding_of_panic(&panic))));
+        let verdict = match end {
+            Some(EarlyEnd::Limit(limit)) => {
+                system.close();
+                return Err(Unfinished { limit, simulated: self.world.now(), is_over: false });
+            }
+            Some(EarlyEnd::Finding(finding)) => Some(Verdict::Violation(finding)),
+            Some(EarlyEnd::Budget(what)) => Some(Verdict::Inconclusive { what }),
+            Some(EarlyEnd::Recovered) => None,
+            None if system.owes_progress() => {
+                liveness(&self.spec, &self.records.borrow(), || system.describe_nodes())
+            }
+            None => {
+                // The final read of all keys needs progress too, so it may stay unanswered.
+                self.records.borrow_mut().audited = None;
+                None
+            }
+        };
+        self.finish(system, nemesis, &expectations, verdict, exceeded)
+    }
+
+    fn simulate<S: SystemUnderTest<Message = M>>(
+        &mut self,
+        system: &mut S,
+        nemesis: &mut Nemesis,
+        expectations: &mut Expectations,
+        exceeded: &mut Ask<'_>,
+    ) -> Option<EarlyEnd> {
+        let Self { spec, world, records, recorder, coverage, judge, .. } = self;
+        let (spec, world, records): (&RunSpec, &World<M>, &RefCell<Records>) = (spec, world, records);
+        system.start();
+        system.on_faults_changed(nemesis);
+        let interest = coverage.interest();
+        let mut events = 0;
+        while let Some(event) = system.next_event(world, spec.until) {
+            match event {
+                Event::Control(number) => match Wake::decode(number) {
+                    Wake::Measure => expectations.measure(sample(spec, world, &records.borrow(), system)),
+                    wake => {
+                        let fault_counts = |nemesis: &Nemesis| (nemesis.fired().len(), world.stats().crashes);
+                        let before = fault_counts(nemesis);
+                        nemesis.on_wake(wake, system);
+                        // Most alarms fire no fault.
+                        if wake != Wake::Alarm || fault_counts(nemesis) != before {
+                            system.on_faults_changed(nemesis);
+                        }
+                    }
+                },
+                event => system.deliver(event),
+            }
+            if let Some(finding) = system.finding().or_else(|| judge.listen(&mut records.borrow_mut())) {
+                return Some(EarlyEnd::Finding(finding));
+            }
+            if let Some((node, stop)) = nemesis.unexplained() {
+                observe::prompt(recorder, world.now(), *node, || "stops by itself".to_owned());
+                let message = format!("{node} stopped by itself: {}", stop.why);
+                return Some(EarlyEnd::Finding(Finding::of_run("node-stopped", message, Vec::new())));
+            }
+            events += 1;
+            if limit::is_due(events) {
+                if let Some(limit) = exceeded() {
+                    return Some(EarlyEnd::Limit(limit));
+                }
+                if interest.as_ref().is_some_and(|interest| interest.within.contains(&world.now())) {
+                    coverage.count_measures(&sample(spec, world, &records.borrow(), system));
+                }
+            }
+            if interest
+                .as_ref()
+                .is_some_and(|interest| interest.is_over(world.now(), spec, &records.borrow()))
+            {
+                return Some(EarlyEnd::Recovered);
+            }
+            if events > spec.events {
+                let what = format!("the budget of {} events ended at {}", spec.events, world.now());
+                return Some(EarlyEnd::Budget(what));
+            }
+        }
+        None
+    }
+
+    /// Checks the history and the expectations, unless `verdict` has settled the run, and builds the report.
+    fn finish<S: SystemUnderTest<Message = M>>(
+        self,
+        mut system: S,
+        nemesis: Nemesis,
+        expectations: &Expectations,
+        verdict: Option<Verdict>,
+        exceeded: &mut Ask<'_>,
+    ) -> Result<RunResult, Unfinished> {
+        let Self { spec, world, records, recorder, judge, .. } = self;
+        let records = &mut *records.borrow_mut();
+        let last = sample(&spec, &world, records, &system);
+        let unmet = expectations.unmet(&spec.expectations, &last);
+        system.close();
+        let order = system.operation_order(records);
+        records.close();
+        let (digest, simulated) = (world.digest(), world.now());
+        let (mut fired, extent) = (nemesis.fired().to_vec(), nemesis.extent());
+        fired.extend(system.fired());
+        fired.sort_by_key(|fired| fired.at);
+        let lost_writes = system.lost_writes();
+        // The checker needs the memory that nodes and disks hold.
+        drop((system, nemesis, world));
+        let checked = judge.finish(verdict, records, &order, exceeded);
+        let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;
+        let mut verdict = match (checked, unmet) {
+            (Verdict::Ok, Some(finding)) => Verdict::Violation(finding),
+            (verdict, _) => verdict,
+        };
+        if let Verdict::Violation(finding) = &mut verdict {
+            finding.evidence.extend(lost_writes);
+            recorder.with(|timeline| timeline.blame(Blame::of_law(&finding.check, &finding.message)));
+        }
+        let report = Report {
+            scenario: spec.scenario.clone(),
+            seed: spec.seed,
+            bug: spec.bugs.0,
+            verdict,
+            digest,
+            simulated,
+            world: last.world,
+            seen: last.seen,
+            operations: last.operations,
+            latency: Latency::of(records),
+            availability: records.availability(simulated),
+            storage: last.storage,
+            transactions: spec.transactions.is_some().then_some(records.counts),
+            fired,
+            extent,
+        };
+        let transactions = std::mem::take(&mut records.transactions);
+        let (history, invoked) = (std::mem::take(&mut records.history), std::mem::take(&mut records.invoked));
+        Ok(RunResult { report, history, transactions, order, invoked })
+    }
+}
+
+/// Takes the current measurements.
+fn sample<S: SystemUnderTest>(
+    spec: &RunSpec,
+    world: &World<S::Message>,
+    records: &Records,
+    system: &S,
+) -> Sample {
+    let disks = (1..=spec.world.nodes).map(|node| world.disk_bytes(NodeId(node)));
+    let mut sample = Sample {
+        at: world.now(),
+        world: world.stats(),
+        operations: Operations::of(records),
+        transactions: records.counts,
+        availability: records.availability(world.now()),
+        leader: system.leader().map_or(0, |leader| leader.0.into()),
+        swaps: records.swaps,
+        locks: records.visitors.counts,
+        disk_bytes: disks.max().unwrap_or(0),
+        ..Sample::default()
+    };
+    system.measure(&mut sample);
+    sample
+}

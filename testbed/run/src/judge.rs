@@ -1,0 +1,288 @@
+//! Checks the clients' history of operations or transactions, either after the run or on the fly.
+//!
+//! On the fly, events are discarded once checked, so a run of any length takes bounded memory. The first operation that
+//! cannot be linearized ends the run.
+
+use std::cell::RefCell;
+use std::fmt::Debug;
+use std::rc::Rc;
+
+use checker::isolation::{Anomaly, AnomalyKind, Level, Transaction, lists, registers};
+use checker::models::Kv;
+use checker::stream::Stream;
+use checker::{Budget, Options, Spec, Violation, judge_while};
+use contract::kv::{Op, Ret};
+use contract::{History, OpId, Time};
+use timeline::{Blame, Recorder};
+
+use crate::limit::{Ask, Exceeded};
+use crate::records::{Records, TransactionHistory};
+use crate::report::{Finding, Verdict};
+use crate::spec::RunSpec;
+
+/// Checks the history of one run.
+pub(crate) enum Judge {
+    /// Checks operations during the run.
+    AtOnce(OnTheFly),
+    /// Checks operations after the run.
+    Whole(Budget),
+    /// Checks transactions against an isolation level after the run.
+    Transactions(Level),
+    /// Checks operations against a program's own model after the run.
+    Model(OfModel, Budget),
+}
+
+/// Judges a history that it holds.
+pub(crate) type OfModel = Box<dyn FnOnce(Budget, &Recorder, &mut Ask<'_>) -> Result<Verdict, Exceeded>>;
+
+/// The judge of a history of operations on an object that is in state `initial` at first.
+pub(crate) fn of_model<S: Spec + 'static>(
+    history: Rc<RefCell<History<S::Op, S::Ret>>>,
+    initial: S,
+) -> OfModel {
+    Box::new(move |budget, recorder, exceeded| {
+        linearizable(&history.borrow(), &initial, budget, &[], recorder, exceeded)
+    })
+}
+
+impl Judge {
+    /// The judge that a spec asks for. `keep`: whether the history is wanted afterwards.
+    pub(crate) fn new(spec: &RunSpec, keep: bool) -> Self {
+        let budget = Budget { steps: spec.checks.steps };
+        if spec.transactions.is_some() {
+            let name = spec.checks.history.as_str();
+            let level = Level::named(name);
+            Self::Transactions(level.unwrap_or_else(|| panic!("no transactions are judged by {name}")))
+        } else if spec.checks.stop_at_first {
+            Self::AtOnce(OnTheFly::new(spec, budget, keep))
+        } else {
+            Self::Whole(budget)
+        }
+    }
+
+    /// Whether the judge uses the order in which operations took effect.
+    pub(crate) fn takes_order(&self) -> bool {
+        matches!(self, Self::Whole(_))
+    }
+
+    /// Consumes the newly recorded events. Returns a finding if they show a violation.
+    #[inline]
+    pub(crate) fn listen(&mut self, records: &mut Records) -> Option<Finding> {
+        match self {
+            Self::AtOnce(judge) => judge.listen(records),
+            Self::Whole(_) | Self::Model(..) => None,
+            Self::Transactions(_) => records.finding.take(),
+        }
+    }
+
+    /// Returns the verdict on a finished run. `ended` is the verdict that stopped it early, if any. `order` is a guess
+    /// at the linearization.
+    pub(crate) fn finish(
+        mut self,
+        ended: Option<Verdict>,
+        records: &mut Records,
+        order: &[OpId],
+        exceeded: &mut Ask<'_>,
+    ) -> Result<Verdict, Exceeded> {
+        let ended = ended.or_else(|| self.listen(records).map(Verdict::Violation));
+        if let Self::AtOnce(judge) = &mut self
+            && let Some(kept) = judge.kept.take()
+        {
+            records.history.put_back(kept);
+        }
+        match (ended, self) {
+            (Some(verdict), _) => Ok(verdict),
+            (None, Self::AtOnce(judge)) => Ok(verdict(judge.stream.finish(), &records.recorder)),
+            (None, Self::Whole(budget)) => {
+                linearizable(&records.history, &Kv::default(), budget, order, &records.recorder, exceeded)
+            }
+            (None, Self::Model(judge, budget)) => judge(budget, &records.recorder, exceeded),
+            (None, Self::Transactions(level)) => Ok(transactions(records, level)),
+        }
+    }
+}
+
+fn linearizable<S: Spec>(
+    history: &History<S::Op, S::Ret>,
+    initial: &S,
+    budget: Budget,
+    order: &[OpId],
+    recorder: &Recorder,
+    exceeded: &mut Ask<'_>,
+) -> Result<Verdict, Exceeded> {
+    let options = Options { budget, witness: Some(order) };
+    let mut limit = None;
+    let judged = judge_while(history, initial, &options, &mut || {
+        limit = exceeded();
+        limit.is_none()
+    });
+    let judged = judged.expect("clients record well-formed histories");
+    judged
+        .map(|judged| verdict(judged, recorder))
+        .ok_or_else(|| limit.expect("only a limit ends a judgement"))
+}
+
+/// Returns a violation if too few operations were answered in the quiet tail.
+pub(crate) fn liveness(
+    spec: &RunSpec,
+    records: &Records,
+    nodes: impl Fn() -> Vec<String>,
+) -> Option<Verdict> {
+    let liveness = spec.checks.liveness?;
+    if records.answered_in_quiet >= liveness.operations {
+        return None;
+    }
+    let message = format!(
+        "only {} operations were answered in the {} s after the faults had ended, {} were demanded",
+        records.answered_in_quiet,
+        liveness.after_heal.as_secs_f64(),
+        liveness.operations
+    );
+    Some(Verdict::Violation(Finding::of_run("liveness", message, nodes())))
+}
+
+fn verdict(verdict: checker::Verdict, recorder: &Recorder) -> Verdict {
+    match verdict {
+        checker::Verdict::Ok => Verdict::Ok,
+        checker::Verdict::Violation(violation) => Verdict::Violation(out_of_place(&violation, recorder)),
+        checker::Verdict::Unknown(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },
+    }
+}
+
+fn out_of_place(violation: &Violation, recorder: &Recorder) -> Finding {
+    recorder.with(|timeline| timeline.blame(Blame::of_violation(violation)));
+    Finding {
+        check: "linearizable".to_owned(),
+        message: violation.to_string(),
+        signature: violation.signature(),
+        evidence: violation.window.clone(),
+    }
+}
+
+/// Judges while the run goes on.
+pub(crate) struct OnTheFly {
+    stream: Stream<Kv>,
+    /// The checked events, if the history is wanted afterwards.
+    kept: Option<Vec<contract::Event<Op, Ret>>>,
+}
+
+impl OnTheFly {
+    fn new(spec: &RunSpec, budget: Budget, keep: bool) -> Self {
+        let scans = spec.workloads.iter().any(|workload| workload.mix.scan > 0.0);
+        // A scan joins the keys that it reads.
+        let stream =
+            if scans { Stream::whole(Kv::default(), budget) } else { Stream::by_key(Kv::default(), budget) };
+        Self { stream, kept: keep.then(Vec::new) }
+    }
+
+    fn listen(&mut self, records: &mut Records) -> Option<Finding> {
+        if records.history.events().is_empty() {
+            return None;
+        }
+        let events = records.history.take_events();
+        let mut found = None;
+        for event in &events {
+            let judged = self.stream.event(event).expect("clients record well-formed histories");
+            found = found.or(judged.map(|violation| out_of_place(&violation, &records.recorder)));
+            if found.is_some() {
+                break;
+            }
+        }
+        if let Some(kept) = &mut self.kept {
+            kept.extend(events);
+        }
+        found
+    }
+}
+
+/// Checks that the transactions satisfy an isolation level, and that no lock is held for ever.
+fn transactions(records: &mut Records, level: Level) -> Verdict {
+    if records.audited == Some(false) {
+        let message = "a read of all keys, begun when all faults had long ended, never did";
+        return Verdict::Violation(Finding::of_run("locks", message.to_owned(), Vec::new()));
+    }
+    let TransactionHistory { lists: over_lists, registers: over_registers } = &records.transactions;
+    let budget = Budget::default();
+    let lists = lists::decide(over_lists, budget).expect("clients record well-formed transactions");
+    let registers =
+        registers::decide(over_registers, budget).expect("clients record well-formed transactions");
+    let anomalies = lists.report.anomalies.iter().chain(&registers.report.anomalies);
+    let skews = anomalies.filter(|anomaly| anomaly.kind == AnomalyKind::G2Item);
+    records.counts.write_skews = skews.count() as u64;
+    let undecided = [&lists, &registers].into_iter().find(|decision| decision.undecided.contains(&level));
+    match (lists.report.first_against(level), registers.report.first_against(level)) {
+        (Some(anomaly), _) => Verdict::Violation(forbidden(anomaly, level, over_lists, &records.recorder)),
+        (None, Some(anomaly)) => {
+            Verdict::Violation(forbidden(anomaly, level, over_registers, &records.recorder))
+        }
+        (None, None) => match undecided.and_then(|decision| decision.exhausted) {
+            Some(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },
+            None => Verdict::Ok,
+        },
+    }
+}
+
+fn forbidden<A: Debug>(
+    anomaly: &Anomaly,
+    level: Level,
+    transactions: &[Transaction<A>],
+    recorder: &Recorder,
+) -> Finding {
+    recorder.with(|timeline| {
+        let place = |number: u32| {
+            let Transaction { process, invoked, .. } = transactions[number as usize];
+            let place = timeline
+                .operations
+                .iter()
+                .rposition(|it| (it.process, it.invoked.0) == (process.into(), invoked));
+            place.expect("every transaction was recorded")
+        };
+        let blame = Blame::of_anomaly(level.name(), anomaly, place);
+        timeline.blame(blame);
+    });
+    // A sentence each, and then who they are about.
+    let sentences = anomaly.sentence.split("; ").map(str::to_owned);
+    let lines = anomaly.transactions.iter().map(|number| line(*number, &transactions[*number as usize]));
+    let (kind, among) = (anomaly.kind, anomaly.transactions.len());
+    Finding {
+        check: level.to_string(),
+        message: format!("{kind} among {among} transactions, which {level} forbids"),
+        evidence: sentences.chain(lines).collect(),
+        signature: format!("isolation/{kind}"),
+    }
+}
+
+/// A transaction in one line.
+fn line<A: Debug>(number: u32, transaction: &Transaction<A>) -> String {
+    let Transaction { process, invoked, returned, outcome, actions } = transaction;
+    let ended = returned.map_or("never returned".to_owned(), |at| format!("returned at {}", Time(at)));
+    format!("T{number} of c{process}, began at {}, {ended}, {outcome:?}: {actions:?}", Time(*invoked))
+}
+
+#[cfg(test)]
+mod tests {
+    use checker::isolation::Outcome;
+    use contract::ClientId;
+
+    use super::*;
+    use crate::records::Did;
+
+    #[test]
+    fn what_is_under_way_at_the_end_may_have_been_read() {
+        let append = || Did::Lists(vec![lists::Action::Append { key: 1, value: 7 }]);
+        let read = Did::Lists(vec![lists::Action::Read { key: 1, values: vec![7] }]);
+        let mut records = Records::new(Time::ZERO);
+        records.begin(Time(10), ClientId(1), 0, append());
+        records.begin(Time(20), ClientId(2), 0, Did::Lists(Vec::new()));
+        records.end(Time(30), ClientId(2), Outcome::Committed, read);
+        let Verdict::Violation(finding) = transactions(&mut records, Level::StrongSnapshotIsolation) else {
+            panic!("nobody is known to have appended what was read");
+        };
+        assert_eq!(finding.signature, "isolation/garbage read");
+        records.close();
+        assert_eq!(transactions(&mut records, Level::StrongSnapshotIsolation), Verdict::Ok);
+        let lists = &records.transactions.lists;
+        let clients: Vec<_> = lists.iter().map(|transaction| transaction.process).collect();
+        assert_eq!(clients, [1, 2], "in the order in which they began");
+    }
+}

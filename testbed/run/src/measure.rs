@@ -1,0 +1,275 @@
+//! The measures of a run, and a scenario's expectations about them.
+//!
+//! A *counter* is measured over a window of simulated time, a *gauge* at its end. An expectation names a
+//! measure, or the quotient of two, and compares it with a number: `answered == 0`,
+//! `peer-messages / answered <= 12`.
+
+use std::fmt;
+use std::str::FromStr;
+
+use contract::Time;
+use serde::{Deserialize, Serialize};
+use sim::WorldStats;
+
+pub use crate::compat::{Measure, Moment};
+pub use crate::counts::MinorityCounts;
+use crate::counts::{Availability, LockCounts, Operations, Seen, Storage, Swaps, TransactionCounts};
+use crate::words::{Compare, NoPredicate, words};
+
+/// The state of the live nodes at one moment.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Gauges {
+    /// How many of them lead.
+    pub leaders: u64,
+    /// The largest difference in groups led, between a leader and a node that could replace it.
+    pub leaders_apart: u64,
+    /// The latest epoch that one of them knows.
+    pub epoch: u64,
+    /// How many applied entries the slowest node is behind the fastest.
+    pub lag: u64,
+    /// How many entries the longest log holds.
+    pub log_entries: u64,
+    /// How many nodes vote, as the leader knows it.
+    pub voters: u64,
+}
+
+/// The measurements at one moment. All except the gauges are monotonic.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Sample {
+    /// The simulated time.
+    pub at: Time,
+    /// Counters of the world.
+    pub world: WorldStats,
+    /// Counters of replicas.
+    pub seen: Seen,
+    /// Counters of operations.
+    pub operations: Operations,
+    /// Counters of storage.
+    pub storage: Storage,
+    /// Counters of transactions.
+    pub transactions: TransactionCounts,
+    /// The gauges.
+    pub gauges: Gauges,
+    /// Requests to servers that were cut off from a majority.
+    pub minority: MinorityCounts,
+    /// Outages as clients saw them.
+    pub(crate) availability: Availability,
+    /// The number of the first group's leader, or 0 if it has none.
+    pub(crate) leader: u64,
+    /// The results of compare-and-sets.
+    pub(crate) swaps: Swaps,
+    /// How often locks were taken.
+    pub(crate) locks: LockCounts,
+    /// The total file size on the fullest disk.
+    pub(crate) disk_bytes: u64,
+}
+
+/// A named number of a [`Sample`].
+pub(crate) struct SampleMeasure {
+    pub(crate) name: &'static str,
+    about: &'static str,
+    pub(crate) is_gauge: bool,
+    pub(crate) of: fn(&Sample) -> u64,
+}
+
+/// Defines both tables from one list. The measures after `later:` use fields that the released [`Moment`] lacks.
+macro_rules! measures {
+    (
+        $($gauge:literal $name:literal $about:literal |$sample:ident| $of:expr;)*
+        later: $($later_gauge:literal $later_name:literal $later_about:literal |$later_sample:ident| $later_of:expr;)*
+    ) => {
+        /// All measures. The first ones are those of [`MEASURES`].
+        pub(crate) const SAMPLE_MEASURES: &[SampleMeasure] = &[
+            $(SampleMeasure { name: $name, about: $about, is_gauge: $gauge, of: |$sample| $of },)*
+            $(SampleMeasure { name: $later_name, about: $later_about, is_gauge: $later_gauge, of: |$later_sample| $later_of },)*
+        ];
+
+        /// The measures that a [`Moment`] provides. [`described`] lists all measures.
+        pub const MEASURES: &[Measure] = &[$(Measure { name: $name, about: $about, is_gauge: $gauge, of: |$sample| $of }),*];
+    };
+}
+
+measures! {
+    false "invoked" "operations that clients sent" |s| s.operations.invoked;
+    false "answered" "operations that were answered" |s| s.operations.answered;
+    false "unknown" "operations with an unknown outcome" |s| s.operations.unknown;
+    false "elections" "times that a node became leader" |s| s.seen.elections;
+    false "leader-changes" "times that leadership moved to a different node" |s| s.seen.leader_changes;
+    false "leaderless-ms" "milliseconds without a live leader" |s| s.seen.leaderless.as_millis() as u64;
+    false "peer-messages" "messages that servers sent to each other" |s| s.seen.peer_messages;
+    false "peer-bytes" "bytes that servers sent to each other" |s| s.seen.peer_bytes;
+    false "entries-applied" "entries that services applied, over all nodes" |s| s.seen.entries_applied;
+    false "logs-truncated" "log truncations" |s| s.seen.logs_truncated;
+    false "snapshots-installed" "snapshots that replaced a node's state" |s| s.seen.snapshots_installed;
+    false "reconfigurations" "completed membership changes" |s| s.seen.reconfigurations;
+    false "transfers" "completed leadership transfers" |s| s.seen.transfers;
+    false "journal-flushes" "flushes of journals" |s| s.storage.journal_flushes;
+    false "disk-flushes" "flushes of files and directories" |s| s.world.disk_flushes;
+    false "crashes" "power losses of nodes" |s| s.world.crashes;
+    false "kills" "process kills" |s| s.world.kills;
+    false "messages-lost" "messages that the network lost" |s| s.world.messages_lost;
+    false "committed" "transactions that took effect" |s| s.transactions.committed;
+    false "aborted" "transactions that took no effect" |s| s.transactions.aborted;
+    false "conflicts" "write conflicts between transactions" |s| s.transactions.conflicts;
+    false "locks-resolved" "locks resolved by another transaction" |s| s.transactions.locks_resolved;
+    false "regions-moved" "regions moved to another group" |s| s.transactions.regions_moved;
+    false "regions-split" "regions split because of their size" |s| s.transactions.regions_split;
+    false "collections" "garbage collections that reached every shard" |s| s.transactions.collections;
+    false "misdirected" "requests to shards that did not hold the region" |s| s.transactions.misdirected;
+    false "clients-gone" "clients that went away in the middle of a commit" |s| s.transactions.clients_gone;
+    true "leaders" "live nodes that act as leader" |s| s.gauges.leaders;
+    true "leaders-apart" "groups that a leader leads beyond a node that could replace it" |s| s.gauges.leaders_apart;
+    true "epoch" "the latest term, ballot or epoch" |s| s.gauges.epoch;
+    true "lag" "entries by which the slowest node is behind the fastest" |s| s.gauges.lag;
+    true "log-entries" "entries in the longest log" |s| s.gauges.log_entries;
+    true "snapshot-bytes" "bytes of the largest snapshot received" |s| s.seen.snapshot_bytes;
+    true "voters" "nodes that vote" |s| s.gauges.voters;
+    later:
+    false "minority-asked" "requests that reached a server cut off from a majority" |s| s.minority.asked;
+    false "minority-answered" "requests that a server received and answered while cut off from a majority" |s| s.minority.answered;
+    true "outage-ms" "longest time in which clients waited and none got an answer, in milliseconds" |s| s.availability.longest.as_millis() as u64;
+    true "leader" "the leader's node number, or 0 if there is none" |s| s.leader;
+    false "swapped" "compare-and-sets that returned success" |s| s.swaps.done;
+    false "refused" "compare-and-sets that found an unexpected value" |s| s.swaps.refused;
+    false "locks-taken" "times that a client of the workload `lock` took a lock" |s| s.locks.taken;
+    false "locks-shared" "times that a client took a lock that another still held" |s| s.locks.shared;
+    true "disk-bytes" "bytes of all files on the fullest disk" |s| s.disk_bytes;
+}
+
+/// Returns the name and the one-line description of every measure.
+pub fn described() -> impl Iterator<Item = (&'static str, &'static str)> + Clone {
+    SAMPLE_MEASURES.iter().map(|measure| (measure.name, measure.about))
+}
+
+/// Returns a measure's value between two samples.
+pub(crate) fn between(name: &str, from: &Sample, until: &Sample) -> u64 {
+    let measure = SAMPLE_MEASURES.iter().find(|measure| measure.name == name);
+    let SampleMeasure { is_gauge, of, .. } =
+        measure.expect("measure names are checked when a claim is parsed");
+    of(until) - if *is_gauge { 0 } else { of(from) }
+}
+
+/// A comparison of a measure, or of the quotient of two, with a number.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Claim {
+    measure: String,
+    per: Option<String>,
+    compare: Compare,
+    number: f64,
+}
+
+impl Claim {
+    /// Returns whether the claim holds between two samples, and the measured value.
+    pub(crate) fn judge_samples(&self, from: &Sample, until: &Sample) -> (bool, f64) {
+        let value = |name: &str| between(name, from, until) as f64;
+        let value = match &self.per {
+            None => value(&self.measure),
+            Some(per) => value(&self.measure) / value(per),
+        };
+        (self.compare.holds(&value, &self.number), value)
+    }
+
+    /// The measure or the quotient, as text.
+    pub fn subject(&self) -> String {
+        self.per.as_ref().map_or_else(|| self.measure.clone(), |per| format!("{} / {per}", self.measure))
+    }
+}
+
+impl fmt::Display for Claim {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {}", self.subject(), self.compare, self.number)
+    }
+}
+
+impl FromStr for Claim {
+    type Err = NoPredicate;
+
+    fn from_str(text: &str) -> Result<Self, NoPredicate> {
+        let words = words(text)?;
+        let measure = |name: &str| {
+            let known = described().find(|(known, _)| *known == name).map(|(known, _)| known.to_owned());
+            known.ok_or_else(|| NoPredicate {
+                what: format!("unknown measure `{name}`"),
+                word: Some(name.to_owned()),
+            })
+        };
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let (names, sign, number) = match words[..] {
+            [one, sign, number] => ((one, None), sign, number),
+            [one, "/", other, sign, number] => ((one, Some(other)), sign, number),
+            _ => {
+                let what = "expected a measure, a comparison and a number".to_owned();
+                return Err(NoPredicate { what, word: None });
+            }
+        };
+        let refuse = |word: &str, wanted: &str| NoPredicate {
+            what: format!("found `{word}` where {wanted} was expected"),
+            word: None,
+        };
+        Ok(Self {
+            measure: measure(names.0)?,
+            per: names.1.map(measure).transpose()?,
+            compare: Compare::named(sign).ok_or_else(|| refuse(sign, "a comparison"))?,
+            number: number.parse().map_err(|_| refuse(number, "a number"))?,
+        })
+    }
+}
+
+impl From<Claim> for String {
+    fn from(claim: Claim) -> Self {
+        claim.to_string()
+    }
+}
+
+impl TryFrom<String> for Claim {
+    type Error = NoPredicate;
+
+    fn try_from(text: String) -> Result<Self, NoPredicate> {
+        text.parse()
+    }
+}
+
+/// Something that a scenario expects of a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Expectation {
+    /// Its name.
+    pub name: String,
+    /// The claim that must hold.
+    pub that: Claim,
+    /// The start of the measured window.
+    pub from: Time,
+    /// The end of the window.
+    pub until: Time,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn claims_are_read_and_written() {
+        for text in ["answered == 0", "peer-messages / answered <= 12.5", "leaders > 0"] {
+            let claim: Claim = text.parse().expect(text);
+            assert_eq!(claim.to_string(), text);
+        }
+        let told = |text: &str| text.parse::<Claim>().expect_err(text).to_string();
+        assert_eq!(told("anwsered == 0"), "unknown measure `anwsered`");
+        assert_eq!(told("answered"), "expected a measure, a comparison and a number");
+        assert_eq!(told("answered == many"), "found `many` where a number was expected");
+    }
+
+    #[test]
+    fn counters_are_measured_over_a_window_and_gauges_at_its_end() {
+        let at = |answered, leaders| Moment {
+            operations: Operations { answered, ..Operations::default() },
+            gauges: Gauges { leaders, ..Gauges::default() },
+            ..Moment::default()
+        };
+        let judge = |text: &str| text.parse::<Claim>().expect(text).judge(&at(10, 1), &at(14, 2));
+        assert_eq!(judge("answered == 4"), (true, 4.0));
+        assert_eq!(judge("leaders == 1"), (false, 2.0));
+        assert_eq!(judge("answered / leaders <= 2"), (true, 2.0));
+    }
+}

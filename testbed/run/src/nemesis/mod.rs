@@ -1,0 +1,486 @@
+//! The nemesis fires a plan's faults at their time or on their condition, and heals them. It also acts as the cluster's
+//! operator, who requests elections and membership changes.
+//!
+//! # From a scenario to the world
+//!
+//! `sim/src/lib.rs` describes the fault model, and `plan/kind.rs` lists the kinds of faults.
+//!
+//! 1. `testbed/src/scenario/fault.rs` checks a fault's keys against its kind and builds an `Action` (`plan/fault.rs`).
+//!    `testbed/src/planning/schedule.rs` draws the open choices from the seed. A swarm becomes ordinary planned faults
+//!    too.
+//! 2. `plan/target.rs` resolves targets to nodes. Random targets of timed faults are drawn with the plan. Roles such as
+//!    `@leader` are resolved when the fault strikes.
+//! 3. `budget.rs` withholds faults that exceed what the protocol declares to survive.
+//! 4. `strike.rs` turns the action into faults of the world.
+//!
+//! The trace and the report record each fired fault with its time, targets and cause, so it can be planned again. Every
+//! draw is keyed by (fault, number of chances so far), so one fault does not shift another's draws. Fault points in
+//! programs fire without the nemesis (`programs/points.rs`).
+//!
+//! # Nodes that stop
+//!
+//! A node stops by itself on a disk error. The nemesis reboots it after a delay, unless it is written off or has read
+//! corrupt data. The reboot drops the page cache, which may hold unwritten data after a failed fsync. A stop or a
+//! corruption that no disk fault explains is a finding.
+
+mod budget;
+mod requests;
+mod strike;
+mod target;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use contract::{Control, FailureModel, Membership, NodeId, Time};
+use rand::Rng;
+use rand::seq::SliceRandom;
+use rand_chacha::ChaCha8Rng;
+use sim::config::Links;
+use sim::fault::{self, Fault};
+use sim::rng::{Keys, Purpose};
+use sim::{Blocking, Injected};
+use timeline::Recorder;
+
+use crate::observe;
+use crate::plan::{
+    Action, Branch, Cast, Cause, Core, Draw, Event, Kind, Length, Limits, PlannedFault, Predicate, Roles,
+    Scope, Target, Targets, Trigger,
+};
+use crate::report::{Extent, Fired};
+use crate::spec::{RunSpec, ScheduleEntry};
+use budget::{Budget, Withheld};
+pub use target::{Alarms, FaultTarget, FaultTarget as Ground, SharedAlarms, Stop, Wake};
+
+/// How long an operator takes to reboot a node that stopped by itself.
+const REBOOT_AFTER: std::ops::RangeInclusive<u64> = 100..=1_500;
+
+/// An active fault of the world.
+struct InForce {
+    kind: Kind,
+    fault: Fault,
+    /// The affected node, if the fault targets one.
+    node: Option<NodeId>,
+    injected: Injected,
+}
+
+/// Fires a plan's faults.
+pub struct Nemesis {
+    schedule: Vec<ScheduleEntry>,
+    conditions: Vec<Predicate>,
+    nodes: u16,
+    zones: Vec<Vec<NodeId>>,
+    keys: Keys,
+    /// The time of the last branch.
+    branched_at: Time,
+    quiet_from: Time,
+    quiet: bool,
+    core: Core,
+    in_force: BTreeMap<u32, Vec<InForce>>,
+    begun: u32,
+    alarms: SharedAlarms,
+    /// Per fault: how many chances it had, and how often it fired.
+    chances: BTreeMap<u32, (u64, u32)>,
+    /// Per condition and node: how often it was reached.
+    reached: BTreeMap<(usize, NodeId), u32>,
+    reboots: u64,
+    budget: Budget,
+    limits: Limits,
+    fired: Vec<Fired>,
+    unexplained: Option<(NodeId, Stop)>,
+    recorder: Recorder,
+}
+
+impl Nemesis {
+    /// Creates the nemesis of a run, given the system's failure model and clock drift bound. Schedules a wake-up for
+    /// each timed entry.
+    pub(crate) fn of_spec(
+        spec: &RunSpec,
+        model: FailureModel,
+        drift_bound: Option<u32>,
+        alarms: SharedAlarms,
+        recorder: Recorder,
+        system: &impl FaultTarget,
+    ) -> Self {
+        let mut schedule = spec.schedule.clone();
+        // Fault points in programs fire without the nemesis.
+        schedule.retain(|entry| entry.fault().is_none_or(|fault| fault.action.kind != Kind::Chance));
+        for entry in &schedule {
+            if let Some(time) = entry.time() {
+                system.wake_at(time, Wake::Fault(entry.id()));
+            }
+        }
+        system.wake_at(spec.quiet_from, Wake::Quiet);
+        Self {
+            schedule,
+            conditions: spec.conditions(),
+            nodes: spec.world.nodes,
+            zones: spec.zones.clone(),
+            keys: Keys::new(spec.seed),
+            branched_at: spec.branches().next_back().map_or(Time::ZERO, |branch| branch.at),
+            quiet_from: spec.quiet_from,
+            quiet: false,
+            core: spec.checks.liveness.map_or(Core::All, |liveness| liveness.core),
+            in_force: BTreeMap::new(),
+            begun: 0,
+            alarms,
+            chances: BTreeMap::new(),
+            reached: BTreeMap::new(),
+            reboots: 0,
+            budget: Budget::new(spec.limits, model, spec.founders()).with_clocks(drift_bound),
+            limits: spec.limits,
+            fired: Vec::new(),
+            unexplained: None,
+            recorder,
+        }
+    }
+
+    /// The faults fired so far, in order.
+    pub fn fired(&self) -> &[Fired] {
+        &self.fired
+    }
+
+    /// The kinds of the faults that are in force.
+    pub(crate) fn in_force(&self) -> impl Iterator<Item = Kind> {
+        self.in_force.values().flatten().map(|fault| fault.kind)
+    }
+
+    /// Every membership that may be in force.
+    pub(crate) fn memberships(&self) -> &[Membership] {
+        self.budget.memberships()
+    }
+
+    /// How the faults compare with the fault budget.
+    pub fn extent(&self) -> Extent {
+        Extent {
+            limits: self.limits,
+            withheld: self.budget.withheld(),
+            damaged: self.budget.damaged(),
+            reboots: self.reboots,
+        }
+    }
+
+    /// A node that stopped by itself with no disk fault to explain it.
+    pub fn unexplained(&self) -> Option<&(NodeId, Stop)> {
+        self.unexplained.as_ref()
+    }
+
+    /// The world woke the nemesis.
+    pub fn on_wake(&mut self, wake: Wake, system: &mut impl FaultTarget) {
+        match wake {
+            Wake::Fault(id) => {
+                let entry = self.schedule.iter().find(|entry| entry.id() == id);
+                match entry.expect("the nemesis schedules wake-ups only for entries of its schedule").clone()
+                {
+                    ScheduleEntry::Fault(fault) => self.fire(&fault, None, self.draws(&fault, 0), system),
+                    ScheduleEntry::Branch { branch, .. } => self.branch(branch, system),
+                }
+            }
+            Wake::End(number) => {
+                for InForce { injected, .. } in self.in_force.remove(&number).unwrap_or_default() {
+                    self.take_back(injected, system);
+                }
+            }
+            Wake::Restart(node) => self.start(node, system),
+            Wake::Alarm => {
+                self.on_stopped(system);
+                self.on_reached(system);
+            }
+            Wake::Quiet => self.end(system),
+            Wake::Measure => unreachable!("a run measures by itself"),
+        }
+    }
+
+    fn take_back(&self, injected: Injected, system: &mut impl FaultTarget) {
+        match injected {
+            Injected::Nothing => {}
+            Injected::Crash(node) => self.start(node, system),
+            other => system.recover(other),
+        }
+    }
+
+    fn start(&self, node: NodeId, system: &mut impl FaultTarget) {
+        if !system.is_up(node) && !self.budget.is_written_off(node) {
+            system.restart(node);
+        }
+    }
+
+    /// Stops firing, and heals the faults of all nodes or of a core.
+    fn end(&mut self, system: &mut impl FaultTarget) {
+        self.quiet = true;
+        let core = self.draw_core();
+        for faults in std::mem::take(&mut self.in_force).into_values() {
+            for InForce { fault, node, injected, .. } in faults {
+                // What stays is forgotten, so that it does not end by its own time.
+                if node.is_some_and(|node| !core.contains(&node)) {
+                    continue;
+                }
+                self.take_back(injected, system);
+                if let Some(rest) = outside(&fault, self.nodes, &core) {
+                    let _ = system.inject(&rest);
+                }
+            }
+        }
+        for node in core {
+            self.start(node, system);
+        }
+    }
+
+    /// Draws the nodes whose faults end.
+    fn draw_core(&self) -> BTreeSet<NodeId> {
+        let all = (1..=self.nodes).map(NodeId);
+        // Which majority counts is not known for sure once a membership was to change.
+        if self.core == Core::All || self.memberships().len() > 1 {
+            return all.collect();
+        }
+        let mut whole: Vec<NodeId> = all.filter(|node| !self.budget.is_written_off(*node)).collect();
+        whole.shuffle(&mut self.keys.stream(Purpose::new("core"), 0));
+        whole.truncate(usize::from(self.nodes / 2 + 1));
+        whole.into_iter().collect()
+    }
+
+    /// Handles nodes that stopped by themselves. A stop that no disk fault explains is a finding.
+    fn on_stopped(&mut self, system: &mut impl FaultTarget) {
+        loop {
+            let Some(node) = self.alarms.borrow_mut().stopped.pop_front() else { return };
+            if !system.is_up(node) {
+                continue;
+            }
+            let Some(stop) = system.stop(node) else { continue };
+            if !self.budget.explains(node, stop.corrupt) {
+                self.unexplained.get_or_insert((node, stop));
+                return;
+            }
+            let written_off = self.budget.is_written_off(node);
+            let then = if written_off || stop.corrupt { "it stays down" } else { "it is rebooted" };
+            observe::prompt(&self.recorder, system.now(), node, || format!("stops by itself: {}", stop.why));
+            system.note(&format!("{node} stopped by itself, {then}: {}", stop.why));
+            let _ = system.inject(&Fault::Crash(fault::Crash { node }));
+            if !written_off && !stop.corrupt {
+                self.reboots += 1;
+                let mut draws = self.keys.stream(Purpose::new("reboot"), self.reboots);
+                let after = Duration::from_millis(draws.random_range(REBOOT_AFTER));
+                system.wake_at(system.now() + after, Wake::Restart(node));
+            }
+        }
+    }
+
+    fn on_reached(&mut self, system: &mut impl FaultTarget) {
+        loop {
+            let Some((which, node)) = self.alarms.borrow_mut().reached.pop_front() else { return };
+            let nth = self.reached.entry((which, node)).or_default();
+            *nth += 1;
+            let cause = Cause { condition: self.conditions[which].clone(), node, nth: *nth };
+            // A node that stopped has been taken down by now.
+            let is_gone = !system.is_up(node) && !cause.condition.mentions(Event::NodeStopped);
+            if self.quiet || is_gone {
+                continue;
+            }
+            let faults = self.schedule.iter().filter_map(ScheduleEntry::fault);
+            let waiting = faults.filter(|fault| match &fault.trigger {
+                Trigger::At(_) => false,
+                Trigger::Nth(awaited) => *awaited == cause,
+                Trigger::When { condition, .. } => {
+                    *condition == cause.condition && system.now() >= self.branched_at
+                }
+            });
+            for fault in Vec::from_iter(waiting.cloned()) {
+                match &fault.trigger {
+                    Trigger::At(_) => unreachable!("a timed fault waits for no condition"),
+                    Trigger::Nth(_) => {
+                        let draws = self.draws(&fault, 0);
+                        self.fire(&fault, Some(&cause), draws, system);
+                    }
+                    Trigger::When { probability, at_most, .. } => {
+                        let (chance, times) = *self.chances.entry(fault.id).or_default();
+                        let mut draws = self.draws(&fault, chance);
+                        let lucky = draws.random_bool(*probability);
+                        let fires = lucky && times < *at_most;
+                        self.chances.insert(fault.id, (chance + 1, times + u32::from(fires)));
+                        if fires {
+                            self.fire(&fault, Some(&cause), draws, system);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// The nodes that lack their in-memory state, or may lose it at any moment.
+    fn forgetful(&self, system: &impl FaultTarget) -> BTreeSet<NodeId> {
+        let troubled = self.in_force.values().flatten().filter(|fault| fault.kind.troubles_disk());
+        let nodes = (1..=self.nodes).map(NodeId).filter(|node| !system.remembers(*node));
+        nodes.chain(troubled.filter_map(|fault| fault.node)).collect()
+    }
+
+    fn draws(&self, fault: &PlannedFault, chance: u64) -> ChaCha8Rng {
+        self.keys.stream(Purpose::new("nemesis"), u64::from(fault.id) << 32 | chance)
+    }
+
+    fn fire(
+        &mut self,
+        fault: &PlannedFault,
+        cause: Option<&Cause>,
+        mut draws: ChaCha8Rng,
+        system: &mut impl FaultTarget,
+    ) {
+        let (what, action) = self.strike(self.resolve(&fault.action, cause, &mut draws, system), system);
+        self.report(fault.name.clone(), cause, what, action, system);
+    }
+
+    /// Continues the run with a branch's seed.
+    fn branch(&mut self, branch: Branch, system: &mut impl FaultTarget) {
+        self.keys = Keys::new(branch.seed);
+        system.reseed(branch.seed);
+        let what = format!("another seed; clients at {:.0} % of their rate", 100.0 * branch.pace);
+        self.report(branch.label(), None, what, Some(branch.action()), system);
+    }
+
+    /// Writes an entry that has fired into the trace and the report.
+    fn report(
+        &mut self,
+        name: String,
+        cause: Option<&Cause>,
+        what: String,
+        action: Option<Action>,
+        system: &impl FaultTarget,
+    ) {
+        let at = system.now();
+        let because = cause.map_or_else(|| format!("at {at}"), Cause::to_string);
+        system.note(&format!("nemesis {name} ({because}): {what}"));
+        self.fired.push(Fired { at, name, because, what, action, cause: cause.cloned() });
+    }
+
+    /// The action with roles resolved and everything drawn.
+    fn resolve(
+        &self,
+        action: &Action,
+        cause: Option<&Cause>,
+        draws: &mut ChaCha8Rng,
+        system: &impl FaultTarget,
+    ) -> Action {
+        let mut action = action.drawn(draws);
+        if let Some(Draw::Fixed(lasts)) = &mut action.lasts {
+            *lasts = (*lasts).min(self.quiet_from.since(system.now()));
+        }
+        let all_links =
+            action.kind.info().scope == Scope::Links && action.aim == Targets::Nodes(vec![Target::Rest]);
+        if !all_links {
+            let now = Roles {
+                leader: system.leader(),
+                up: (1..=self.nodes).map(NodeId).filter(|node| system.is_up(*node)).collect(),
+                subject: cause.map(|cause| cause.node),
+            };
+            let cast = Cast { nodes: self.nodes, zones: &self.zones, now: Some(&now) };
+            action.aim = action.aim.resolved(cast, draws);
+        }
+        action
+    }
+
+    /// Executes a resolved action. Returns its effect as text and as data.
+    fn strike(&mut self, mut action: Action, system: &mut impl FaultTarget) -> (String, Option<Action>) {
+        let goes_down = action.kind.info().length == Length::Restart;
+        let mut forgetful = self.forgetful(system);
+        let (mut not, mut versions) = (None, Vec::new());
+        if !self.budget.admits_clock(&action) {
+            return ("withheld: promises rest on clocks".to_owned(), None);
+        }
+        if let Targets::Nodes(targets) = &mut action.aim {
+            targets.retain(|target| {
+                let Target::Node(node) = *target else { return true };
+                if goes_down && !system.is_up(node) {
+                    not = Some(format!("nothing: {node} is down already"));
+                    return false;
+                }
+                match self.budget.admits(action.kind, &action.settings, node, &forgetful) {
+                    Ok(()) => {
+                        if action.kind == Kind::Upgrade {
+                            let Some(version) = system.upgrade(node) else {
+                                not = Some("nothing: there is no other version".to_owned());
+                                return false;
+                            };
+                            versions.push(format!("{node} comes back as {version}"));
+                        }
+                        if action.kind.may_stop(&action.settings) {
+                            forgetful.insert(node);
+                        }
+                        return true;
+                    }
+                    Err(Withheld::Disk) => {
+                        not = Some(format!("withheld: it would take the disk of {node} too"));
+                    }
+                    Err(Withheld::Memory) => {
+                        not = Some(format!("withheld: it could take the memory of {node} too"));
+                    }
+                }
+                false
+            });
+        }
+        if action.kind.is_request() {
+            return self.request(action, system);
+        }
+        let faults = strike::faults(&action);
+        if faults.is_empty() {
+            return (not.unwrap_or_else(|| "nothing: there is no such node now".to_owned()), None);
+        }
+        let mut texts = Vec::new();
+        let mut in_force = Vec::new();
+        for (fault, node) in faults {
+            let (injected, more) = system.inject(&fault);
+            texts.push(more.map_or_else(|| fault.to_string(), |more| format!("{fault}, {more}")));
+            in_force.push(InForce { kind: action.kind, fault, node, injected });
+        }
+        texts.extend(versions);
+        let mut what = texts.join("; ");
+        if let Some(Draw::Fixed(lasts)) = &action.lasts {
+            let until = system.now() + *lasts;
+            what = format!("{what}; until {until}");
+            self.in_force.insert(self.begun, in_force);
+            system.wake_at(until, Wake::End(self.begun));
+            self.begun += 1;
+        }
+        (what, Some(action))
+    }
+
+    /// Sends an operator's request. Returns a description, and the action if it was sent.
+    fn request(&mut self, action: Action, system: &mut impl FaultTarget) -> (String, Option<Action>) {
+        let Some(leader) =
+            system.leader().or_else(|| (1..=self.nodes).map(NodeId).find(|n| system.is_up(*n)))
+        else {
+            return ("nothing: there is nobody to ask".to_owned(), None);
+        };
+        let forgetful = self.forgetful(system);
+        let requests = requests::requests(&action, leader, &system.membership());
+        if requests.is_empty() {
+            return ("nothing: there is no such node now".to_owned(), None);
+        }
+        let mut texts = Vec::new();
+        for (node, control) in requests {
+            if let Control::Reconfigure { to } = &control
+                && !self.budget.admits_memberships(&system.steps(node, to), &forgetful)
+            {
+                return (format!("withheld: too many of {to} may have lost something"), None);
+            }
+            texts.push(format!("asks {node} to {control}"));
+            observe::prompt(&self.recorder, system.now(), node, || format!("is asked to {control}"));
+            system.control(node, control);
+        }
+        (texts.join("; "), Some(action))
+    }
+}
+
+/// Returns the part of a cut that remains after the links within a core are healed.
+fn outside(fault: &Fault, nodes: u16, core: &BTreeSet<NodeId>) -> Option<Fault> {
+    let (cut, blocking) = match fault {
+        Fault::Partition(partition) => (Links::between_groups(&partition.groups), Blocking::Drop),
+        Fault::Cut(cut) => (cut.links.clone(), cut.blocking),
+        _ => return None,
+    };
+    let all = || (1..=nodes).map(NodeId);
+    let pairs = all().flat_map(|from| all().map(move |to| (from, to)));
+    let stays = pairs.filter(|(from, to)| {
+        let within = core.contains(from) && core.contains(to);
+        !within && cut.iter().any(|links| links.covers((*from).into(), (*to).into()))
+    });
+    let links: Vec<Links> = stays.map(|(from, to)| Links::one_way(from, to)).collect();
+    (!links.is_empty()).then_some(Fault::Cut(fault::Cut { links, blocking }))
+}

@@ -1,0 +1,60 @@
+//! Records the timeline and the log lines of a run. Nothing flows back from the recorder into the run.
+
+mod logs;
+mod sights;
+
+use std::fmt::Display;
+use std::rc::Rc;
+
+use contract::{Address, ClientId, NodeId, Outcome, Time};
+use sim::World;
+use timeline::{Recorder, Text, What};
+
+pub use self::logs::{BadFilter, Filter, Logging};
+pub use crate::compat::record;
+
+/// Records a stimulus to a node. The text follows the node's name in a sentence.
+pub(crate) fn prompt(recorder: &Recorder, at: Time, node: NodeId, text: impl FnOnce() -> String) {
+    recorder.with(|timeline| timeline.push(at, Some(node.into()), What::Prompt(Rc::new(text()))));
+}
+
+/// Records the end of a client's operation.
+pub(crate) fn complete<R>(
+    recorder: &Recorder,
+    at: Time,
+    client: ClientId,
+    outcome: &Outcome<R>,
+    answer: impl FnOnce(&R) -> Text,
+) {
+    recorder.with(|timeline| match outcome {
+        Outcome::Ok(ret) => timeline.complete(at, client, timeline::Outcome::Answered, Some(answer(ret))),
+        Outcome::Fail => timeline.complete(at, client, timeline::Outcome::Failed, None),
+        Outcome::Unknown => timeline.complete(at, client, timeline::Outcome::Unknown, None),
+    });
+}
+
+/// The recorder, if its timeline keeps events and not only operations.
+pub(crate) fn of_events(recorder: &Recorder) -> Option<Recorder> {
+    recorder.with(|timeline| timeline.keeps_events())?.then(|| recorder.clone())
+}
+
+/// Attaches to the run's world. `running` identifies the running node or client when the world cannot.
+pub(crate) fn begin<M: Clone + Display + 'static>(
+    recorder: &Recorder,
+    world: &World<M>,
+    running: fn() -> Option<Address>,
+) {
+    if let Some(recorder) = of_events(recorder) {
+        world.set_tap(sights::tap(recorder));
+    }
+    logs::begin(recorder, world, running);
+}
+
+/// Ends the recording, with a last line if one is given. Lines that tasks log while they are dropped are ignored.
+pub(crate) fn end(recorder: &Recorder, now: Time, last_line: Option<&'static str>) {
+    recorder.with(|timeline| match last_line {
+        Some(line) => timeline.push(now, None, What::Prompt(Rc::new(line))),
+        None => timeline.end = now,
+    });
+    logs::end();
+}

@@ -1,0 +1,116 @@
+//! Catches panics inside a run, silently and with their location. They are findings about the code under test, whose
+//! assertions state laws. Other panics behave as usual.
+
+use std::cell::{Cell, RefCell};
+use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
+use std::sync::Once;
+
+use contract::Time;
+
+use crate::report::Finding;
+
+thread_local! {
+    static CATCHING: Cell<bool> = const { Cell::new(false) };
+    /// The locations and messages of the last two panics, newest first.
+    static PANICS: RefCell<[Option<(String, String)>; 2]> = const { RefCell::new([None, None]) };
+}
+
+/// Returns the panic before the last one caught. An executor may catch a task's panic and then end the run with its
+/// own.
+pub(crate) fn before_the_last() -> Option<Caught> {
+    let (place, message) = PANICS.with_borrow(|[_, before]| before.clone())?;
+    Some(Caught { message, place })
+}
+
+/// The name of the check that a panic fails.
+pub const CHECK: &str = "assertion";
+
+/// A panic that was caught.
+pub struct Caught {
+    /// The panic message.
+    pub message: String,
+    /// File and line.
+    pub place: String,
+}
+
+impl Caught {
+    /// Turns the panic into a finding. `who` names the machine that ran the code, if known.
+    pub fn finding(&self, who: Option<String>, at: Time) -> Finding {
+        let Self { message, place } = self;
+        let who = who.map_or(String::new(), |who| who + " ");
+        Finding {
+            check: CHECK.to_owned(),
+            message: format!(
+                "{who}at {at}: an assertion of the code under test failed at {place}: {message}"
+            ),
+            evidence: Vec::new(),
+            signature: self.signature(),
+        }
+    }
+
+    /// Identifies an assertion by its file and its message. The line is omitted because edits move it. Numbers are
+    /// masked because they vary between runs.
+    pub fn signature(&self) -> String {
+        let file = self.place.rsplit_once(':').map_or(self.place.as_str(), |(file, _)| file);
+        let mut words = String::new();
+        for c in self.message.lines().next().unwrap_or_default().chars() {
+            let c = if c.is_ascii_digit() { '#' } else { c };
+            if c != '#' || !words.ends_with('#') {
+                words.push(c);
+            }
+        }
+        format!("{CHECK}/{file}: {words}")
+    }
+}
+
+/// Does `work`, with a panic turned into a value.
+pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Caught> {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let usual = take_hook();
+        set_hook(Box::new(move |info| {
+            if CATCHING.get() {
+                let place = info.location().map(|place| format!("{}:{}", place.file(), place.line()));
+                let place = place.unwrap_or_else(|| "an unknown place".to_owned());
+                let message = info.payload_as_str().unwrap_or("no message").to_owned();
+                PANICS.with_borrow_mut(|panics| {
+                    panics.swap(0, 1);
+                    panics[0] = Some((place, message));
+                });
+            } else {
+                usual(info);
+            }
+        }));
+    });
+    CATCHING.set(true);
+    PANICS.take();
+    let done = catch_unwind(AssertUnwindSafe(work));
+    CATCHING.set(false);
+    done.map_err(|_| {
+        // None is there if the code under test unwinds without a panic.
+        let last = PANICS.with_borrow(|[last, _]| last.clone());
+        let unknown = || ("an unknown place".to_owned(), "no message".to_owned());
+        let (place, message) = last.unwrap_or_else(unknown);
+        Caught { message, place }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_assertion_is_known_by_its_words() {
+        let failed =
+            |index: u64| catch(|| assert!(index > 90, "entry {index} is gone")).expect_err("it fails");
+        let (one, other) = (failed(7), failed(89));
+        assert_eq!(one.signature(), "assertion/testbed/run/src/panics.rs: entry # is gone");
+        assert_eq!(one.signature(), other.signature(), "numbers differ");
+        let elsewhere = catch(|| assert_eq!(1, 2, "one is two")).expect_err("it fails");
+        assert!(
+            elsewhere.signature().ends_with(": assertion `left == right` failed: one is two"),
+            "{}",
+            elsewhere.signature()
+        );
+    }
+}

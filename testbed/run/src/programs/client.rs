@@ -1,0 +1,171 @@
+//! The interface of a client program to the run.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::fmt::{self, Display};
+use std::future::Future;
+use std::io::{self, ErrorKind};
+use std::ops::Deref;
+use std::time::Duration;
+
+use checker::Spec;
+use contract::{ClientId, OpId, Outcome, Time};
+use program::Node;
+use program::time::{Elapsed, sleep};
+
+use super::ledger::LedgerOf;
+use crate::arrivals::of_client;
+
+/// How long a skipped operation takes.
+const SKIPPED: Duration = Duration::from_millis(1);
+
+/// A client. It dereferences to its machine, which has sockets, a clock and random numbers.
+pub struct Client<S: Spec> {
+    node: Node,
+    ledger: LedgerOf<S>,
+    /// The operations to invoke. `None` means all.
+    only: Option<BTreeSet<u64>>,
+    arrived: Cell<u64>,
+    is_waiting: Cell<bool>,
+    /// The latest operation, until its end is recorded. Its caller may cancel it.
+    open: Cell<Option<(OpId, Time)>>,
+}
+
+/// Clears the waiting flag on drop, so that a timeout around [`Client::call`] clears it too.
+struct Waits<'a>(&'a Cell<bool>);
+
+impl Drop for Waits<'_> {
+    fn drop(&mut self) {
+        self.0.set(false);
+    }
+}
+
+/// Why an operation has no answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// The operation certainly took no effect.
+    NoEffect(String),
+    /// It may have taken effect, or may yet.
+    Unknown(String),
+}
+
+impl Failure {
+    /// It certainly took no effect, for this reason.
+    pub fn no_effect(reason: impl Display) -> Self {
+        Self::NoEffect(reason.to_string())
+    }
+
+    /// The operation may have taken effect. `reason` says why the outcome is unknown.
+    pub fn unknown(reason: impl Display) -> Self {
+        Self::Unknown(reason.to_string())
+    }
+}
+
+/// A refused connection means that no request was sent. Any other error leaves the outcome unknown.
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        match error.kind() {
+            ErrorKind::ConnectionRefused => Self::no_effect(error),
+            _ => Self::unknown(error),
+        }
+    }
+}
+
+impl From<Elapsed> for Failure {
+    fn from(elapsed: Elapsed) -> Self {
+        Self::unknown(elapsed)
+    }
+}
+
+impl Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoEffect(reason) => write!(f, "it took no effect: {reason}"),
+            Self::Unknown(reason) => write!(f, "it may have taken effect: {reason}"),
+        }
+    }
+}
+
+impl std::error::Error for Failure {}
+
+impl<S: Spec> Client<S> {
+    pub(crate) fn new(node: Node, ledger: LedgerOf<S>, only: Option<&[(ClientId, u64)]>) -> Self {
+        let only = only.map(|only| of_client(only, ClientId(node.number())));
+        Self {
+            node,
+            ledger,
+            only,
+            arrived: Cell::new(0),
+            is_waiting: Cell::new(false),
+            open: Cell::new(None),
+        }
+    }
+
+    /// Runs `request` and records it in the history as `op`. The outcome is unknown if the request never ends, or if
+    /// the caller cancels it with a timeout.
+    ///
+    /// # Errors
+    /// The error of `request`.
+    ///
+    /// # Panics
+    /// If the client already has an operation in flight.
+    pub async fn call(
+        &self,
+        op: S::Op,
+        request: impl Future<Output = Result<S::Ret, Failure>>,
+    ) -> Result<S::Ret, Failure>
+    where
+        S::Ret: Clone,
+    {
+        let arrival = self.arrived.replace(self.arrived.get() + 1);
+        if self.only.as_ref().is_some_and(|only| !only.contains(&arrival)) {
+            // Whoever only asks, again and again, would never come to an end.
+            sleep(SKIPPED).await;
+            return Err(Failure::no_effect("this run does without it"));
+        }
+        self.call_of(arrival, op, request).await
+    }
+
+    /// Like `call`, with an arrival number from the caller.
+    pub(super) async fn call_of(
+        &self,
+        arrival: u64,
+        op: S::Op,
+        request: impl Future<Output = Result<S::Ret, Failure>>,
+    ) -> Result<S::Ret, Failure>
+    where
+        S::Ret: Clone,
+    {
+        assert!(!self.is_waiting.replace(true), "{} does one operation after the other", self.node);
+        let _waits = Waits(&self.is_waiting);
+        let me = ClientId(self.node.number());
+        let began = self.node.clock();
+        if let Some(given_up) = self.open.take() {
+            self.ledger.complete(began, me, given_up, Outcome::Unknown);
+        }
+        let id = self.ledger.invoke(began, me, arrival, op);
+        self.open.set(Some((id, began)));
+        let ended = request.await;
+        let outcome = match &ended {
+            Ok(answer) => Outcome::Ok(answer.clone()),
+            Err(Failure::NoEffect(_)) => Outcome::Fail,
+            Err(Failure::Unknown(_)) => Outcome::Unknown,
+        };
+        self.open.set(None);
+        self.ledger.complete(self.node.clock(), me, (id, began), outcome);
+        ended
+    }
+
+    /// The operations to invoke. `None` means all.
+    pub(super) fn only(&self) -> Option<&BTreeSet<u64>> {
+        self.only.as_ref()
+    }
+}
+
+impl<S: Spec> Deref for Client<S> {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}

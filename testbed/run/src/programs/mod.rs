@@ -1,0 +1,217 @@
+//! Runs programs: any async function can be a server or a client.
+//!
+//! A *setup* declares the programs. It is called for each run with an empty [`Testbed`]. The spec, the nemesis, the
+//! records, the judge and the report are the same as for a protocol.
+
+mod client;
+mod ledger;
+mod options;
+mod paced;
+mod points;
+mod replica;
+mod system;
+mod transacting;
+mod versions;
+
+use std::fmt::Display;
+use std::future::Future;
+use std::pin::Pin;
+use std::rc::Rc;
+
+use checker::isolation::lists::Action;
+use checker::models::Kv;
+use checker::{Budget, Spec};
+use contract::FailureModel;
+use contract::kv::{Op, Ret};
+use program::Node;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+pub use self::client::{Client, Failure};
+use self::ledger::ledger_of;
+use self::system::Programs;
+pub use self::versions::{Named, count_versions};
+pub use crate::compat::{run_programs as run_within, versions};
+use crate::context::{RunContext, RunResult};
+use crate::harness::Harness;
+use crate::judge::Judge;
+use crate::limit::{Ask, Unfinished};
+use crate::records::SharedRecords;
+use crate::spec::RunSpec;
+
+type Task<T> = Pin<Box<dyn Future<Output = T>>>;
+type Servers = Rc<dyn Fn(Node) -> Task<Result<(), String>>>;
+type Clients = Box<dyn Fn(Node) -> Task<()>>;
+/// Creates the clients of a run and their judge.
+type Join = Box<dyn FnOnce(&Rc<RunSpec>, &SharedRecords) -> (Clients, Judge)>;
+
+/// The programs of one run.
+pub struct Testbed {
+    options: options::Options,
+    servers: Option<Servers>,
+    /// The name of the servers' first version.
+    first: String,
+    later: Vec<(String, Servers)>,
+    clients: Option<Join>,
+    /// Whether clients run transactions.
+    transacts: bool,
+    on_tokio: bool,
+}
+
+/// The result of a server's program: `()`, or a `Result` whose error stops the node.
+pub trait Ended {
+    /// The error.
+    fn error(self) -> Option<String>;
+}
+
+impl Ended for () {
+    fn error(self) -> Option<String> {
+        None
+    }
+}
+
+impl<E: Display> Ended for Result<(), E> {
+    fn error(self) -> Option<String> {
+        self.err().map(|error| error.to_string())
+    }
+}
+
+fn boxed<T: Ended, F: Future<Output = T> + 'static>(program: impl Fn(Node) -> F + 'static) -> Servers {
+    Rc::new(move |node| {
+        let program = program(node);
+        Box::pin(async move { program.await.error().map_or(Ok(()), Err) })
+    })
+}
+
+impl Testbed {
+    fn set_up(setup: &dyn Fn(&mut Self), options: &serde_json::Value) -> Self {
+        let mut bed = Self {
+            options: options::Options::new(options),
+            servers: None,
+            first: "the first version".to_owned(),
+            later: Vec::new(),
+            clients: None,
+            transacts: false,
+            on_tokio: false,
+        };
+        setup(&mut bed);
+        bed
+    }
+
+    /// Reads the scenario's `cluster.options` into the fields of `T`. Missing fields come from `T::default()`. An
+    /// unknown field or an invalid value is rejected before anything runs.
+    pub fn options<T: Default + Serialize + DeserializeOwned>(&mut self) -> T {
+        self.options.read()
+    }
+
+    /// Sets the program of each node. It is called when the node starts, and its future is dropped when the node
+    /// crashes. Returning an error stops the node, which is a finding unless a disk fault explains it.
+    ///
+    /// Write a capturing closure as `move |node| async move { … }`.
+    pub fn servers<T: Ended, F: Future<Output = T> + 'static>(
+        &mut self,
+        program: impl Fn(Node) -> F + 'static,
+    ) {
+        self.servers = Some(boxed(program));
+    }
+
+    /// Runs all programs on tokio's own runtime, so they can use libraries written for it. Sockets and files must still
+    /// come from [`program::net`] and [`program::fs`]. This needs the feature `tokio` of the crate `seedbed`.
+    pub fn on_tokio(&mut self) {
+        self.on_tokio = true;
+    }
+
+    /// Sets the program of each client, and the initial state of the model that checks their operations.
+    pub fn clients<S: Spec + 'static, F: Future<Output = ()> + 'static>(
+        &mut self,
+        initial: S,
+        program: impl Fn(Client<S>) -> F + 'static,
+    ) {
+        self.clients = Some(Box::new(move |spec, records| join(spec, records, initial, program)));
+    }
+
+    /// Sets key-value clients that follow the scenario's workloads. `request` performs one operation.
+    pub fn requests<F: Future<Output = Result<Ret, Failure>> + 'static>(
+        &mut self,
+        request: impl Fn(Node, Op) -> F + 'static,
+    ) {
+        let request = Rc::new(request);
+        self.clients = Some(Box::new(move |spec, records| {
+            let (of, shared) = (Rc::clone(spec), Rc::clone(records));
+            join(spec, records, Kv::default(), move |client| {
+                paced::run(client, Rc::clone(&of), Rc::clone(&shared), Rc::clone(&request))
+            })
+        }));
+    }
+
+    /// Sets clients that run list transactions from the scenario's workloads. `request` performs one transaction: it
+    /// takes the actions and returns them with the values read. It returns [`Failure::NoEffect`] on an abort.
+    ///
+    /// The history is checked against the isolation level in `check.history`.
+    pub fn transactions<F: Future<Output = Result<Vec<Action>, Failure>> + 'static>(
+        &mut self,
+        request: impl Fn(Node, Vec<Action>) -> F + 'static,
+    ) {
+        let request = Rc::new(request);
+        self.transacts = true;
+        self.clients = Some(Box::new(move |spec, records| {
+            let (of, shared) = (Rc::clone(spec), Rc::clone(records));
+            let clients = move |node| -> Task<()> {
+                Box::pin(transacting::run(node, Rc::clone(&of), Rc::clone(&shared), Rc::clone(&request)))
+            };
+            (Box::new(clients), Judge::new(spec, true))
+        }));
+    }
+}
+
+/// Whether the clients of a setup run transactions.
+pub fn transacts(setup: &dyn Fn(&mut Testbed)) -> bool {
+    Testbed::set_up(setup, &serde_json::Value::Null).transacts
+}
+
+/// Clients of an object that is in state `initial` at first.
+fn join<S: Spec + 'static, F: Future<Output = ()> + 'static>(
+    spec: &RunSpec,
+    records: &SharedRecords,
+    initial: S,
+    program: impl Fn(Client<S>) -> F + 'static,
+) -> (Clients, Judge) {
+    let (ledger, judge) = ledger_of(records, initial);
+    let budget = Budget { steps: spec.checks.steps };
+    let judge = judge.map_or_else(|| Judge::new(spec, true), |judge| Judge::Model(judge, budget));
+    let only = spec.only.clone();
+    let clients =
+        move |node| -> Task<()> { Box::pin(program(Client::new(node, Rc::clone(&ledger), only.as_deref()))) };
+    (Box::new(clients), judge)
+}
+
+/// Checks that the programs accept these options.
+///
+/// # Errors
+/// A message in serde's format. The name of an unknown field comes first.
+pub fn check_options(setup: &dyn Fn(&mut Testbed), options: &serde_json::Value) -> Result<(), String> {
+    Testbed::set_up(setup, options).options.check()
+}
+
+/// Carries out a run of programs. `model` declares the faults that they survive.
+///
+/// # Errors
+/// If a limit was reached.
+///
+/// # Panics
+/// If the setup names no servers or no clients.
+pub fn run(
+    spec: &RunSpec,
+    setup: &dyn Fn(&mut Testbed),
+    model: FailureModel,
+    context: RunContext,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    let mut harness = Harness::new(spec, context, 0, program::who_runs);
+    let mut bed = Testbed::set_up(setup, &spec.system.options);
+    let join = bed.clients.take().expect("a testbed needs clients: `bed.clients(…)` or `bed.requests(…)`");
+    let (clients, judge) = join(&harness.spec, &harness.records);
+    harness.judge = judge;
+    let programs = Programs::new(&harness, bed, clients, model);
+    harness.run(programs, exceeded)
+}

@@ -1,0 +1,46 @@
+//! A client that follows a scenario's workload through a program's request function.
+
+use std::future::Future;
+use std::rc::Rc;
+
+use checker::models::Kv;
+use contract::kv::{Op, Ret};
+use contract::{ClientId, Outcome};
+use program::Node;
+use program::time::{Instant, sleep_until, timeout};
+
+use super::{Client, Failure};
+use crate::arrivals::Arrivals;
+use crate::records::SharedRecords;
+use crate::spec::RunSpec;
+use crate::workload::Operations;
+
+/// Operations arrive on the client's own schedule, and queue while another is in flight.
+pub(super) async fn run<F: Future<Output = Result<Ret, Failure>>>(
+    client: Client<Kv>,
+    spec: Rc<RunSpec>,
+    records: SharedRecords,
+    request: Rc<impl Fn(Node, Op) -> F>,
+) {
+    let me = ClientId(client.number());
+    let place = me.slot() % spec.workloads.len();
+    let workload = &spec.workloads[place];
+    let mut arrivals = Arrivals::new(&spec, me);
+    let mut ops = Operations::new(spec.seed, me, workload, spec.bugs);
+    let mut arrives = Instant::default();
+    for arrival in 0.. {
+        arrives += arrivals.gap();
+        sleep_until(arrives).await;
+        if client.only().is_some_and(|only| !only.contains(&arrival)) {
+            continue;
+        }
+        let op = ops.op(arrival, &records);
+        let asked = async { timeout(workload.timeout, request(client.clone(), op.clone())).await? };
+        let outcome = match client.call_of(arrival, op.clone(), asked).await {
+            Ok(ret) => Outcome::Ok(ret),
+            Err(Failure::NoEffect(_)) => Outcome::Fail,
+            Err(Failure::Unknown(_)) => Outcome::Unknown,
+        };
+        ops.learn(&op, &outcome, &records);
+    }
+}

@@ -1,0 +1,280 @@
+//! The nodes and clients of a run of programs.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use contract::{
+    Address, Control, FailureModel, GroupId, LogShape, Membership, NodeId, Observer as _, Role, Seed, Time,
+};
+use program::{Machine, Packet, Runtime, Shared};
+use sim::fault::Fault;
+use sim::{Event, Injected, World};
+
+use super::points::Points;
+use super::replica::NoReplica;
+use super::versions::Versions;
+use super::{Clients, Testbed};
+use crate::harness::Harness;
+use crate::measure::Sample;
+use crate::nemesis::{FaultTarget, Stop, Wake};
+use crate::panics::{self, Caught};
+use crate::report::{Finding, Fired};
+use crate::spec::RunSpec;
+use crate::system::{SystemUnderTest, inject, node_taken_down};
+use crate::watch::Watch;
+
+/// Machines and what runs on them.
+pub(super) struct Programs {
+    spec: Rc<RunSpec>,
+    failure_model: FailureModel,
+    world: World<Packet>,
+    shared: Rc<Shared>,
+    versions: Versions,
+    program_of_clients: Clients,
+    /// The nodes that are up.
+    nodes: Vec<Option<Machine>>,
+    clients: Vec<Machine>,
+    /// The errors that the programs of live nodes returned.
+    stopped: Rc<RefCell<BTreeMap<NodeId, String>>>,
+    /// Receives the states that nodes report.
+    watch: Rc<Watch<NoReplica>>,
+    points: Rc<Points>,
+    /// Runs the programs, if they are written for tokio.
+    runtime: Option<Runtime>,
+}
+
+impl Programs {
+    pub(super) fn new(
+        harness: &Harness<Packet>,
+        bed: Testbed,
+        program_of_clients: Clients,
+        failure_model: FailureModel,
+    ) -> Self {
+        let (spec, world) = (Rc::clone(&harness.spec), harness.world.clone());
+        let watch = harness.watch(GroupId(0), LogShape::None);
+        let config = &spec.world;
+        let Testbed { servers, first, later, on_tokio, .. } = bed;
+        let servers = servers.expect("a testbed needs servers: `bed.servers(…)`");
+        let versions = Versions::new((first, servers), later, config.nodes);
+        let (shared, runtime) = if on_tokio {
+            let (shared, runtime) = Shared::on_tokio(spec.seed, config.nodes, config.clients, &world);
+            (shared, Some(runtime))
+        } else {
+            (Shared::new(spec.seed, config.nodes, config.clients), None)
+        };
+        let watch = Rc::new(watch);
+        let listener = Rc::clone(&watch);
+        shared.listen(Some(Rc::new(move |node, before, after| listener.stepped(node, before, after, &[]))));
+        let points = Rc::new(Points::new(harness));
+        shared.decide(Some(Rc::<Points>::clone(&points)));
+        Self {
+            shared,
+            watch,
+            points,
+            versions,
+            program_of_clients,
+            nodes: (0..config.nodes).map(|_| None).collect(),
+            clients: Vec::new(),
+            stopped: Rc::default(),
+            world,
+            spec,
+            runtime,
+            failure_model,
+        }
+    }
+
+    fn start_node(&mut self, node: NodeId) {
+        let machine =
+            Machine::start(&self.shared, node.into(), self.world.env(node), Some(self.world.fs(node)));
+        let program = self.versions.program(node)(machine.node());
+        let (stopped, watch) = (Rc::clone(&self.stopped), Rc::clone(&self.watch));
+        self.nodes[node.slot()] = Some(machine.clone());
+        machine.run(async move {
+            if let Err(error) = program.await {
+                stopped.borrow_mut().insert(node, error);
+                watch.stopped(node);
+            }
+        });
+    }
+
+    fn machine(&self, address: Address) -> Option<&Machine> {
+        match address {
+            Address::Node(node) => self.nodes[node.slot()].as_ref(),
+            Address::Client(client) => self.clients.get(client.slot()),
+        }
+    }
+}
+
+impl SystemUnderTest for Programs {
+    type Message = Packet;
+
+    fn failure_model(&self) -> FailureModel {
+        self.failure_model
+    }
+
+    fn start(&mut self) {
+        for node in (1..=self.spec.world.nodes).map(NodeId) {
+            self.start_node(node);
+        }
+        for client in (1..=self.spec.world.clients).map(contract::ClientId) {
+            let machine = Machine::start(&self.shared, client.into(), self.world.env(client), None);
+            machine.run((self.program_of_clients)(machine.node()));
+            self.clients.push(machine);
+        }
+    }
+
+    fn deliver(&mut self, event: Event<Packet>) {
+        match event {
+            Event::Message { to, from, message } => {
+                if let Some(machine) = self.machine(to) {
+                    machine.receive(from, message);
+                }
+            }
+            Event::Disconnect { at, peer, stream } => {
+                if let Some(machine) = self.machine(at) {
+                    machine.disconnected(peer, stream);
+                }
+            }
+            Event::Timer { .. } | Event::Control(_) | Event::DiskOp { .. } => {
+                unreachable!("programs wait by sleeping")
+            }
+        }
+    }
+
+    fn next_event(&mut self, world: &World<Packet>, until: Time) -> Option<Event<Packet>> {
+        match &self.runtime {
+            Some(runtime) => runtime.next(until),
+            None => world.next(until),
+        }
+    }
+
+    fn finding(&self) -> Option<Finding> {
+        self.watch.finding()
+    }
+
+    fn measure(&self, sample: &mut Sample) {
+        sample.seen = self.watch.seen();
+        self.shared.carried_out().iter().for_each(|control| sample.seen.count_done(control));
+    }
+
+    fn describe_nodes(&self) -> Vec<String> {
+        let stopped = self.stopped.borrow();
+        let state = |(node, machine): (NodeId, &Option<Machine>)| {
+            let version = self.versions.name(node).map_or(String::new(), |version| format!(" as {version}"));
+            match (machine, stopped.get(&node)) {
+                (None, _) => format!("{node} is down"),
+                (Some(_), Some(why)) => format!("{node} has stopped{version}: {why}"),
+                (Some(_), None) => format!("{node} is up{version}"),
+            }
+        };
+        (1..).map(NodeId).zip(&self.nodes).map(state).collect()
+    }
+
+    fn close(&mut self) {
+        // The listener knows the watch, which knows the world.
+        self.shared.listen(None);
+        self.shared.decide(None);
+        self.watch.close();
+    }
+
+    fn finding_of_panic(&self, panic: &Caught) -> Finding {
+        // Tokio ends a run with a panic of its own, once a task has panicked.
+        let of_task =
+            panics::before_the_last().filter(|_| panic.message.starts_with("a spawned task panicked"));
+        let panic = of_task.as_ref().unwrap_or(panic);
+        let who =
+            program::who_panicked().map(|node| match node.id().and_then(|node| self.versions.name(node)) {
+                Some(version) => format!("{node} as {version}"),
+                None => node.to_string(),
+            });
+        panic.finding(who, self.world.now())
+    }
+
+    fn fired(&self) -> Vec<Fired> {
+        self.points.fired()
+    }
+}
+
+impl FaultTarget for Programs {
+    fn now(&self) -> Time {
+        self.world.now()
+    }
+
+    fn wake_at(&self, at: Time, wake: Wake) {
+        self.world.schedule(at, wake.encode());
+    }
+
+    fn leader(&self) -> Option<NodeId> {
+        let up = (1..).map(NodeId).zip(&self.nodes).filter(|(_, machine)| machine.is_some());
+        let views = up.map(|(node, _)| (self.shared.view(node), node));
+        let leading = views.filter(|(view, _)| view.role == Role::Leader);
+        leading.map(|(view, node)| (view.epoch, node)).max().map(|(_, node)| node)
+    }
+
+    fn is_up(&self, node: NodeId) -> bool {
+        self.nodes[node.slot()].is_some()
+    }
+
+    fn remembers(&self, node: NodeId) -> bool {
+        self.is_up(node)
+    }
+
+    fn stop(&self, node: NodeId) -> Option<Stop> {
+        let why = self.stopped.borrow().get(&node)?.clone();
+        Some(Stop { why, corrupt: false })
+    }
+
+    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
+        if let Some(node) = node_taken_down(fault) {
+            self.nodes[node.slot()].take().iter().for_each(Machine::end);
+            self.stopped.borrow_mut().remove(&node);
+            self.watch.went_down(node);
+        }
+        inject(&self.world, fault)
+    }
+
+    fn recover(&mut self, injected: Injected) {
+        if let Some(node) = self.world.recover(injected) {
+            self.start_node(node);
+        }
+        self.nodes.iter().flatten().for_each(Machine::resume);
+    }
+
+    fn restart(&mut self, node: NodeId) {
+        self.world.restart(node);
+        self.start_node(node);
+    }
+
+    fn upgrade(&mut self, node: NodeId) -> Option<String> {
+        self.versions.upgrade(node).map(str::to_owned)
+    }
+
+    fn membership(&self) -> Membership {
+        let latest = self.shared.carried_out().into_iter().rev().find_map(|control| match control {
+            Control::Reconfigure { to } => Some(to),
+            _ => None,
+        });
+        latest.unwrap_or_else(|| self.spec.founders())
+    }
+
+    fn steps(&self, _: NodeId, to: &Membership) -> Vec<Membership> {
+        vec![to.clone()]
+    }
+
+    fn control(&mut self, node: NodeId, control: Control) {
+        if !self.machine(node.into()).is_some_and(|machine| machine.ask(&control)) {
+            self.note(&format!("{node} is a program, which nobody can ask to {control}"));
+        }
+    }
+
+    fn reseed(&mut self, seed: Seed) {
+        self.world.reseed(seed);
+        self.shared.reseed(seed);
+        self.points.reseed(seed);
+    }
+
+    fn note(&self, text: &str) {
+        self.world.note(&[], || text.to_owned());
+    }
+}

@@ -1,0 +1,350 @@
+//! The records of a run's clients: operations, transactions, outcomes and waiting times.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::rc::Rc;
+use std::time::Duration;
+
+use checker::isolation::{self, Transaction, lists, registers};
+use contract::kv::{Op, Ret};
+use contract::{ClientId, GroupId, History, OpId, Outcome, Time};
+use hdrhistogram::Histogram;
+use timeline::{Blame, Recorder};
+
+use crate::counts::{Availability, Operations, Swaps, TransactionCounts};
+use crate::observe;
+use crate::report::{Finding, Latency};
+use crate::visitors::Visitors;
+
+/// A longer wait without any answer counts as an outage.
+const UNAVAILABLE: Duration = Duration::from_millis(100);
+
+/// The handle on the records that all clients share.
+pub type SharedRecords = Rc<RefCell<Records>>;
+
+/// The records of all clients of a run. The counters treat operations and transactions alike.
+#[derive(Debug)]
+pub struct Records {
+    /// Invocations and returns of operations.
+    pub history: History<Op, Ret>,
+    /// Transactions that have ended.
+    pub(crate) transactions: TransactionHistory,
+    /// The start time and the possible writes of each open transaction.
+    open: BTreeMap<ClientId, (Time, Did)>,
+    /// Microseconds from invocation to return of operations that were answered.
+    pub latency: Histogram<u64>,
+    /// Operations answered.
+    pub answered: u64,
+    /// Operations invoked after the faults ended, and answered.
+    pub answered_in_quiet: u64,
+    /// Operations given up.
+    pub unknown: u64,
+    /// The results of compare-and-sets.
+    pub(crate) swaps: Swaps,
+    /// The holders of each lock.
+    pub(crate) visitors: Visitors,
+    /// Counters of transactions.
+    pub counts: TransactionCounts,
+    /// Writes that clients wait for, over all groups.
+    pub writes_in_flight: u64,
+    /// The same by group.
+    writes_by_group: Vec<u64>,
+    /// The time at which the faults end.
+    pub quiet_from: Time,
+    /// Operations in flight.
+    pub(crate) under_way: u64,
+    /// The start of the current wait in which no client got an answer.
+    waiting_since: Time,
+    waited: Availability,
+    /// Which arrivals became operations, in order of invocation.
+    pub invoked: Vec<(ClientId, u64)>,
+    /// Each client's operations by sequence number, from 1.
+    by_client: Vec<Vec<OpId>>,
+    /// Whether a read of all keys that began in the quiet tail has ended; `None` if none has begun.
+    pub audited: Option<bool>,
+    /// The first violation that a client observed.
+    pub(crate) finding: Option<Finding>,
+    /// Gets the operations too, for the timeline.
+    pub(crate) recorder: Recorder,
+}
+
+/// What a transaction did, as its client saw it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Did {
+    /// Actions on lists.
+    Lists(Vec<lists::Action>),
+    /// Actions on registers.
+    Registers(Vec<registers::Action>),
+    /// Actions that no isolation checker examines.
+    Other,
+}
+
+impl fmt::Display for Did {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let of_list = |action: &lists::Action| match action {
+            lists::Action::Append { key, value } => format!("append {value} to key {key}"),
+            lists::Action::Read { key, values } => format!("read key {key} = {values:?}"),
+        };
+        let of_register = |action: &registers::Action| match action {
+            registers::Action::Write { key, value } => format!("write {value} to key {key}"),
+            registers::Action::Read { key, value: Some(value) } => format!("read key {key} = {value}"),
+            registers::Action::Read { key, value: None } => format!("read key {key} = nothing"),
+        };
+        let actions: Vec<String> = match self {
+            Self::Lists(actions) => actions.iter().map(of_list).collect(),
+            Self::Registers(actions) => actions.iter().map(of_register).collect(),
+            Self::Other => return f.write_str("committed"),
+        };
+        f.write_str(&actions.join(", "))
+    }
+}
+
+/// The input of the isolation checker, in the order in which transactions began.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct TransactionHistory {
+    /// Over lists.
+    pub lists: Vec<Transaction<lists::Action>>,
+    /// Over registers.
+    pub registers: Vec<Transaction<registers::Action>>,
+}
+
+impl Records {
+    /// Creates empty records.
+    pub fn new(quiet_from: Time) -> Self {
+        Self::with_recorder(quiet_from, Recorder::default())
+    }
+
+    pub(crate) fn with_recorder(quiet_from: Time, recorder: Recorder) -> Self {
+        Self {
+            history: History::default(),
+            transactions: TransactionHistory::default(),
+            open: BTreeMap::new(),
+            latency: Histogram::new(3).expect("three digits are within the histogram's bounds"),
+            answered: 0,
+            answered_in_quiet: 0,
+            unknown: 0,
+            swaps: Swaps::default(),
+            visitors: Visitors::default(),
+            counts: TransactionCounts::default(),
+            writes_in_flight: 0,
+            writes_by_group: Vec::new(),
+            quiet_from,
+            under_way: 0,
+            waiting_since: Time::ZERO,
+            waited: Availability::default(),
+            invoked: Vec::new(),
+            by_client: Vec::new(),
+            audited: None,
+            finding: None,
+            recorder,
+        }
+    }
+
+    /// Counts the start of an operation or a transaction.
+    pub(crate) fn began(&mut self, now: Time, client: ClientId, arrival: u64) {
+        self.invoked.push((client, arrival));
+        if self.under_way == 0 {
+            self.waiting_since = now;
+        }
+        self.under_way += 1;
+    }
+
+    /// A client sends an operation.
+    pub fn invoke(&mut self, now: Time, client: ClientId, arrival: u64, op: Op) -> OpId {
+        self.began(now, client, arrival);
+        self.recorder.with(|timeline| timeline.invoke(now, client, Rc::new(op.clone())));
+        let id = self.history.invoke(now, client, op);
+        if self.by_client.len() <= client.slot() {
+            self.by_client.resize(client.slot() + 1, Vec::new());
+        }
+        self.by_client[client.slot()].push(id);
+        id
+    }
+
+    /// The operation that a client sent at `since` was answered or given up.
+    pub fn complete(
+        &mut self,
+        now: Time,
+        client: ClientId,
+        (id, since): (OpId, Time),
+        outcome: Outcome<Ret>,
+    ) {
+        if let Outcome::Ok(ret) = &outcome {
+            self.swaps.done += u64::from(*ret == Ret::Swapped(true));
+            self.swaps.refused += u64::from(*ret == Ret::Swapped(false));
+        }
+        self.ended(now, since, &outcome);
+        observe::complete(&self.recorder, now, client, &outcome, |ret| Rc::new(ret.clone()));
+        self.history.complete(now, client, id, outcome);
+    }
+
+    /// Counts the end of an operation without adding it to the history.
+    pub(crate) fn ended<R>(&mut self, now: Time, since: Time, outcome: &Outcome<R>) {
+        match outcome {
+            Outcome::Ok(_) => self.answered(now, since),
+            Outcome::Fail => self.heard(now),
+            Outcome::Unknown => self.gave_up(),
+        }
+    }
+
+    /// Records the start of a transaction, with its possible writes.
+    pub fn begin(&mut self, now: Time, client: ClientId, arrival: u64, may_do: Did) {
+        self.began(now, client, arrival);
+        self.recorder.with(|timeline| timeline.invoke(now, client, Rc::new("transaction")));
+        let before = self.open.insert(client, (now, may_do));
+        assert!(before.is_none(), "{client} runs one transaction after the other");
+    }
+
+    /// A client's transaction has ended.
+    pub fn end(&mut self, now: Time, client: ClientId, outcome: isolation::Outcome, did: Did) {
+        let (began, _) = self.open.remove(&client).expect("what ends has begun");
+        match outcome {
+            isolation::Outcome::Committed => {
+                self.counts.committed += 1;
+                self.answered(now, began);
+            }
+            isolation::Outcome::Aborted => {
+                self.counts.aborted += 1;
+                self.heard(now);
+            }
+            isolation::Outcome::Unknown => self.gave_up(),
+        }
+        let ended = match outcome {
+            isolation::Outcome::Committed => Outcome::Ok(&did),
+            isolation::Outcome::Aborted => Outcome::Fail,
+            isolation::Outcome::Unknown => Outcome::Unknown,
+        };
+        observe::complete(&self.recorder, now, client, &ended, |did| Rc::new(Did::clone(did)));
+        self.transactions.add(client, (began, now), outcome, did);
+    }
+
+    fn answered(&mut self, now: Time, since: Time) {
+        self.answered += 1;
+        self.answered_in_quiet += u64::from(since >= self.quiet_from);
+        let micros = u64::try_from(now.since(since).as_micros()).unwrap_or(u64::MAX);
+        self.latency.record(micros).expect("the histogram grows as needed");
+        self.heard(now);
+    }
+
+    fn gave_up(&mut self) {
+        self.unknown += 1;
+        self.under_way -= 1;
+    }
+
+    /// Records that a client learnt a definite outcome.
+    fn heard(&mut self, now: Time) {
+        self.under_way -= 1;
+        self.waited = self.waited_until(now);
+        self.waiting_since = now;
+    }
+
+    /// The outages up to now.
+    pub(crate) fn availability(&self, now: Time) -> Availability {
+        if self.under_way == 0 { self.waited } else { self.waited_until(now) }
+    }
+
+    fn waited_until(&self, now: Time) -> Availability {
+        let Availability { longest, total } = self.waited;
+        let waits = now.since(self.waiting_since);
+        if waits <= UNAVAILABLE {
+            return self.waited;
+        }
+        Availability { longest: longest.max(waits), total: total + waits }
+    }
+
+    /// A client's operation by its number, from 1.
+    pub fn operation(&self, client: ClientId, seq: u64) -> Option<OpId> {
+        let place = usize::try_from(seq).ok()?.checked_sub(1)?;
+        self.by_client.get(client.slot())?.get(place).copied()
+    }
+
+    /// A client begins to wait for a group to answer a request.
+    #[inline]
+    pub fn asks(&mut self, group: GroupId, writes: bool) {
+        let group = group.0 as usize;
+        if self.writes_by_group.len() <= group {
+            self.writes_by_group.resize(group + 1, 0);
+        }
+        self.writes_by_group[group] += u64::from(writes);
+        self.writes_in_flight += u64::from(writes);
+    }
+
+    /// A client stops waiting, with or without an answer.
+    #[inline]
+    pub fn asks_no_more(&mut self, group: GroupId, writes: bool) {
+        self.writes_by_group[group.0 as usize] -= u64::from(writes);
+        self.writes_in_flight -= u64::from(writes);
+    }
+
+    /// Whether a client waits for a write of a group.
+    pub(crate) fn awaits_write(&self, group: GroupId) -> bool {
+        self.writes_by_group.get(group.0 as usize).is_some_and(|writes| *writes > 0)
+    }
+
+    /// Records a violation that a client observed.
+    pub fn found(&mut self, finding: Finding) {
+        self.recorder.with(|timeline| timeline.blame(Blame::of_law(&finding.check, &finding.message)));
+        self.finding.get_or_insert(finding);
+    }
+
+    /// Records open transactions as unknown at the end of the run, since others may have read their writes.
+    pub(crate) fn close(&mut self) {
+        for (client, (began, may_do)) in std::mem::take(&mut self.open) {
+            self.transactions.add(client, (began, began), isolation::Outcome::Unknown, may_do);
+        }
+        self.transactions.lists.sort_by_key(|transaction| transaction.invoked);
+        self.transactions.registers.sort_by_key(|transaction| transaction.invoked);
+    }
+}
+
+impl TransactionHistory {
+    fn add(&mut self, client: ClientId, times: (Time, Time), outcome: isolation::Outcome, did: Did) {
+        match did {
+            Did::Lists(actions) => self.lists.push(transaction(client, times, outcome, actions)),
+            Did::Registers(actions) => self.registers.push(transaction(client, times, outcome, actions)),
+            Did::Other => {}
+        }
+    }
+}
+
+fn transaction<A>(
+    client: ClientId,
+    (invoked, returned): (Time, Time),
+    outcome: isolation::Outcome,
+    actions: Vec<A>,
+) -> Transaction<A> {
+    let returned = (outcome != isolation::Outcome::Unknown).then_some(returned.0);
+    Transaction { process: client.0.into(), invoked: invoked.0, returned, outcome, actions }
+}
+
+impl Latency {
+    pub(crate) fn of(records: &Records) -> Self {
+        let at = |quantile| records.latency.value_at_quantile(quantile);
+        Self { p50: at(0.5), p90: at(0.9), p99: at(0.99), max: records.latency.max() }
+    }
+}
+
+impl Operations {
+    pub(crate) fn of(records: &Records) -> Self {
+        Self {
+            invoked: records.invoked.len() as u64,
+            answered: records.answered,
+            unknown: records.unknown,
+            open: records.under_way,
+            answered_in_quiet: records.answered_in_quiet,
+        }
+    }
+}
+
+/// The kind of a history. A file holds one kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recorded {
+    /// Operations on a key-value store.
+    Operations,
+    /// Transactions over lists.
+    Lists,
+    /// Transactions over registers.
+    Registers,
+}

@@ -1,0 +1,197 @@
+//! A run spec: a scenario with every choice about the world made from a seed.
+//!
+//! A spec is plain data, and it fully determines a run. Only the world's draws (keyed by the same seed) and the times of
+//! state-aware faults are decided at run time. Replays of format 3 hold a spec as JSON, so a new field needs a default
+//! that leaves old runs unchanged.
+
+mod engine;
+mod schedule;
+
+use std::fmt;
+
+use contract::{Bugs, ClientId, Membership, NodeId, Seed, Time};
+use serde::{Deserialize, Serialize};
+use sim::config::{WorldConfig, WorldSettings};
+
+pub use self::engine::EngineSpec;
+pub use self::schedule::ScheduleEntry;
+use crate::measure::Expectation;
+use crate::plan::{
+    Branch, Cause, Checks, Limits, PlannedFault, Predicate, TransactionPlan, Trigger, WorkloadPlan,
+};
+
+/// The description of one run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RunSpec {
+    /// The scenario's name.
+    pub scenario: String,
+    /// The seed of every choice.
+    pub seed: Seed,
+    /// Planted bugs.
+    pub bugs: Bugs,
+    /// The system under test.
+    pub system: SystemSpec,
+    /// The storage engine of a protocol's servers.
+    pub engine: EngineSpec,
+    /// Network, disks and clocks.
+    pub world: WorldConfig,
+    /// Further settings of the world, such as a shared machine.
+    #[serde(default)]
+    pub settings: WorldSettings,
+    /// The workloads: at least one.
+    pub workloads: Vec<WorkloadPlan>,
+    /// The store's layout and commit mode, if clients run transactions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<TransactionPlan>,
+    /// If given, only these operations are invoked. Each is a client and an arrival number, from 0. The others still
+    /// arrive and are skipped, so the listed ones do not change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub only: Option<Vec<(ClientId, u64)>>,
+    /// The faults and the branches. Timed entries come first, in order of time. At equal times, they fire in this order.
+    pub schedule: Vec<ScheduleEntry>,
+    /// The fault limit.
+    #[serde(default)]
+    pub limits: Limits,
+    /// The nodes of each zone. An unlisted node forms its own zone.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub zones: Vec<Vec<NodeId>>,
+    /// The initial membership. By default all nodes vote.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub founders: Option<Membership>,
+    /// The checks.
+    pub checks: Checks,
+    /// The expectations about the run's measures.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub expectations: Vec<Expectation>,
+    /// The end of the run.
+    pub until: Time,
+    /// No fault strikes or lasts beyond this moment.
+    pub quiet_from: Time,
+    /// The budget of events.
+    pub events: u64,
+}
+
+/// The protocol or the program that the nodes run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SystemSpec {
+    /// The registered name of the protocol, or of the program's first version.
+    pub name: String,
+    /// The registered names of the program's later versions, in order of upgrade.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub later_versions: Vec<String>,
+    /// The system's own options.
+    pub options: serde_json::Value,
+}
+
+impl SystemSpec {
+    /// A system with one version.
+    pub fn new(name: impl Into<String>, options: serde_json::Value) -> Self {
+        Self { name: name.into(), later_versions: Vec::new(), options }
+    }
+
+    /// The names of all versions, the first one first.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        [&self.name].into_iter().chain(&self.later_versions).map(String::as_str)
+    }
+}
+
+impl fmt::Display for SystemSpec {
+    /// Lists the names of all versions.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)?;
+        self.later_versions.iter().try_for_each(|version| write!(f, ", {version}"))
+    }
+}
+
+impl RunSpec {
+    /// A run with the required parts. It has no fault, no quiet tail and no budget of events, and its seed is the
+    /// world's.
+    pub fn new(
+        scenario: String,
+        system: SystemSpec,
+        engine: EngineSpec,
+        world: WorldConfig,
+        workloads: Vec<WorkloadPlan>,
+        checks: Checks,
+        until: Time,
+    ) -> Self {
+        Self {
+            scenario,
+            seed: world.seed,
+            bugs: Bugs::NONE,
+            system,
+            engine,
+            world,
+            settings: WorldSettings::default(),
+            workloads,
+            transactions: None,
+            only: None,
+            schedule: Vec::new(),
+            limits: Limits::default(),
+            zones: Vec::new(),
+            founders: None,
+            checks,
+            expectations: Vec::new(),
+            until,
+            quiet_from: until,
+            events: u64::MAX,
+        }
+    }
+
+    /// The faults of the schedule.
+    pub fn faults(&self) -> impl Iterator<Item = &PlannedFault> {
+        self.schedule.iter().filter_map(ScheduleEntry::fault)
+    }
+
+    /// The faults of the schedule, for changing them.
+    pub fn faults_mut(&mut self) -> impl Iterator<Item = &mut PlannedFault> {
+        self.schedule.iter_mut().filter_map(ScheduleEntry::fault_mut)
+    }
+
+    /// The branches, in order of time.
+    pub fn branches(&self) -> impl DoubleEndedIterator<Item = Branch> {
+        self.schedule.iter().filter_map(ScheduleEntry::branch)
+    }
+
+    /// Restores the order of the schedule after a change of times.
+    pub fn sort_schedule(&mut self) {
+        self.schedule.sort_by_key(|entry| entry.time().unwrap_or(Time::FAR));
+    }
+
+    /// About how many operations clients will invoke. The estimate is at most a million, because the budget of events may
+    /// end the run early.
+    pub fn expected_operations(&self) -> usize {
+        let seconds = self.until.since(Time::ZERO).as_secs_f64();
+        let operations: f64 = self.workloads.iter().map(|workload| workload.rate * seconds).sum();
+        operations.min(1e6) as usize
+    }
+
+    /// The states that faults wait for, each once.
+    pub fn conditions(&self) -> Vec<Predicate> {
+        let mut conditions: Vec<Predicate> = Vec::new();
+        for fault in self.faults() {
+            let condition = match &fault.trigger {
+                Trigger::When { condition, .. } | Trigger::Nth(Cause { condition, .. }) => condition,
+                Trigger::At(_) => continue,
+            };
+            if !conditions.contains(condition) {
+                conditions.push(condition.clone());
+            }
+        }
+        conditions
+    }
+
+    /// The initial membership.
+    pub fn founders(&self) -> Membership {
+        let all = || Membership::of((1..=self.world.nodes).map(NodeId));
+        self.founders.clone().unwrap_or_else(all)
+    }
+
+    /// How many clients share the workload at an index. Workloads are assigned round-robin.
+    pub fn clients_of(&self, workload: usize) -> usize {
+        let clients = usize::from(self.world.clients);
+        (0..clients).filter(|client| client % self.workloads.len() == workload).count()
+    }
+}

@@ -1,0 +1,84 @@
+//! The entries of a run's schedule. Faults and branches share one list, because their order at equal times matters.
+
+use contract::Time;
+use serde::{Deserialize, Serialize};
+
+use crate::plan::{Branch, PlannedFault, Trigger};
+
+/// A fault or a branch.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ScheduleEntry {
+    /// A fault, or an operator's request.
+    Fault(PlannedFault),
+    /// The run continues with another seed.
+    Branch {
+        /// Identifies the entry, as [`PlannedFault::id`] does.
+        id: u32,
+        /// The time and the new seed.
+        #[serde(flatten)]
+        branch: Branch,
+    },
+}
+
+impl From<PlannedFault> for ScheduleEntry {
+    fn from(fault: PlannedFault) -> Self {
+        Self::Fault(fault)
+    }
+}
+
+impl From<Branch> for ScheduleEntry {
+    fn from(branch: Branch) -> Self {
+        Self::Branch { id: 0, branch }
+    }
+}
+
+impl ScheduleEntry {
+    /// The entry's id, which is unique in its schedule.
+    pub fn id(&self) -> u32 {
+        match self {
+            Self::Fault(PlannedFault { id, .. }) | Self::Branch { id, .. } => *id,
+        }
+    }
+
+    /// Changes the entry's id.
+    pub fn set_id(&mut self, new: u32) {
+        match self {
+            Self::Fault(PlannedFault { id, .. }) | Self::Branch { id, .. } => *id = new,
+        }
+    }
+
+    /// The entry's time. `None` for a fault that waits for a state.
+    pub fn time(&self) -> Option<Time> {
+        match self {
+            Self::Fault(PlannedFault { trigger: Trigger::At(at), .. })
+            | Self::Branch { branch: Branch { at, .. }, .. } => Some(*at),
+            Self::Fault(_) => None,
+        }
+    }
+
+    /// The entry's time, for changing it. [`RunSpec::sort_schedule`](super::RunSpec::sort_schedule) must follow.
+    pub fn time_mut(&mut self) -> Option<&mut Time> {
+        match self {
+            Self::Fault(PlannedFault { trigger: Trigger::At(at), .. })
+            | Self::Branch { branch: Branch { at, .. }, .. } => Some(at),
+            Self::Fault(_) => None,
+        }
+    }
+
+    /// The fault, if the entry is one.
+    pub fn fault(&self) -> Option<&PlannedFault> {
+        if let Self::Fault(fault) = self { Some(fault) } else { None }
+    }
+
+    /// The fault for changing it, if the entry is one.
+    pub fn fault_mut(&mut self) -> Option<&mut PlannedFault> {
+        if let Self::Fault(fault) = self { Some(fault) } else { None }
+    }
+
+    /// The branch, if the entry is one.
+    pub fn branch(&self) -> Option<Branch> {
+        if let Self::Branch { branch, .. } = self { Some(*branch) } else { None }
+    }
+}

@@ -1,0 +1,108 @@
+//! The interface between a run and the system that it tests.
+
+use std::hash::Hash;
+
+use contract::{FailureModel, NodeId, OpId, Time, WireSize};
+use sim::fault::Fault;
+use sim::{CrashReport, Event, Injected, World};
+
+use crate::measure::Sample;
+use crate::nemesis::{FaultTarget, Nemesis};
+use crate::panics::Caught;
+use crate::records::Records;
+use crate::report::{Finding, Fired};
+
+/// The nodes and clients of a run.
+///
+/// Build one on the world and the records of a [`Harness`](crate::Harness), and pass it to
+/// [`Harness::run`](crate::Harness::run). The nemesis acts on it through [`FaultTarget`].
+pub trait SystemUnderTest: FaultTarget {
+    /// The messages that nodes and clients exchange.
+    type Message: 'static;
+
+    /// The failures that the system promises to survive. The nemesis withholds the others.
+    fn failure_model(&self) -> FailureModel;
+
+    /// The clock drift that the system tolerates, in parts per million. `None` if it does not rely on clocks.
+    fn clock_drift_bound(&self) -> Option<u32> {
+        None
+    }
+
+    /// Starts all nodes and clients.
+    fn start(&mut self);
+
+    /// Returns the next event up to `until`. A system with an executor of its own runs that executor here.
+    #[inline(always)]
+    fn next_event(&mut self, world: &World<Self::Message>, until: Time) -> Option<Event<Self::Message>> {
+        world.next(until)
+    }
+
+    /// Delivers an event to its node or client. Control events go to the nemesis instead.
+    fn deliver(&mut self, event: Event<Self::Message>);
+
+    /// Called at the start, and after the nemesis has acted.
+    fn on_faults_changed(&mut self, _nemesis: &Nemesis) {}
+
+    /// The first violation that the system has observed. It is polled after every event, and ends the run.
+    fn finding(&self) -> Option<Finding> {
+        None
+    }
+
+    /// Adds the measurements that only the system knows. The others are filled in.
+    fn measure(&self, _sample: &mut Sample) {}
+
+    /// Describes each node's state, to show why a cluster does not recover.
+    fn describe_nodes(&self) -> Vec<String>;
+
+    /// Whether the system promises progress in its present state.
+    fn owes_progress(&self) -> bool {
+        true
+    }
+
+    /// Drops every callback that holds the world. Otherwise the world and its tasks would keep each other alive.
+    fn close(&mut self) {}
+
+    /// Turns a panic of a node or a client into a finding.
+    fn finding_of_panic(&self, panic: &Caught) -> Finding {
+        panic.finding(None, self.now())
+    }
+
+    /// The acknowledged writes that crashes destroyed, a sentence each.
+    fn lost_writes(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The faults that fired without the nemesis.
+    fn fired(&self) -> Vec<Fired> {
+        Vec::new()
+    }
+
+    /// A guess at the order in which operations took effect. A right guess saves the checker its search.
+    fn operation_order(&self, _records: &Records) -> Vec<OpId> {
+        Vec::new()
+    }
+}
+
+/// The node that a fault takes down, if any.
+pub fn node_taken_down(fault: &Fault) -> Option<NodeId> {
+    match fault {
+        Fault::Crash(crash) => Some(crash.node),
+        Fault::Kill(kill) => Some(kill.node),
+        Fault::Wipe(wipe) => Some(wipe.node),
+        _ => None,
+    }
+}
+
+/// Injects a fault into a world, and describes the data that it destroyed. [`FaultTarget::inject`] returns this result.
+pub fn inject<M: Clone + Hash + WireSize>(world: &World<M>, fault: &Fault) -> (Injected, Option<String>) {
+    let before = world.stats().lost;
+    let injected = world.inject(fault);
+    if node_taken_down(fault).is_none() {
+        return (injected, None);
+    }
+    let after = world.stats().lost;
+    let lost = |report: CrashReport| report.sectors_dropped + report.sectors_torn + report.sectors_garbage;
+    let gone = lost(after) - lost(before);
+    let unflushed = gone + after.sectors_kept - before.sectors_kept;
+    (injected, Some(format!("{gone} of {unflushed} un-flushed sectors lost")))
+}

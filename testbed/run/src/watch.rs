@@ -1,0 +1,432 @@
+//! Observes the replicas of a run: updates the counters, feeds the monitors, and alerts the nemesis when a condition is
+//! reached.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use contract::{
+    Address, Batch, Control, Effect, Entry, Epoch, GroupId, Index, JournalRecord, LogShape, Mark, NodeId,
+    Observer, OpId, Rejection, Replica, Role, Time, Token, View, WireSize,
+};
+use timeline::{Blame, Recorder, Timeline};
+
+pub use crate::counts::Seen;
+use crate::coverage::{Coverage, Replicas};
+use crate::losses::Promises;
+use crate::monitor::{self, Monitor};
+use crate::observe;
+use crate::order::{Order, RequestOf};
+use crate::plan::{Event, Predicate};
+use crate::records::Records;
+use crate::report::Finding;
+use crate::stability::{self, Phase, Stability};
+
+/// How many lost writes a finding names.
+const LOSSES_MAX: usize = 5;
+/// The view of a node that has not recovered its state yet.
+const UNSEEN: View = View {
+    role: Role::Recovering,
+    epoch: Epoch::ZERO,
+    leader: None,
+    last: Mark::ZERO,
+    commit: Index::ZERO,
+    broken: None,
+};
+
+struct State<R: Replica> {
+    /// By name.
+    monitors: Vec<(String, Box<dyn Monitor<R>>)>,
+    stability: Stability,
+    finding: Option<Finding>,
+    seen: Seen,
+    last_leader: Option<NodeId>,
+    /// The live leaders.
+    leading: BTreeSet<NodeId>,
+    /// The start of the current period without a leader.
+    leaderless_since: Option<Time>,
+    /// Each node's applied index, and the index below which its journal is purged.
+    logs: Vec<(Index, Index)>,
+    /// Each node's latest view. It is kept only if a condition is awaited.
+    views: Vec<View>,
+    /// Per node.
+    promises: Vec<Promises<R>>,
+    /// The latest [`LOSSES_MAX`] acknowledged writes that crashes took, oldest first.
+    losses: Vec<String>,
+    /// `None` if the order is not collected.
+    order: Option<Order>,
+}
+
+/// Watches all replicas of a run.
+pub struct Watch<R: Replica> {
+    group: GroupId,
+    log: LogShape,
+    state: RefCell<State<R>>,
+    /// The conditions that faults wait for.
+    awaited: Vec<Predicate>,
+    records: Rc<RefCell<Records>>,
+    world: RefCell<Option<Surroundings>>,
+    recorder: Option<Recorder>,
+    coverage: Option<RefCell<Replicas>>,
+}
+
+/// An event that the nemesis must handle at once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Alert {
+    /// A node has reached the awaited condition with this index.
+    Reached(usize, NodeId),
+    /// A node has stopped by itself.
+    Stopped(NodeId),
+}
+
+/// A watch's callbacks into the world.
+pub struct Surroundings {
+    /// Called at an alert.
+    pub alarm: Box<dyn Fn(Alert)>,
+    /// Returns the simulated time.
+    pub clock: Box<dyn Fn() -> Time>,
+}
+
+impl<R: Replica> Watch<R> {
+    /// Creates the watch of a group whose log has this shape, with the named monitors from the registry.
+    pub(crate) fn of_log(
+        (group, log): (GroupId, LogShape),
+        monitors: &[String],
+        nodes: usize,
+        awaited: Vec<Predicate>,
+        records: Rc<RefCell<Records>>,
+        world: Surroundings,
+    ) -> Self {
+        // A law that is none of the protocol's is not watched.
+        let names: BTreeSet<&String> = monitors.iter().collect();
+        let monitors =
+            names.into_iter().filter_map(|name| Some((name.clone(), monitor::of_log(log, name, nodes)?)));
+        let state = State {
+            monitors: monitors.collect(),
+            stability: Stability::default(),
+            finding: None,
+            seen: Seen::default(),
+            last_leader: None,
+            leading: BTreeSet::new(),
+            leaderless_since: Some(Time::ZERO),
+            logs: vec![(Index::ZERO, Index::ZERO); nodes],
+            views: vec![UNSEEN; nodes],
+            promises: (0..nodes).map(|_| Promises::new(log)).collect(),
+            losses: Vec::new(),
+            order: None,
+        };
+        Self {
+            group,
+            log,
+            state: RefCell::new(state),
+            awaited,
+            records,
+            world: RefCell::new(Some(world)),
+            recorder: None,
+            coverage: None,
+        }
+    }
+
+    /// Makes the watch feed the timeline and the coverage of a run.
+    pub(crate) fn observed_by(self, recorder: &Recorder, coverage: &Coverage) -> Self {
+        let nodes = self.state.borrow().views.len();
+        let coverage = coverage.is_on().then(|| Replicas::new(coverage.clone(), nodes, self.log).into());
+        Self { recorder: observe::of_events(recorder), coverage, ..self }
+    }
+
+    /// Creates a watch for replicas that are driven by hand. The time is the recorder's current step.
+    pub fn by_hand(log: LogShape, monitors: &[String], nodes: usize, recorder: &Recorder) -> Self {
+        let steps = recorder.clone();
+        let clock = Box::new(move || steps.with(|timeline| timeline.end).unwrap_or_default());
+        let (records, around) = (Records::new(Time::ZERO), Surroundings { alarm: Box::new(drop), clock });
+        let watch =
+            Self::of_log((GroupId(0), log), monitors, nodes, Vec::new(), Rc::new(records.into()), around);
+        Self { recorder: Some(recorder.clone()), ..watch }
+    }
+
+    #[inline]
+    fn record(&self, write: impl FnOnce(&mut Timeline, Time)) {
+        if let Some(recorder) = &self.recorder {
+            let now = self.now();
+            recorder.with(|timeline| write(timeline, now));
+        }
+    }
+
+    #[inline]
+    pub(crate) fn cover(&self, tell: impl FnOnce(&mut Replicas)) {
+        if let Some(replicas) = &self.coverage {
+            tell(&mut replicas.borrow_mut());
+        }
+    }
+
+    /// Checks stability under these faults from now on.
+    pub fn enter(&self, phase: Phase) {
+        self.state.borrow_mut().stability.enter(phase);
+    }
+
+    /// Starts to collect the order in which operations take effect.
+    pub fn collect_order(&self, request_of: RequestOf) {
+        self.state.borrow_mut().order = Some(Order::new(request_of));
+    }
+
+    /// Takes the collected order. It is empty without [`Watch::collect_order`].
+    pub fn take_order(&self, records: &Records) -> Vec<OpId> {
+        self.state.borrow_mut().order.take().map_or_else(Vec::new, |order| order.operations(records))
+    }
+
+    fn now(&self) -> Time {
+        (self.world.borrow().as_ref().expect("nothing happens once the watch is closed").clock)()
+    }
+
+    /// A node went down.
+    pub fn went_down(&self, node: NodeId) {
+        self.state.borrow_mut().promises[node.slot()].went_down(self.now());
+        self.state.borrow_mut().views[node.slot()] = UNSEEN;
+        self.cover(|replicas| replicas.went_down(node));
+        self.leads_no_more(node);
+    }
+
+    /// Which acknowledged writes were lost in which crash, a sentence each.
+    pub fn losses(&self) -> Vec<String> {
+        self.state.borrow().losses.clone()
+    }
+
+    fn leads_no_more(&self, node: NodeId) {
+        let state = &mut *self.state.borrow_mut();
+        if state.leading.remove(&node) && state.leading.is_empty() {
+            state.leaderless_since = Some(self.now());
+        }
+    }
+
+    /// Returns a node's applied index, and the length of its log if that ends at `last`.
+    pub fn log_of(&self, node: NodeId, last: Index) -> (Index, u64) {
+        let (applied, below) = self.state.borrow().logs[node.slot()];
+        (applied, (last.0 + 1).saturating_sub(below.0.max(1)))
+    }
+
+    /// The first violation, if any.
+    #[inline]
+    pub fn finding(&self) -> Option<Finding> {
+        self.state.borrow().finding.clone()
+    }
+
+    /// The counters so far.
+    pub fn seen(&self) -> Seen {
+        self.state.borrow().seen
+    }
+
+    /// Drops the callbacks to break a reference cycle: they hold the world, whose tasks hold this watch.
+    pub fn close(&self) {
+        *self.world.borrow_mut() = None;
+    }
+
+    fn raise(&self, alert: Alert) {
+        if let Some(world) = &*self.world.borrow() {
+            (world.alarm)(alert);
+        }
+    }
+
+    /// Raises an alert for each awaited condition that a step reached.
+    fn reach(&self, node: NodeId, before: &View, after: &View, events: &[Event]) {
+        for (place, condition) in self.awaited.iter().enumerate() {
+            if condition.is_reached(node, before, after, events) {
+                self.raise(Alert::Reached(place, node));
+            }
+        }
+    }
+
+    /// The awaited conditions that an event between two steps reaches.
+    pub fn reached_by(&self, node: NodeId, event: Event) -> impl Iterator<Item = usize> + use<'_, R> {
+        let view = self.state.borrow().views[node.slot()];
+        (0..self.awaited.len())
+            .filter(move |place| self.awaited[*place].is_reached(node, &view, &view, &[event]))
+    }
+
+    /// Updates the leadership counters.
+    fn count(&self, node: NodeId, after: &View, elected: bool) {
+        if after.role != Role::Leader {
+            self.leads_no_more(node);
+        }
+        let state = &mut *self.state.borrow_mut();
+        let seen = &mut state.seen;
+        if !elected {
+            return;
+        }
+        seen.elections += 1;
+        state.leading.insert(node);
+        if let Some(since) = state.leaderless_since.take() {
+            let without = self.now().since(since);
+            seen.leaderless += without;
+            if since > Time::ZERO {
+                seen.longest_leaderless = seen.longest_leaderless.max(without);
+            }
+        }
+        seen.two_leaders_at_once += u64::from(state.leading.len() > 1);
+        if state.last_leader.replace(node).is_some_and(|previous| previous != node) {
+            seen.leader_changes += 1;
+            let writing = self.records.borrow().awaits_write(self.group);
+            seen.leader_changes_with_write_in_flight += u64::from(writing);
+        }
+    }
+
+    /// Counts a step's effects. Returns whether it does more than send messages and arm timers.
+    fn tally(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]) -> bool {
+        let state = &mut *self.state.borrow_mut();
+        let mut acts = false;
+        // In a chain an entry replaces what stood at its index and beyond; or the end is all that changes.
+        let mut cuts = after.last.index < before.last.index;
+        for effect in effects {
+            match effect {
+                Effect::Send { message, .. } => {
+                    state.seen.peer_messages += 1;
+                    state.seen.peer_bytes += message.wire_size() as u64;
+                    continue;
+                }
+                Effect::SetTimer { .. } | Effect::CancelTimer(_) => continue,
+                Effect::Stage(chunk) => {
+                    let end = chunk.offset + chunk.data.len() as u64;
+                    state.seen.snapshot_bytes = state.seen.snapshot_bytes.max(end);
+                }
+                Effect::Persist { records, .. } => {
+                    let first = records.iter().find_map(JournalRecord::entry);
+                    cuts |= first.is_some_and(|entry| entry.mark.index <= before.last.index);
+                }
+                Effect::Purge { below } => state.logs[node.slot()].1 = *below,
+                _ => {}
+            }
+            acts = true;
+        }
+        state.seen.logs_truncated += u64::from(cuts && self.log == LogShape::Chain);
+        acts
+    }
+
+    fn ask(&self, question: impl Fn(&mut dyn Monitor<R>) -> Result<(), monitor::Broken>) {
+        let state = &mut *self.state.borrow_mut();
+        for (name, monitor) in &mut state.monitors {
+            if let Err(message) = question(monitor.as_mut()) {
+                self.find(&mut state.finding, name, message);
+            }
+        }
+    }
+
+    #[cold]
+    fn find(&self, first: &mut Option<Finding>, law: &str, message: String) {
+        // The run ends only with its next event, which may be anybody's.
+        self.record(|timeline, _| timeline.blame(Blame::of_law(law, &message)));
+        first.get_or_insert_with(|| Finding::of_monitor(law, message));
+    }
+}
+
+impl<R: Replica> Observer<R> for Watch<R> {
+    fn started(&self, node: NodeId, view: &View, recovered: &[R::Record], applied: Mark) {
+        self.record(|timeline, at| timeline.started(at, (node, self.group), (view, self.log), recovered));
+        {
+            let state = &mut *self.state.borrow_mut();
+            state.logs[node.slot()].0 = applied.index;
+            state.views[node.slot()] = *view;
+            let loss = state.promises[node.slot()].started(node, view, recovered);
+            self.cover(|replicas| replicas.started(node, view, loss.is_some()));
+            state.losses.extend(loss);
+            state.losses.drain(..state.losses.len().saturating_sub(LOSSES_MAX));
+        }
+        self.ask(|monitor| monitor.started(node, view, recovered));
+    }
+
+    fn stepped(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]) {
+        self.record(|timeline, at| timeline.stepped(at, (node, self.group), after, effects));
+        // Most steps answer a heartbeat. No law speaks of what only arms timers and sends messages.
+        if !self.tally(node, before, after, effects) && before == after {
+            return;
+        }
+        self.state.borrow_mut().promises[node.slot()].stepped(after, effects);
+        self.ask(|monitor| monitor.stepped(node, before, after, effects));
+        self.cover(|replicas| replicas.stepped(node, before, after, effects));
+        if (before.role, before.epoch) != (after.role, after.epoch) {
+            let state = &mut *self.state.borrow_mut();
+            if let Err(message) = state.stability.stepped(self.now(), node, before, after) {
+                self.find(&mut state.finding, stability::NAME, message);
+            }
+        }
+        let elected =
+            after.role == Role::Leader && (before.role != Role::Leader || before.epoch != after.epoch);
+        self.count(node, after, elected);
+        if self.awaited.is_empty() {
+            return;
+        }
+        self.state.borrow_mut().views[node.slot()] = *after;
+        let mut events = Vec::new();
+        if elected {
+            events.push(Event::LeaderElected);
+        }
+        for effect in effects {
+            match effect {
+                Effect::Persist { records, .. } if records.iter().any(JournalRecord::is_hard_state) => {
+                    events.push(Event::HardStateWritePending);
+                }
+                Effect::Commit(_) if after.role == Role::Leader => events.push(Event::LeaderAboutToCommit),
+                Effect::Install { .. } => events.push(Event::SnapshotInstalling),
+                _ => {}
+            }
+        }
+        self.reach(node, before, after, &events);
+    }
+
+    fn durable(&self, node: NodeId, token: Token) {
+        self.record(|timeline, at| timeline.durable(at, (node, self.group), token));
+        self.cover(|replicas| replicas.durable(node, token));
+        self.state.borrow_mut().promises[node.slot()].durable(token);
+    }
+
+    fn writes(&self, node: NodeId, index: Index, batch: &Batch) {
+        self.cover(|replicas| replicas.writes(node, index, batch));
+        self.state
+            .borrow_mut()
+            .monitors
+            .iter_mut()
+            .for_each(|(_, monitor)| monitor.writes(node, index, batch));
+    }
+
+    fn holds(&self, node: NodeId, index: Index, families: &[Vec<(Vec<u8>, Vec<u8>)>]) {
+        self.ask(|monitor| monitor.holds(node, index, families));
+    }
+
+    fn applied(&self, node: NodeId, entry: &Entry) {
+        {
+            let state = &mut *self.state.borrow_mut();
+            state.seen.entries_applied += 1;
+            state.logs[node.slot()].0 = entry.mark.index;
+            if let Some(order) = &mut state.order {
+                order.applied(entry);
+            }
+        }
+        self.ask(|monitor| monitor.applied(node, entry));
+    }
+
+    fn queried(&self, _node: NodeId, client: Address, seq: u64, at: Index) {
+        if let Some(order) = &mut self.state.borrow_mut().order {
+            order.queried(client, seq, at);
+        }
+    }
+
+    fn controlled(&self, _node: NodeId, control: &Control, result: Result<(), Rejection>) {
+        if result.is_ok() {
+            self.state.borrow_mut().seen.count_done(control);
+        }
+    }
+
+    fn installed(&self, node: NodeId, snapshot: Mark) {
+        {
+            let state = &mut *self.state.borrow_mut();
+            state.seen.snapshots_installed += 1;
+            state.logs[node.slot()].0 = snapshot.index;
+        }
+        self.ask(|monitor| monitor.installed(node, snapshot));
+    }
+
+    fn stopped(&self, node: NodeId) {
+        let reached = self.reached_by(node, Event::NodeStopped);
+        self.went_down(node);
+        self.raise(Alert::Stopped(node));
+        reached.for_each(|place| self.raise(Alert::Reached(place, node)));
+    }
+}

@@ -1,0 +1,73 @@
+//! Workloads: the operations and transactions that clients issue.
+
+pub mod kv;
+pub mod lock;
+pub mod transactions;
+
+use contract::kv::{Op, Ret};
+use contract::{Bugs, ClientId, Outcome, Seed};
+
+use self::kv::KvClient;
+use self::lock::LockClient;
+use crate::plan::WorkloadPlan;
+use crate::records::SharedRecords;
+
+/// The operations of a workload that does not use `mix`.
+pub fn own_operations(kind: &str) -> Option<&'static [&'static str]> {
+    (kind == lock::KIND).then_some(lock::OPERATIONS)
+}
+
+/// Generates one client's key-value operations, for any workload.
+#[non_exhaustive]
+pub enum Operations {
+    /// The workload `kv`.
+    Kv(KvClient),
+    /// The workload `lock`.
+    Lock(LockClient),
+}
+
+impl Operations {
+    /// The operations of one client under a plan's workload.
+    pub fn new(seed: Seed, client: ClientId, plan: &WorkloadPlan, bugs: Bugs) -> Self {
+        match plan.kind.as_str() {
+            lock::KIND => Self::Lock(LockClient::new(seed, client, plan, bugs)),
+            _ => Self::Kv(KvClient::new(seed, client, plan)),
+        }
+    }
+
+    /// The operation of an arrival, numbered from 0. Arrivals are asked for in ascending order.
+    pub fn op(&mut self, arrival: u64, records: &SharedRecords) -> Op {
+        self.moving(records, |operations| match operations {
+            Self::Kv(client) => client.op(arrival),
+            Self::Lock(client) => client.op(arrival),
+        })
+    }
+
+    /// Handles the outcome of an operation.
+    pub fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>, records: &SharedRecords) {
+        self.moving(records, |operations| match (operations, outcome) {
+            (Self::Kv(client), Outcome::Ok(ret)) => client.learn(op, ret),
+            (Self::Kv(_), _) => {}
+            (Self::Lock(client), _) => client.learn(op, outcome),
+        });
+    }
+
+    /// Runs `does`, and records any lock that the client acquires or releases in it.
+    fn moving<T>(&mut self, records: &SharedRecords, does: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.inside();
+        let done = does(self);
+        let after = self.inside();
+        if before != after {
+            records.borrow_mut().visitors.moved(before, after);
+        }
+        done
+    }
+
+    /// The lock that the client holds, if any.
+    fn inside(&self) -> Option<u32> {
+        match self {
+            Self::Kv(_) => None,
+            Self::Lock(client) => client.inside(),
+        }
+    }
+}

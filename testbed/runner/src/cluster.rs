@@ -1,0 +1,513 @@
+//! The servers and clients of a protocol, as a system under test.
+
+use std::rc::Rc;
+
+use contract::{
+    Address, Cluster, Control, FailureModel, GroupId, Membership, NodeId, OpId, Packet, ProtocolOptions,
+    Replica, Role, Seed, Time,
+};
+use node::{HostOptions, HostStats, Setup};
+use protocols::KvService;
+use protocols::any::{self, AnyReplica};
+use run::limit::{Ask, Unfinished};
+use run::measure::{Gauges, Sample};
+use run::nemesis::{FaultTarget, Nemesis, SharedAlarms, Stop, Wake};
+use run::panics::Caught;
+use run::plan::Event as NodeEvent;
+use run::records::{Records, SharedRecords};
+use run::report::{Finding, Storage, Verdict};
+use run::stability::{self, Phase};
+use run::watch::{Seen, Watch};
+use run::{Harness, RunContext, RunResult, RunSpec, SystemUnderTest, inject, node_taken_down};
+use sim::fault::Fault;
+use sim::{Event, Injected, SimEnv, World};
+use storage::journal::JournalOptions;
+
+use crate::clients::AnyClient;
+use crate::engine::{self, AnyEngine, AnyOptions};
+use crate::minority::Minority;
+use crate::service::AnyService;
+use crate::transaction::operator::chores;
+
+/// A packet between a protocol's servers and clients.
+type PacketOf<R> = node::PacketOf<R, AnyService>;
+type Env<R> = SimEnv<PacketOf<R>>;
+type Server<R> = node::Server<R, AnyService, AnyEngine, Env<R>>;
+
+/// The size of one segment of a node's journal, unless the spec sets it.
+const SEGMENT_BYTES: usize = 256 * 1024;
+/// How many entries a node applies before it flushes its engine, unless the spec sets it.
+const FLUSH_EVERY: usize = 256;
+/// The size of one part of a snapshot.
+const CHUNK_BYTES: usize = 64 * 1024;
+/// How many requests may wait at one node.
+const WAITING_REQUESTS: usize = 10_000;
+
+/// The monitor whose findings are about a message.
+const LAWS: &str = "protocol-laws";
+
+/// The servers and clients of a run.
+struct ProtocolCluster<R: Replica> {
+    spec: Rc<RunSpec>,
+    options: R::Options,
+    failure_model: FailureModel,
+    engine: AnyOptions,
+    world: World<PacketOf<R>>,
+    /// One for each group.
+    watches: Vec<Rc<Watch<R>>>,
+    servers: Vec<Option<Server<R>>>,
+    minority: Minority,
+    /// The statistics of hosts that have crashed.
+    past: HostStats,
+    clients: Vec<AnyClient<R::Message>>,
+    /// Whether the protocol deduplicates retried requests.
+    retries_are_safe: bool,
+    must_be_stable: bool,
+    /// Whether a finding names the message that broke a law. That costs a copy of every message.
+    names_input: bool,
+    /// That message and its sender.
+    input: Option<String>,
+    records: SharedRecords,
+}
+
+impl<R: Replica> ProtocolCluster<R> {
+    fn start_server(&mut self, node: NodeId) {
+        let groups = (0..).map(GroupId).zip(&self.watches);
+        let groups: Vec<_> = groups.map(|(group, watch)| self.group(node, group, watch)).collect();
+        let report_every =
+            self.spec.transactions.as_ref().and_then(|transactions| transactions.balance_every);
+        self.servers[node.slot()] = Some(node::Server::start(groups.into_iter(), report_every));
+    }
+
+    /// Returns the setup and the service of a server's replica in a group.
+    fn group(
+        &self,
+        node: NodeId,
+        group: GroupId,
+        watch: &Rc<Watch<R>>,
+    ) -> (Setup<R, AnyEngine, Env<R>>, AnyService) {
+        let (bugs, sizes) = (self.spec.bugs, &self.spec.engine);
+        let mut cluster = Cluster::new(node, self.spec.world.nodes, self.options.clone());
+        cluster.group = group;
+        cluster.founders = self.spec.founders();
+        cluster.bugs = bugs;
+        let setup = Setup {
+            cluster,
+            env: self.world.env(node),
+            fs: self.world.fs(node),
+            engine: self.engine,
+            options: HostOptions {
+                journal: JournalOptions {
+                    segment_bytes: sizes.journal_bytes.unwrap_or(SEGMENT_BYTES) as u64,
+                    bugs,
+                },
+                flush_every: sizes.flush_every.unwrap_or(FLUSH_EVERY) as u64,
+                chunk_bytes: CHUNK_BYTES,
+                waiting_requests: WAITING_REQUESTS,
+            },
+            observer: Rc::<Watch<R>>::clone(watch),
+        };
+        (setup, AnyService::of(&self.spec, group))
+    }
+
+    #[cold]
+    fn deliver_and_name(&mut self, node: NodeId, from: Address, message: PacketOf<R>) {
+        let Some(server) = &self.servers[node.slot()] else { return };
+        let was_lawful = self.finding().is_none();
+        server.on_packet(from, message.clone());
+        if was_lawful && self.finding().is_some_and(|finding| finding.check == LAWS) {
+            self.input = Some(format!("; {from} sent it: {message}"));
+        }
+    }
+
+    /// The replica counters of all groups.
+    fn seen(&self) -> Seen {
+        self.watches.iter().map(|watch| watch.seen()).reduce(Seen::and).expect("a run has a group")
+    }
+
+    fn gauges(&self) -> Gauges {
+        let up = (1..).map(NodeId).zip(&self.servers);
+        let up: Vec<_> = up.filter_map(|(node, server)| Some((node, server.as_ref()?))).collect();
+        let membership = FaultTarget::membership(self);
+        let mut gauges = Gauges { voters: membership.voters.len() as u64, ..Gauges::default() };
+        for (group, watch) in (0..).map(GroupId).zip(&self.watches) {
+            let (mut least, mut most) = (u64::MAX, 0);
+            for (node, view) in up.iter().filter_map(|(node, server)| Some((*node, server.view(group)?))) {
+                let (applied, entries) = watch.log_of(node, view.last.index);
+                (least, most) = (least.min(applied.0), most.max(applied.0));
+                gauges.leaders += u64::from(view.role == Role::Leader);
+                gauges.epoch = gauges.epoch.max(view.epoch.0);
+                gauges.log_entries = gauges.log_entries.max(entries);
+            }
+            gauges.leaders_apart = gauges.leaders_apart.max(self.lead_of(group).unwrap_or(0) as u64);
+            gauges.lag = gauges.lag.max(most.saturating_sub(least));
+        }
+        gauges
+    }
+
+    /// How many more groups a group's leader leads than the idlest node that could replace it. Groups may have different
+    /// members, because a membership change can fail in some of them.
+    fn lead_of(&self, group: GroupId) -> Option<usize> {
+        let server =
+            |node: &NodeId| self.servers[node.slot()].as_ref().filter(|server| server.failure().is_none());
+        let led = |server: &Server<R>| server.views().filter(|(_, view)| view.role == Role::Leader).count();
+        let leader = server(&self.leader_of(group)?)?;
+        let members = leader.membership(group)?;
+        led(leader)
+            .checked_sub(members.voters.difference(&members.witnesses).filter_map(server).map(led).min()?)
+    }
+
+    fn leader_of(&self, group: GroupId) -> Option<NodeId> {
+        let views = (1..).map(NodeId).zip(&self.servers).filter_map(|(node, server)| {
+            let view = server.as_ref()?.view(group)?;
+            (view.role == Role::Leader).then_some((view.epoch, node))
+        });
+        views.max().map(|(_, node)| node)
+    }
+
+    fn stats(&self) -> HostStats {
+        self.servers.iter().flatten().map(Server::stats).chain([self.past]).sum()
+    }
+}
+
+impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
+    type Message = PacketOf<R>;
+
+    fn failure_model(&self) -> FailureModel {
+        self.failure_model
+    }
+
+    fn clock_drift_bound(&self) -> Option<u32> {
+        self.options.clock_drift_bound()
+    }
+
+    fn start(&mut self) {
+        for node in (1..=self.spec.world.nodes).map(NodeId) {
+            self.start_server(node);
+        }
+        let env = |client| self.world.env(client);
+        self.clients = AnyClient::start_all(&self.spec, env, self.retries_are_safe, &self.records);
+    }
+
+    // An event is large: it is not to be moved once more.
+    #[inline(always)]
+    fn deliver(&mut self, event: Event<PacketOf<R>>) {
+        match event {
+            Event::Message { to: Address::Node(node), from, message } => {
+                if let Packet::Request { request, .. } = &message {
+                    self.minority.asked(node, request.client, request.seq);
+                }
+                if self.names_input {
+                    self.deliver_and_name(node, from, message);
+                } else if let Some(server) = &self.servers[node.slot()] {
+                    server.on_packet(from, message);
+                }
+            }
+            Event::Message { to: Address::Client(client), from, message } => {
+                let Packet::Response { response, .. } = message else {
+                    unreachable!("servers only answer clients")
+                };
+                if let (Address::Node(server), Ok(_)) = (from, &response.result) {
+                    self.minority.answered(server, client, response.seq);
+                }
+                self.clients[client.slot()].on_response(from, response);
+            }
+            Event::Timer { at: Address::Node(node), timer } => {
+                if let Some(server) = &self.servers[node.slot()] {
+                    server.on_timer(timer);
+                }
+            }
+            Event::Timer { at: Address::Client(client), timer } => {
+                self.clients[client.slot()].on_timer(timer)
+            }
+            Event::Disconnect { at: Address::Node(node), peer: Address::Node(peer), stream } => {
+                if let Some(server) = &self.servers[node.slot()] {
+                    server.on_disconnect(peer, stream);
+                }
+            }
+            Event::Disconnect { .. } => unreachable!("only servers open streams, to each other"),
+            Event::Control(_) | Event::DiskOp { .. } => {
+                unreachable!("it is no affair of servers and clients")
+            }
+        }
+    }
+
+    /// The nemesis may have cut links, or mended some.
+    fn on_faults_changed(&mut self, nemesis: &Nemesis) {
+        let members = FaultTarget::membership(self);
+        let reaches = |from: NodeId, to: NodeId| !self.world.is_cut(from, to);
+        self.minority.look(self.spec.world.nodes, &members, reaches);
+        if self.must_be_stable {
+            let reaches = |from, to| self.is_up(from) && self.is_up(to) && (from == to || reaches(from, to));
+            let nodes = || (1..=self.spec.world.nodes).map(NodeId);
+            let links: Vec<bool> =
+                nodes().flat_map(|from| nodes().map(move |to| reaches(from, to))).collect();
+            let reaches = |from: NodeId, to: NodeId| links[from.slot() * self.servers.len() + to.slot()];
+            self.watches[0].enter(Phase::of(nemesis, self.spec.world.nodes, reaches));
+        }
+    }
+
+    fn finding(&self) -> Option<Finding> {
+        let mut finding = self.watches.iter().find_map(|watch| watch.finding())?;
+        finding.message.extend(self.input.clone());
+        Some(finding)
+    }
+
+    fn measure(&self, sample: &mut Sample) {
+        let HostStats { journal, engine, .. } = self.stats();
+        sample.storage = Storage {
+            journal_flushes: journal.flushes,
+            journal_records: journal.records,
+            engine_flushes: engine.flushes,
+            engine_compactions: engine.compactions,
+        };
+        (sample.seen, sample.gauges, sample.minority) = (self.seen(), self.gauges(), self.minority.counts);
+    }
+
+    fn describe_nodes(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        let mut up = 0;
+        for (node, server) in (1..).map(NodeId).zip(&self.servers) {
+            let state = match server {
+                None => "down".to_owned(),
+                Some(server) => match (server.view(GroupId(0)), server.failure()) {
+                    (Some(view), _) => {
+                        up += 1;
+                        let leader = view.leader.map_or("nobody".to_owned(), |leader| leader.to_string());
+                        let members = server.membership(GroupId(0)).unwrap_or_default();
+                        format!(
+                            "{} of term {}, follows {leader}, its log ends at {}, committed up to {}, members {members}",
+                            view.role, view.epoch.0, view.last.index.0, view.commit.0
+                        )
+                    }
+                    (None, Some(failure)) => format!("stopped: {failure}"),
+                    (None, None) => "still recovering".to_owned(),
+                },
+            };
+            lines.push(format!("{node} is {state}"));
+        }
+        let membership = FaultTarget::membership(self);
+        let is_up =
+            |node: NodeId| self.servers[node.slot()].as_ref().is_some_and(|s| s.view(GroupId(0)).is_some());
+        let whether = if membership.is_quorum(is_up) { "a quorum" } else { "no quorum" };
+        let nodes = self.servers.len();
+        lines.push(format!("{up} of {nodes} nodes are up, {whether} of those who vote: {membership}"));
+        let leader =
+            FaultTarget::leader(self).map_or("nobody leads".to_owned(), |node| format!("{node} leads"));
+        lines.push(format!("{leader}, after {} elections", self.seen().elections));
+        let others = (0..).map(GroupId).zip(&self.watches).skip(1);
+        lines.extend(others.map(|(group, _)| match self.leader_of(group) {
+            Some(node) => format!("{node} leads {group}"),
+            None => format!("nobody leads {group}"),
+        }));
+        lines
+    }
+
+    fn owes_progress(&self) -> bool {
+        let is_disrupted = |group| {
+            let servers =
+                (1..).map(NodeId).zip(&self.servers).filter_map(|(node, it)| Some((node, it.as_ref()?)));
+            let states: Vec<_> = servers
+                .filter_map(|(node, it)| Some((node, it.view(group)?, it.membership(group)?)))
+                .collect();
+            states.iter().max_by_key(|(_, view, _)| view.last).is_some_and(|(.., members)| {
+                states.iter().any(|(node, view, own)| {
+                    !members.votes(*node) && (own.votes(*node) || view.role == Role::Candidate)
+                })
+            })
+        };
+        self.options.ignores_outsiders() || !(0..self.watches.len() as u32).map(GroupId).any(is_disrupted)
+    }
+
+    fn close(&mut self) {
+        self.watches.iter().for_each(|watch| watch.close());
+    }
+
+    fn finding_of_panic(&self, panic: &Caught) -> Finding {
+        panic.finding(self.world.acting().map(|who| who.to_string()), self.world.now())
+    }
+
+    fn lost_writes(&self) -> Vec<String> {
+        self.watches.iter().flat_map(|watch| watch.losses()).collect()
+    }
+
+    fn operation_order(&self, records: &Records) -> Vec<OpId> {
+        self.watches[0].take_order(records)
+    }
+}
+
+impl<R: Replica> FaultTarget for ProtocolCluster<R> {
+    fn now(&self) -> Time {
+        self.world.now()
+    }
+
+    fn wake_at(&self, at: Time, wake: Wake) {
+        self.world.schedule(at, wake.encode());
+    }
+
+    fn leader(&self) -> Option<NodeId> {
+        self.leader_of(GroupId(0))
+    }
+
+    fn is_up(&self, node: NodeId) -> bool {
+        self.servers[node.slot()].is_some()
+    }
+
+    fn remembers(&self, node: NodeId) -> bool {
+        let server = self.servers[node.slot()].as_ref();
+        let Some(server) = server else { return false };
+        let recovered = server.views().filter(|(_, view)| view.role != Role::Recovering);
+        recovered.count() == self.watches.len()
+    }
+
+    fn stop(&self, node: NodeId) -> Option<Stop> {
+        let failure = self.servers[node.slot()].as_ref()?.failure()?;
+        Some(Stop { why: failure.to_string(), corrupt: failure.is_corruption() })
+    }
+
+    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
+        let down = node_taken_down(fault);
+        if let Some(server) = down.and_then(|node| self.servers[node.slot()].take()) {
+            self.past += server.stats();
+        }
+        let struck = inject(&self.world, fault);
+        if let Some(node) = down {
+            self.watches.iter().for_each(|watch| watch.went_down(node));
+        }
+        struck
+    }
+
+    fn recover(&mut self, injected: Injected) {
+        if let Some(node) = self.world.recover(injected) {
+            self.start_server(node);
+        }
+    }
+
+    fn restart(&mut self, node: NodeId) {
+        self.world.restart(node);
+        self.start_server(node);
+    }
+
+    fn membership(&self) -> Membership {
+        let leader = FaultTarget::leader(self).and_then(|node| self.servers[node.slot()].as_ref());
+        let known = leader.and_then(|leader| leader.membership(GroupId(0)));
+        known.unwrap_or_else(|| self.spec.founders())
+    }
+
+    fn steps(&self, node: NodeId, to: &Membership) -> Vec<Membership> {
+        // An earlier change may have failed in some groups, so they may start from other members.
+        let others = (1..self.watches.len() as u32).map(GroupId);
+        let others = others.filter_map(|group| self.servers[node.slot()].as_ref()?.membership(group));
+        let starts = [FaultTarget::membership(self)].into_iter().chain(others);
+        starts.flat_map(|from| self.options.steps(node, &from, to)).collect()
+    }
+
+    fn control(&mut self, node: NodeId, control: Control) {
+        // An election on request is no instability.
+        self.watches[0].enter(Phase::default());
+        if let Some(server) = &self.servers[node.slot()] {
+            server.control(&control);
+        }
+    }
+
+    fn reseed(&mut self, seed: Seed) {
+        self.world.reseed(seed);
+    }
+
+    fn note(&self, text: &str) {
+        self.world.note(&[], || text.to_owned());
+    }
+}
+
+/// [`run()`] with one of this project's protocols. All of them share one compiled copy of the cluster.
+///
+/// # Errors
+/// If a limit was reached.
+pub fn run_built_in(
+    spec: &RunSpec,
+    protocol: any::AnyOptions,
+    context: RunContext,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    run::<AnyReplica>(spec, protocol, context, exceeded)
+}
+
+/// Carries out a run with the servers of a protocol. [`Harness::run`] says when `exceeded` is polled.
+///
+/// # Errors
+/// If a limit was reached.
+pub fn run<R: Replica>(
+    spec: &RunSpec,
+    protocol: R::Options,
+    context: RunContext,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    // Naming the message behind a finding costs a copy of every message, and most runs have no such finding. So only a
+    // watched run copies messages. Any other run is repeated if it needs them.
+    let (is_watched, is_hunted) = (context.is_watched(), context.coverage.is_on());
+    let mut repeat = RunContext::default();
+    repeat.keep_history = context.keep_history;
+    let result = run_once::<R>(spec, protocol.clone(), context, is_watched, exceeded)?;
+    let broke_law = matches!(&result.report.verdict, Verdict::Violation(finding) if finding.check == LAWS);
+    if !broke_law || is_watched || is_hunted {
+        return Ok(result);
+    }
+    let named = run_once::<R>(spec, protocol, repeat, true, exceeded).ok();
+    Ok(named.filter(|named| named.report.digest == result.report.digest).unwrap_or(result))
+}
+
+/// Alerts the nemesis when an engine's flush reaches a condition.
+fn watch_flushes<R: Replica>(world: &World<PacketOf<R>>, watch: Rc<Watch<R>>, alarms: SharedAlarms) {
+    world.set_flush_alarm(move |node, path| {
+        if path.starts_with(node::JOURNAL_DIR) {
+            return None;
+        }
+        let reached = &mut alarms.borrow_mut().reached;
+        reached.extend(watch.reached_by(node, NodeEvent::EngineFlushPending).map(|place| (place, node)));
+        (!reached.is_empty()).then(|| Wake::Alarm.encode())
+    });
+}
+
+fn run_once<R: Replica>(
+    spec: &RunSpec,
+    protocol: R::Options,
+    context: RunContext,
+    names_input: bool,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    let profile = R::profile(&protocol);
+    let operators = u16::try_from(chores(spec).len()).expect("the number of operators fits in 16 bits");
+    let harness = Harness::new(spec, context, operators, || None);
+    let groups = spec.transactions.as_ref().map_or(1, |transactions| 1 + transactions.groups());
+    let watches: Vec<_> =
+        (0..groups).map(|group| Rc::new(harness.watch(GroupId(group), profile.log))).collect();
+    if spec.conditions().iter().any(|condition| condition.mentions(NodeEvent::EngineFlushPending)) {
+        watch_flushes(&harness.world, Rc::clone(&watches[0]), Rc::clone(&harness.alarms));
+    }
+    if harness.uses_operation_order() {
+        harness.records.borrow_mut().history.reserve(2 * spec.expected_operations());
+        watches[0].collect_order(|command| {
+            let request = KvService::decode(command);
+            (request.client, request.seq)
+        });
+    }
+    let cluster = ProtocolCluster::<R> {
+        spec: Rc::clone(&harness.spec),
+        must_be_stable: protocol.is_stable()
+            && spec.checks.monitors.iter().any(|name| name == stability::NAME),
+        names_input,
+        input: None,
+        options: protocol,
+        failure_model: profile.failures,
+        engine: engine::options(spec),
+        world: harness.world.clone(),
+        watches,
+        servers: (0..spec.world.nodes).map(|_| None).collect(),
+        minority: Minority::default(),
+        past: HostStats::default(),
+        clients: Vec::new(),
+        retries_are_safe: profile.retries_are_safe,
+        records: Rc::clone(&harness.records),
+    };
+    harness.run(cluster, exceeded)
+}

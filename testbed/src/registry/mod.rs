@@ -1,0 +1,265 @@
+//! Maps names to protocols, programs, engines, workloads, checks and monitors.
+
+use std::fmt;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::{Once, PoisonError, RwLock};
+
+use contract::FailureModel;
+use contract::kv::Op;
+#[cfg(feature = "explore")]
+use explore::{Exploration, Explored};
+pub use run::Named;
+use run::limit::{Ask, Unfinished};
+use run::programs::{self, Testbed};
+use run::spec::SystemSpec;
+use run::{RunContext, RunResult, RunSpec};
+
+pub(crate) use self::names::STABILITY;
+pub use self::names::{HISTORY_CHECKS, MONITORS, WORKLOADS};
+#[cfg(feature = "built-in")]
+pub use self::protocols::{ENGINES, PROTOCOLS, protocol};
+pub use crate::compat::{by_name, run_plan as run, run_within};
+
+mod names;
+#[cfg(feature = "built-in")]
+mod protocols;
+
+/// The built-in protocols. There are none without the feature `built-in`.
+#[cfg(not(feature = "built-in"))]
+pub const PROTOCOLS: &[Protocol] = &[];
+/// The storage engines. There are none without the feature `built-in`.
+#[cfg(not(feature = "built-in"))]
+pub const ENGINES: &[Named] = &[];
+
+/// A replication protocol and its properties.
+#[derive(Clone, Copy, Debug)]
+pub struct Protocol {
+    /// Its name.
+    pub named: Named,
+    /// The operations that it serves, by their names.
+    pub operations: &'static [&'static str],
+    /// Whether it replicates a log of commands for any service.
+    pub replicates: bool,
+    /// The failures that it tolerates.
+    pub failures: FailureModel,
+    /// The values from which swarms draw its options: see [`ProtocolOptions::RANGES`].
+    pub ranges: &'static [(&'static str, &'static str)],
+    launcher: Launcher,
+    /// `None` if the system cannot be explored.
+    #[cfg(feature = "explore")]
+    explore: Option<ExploreFn>,
+}
+
+impl Protocol {
+    /// Whether a program's clients run transactions. `None` for a protocol.
+    pub fn transacts(&self) -> Option<bool> {
+        self.setup().map(|Setup(setup)| programs::transacts(setup))
+    }
+
+    /// Whether it is a program, in which no built-in bugs are planted.
+    pub(crate) fn is_program(&self) -> bool {
+        self.setup().is_some()
+    }
+
+    fn setup(&self) -> Option<Setup> {
+        if let Launcher::Program(setup) = self.launcher { Some(setup) } else { None }
+    }
+}
+
+/// Starts the runs of a registered system.
+#[derive(Clone, Copy, Debug)]
+enum Launcher {
+    /// A system that builds itself, with a check for its options.
+    System(RunFn, CheckFn),
+    /// A program. Its setup can be combined with those of other versions.
+    Program(Setup),
+}
+
+/// A function that registers the programs of a testbed.
+#[derive(Clone, Copy)]
+struct Setup(&'static (dyn Fn(&mut Testbed) + Send + Sync));
+
+// Each run calls the setup again, so a panic does not affect the next run.
+impl UnwindSafe for Setup {}
+impl RefUnwindSafe for Setup {}
+
+impl fmt::Debug for Setup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Setup")
+    }
+}
+
+/// Validates options for a number of voters, if that is known.
+pub type CheckFn = fn(&serde_json::Value, Option<usize>) -> Result<(), String>;
+/// Carries out a run within limits.
+pub type RunFn = fn(&RunSpec, RunContext, &mut Ask<'_>) -> Result<RunResult, Unfinished>;
+/// Prepares a protocol for exploration.
+#[cfg(feature = "explore")]
+type ExploreFn = fn(&Exploration) -> Result<Box<dyn Explored>, String>;
+
+/// Protocols and programs of other crates: see [`invite`] and [`enlist`]. Entries are never removed.
+static GUESTS: RwLock<Vec<&'static Protocol>> = RwLock::new(Vec::new());
+static INVITED: Once = Once::new();
+
+/// Registers protocols of other crates beside [`PROTOCOLS`], for use in scenarios, replays and explorations. Call it
+/// once, before anything else.
+///
+/// # Panics
+/// If it was called before, or if a name is already taken.
+pub fn invite(guests: Vec<Protocol>) {
+    assert!(!INVITED.is_completed(), "guests are invited once");
+    INVITED.call_once(|| guests.into_iter().for_each(enlist));
+}
+
+/// Registers a single guest. It may be called at any time.
+///
+/// # Panics
+/// If the name is already taken, because a name's meaning must not change.
+pub fn enlist(guest: Protocol) {
+    let name = guest.named.name;
+    assert!(try_enlist(guest), "a name stands for one protocol: {name}");
+}
+
+/// Registers a guest, unless its name is taken. Returns whether it did.
+pub(crate) fn try_enlist(guest: Protocol) -> bool {
+    let name = guest.named.name;
+    let mut guests = GUESTS.write().unwrap_or_else(PoisonError::into_inner);
+    let is_taken = PROTOCOLS.iter().chain(guests.iter().copied()).any(|known| known.named.name == name);
+    if !is_taken {
+        guests.push(Box::leak(Box::new(guest)));
+    }
+    !is_taken
+}
+
+/// Defines a program that scenarios can name like a protocol, with a one-line description. `setup` registers the code
+/// to run, and is called again for each run.
+pub fn program(
+    name: &'static str,
+    about: &'static str,
+    setup: impl Fn(&mut Testbed) + Send + Sync + 'static,
+) -> Protocol {
+    // Registry entries live as long as the process.
+    entry(Named { name, about }, Launcher::Program(Setup(Box::leak(Box::new(setup)))))
+}
+
+/// Defines any other [`SystemUnderTest`](run::SystemUnderTest) that scenarios can name like a protocol. `run` builds
+/// the system on a [`Harness`](run::Harness) and runs it.
+pub const fn system(named: Named, run: RunFn, check_options: CheckFn) -> Protocol {
+    entry(named, Launcher::System(run, check_options))
+}
+
+const fn entry(named: Named, launcher: Launcher) -> Protocol {
+    Protocol {
+        named,
+        operations: &Op::NAMES,
+        replicates: false,
+        failures: FailureModel::MINORITY,
+        ranges: &[],
+        launcher,
+        #[cfg(feature = "explore")]
+        explore: None,
+    }
+}
+
+/// All protocols: [`PROTOCOLS`], then the guests.
+fn all() -> impl Iterator<Item = &'static Protocol> {
+    let guests = GUESTS.read().unwrap_or_else(PoisonError::into_inner).clone();
+    PROTOCOLS.iter().chain(guests)
+}
+
+/// Looks up a protocol or a program.
+pub fn find(name: &str) -> Option<&'static Protocol> {
+    all().find(|protocol| protocol.named.name == name)
+}
+
+/// Whether a name is that of a program.
+pub(crate) fn is_program(name: &str) -> bool {
+    find(name).is_some_and(Protocol::is_program)
+}
+
+/// Whether a name is that of one of [`PROTOCOLS`].
+pub(crate) fn is_built_in(name: &str) -> bool {
+    PROTOCOLS.iter().any(|protocol| protocol.named.name == name)
+}
+
+/// The names of the protocols.
+pub fn protocols() -> Vec<Named> {
+    all().map(|protocol| protocol.named).collect()
+}
+
+/// The setup that registers all versions of a program. `None` if a name is not that of a program.
+pub(crate) fn setup_of(system: &SystemSpec) -> Option<impl Fn(&mut Testbed) + Send + Sync + use<>> {
+    let version = |name| find(name).and_then(|program| Some((program.named.name, program.setup()?.0)));
+    let versions: Vec<_> = system.names().map(version).collect::<Option<_>>()?;
+    Some(move |bed: &mut Testbed| match versions[..] {
+        // A single setup may add later versions itself, with `Testbed::servers_of`.
+        [(_, setup)] => setup(bed),
+        _ => bed.versions(&Vec::from_iter(versions.iter().map(|&(name, setup)| (name, setup as _)))),
+    })
+}
+
+/// How many versions of their program the nodes of a system can run.
+pub(crate) fn versions(system: &SystemSpec) -> usize {
+    setup_of(system).map_or(1, |setup| programs::count_versions(&setup, &system.options))
+}
+
+/// Validates a system's names, and its options for a number of voters if that is known.
+pub(crate) fn check_system(system: &SystemSpec, voters: Option<usize>) -> Result<(), String> {
+    match (setup_of(system), find(&system.name).map(|protocol| protocol.launcher)) {
+        (Some(setup), _) => programs::check_options(&setup, &system.options),
+        (None, Some(Launcher::System(_, check))) if system.later_versions.is_empty() => {
+            check(&system.options, voters)
+        }
+        _ => Err(format!("`{system}` is not a known protocol")),
+    }
+}
+
+/// Validates a protocol's options for a number of voters, if that is known.
+pub fn check_options(
+    protocol: &str,
+    options: &serde_json::Value,
+    voters: Option<usize>,
+) -> Result<(), String> {
+    check_system(&run::compat::system_of(protocol, options.clone()), voters)
+}
+
+/// Carries out a run.
+///
+/// # Panics
+/// If the spec has an unregistered name. Scenarios and replays are checked for this when they are read.
+pub fn run_spec(spec: &RunSpec, context: RunContext) -> RunResult {
+    run_spec_within(spec, context, &mut || None).expect("a run without limits always finishes")
+}
+
+/// Carries out a run, and stops if `exceeded` reports a resource limit. `exceeded` is polled every few hundred events,
+/// and while a whole history is checked.
+///
+/// # Errors
+/// If a limit was reached. The error has the limit and the simulated time.
+///
+/// # Panics
+/// As [`run_spec`] does.
+pub fn run_spec_within(
+    spec: &RunSpec,
+    context: RunContext,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    match (setup_of(&spec.system), find(&spec.system.name)) {
+        (Some(setup), Some(program)) => programs::run(spec, &setup, program.failures, context, exceeded),
+        (_, Some(Protocol { launcher: Launcher::System(run, _), .. })) => run(spec, context, exceeded),
+        _ => panic!("the protocol {} is not registered", spec.system),
+    }
+}
+
+/// Prepares a protocol for exploration.
+///
+/// # Errors
+/// If the protocol is unknown, or rejects the options or the bounds.
+#[cfg(feature = "explore")]
+pub fn explore(exploration: &Exploration) -> Result<Box<dyn Explored>, String> {
+    let name = &exploration.protocol;
+    let protocol = find(name).ok_or_else(|| format!("`{name}` is not a known protocol"))?;
+    protocol.explore.ok_or_else(|| format!("`{name}` is a program: only protocols can be explored"))?(
+        exploration,
+    )
+}

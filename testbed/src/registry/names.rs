@@ -1,0 +1,56 @@
+//! The names of workloads, history checks and monitors, each with a line about it.
+
+use run::Named;
+
+/// The client workloads.
+pub const WORKLOADS: &[Named] = &[
+    Named { name: "kv", about: "get, put, append, delete, cas and scan on a few keys, unique values" },
+    Named { name: "lock", about: "locks built on compare-and-set, acquired and released one at a time" },
+    Named { name: "list-append", about: "transactions that read lists and append to them" },
+    Named { name: "rw-register", about: "transactions that read registers and write them" },
+    Named { name: "long-fork", about: "transactions that append to one list or read two" },
+    Named { name: "timestamps", about: "transactions that only get a start timestamp from the oracle" },
+    Named { name: "write-skew", about: "transactions that read two lists and append to one of them" },
+    Named { name: "bank", about: "transactions that move amounts between accounts, or sum them all up" },
+];
+
+/// The consistency checks for histories.
+pub const HISTORY_CHECKS: &[Named] = &[
+    Named {
+        name: "linearizable",
+        about: "each operation takes effect at one moment between invocation and return",
+    },
+    Named { name: "read-committed", about: "transactions read only committed data" },
+    Named { name: "snapshot-isolation", about: "transactions read one snapshot, and no update is lost" },
+    Named {
+        name: "strong-snapshot-isolation",
+        about: "snapshot isolation, with a snapshot no older than the transaction",
+    },
+    Named { name: "serializable", about: "as if one transaction ran after the other" },
+    Named { name: "strict-serializable", about: "serializable, and consistent with real-time order" },
+];
+
+/// The monitor that runs only on request, because not every protocol promises its law.
+pub(crate) const STABILITY: &str = "stability";
+
+/// The invariants that are monitored during a run.
+pub const MONITORS: &[Named] = &[
+    Named { name: "one-leader-per-term", about: "no two nodes lead the same term" },
+    Named { name: "log-matching", about: "an index and a term identify one entry and one prefix" },
+    Named { name: "state-machine-safety", about: "no two nodes apply different entries at one index" },
+    Named { name: "commit-monotonic", about: "a commit index never goes back while its node is up" },
+    Named {
+        name: "promises-kept",
+        about: "no Paxos acceptor accepts below its promise, no ballot proposes two values",
+    },
+    Named {
+        name: "primary-integrity",
+        about: "a leader holds all committed entries of earlier terms before it appends",
+    },
+    Named {
+        name: "protocol-laws",
+        about: "no replica receives input that contradicts a law of its protocol",
+    },
+    Named { name: "states-equal", about: "replicas have the same state at the same applied index" },
+    Named { name: STABILITY, about: "a leader with a quorum stays; a node without one starts no terms" },
+];
