@@ -18,5 +18,6 @@ mod scenario_plan;
 mod scenario_replay;
 mod show;
 mod shrink;
+mod spec;
 mod swarms;
 mod transactions;
