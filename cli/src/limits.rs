@@ -39,7 +39,7 @@ impl Limits {
         Ok(Self { time: args.timeout, memory: args.memory, jobs: jobs as u64 })
     }
 
-    /// The callback for [`testbed::run_within`]. The run must start now and stay on this thread.
+    /// The callback for [`testbed::run_spec_within`]. The run must start now and stay on this thread.
     pub(crate) fn watch(self) -> impl FnMut() -> Option<Exceeded> {
         let (begun, before) = (Stopwatch::start(), memory::held().unwrap_or_default());
         let mut next = Duration::ZERO;
@@ -63,7 +63,7 @@ impl Limits {
 #[cfg(test)]
 mod tests {
     use testbed::scenario::Scenario;
-    use testbed::{RunOptions, Seed};
+    use testbed::{RunContext, Seed};
 
     use super::*;
 
@@ -76,13 +76,13 @@ mod tests {
         );
         crate::count_memory(allocator::held);
         let text = "name = \"small\"\n[[workload]]\nkind = \"kv\"\n";
-        let plan = Scenario::parse("small.toml", text, &[])
+        let spec = Scenario::parse("small.toml", text, &[])
             .expect("the test scenario should parse")
-            .plan(Seed(7), None);
-        let plan = plan.expect("the test scenario should have a valid plan");
+            .spec(Seed(7), None);
+        let spec = spec.expect("the test scenario should have a valid plan");
         let run = || {
             let mut watch = limits().expect("a memory limit should be accepted after count_memory").watch();
-            testbed::run_within(&plan, RunOptions::default(), &mut watch)
+            testbed::run_spec_within(&spec, RunContext::default(), &mut watch)
                 .err()
                 .expect("the run should exceed 1 MiB")
         };

@@ -6,7 +6,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use testbed::run::TraceSink;
+use testbed::TraceSink;
 
 use crate::problem::Problem;
 

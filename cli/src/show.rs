@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use testbed::plan::Plan;
+use testbed::RunSpec;
 use testbed::{Bug, Report, Verdict};
 
 use crate::term::{Out, Style, Term};
@@ -51,7 +51,7 @@ pub(crate) fn not_met(bug: Bug) -> String {
 
 /// The whole report of a run that took `took` on this machine.
 pub(crate) fn report(
-    plan: &Plan,
+    spec: &RunSpec,
     report: &Report,
     took: Duration,
     verbose: bool,
@@ -62,7 +62,7 @@ pub(crate) fn report(
     let mut line = |label: &str, value: String| {
         let _ = writeln!(text, "{label:<11} {value}");
     };
-    let world = &plan.world;
+    let world = &spec.world;
     let bug = report.bug.map_or(String::new(), |bug| format!(", with the bug {bug} planted"));
     line("scenario", format!("{}, seed {}{bug}", report.scenario, report.seed));
     line(
@@ -70,8 +70,8 @@ pub(crate) fn report(
         format!(
             "{} of {} on {}, {}",
             counted(world.nodes.into(), "node"),
-            plan.protocol,
-            plan.engine_alone(),
+            spec.system,
+            spec.engine,
             counted(world.clients.into(), "client")
         ),
     );

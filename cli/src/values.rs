@@ -16,7 +16,7 @@ use testbed::units::{parse_bytes, parse_duration};
 use crate::args::Promise;
 
 pub(crate) fn bug_parser() -> impl TypedValueParser<Value = Bug> {
-    let names = Bug::ALL.iter().map(|(_, name, _)| *name);
+    let names = Bug::all().map(Bug::name);
     PossibleValuesParser::new(names).map(|name| name.parse().expect("a listed name is a bug's"))
 }
 

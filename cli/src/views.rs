@@ -5,12 +5,12 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use testbed::plan::Plan;
-use testbed::show::{Filter, Logging, Recording};
-use testbed::timeline::{Timeline, What};
+use testbed::RunSpec;
+use testbed::show::{self, Filter, Logging};
+use testbed::timeline::{Keep, Timeline, What};
 use testbed::view::export;
 use testbed::view::page::{self, Chapter, Packed};
-use testbed::{Exceeded, Run, RunOptions, Unfinished};
+use testbed::{Exceeded, RunContext, RunResult, Unfinished};
 
 use crate::problem::Problem;
 use crate::term::{Out, Term};
@@ -147,31 +147,33 @@ impl ViewArgs {
     /// Runs a plan, and records it if a view is wanted.
     pub(crate) fn run(
         &self,
-        plan: &Plan,
-        options: RunOptions,
+        spec: &RunSpec,
+        context: RunContext,
         exceeded: &mut dyn FnMut() -> Option<Exceeded>,
         term: &Term,
-    ) -> Result<(Run, Option<Timeline>), Unfinished> {
+    ) -> Result<(RunResult, Option<Timeline>), Unfinished> {
         if !self.is_wanted() {
-            return Ok((testbed::run_within(plan, options, exceeded)?, None));
+            return Ok((testbed::run_spec_within(spec, context, exceeded)?, None));
         }
-        let (run, timeline) = self.recording(options, term).run_within(plan, exceeded)?;
+        let logging = self.logging(context.trace.is_some(), term);
+        let (run, timeline) = show::record_within(spec, context, Keep::default(), logging, exceeded)?;
         Ok((run, Some(timeline)))
     }
 
-    /// How to record a run.
-    pub(crate) fn recording(&self, options: RunOptions, term: &Term) -> Recording {
-        let (term, is_kept) = (*term, options.trace.is_some() || self.page.is_wanted());
+    /// Carries out a run without limits, and records it.
+    pub(crate) fn record(&self, spec: &RunSpec, term: &Term) -> (RunResult, Timeline) {
+        show::record(spec, Keep::default(), self.logging(false, term))
+    }
+
+    /// The logging of `--log`. Lines go to stderr only if neither a trace nor a page keeps them.
+    fn logging(&self, is_traced: bool, term: &Term) -> Option<Logging> {
+        let (term, is_kept) = (*term, is_traced || self.page.is_wanted());
         let echo = Box::new(move |line: &str| {
             if !is_kept {
                 term.write(Out::Stderr, &format!("{line}\n"));
             }
         });
-        Recording {
-            options,
-            logging: self.log.clone().map(|filter| Logging { filter, echo }),
-            ..Recording::default()
-        }
+        self.log.clone().map(|filter| Logging { filter, echo })
     }
 }
 

@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use testbed::programs::Testbed;
 use testbed::registry::Protocol;
-use testbed::replay::Replay;
+use testbed::replay::SavedRun;
 use testbed::report::Finding;
 use testbed::scenario::{Scenario, Seeds, Source};
-use testbed::show::{self, Logging, Recording};
-use testbed::shrink::{Effort, Shared, Shrunk, Workers, shrink};
+use testbed::show::{self, Logging};
+use testbed::shrink::{Effort, Shared, ShrunkRun, Workers, shrink_spec};
 use testbed::sweep::{Sweep, Tally, Work};
+use testbed::timeline::Keep;
 use testbed::view::page;
 use testbed::{Seed, Verdict, registry};
 
@@ -215,15 +216,15 @@ impl Trial {
     /// Shrinks and saves a failure, and returns the test's failure message.
     fn failure_message(&self, scenario: &Scenario, seed: Seed, finding: &Finding) -> String {
         let source = scenario.source().clone();
-        let plan = scenario.plan(seed, None).expect("a seed that has run should have a valid plan");
+        let spec = scenario.spec(seed, None).expect("a seed that has run should have a valid plan");
         let shrunk = (!self.shrink_for.is_zero()).then(|| {
-            shrink(&plan, Effort::default(), &CoreThreads, until(self.shrink_for))
+            shrink_spec(&spec, Effort::default(), &CoreThreads, until(self.shrink_for))
                 .expect("the failing seed should fail again when it is shrunk")
         });
         let mut text = format!("seed {seed} fails\n{}", reason(finding));
-        let plan = match shrunk {
-            None => plan,
-            Some(Shrunk { plan, report, before, after, cut_short, .. }) => {
+        let spec = match shrunk {
+            None => spec,
+            Some(ShrunkRun { spec, report, before, after, cut_short, .. }) => {
                 let _ = writeln!(
                     text,
                     "shrunk to {} and {}, from {} and {}",
@@ -241,16 +242,16 @@ impl Trial {
                 for fired in report.faults() {
                     let _ = writeln!(text, "  {fired}");
                 }
-                plan
+                spec
             }
         };
-        text + &self.save_replay(source, plan)
+        text + &self.save_replay(source, spec)
     }
 
     /// Saves a replay and returns instructions for running it.
-    fn save_replay(&self, source: Source, plan: testbed::plan::Plan) -> String {
+    fn save_replay(&self, source: Source, spec: testbed::RunSpec) -> String {
         let file = self.file("json");
-        let replay = Replay::record(source, plan);
+        let replay = SavedRun::record(source, spec);
         let saved = std::fs::create_dir_all(folder()).map_err(|error| error.to_string());
         if let Err(error) = saved.and_then(|()| replay.save(&file).map_err(|error| error.to_string())) {
             return format!("the replay was not saved: {error}\n");
@@ -259,14 +260,14 @@ impl Trial {
     }
 
     /// Runs a replay and writes its page. Returns the verdict and a line with the page's path.
-    fn replay_to_page(&self, replay: &Replay, file: &Path) -> (Verdict, String) {
+    fn replay_to_page(&self, replay: &SavedRun, file: &Path) -> (Verdict, String) {
         let filter =
             std::env::var(LOG).ok().map(|text| text.parse().unwrap_or_else(|error| panic!("{LOG}: {error}")));
         let logging = filter.map(|filter| Logging { filter, echo: Box::new(|line| println!("{line}")) });
-        let (run, timeline) = Recording { logging, ..Recording::default() }.run(&replay.plan);
-        let html = page::html(&[
-            show::chapter(&replay.plan, &run.report, self.replay_command(file)).pack(Some(timeline), 1)
-        ]);
+        let (run, timeline) = show::record(&replay.spec, Keep::default(), logging);
+        let html =
+            page::html(&[show::run_chapter(&replay.spec, &run.report, self.replay_command(file))
+                .pack(Some(timeline), 1)]);
         let path = self.file("html");
         let line = match std::fs::create_dir_all(folder()).and_then(|()| std::fs::write(&path, html)) {
             Ok(()) => format!("see it: {}\n", path.display()),
@@ -288,9 +289,9 @@ impl Trial {
     }
 
     fn replay(&self, path: &Path) {
-        let replay = Replay::load(path).unwrap_or_else(|error| panic!("{REPLAY}: {error}"));
-        if replay.plan.protocol != self.name {
-            println!("skipped: {REPLAY} belongs to the test {}", replay.plan.protocol);
+        let replay = SavedRun::load(path).unwrap_or_else(|error| panic!("{REPLAY}: {error}"));
+        if replay.spec.system.name != self.name {
+            println!("skipped: {REPLAY} belongs to the test {}", replay.spec.system.name);
             return;
         }
         let (verdict, page) = self.replay_to_page(&replay, path);

@@ -41,7 +41,8 @@ pub mod units;
 pub use ::run::compat::{Run, RunOptions};
 pub use ::run::limit::{Exceeded, Unfinished};
 pub use ::run::{
-    Harness, NotRecorded, Recorded, RunContext, RunResult, RunSpec, SystemUnderTest, TransactionHistory,
+    Harness, NotRecorded, Recorded, RunContext, RunResult, RunSpec, SystemUnderTest, TraceSink,
+    TransactionHistory,
 };
 pub use ::run::{cost, measure, monitor, nemesis, plan, programs, report, spec, watch, workload};
 pub use compat::{client, run, run_plan as run, run_within};

@@ -59,14 +59,19 @@ impl SavedRun {
     }
 
     /// Whether a report has the saved digest and verdict.
+    pub fn is_reproduced_by(&self, report: &Report) -> bool {
+        report.digest == self.digest && self.fails_alike(report)
+    }
+
+    /// Whether a report has the saved verdict.
     ///
     /// A panic's signature holds its text and its file, and a refactoring may change both. So two panics after the same
     /// events count as the same verdict.
-    pub fn is_reproduced_by(&self, report: &Report) -> bool {
+    pub fn fails_alike(&self, report: &Report) -> bool {
         let is_panic =
             |verdict: &Verdict| matches!(verdict, Verdict::Violation(it) if it.check == panics::CHECK);
         let both_panic = is_panic(&self.verdict) && is_panic(&report.verdict);
-        report.digest == self.digest && (both_panic || report.verdict.agrees(&self.verdict))
+        report.verdict.agrees(&self.verdict) || both_panic && report.digest == self.digest
     }
 
     /// Reads a file.

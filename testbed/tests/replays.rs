@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use seedbed_testbed::replay::Replay;
+use seedbed_testbed::replay::{Replay, SavedRun};
 use seedbed_testbed::{Bugs, RunOptions, Verdict, run};
 
 pub(crate) fn replays() -> Vec<(String, Replay)> {
@@ -26,8 +26,8 @@ pub(crate) fn replays() -> Vec<(String, Replay)> {
 fn replays_fail_again_with_the_same_digest() {
     for (path, replay) in replays() {
         let report = run(&replay.plan, RunOptions::default()).report;
-        assert!(report.verdict.agrees(&replay.verdict), "{path}: {}", report.verdict);
         assert_eq!(report.digest, replay.digest, "{path}");
+        assert!(SavedRun::from(replay).is_reproduced_by(&report), "{path}: {}", report.verdict);
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Map, json};
 use testbed::cost::{CHECK, COSTS};
 use testbed::scenario::{Scenario, Seeds};
 use testbed::shrink::Workers;
-use testbed::{RunOptions, Seed, Verdict};
+use testbed::{RunContext, Seed, Verdict};
 
 use super::reproduce;
 use super::sweep::progress::{Counts, Progress};
@@ -90,7 +90,7 @@ pub(crate) fn run(args: &BudgetArgs, term: &Term) -> Result<Exit, Problem> {
 }
 
 fn costs(scenario: &Scenario, seed: Seed) -> Result<[f64; COSTS.len()], Problem> {
-    let report = testbed::run(&scenario.plan(seed, None)?, RunOptions::default()).report;
+    let report = testbed::run_spec(&scenario.spec(seed, None)?, RunContext::default()).report;
     match &report.verdict {
         Verdict::Ok => {}
         // An old budget does not stand in the way of a new one.

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::json;
+use testbed::RunSpec;
 use testbed::compare::{Axis, Cell, Difference, Estimate, FIGURES, Figure, Outcome};
-use testbed::plan::Plan;
 use testbed::scenario::{ScenarioError, Seeds};
-use testbed::show::{Curves, Recording};
+use testbed::show::{self, Curves};
 use testbed::shrink::Workers;
 use testbed::timeline::Keep;
 use testbed::view::measures;
-use testbed::{RunOptions, Seed};
+use testbed::{RunContext, Seed};
 
 use super::{refuse_in_vain, reproduce};
 use crate::args::{Changes, CompareArgs};
@@ -87,14 +87,14 @@ fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Compared
     let results: Mutex<Vec<(usize, Result<Outcome, ScenarioError>)>> = Mutex::default();
     let mut curves = Vec::new();
     if args.page.is_wanted() {
-        let interval = measures::interval(cells[0].scenario.plan(args.seeds.get(0), args.changes.bug)?.until);
+        let interval = measures::interval(cells[0].scenario.spec(args.seeds.get(0), args.changes.bug)?.until);
         curves.resize_with(cells.len(), || Mutex::new(Curves::new(interval)));
     }
     // Run all cells of a seed before the next seed, so that an interrupted comparison is still usable.
     pool.until(usize::try_from(places).unwrap_or(usize::MAX), &|place| {
         let (cell, seed) = (place % cells.len(), args.seeds.get((place / cells.len()) as u64));
         let outcome =
-            cells[cell].scenario.plan(seed, args.changes.bug).map(|plan| one(&plan, curves.get(cell)));
+            cells[cell].scenario.spec(seed, args.changes.bug).map(|spec| one(&spec, curves.get(cell)));
         let failed = outcome.is_err();
         results.lock().expect("no worker panics").push((place, outcome));
         let done = done.fetch_add(1, Ordering::Relaxed) + 1;
@@ -125,9 +125,11 @@ fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Compared
 }
 
 /// Runs a plan, and adds it to its cell's curves if there are any.
-fn one(plan: &Plan, curves: Option<&Mutex<Curves>>) -> Outcome {
-    let Some(curves) = curves else { return Outcome::of(&testbed::run(plan, RunOptions::default()).report) };
-    let (run, timeline) = Recording { keep: Keep::OPERATIONS, ..Recording::default() }.run(plan);
+fn one(spec: &RunSpec, curves: Option<&Mutex<Curves>>) -> Outcome {
+    let Some(curves) = curves else {
+        return Outcome::of(&testbed::run_spec(spec, RunContext::default()).report);
+    };
+    let (run, timeline) = show::record(spec, Keep::OPERATIONS, None);
     curves.lock().expect("no worker panics").add(&timeline);
     Outcome::of(&run.report)
 }

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 use clap::{Args, ValueHint};
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use serde_json::json;
-use testbed::RunOptions;
-use testbed::explain::{Chance, Explanation, Jump, Resolution, explain};
-use testbed::replay::Replay;
-use testbed::show::{self, Recording};
+use testbed::RunContext;
+use testbed::explain::{Chance, Explanation, Jump, Resolution, explain_spec};
+use testbed::replay::SavedRun;
+use testbed::show;
+use testbed::timeline::Keep;
 use testbed::view::page::{Chapter, Packed, Plot, Series, Tone};
 
 use super::replay_line;
@@ -46,10 +47,10 @@ pub(crate) struct ExplainArgs {
 }
 
 pub(crate) fn run(args: &ExplainArgs, term: &Term) -> Result<Exit, Problem> {
-    let replay = Replay::load(&args.replay)?;
+    let replay = SavedRun::load(&args.replay)?;
     let (scenario, out) = (replay.scenario.parse()?, Term::people(args.json));
     args.page.prepare()?;
-    if !testbed::run(&replay.plan, RunOptions::default()).report.verdict.agrees(&replay.verdict) {
+    if !replay.fails_alike(&testbed::run_spec(&replay.spec, RunContext::default()).report) {
         term.write(
             out,
             &format!("the replay no longer has its verdict; see why with\n  {}\n", replay_line(&args.replay)),
@@ -59,7 +60,7 @@ pub(crate) fn run(args: &ExplainArgs, term: &Term) -> Result<Exit, Problem> {
     let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
     let bar = ProgressBar::with_draw_target(Some(args.moments.into()), target);
     let resolution = Resolution { moments: args.moments, futures: args.futures };
-    let told = explain(&scenario, &replay.plan, resolution, &ThreadPool::of(args.jobs), || bar.inc(1));
+    let told = explain_spec(&scenario, &replay.spec, resolution, &ThreadPool::of(args.jobs), || bar.inc(1));
     bar.finish_and_clear();
     let told = told.map_err(|passes| {
         Problem::refused(
@@ -137,11 +138,11 @@ fn curve(told: &Explanation) -> Vec<String> {
 }
 
 /// The curve, and then the run itself.
-fn chapters(args: &ExplainArgs, replay: &Replay, told: &Explanation) -> Vec<Packed> {
+fn chapters(args: &ExplainArgs, replay: &SavedRun, told: &Explanation) -> Vec<Packed> {
     let mut chapter = Chapter::new("When it became inevitable", Tone::Bad, replay.verdict.to_string());
     (chapter.reason, chapter.reproduce) =
         (Vec::from_iter(told.jumps.iter().map(sentence).chain(gradual(told))).join(" "), as_called());
-    chapter.facts.extend(show::planted(replay.plan.bugs.0));
+    chapter.facts.extend(show::planted(replay.spec.bugs.0));
     let (points, values) =
         told.evenly(201).map(|it| (format!("{:.3}", it.at.0 as f64 / 1e9), 100.0 * it.share)).unzip();
     let series = vec![Series { name: "futures that fail".to_owned(), colour: 0, values }];
@@ -154,7 +155,7 @@ fn chapters(args: &ExplainArgs, replay: &Replay, told: &Explanation) -> Vec<Pack
         .flat_map(|jump| &jump.steps)
         .map(|step| [seconds(step.at.0), step.sentence.clone(), step.holds.join("; ")]);
     chapter.table("At the jumps", ["Time", "What happened", "Nodes afterwards"], steps);
-    let (run, timeline) = Recording::default().run(&replay.plan);
-    let run = show::chapter(&replay.plan, &run.report, replay_line(&args.replay));
+    let (run, timeline) = show::record(&replay.spec, Keep::default(), None);
+    let run = show::run_chapter(&replay.spec, &run.report, replay_line(&args.replay));
     vec![chapter.pack(None, 2), run.pack(Some(timeline), 2)]
 }

@@ -15,7 +15,7 @@ use testbed::shrink::Workers;
 use testbed::sweep::saved::ReplayFolder;
 use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
-use testbed::{RunOptions, Seed, Verdict};
+use testbed::{RunContext, Seed, Verdict};
 
 use super::sweep::args::WorkArgs;
 use super::sweep::progress::{Counts, Progress};
@@ -211,14 +211,14 @@ impl Bag {
         if finding.is_none() && (number > 0 || trial.verdict != Verdict::Ok) {
             return Ok(());
         }
-        let (plan, mut kept) = (hunt.plan(number)?, SavedReplays::default());
-        if testbed::run(&plan, RunOptions::default()).report.digest != trial.digest {
-            self.difference = Some(Difference::of(&plan));
+        let (spec, mut kept) = (hunt.spec(number)?, SavedReplays::default());
+        if testbed::run_spec(&spec, RunContext::default()).report.digest != trial.digest {
+            self.difference = Some(Difference::of_spec(&spec));
         }
         if let Some(finding) = finding {
-            let (scenario, seed, branches) = (plan.scenario.clone(), plan.seed, plan.branches().count());
+            let (scenario, seed, branches) = (spec.scenario.clone(), spec.seed, spec.branches().count());
             // A replay that cannot be saved stays in `kept`, and is printed.
-            let _ = folder.keep(&mut kept, hunt.scenario().source(), trial.digest, || plan);
+            let _ = folder.keep(&mut kept, hunt.scenario().source(), trial.digest, || spec);
             self.found.push(Found { scenario, finding, run: self.runs, seed, branches, kept });
         }
         Ok(())

@@ -58,9 +58,7 @@ fn entries(topic: Topic) -> Vec<(String, String)> {
             .into_iter()
             .map(|(kind, name, about)| (format!("{kind} {name}"), about))
             .collect(),
-        Topic::Bugs => {
-            Bug::ALL.iter().map(|(_, name, about)| ((*name).to_owned(), (*about).to_owned())).collect()
-        }
+        Topic::Bugs => Bug::all().map(|bug| (bug.name().to_owned(), bug.about().to_owned())).collect(),
     }
 }
 

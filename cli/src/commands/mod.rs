@@ -24,9 +24,9 @@ pub(crate) mod sweep;
 
 use std::path::Path;
 
+use testbed::RunSpec;
 use testbed::explore::Step;
-use testbed::plan::Plan;
-use testbed::replay::Replay;
+use testbed::replay::SavedRun;
 use testbed::scenario::{Scenario, Source};
 use testbed::{Bug, Seed};
 
@@ -50,8 +50,10 @@ pub(crate) fn replay_line(file: &Path) -> String {
 }
 
 /// Runs a plan once more to make a replay of it.
-pub(crate) fn record(scenario: Source, plan: Plan) -> Replay {
-    Replay { seedbed: VERSION.to_owned(), ..Replay::record(scenario, plan) }
+pub(crate) fn record(scenario: Source, spec: RunSpec) -> SavedRun {
+    let mut replay = SavedRun::record(scenario, spec);
+    VERSION.clone_into(&mut replay.seedbed);
+    replay
 }
 
 /// Rejects a planted bug that no run can reach. Such runs would pass and prove nothing.

@@ -6,13 +6,13 @@ mod scripted;
 use std::iter;
 
 use serde_json::json;
+use testbed::Bugs;
 use testbed::checker::formats::text;
 use testbed::planting::spared_by;
-use testbed::replay::Saved;
+use testbed::replay::ReplayFile;
 use testbed::timeline::Timeline;
 use testbed::view::page::{Chapter, Tone};
 use testbed::view::story::{self, Length};
-use testbed::{Bugs, RunOptions};
 
 use super::replay::chapter;
 use super::{refuse_in_vain, retrace};
@@ -60,21 +60,22 @@ fn saved(args: &PlayArgs, term: &Term) -> Result<(Chapter, Timeline), Problem> {
         let what = format!("{}: a replay names its own protocol", args.file.display());
         return Err(Problem::Refused { what, help: "leave out --protocol".to_owned() });
     }
-    match Saved::load(&args.file)? {
-        Saved::Run(mut replay) => {
+    match ReplayFile::load(&args.file)? {
+        ReplayFile::Run(mut replay) => {
             if args.bug.is_some() {
                 refuse_in_vain(args.bug, iter::once(&replay.scenario.parse()?))?;
-                replay.plan.bugs = Bugs(args.bug);
+                replay.spec.bugs = Bugs(args.bug);
             }
-            let (run, timeline) = args.view.recording(RunOptions::default(), term).run(&replay.plan);
+            let (run, timeline) = args.view.record(&replay.spec, term);
             Ok((chapter(&args.file, &replay, &run.report), timeline))
         }
-        Saved::Exploration(mut trace) => {
+        ReplayFile::Exploration(mut trace) => {
             if let Some(why) = args.bug.and_then(|bug| spared_by(&trace.exploration, bug)) {
                 return Err(Problem::InVain { what: "this counterexample cannot reach it".to_owned(), why });
             }
             trace.exploration.bugs = Bugs(args.bug.or(trace.exploration.bugs.0));
             retrace::shown(&args.file, &trace)
         }
+        _ => unreachable!("`ReplayFile::load` returned a kind of replay that this command lacks"),
     }
 }

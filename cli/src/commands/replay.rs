@@ -9,11 +9,11 @@ use std::path::Path;
 use std::sync::mpsc;
 
 use serde_json::{Value, json};
-use testbed::replay::{Replay, Saved};
+use testbed::replay::{ReplayFile, SavedRun};
 use testbed::report::Fired;
 use testbed::trail::{Recorder, Trail};
 use testbed::view::page::Chapter;
-use testbed::{Digest, Report, RunOptions};
+use testbed::{Digest, Report, RunContext};
 
 use super::{replay_line, reproduce, retrace};
 use crate::args::{Changes, Expected, ReplayArgs};
@@ -32,15 +32,16 @@ pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
         term.write(Out::Stderr, "note        --trace keeps only the last replay's events\n");
     }
     // Load all files first, so that a bad one is reported at once.
-    let replays = args.files.iter().map(|file| Saved::load(file)).collect::<Result<Vec<_>, _>>()?;
+    let replays = args.files.iter().map(|file| ReplayFile::load(file)).collect::<Result<Vec<_>, _>>()?;
     let mut views = args.view.prepare(&args.files[0], replays.len(), term)?;
     let mut worst = Exit::Holds;
     let mut documents = Vec::new();
     let out = Term::people(args.json);
     for (file, saved) in args.files.iter().zip(&replays) {
         let (exit, document) = match saved {
-            Saved::Run(replay) => one(args, (file, replay), &mut views, out, term)?,
-            Saved::Exploration(trace) => retrace::one(args, (file, trace), &mut views, out, term)?,
+            ReplayFile::Run(replay) => one(args, (file, replay), &mut views, out, term)?,
+            ReplayFile::Exploration(trace) => retrace::one(args, (file, trace), &mut views, out, term)?,
+            _ => unreachable!("`ReplayFile::load` returned a kind of replay that this command lacks"),
         };
         documents.push(document);
         // A diverged replay proves nothing, so it outranks a violation.
@@ -59,17 +60,17 @@ pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
 
 fn one(
     args: &ReplayArgs,
-    (file, replay): (&Path, &Replay),
+    (file, replay): (&Path, &SavedRun),
     views: &mut Views<'_>,
     out: Out,
     term: &Term,
 ) -> Result<(Exit, Value), Problem> {
     let (run, timeline) = Lines::tracing(args.trace.as_deref(), |trace| {
-        let options = RunOptions { trace, ..RunOptions::default() };
-        args.view.run(&replay.plan, options, &mut || None, term).expect("nothing limits it")
+        let context = RunContext::tracing(trace);
+        args.view.run(&replay.spec, context, &mut || None, term).expect("nothing limits it")
     })?;
     let report = run.report;
-    let same = report.verdict.agrees(&replay.verdict) && report.digest == replay.digest;
+    let same = replay.is_reproduced_by(&report);
     let mut text = format!("{}\n", term.paint(out, Style::Bold, file.display()));
     text += &format!("scenario    {}, seed {}\n", report.scenario, report.seed);
     text += &notes(replay);
@@ -100,14 +101,14 @@ fn one(
         "file": replay.scenario.file,
         "row": replay.scenario.row,
         "set": replay.scenario.set,
-        "bug": replay.plan.bugs,
+        "bug": replay.spec.bugs,
     });
     Ok((exit, json!({ "file": file, "reproduced": same, "report": report, "saved": saved })))
 }
 
 /// The chapter for a replay whose rerun produced `report`.
-pub(super) fn chapter(file: &Path, replay: &Replay, report: &Report) -> Chapter {
-    let mut chapter = testbed::show::chapter(&replay.plan, report, replay_line(file));
+pub(super) fn chapter(file: &Path, replay: &SavedRun, report: &Report) -> Chapter {
+    let mut chapter = testbed::show::run_chapter(&replay.spec, report, replay_line(file));
     chapter.title = file.display().to_string();
     if report.digest != replay.digest {
         chapter.facts.push(("Differs from the saved run", format!("that was {}", replay.verdict)));
@@ -116,11 +117,11 @@ pub(super) fn chapter(file: &Path, replay: &Replay, report: &Report) -> Chapter 
 }
 
 /// The origin of the replay, and changes since it was saved.
-fn notes(replay: &Replay) -> String {
+fn notes(replay: &SavedRun) -> String {
     let source = &replay.scenario;
-    let changes = Changes { set: source.set.clone(), bug: replay.plan.bugs.0, row: source.row.clone() };
-    let mut text = format!("made from   {}\n", reproduce(source, &changes, replay.plan.seed));
-    text.extend(replay.plan.branches().map(|it| format!("branch      at {} with seed {}\n", it.at, it.seed)));
+    let changes = Changes { set: source.set.clone(), bug: replay.spec.bugs.0, row: source.row.clone() };
+    let mut text = format!("made from   {}\n", reproduce(source, &changes, replay.spec.seed));
+    text.extend(replay.spec.branches().map(|it| format!("branch      at {} with seed {}\n", it.at, it.seed)));
     text += &saved_by(&replay.seedbed);
     match scenarios::read(Path::new(&source.file)) {
         Ok(now) if now != source.text => {
@@ -137,7 +138,7 @@ pub(super) fn saved_by(seedbed: &str) -> String {
     format!("saved by    Seedbed {seedbed}{now}\n")
 }
 
-fn divergence(replay: &Replay, report: &Report, out: Out, term: &Term) -> String {
+fn divergence(replay: &SavedRun, report: &Report, out: Out, term: &Term) -> String {
     let mut text = String::new();
     let mut row = |what: &str, saved: String, now: String| {
         let mark = if saved == now { "same   " } else { "changed" };
@@ -163,7 +164,7 @@ const BEFORE: usize = 10;
 
 /// Reports where the run diverged from the saved one. The position is exact if this binary is nondeterministic or the
 /// saved trace is available. Otherwise it is as precise as the replay's trail allows.
-fn where_it_parts(replay: &Replay, digest: Digest, against: Option<&Path>) -> Result<String, Problem> {
+fn where_it_parts(replay: &SavedRun, digest: Digest, against: Option<&Path>) -> Result<String, Problem> {
     let (now, trail, again) = traced(replay);
     let (later, _, later_digest) = traced(replay);
     if again != digest || later_digest != digest || now != later {
@@ -217,7 +218,7 @@ fn both_sides(one: &[String], other: &[String], names: (&str, &str)) -> String {
     text
 }
 
-fn traced(replay: &Replay) -> (Vec<String>, Trail, Digest) {
+fn traced(replay: &SavedRun) -> (Vec<String>, Trail, Digest) {
     let (sender, lines) = mpsc::channel();
     let recorder = Recorder::default();
     let mut record = recorder.sink();
@@ -225,7 +226,6 @@ fn traced(replay: &Replay) -> (Vec<String>, Trail, Digest) {
         record(line);
         sender.send(line.to_owned()).expect("the receiver outlives the run");
     });
-    let report =
-        testbed::run(&replay.plan, RunOptions { trace: Some(trace), ..RunOptions::default() }).report;
+    let report = testbed::run_spec(&replay.spec, RunContext::tracing(Some(trace))).report;
     (lines.try_iter().collect(), recorder.trail(), report.digest)
 }

@@ -4,9 +4,10 @@ use std::iter;
 
 use serde_json::json;
 use testbed::checker::formats::{edn, jsonl};
-use testbed::show::chapter;
+use testbed::plan::Plan;
+use testbed::show::run_chapter;
 use testbed::view::page::{Chapter, Tone};
-use testbed::{RunOptions, Seed, Verdict};
+use testbed::{RunContext, RunSpec, Seed, Verdict};
 
 use super::{refuse_in_vain, reproduce};
 use crate::args::RunArgs;
@@ -23,31 +24,34 @@ use crate::term::{Style, Term};
 pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
     let scenario = scenarios::load_row(&args.scenario, &args.changes.set, args.changes.row.as_deref())?;
     refuse_in_vain(args.changes.bug, iter::once(&scenario))?;
-    let plan = scenario.plan(Seed(args.seed), args.changes.bug)?;
+    let spec = scenario.spec(Seed(args.seed), args.changes.bug)?;
     let limits = Limits::new(args.limits, 1)?;
     // Open outputs before the run, to report a bad path early.
     let mut views = args.view.prepare(&args.scenario, 1, term)?;
     let history = match args.history.as_deref() {
-        Some(path) => Some((plan.recorded().map_err(Problem::NotRecorded)?, Lines::create(path)?)),
+        Some(path) => Some((spec.recorded().map_err(Problem::NotRecorded)?, Lines::create(path)?)),
         None => None,
     };
 
     let watch = Stopwatch::start();
-    let again = reproduce(scenario.source(), &args.changes, plan.seed);
+    let again = reproduce(scenario.source(), &args.changes, spec.seed);
     let ran = Lines::tracing(args.trace.as_deref(), |trace| {
-        args.view.run(&plan, RunOptions { trace, keep_history: history.is_some() }, &mut limits.watch(), term)
+        let mut context = RunContext::tracing(trace);
+        context.keep_history = history.is_some();
+        args.view.run(&spec, context, &mut limits.watch(), term)
     })?;
     let (run, timeline) = match ran {
         Ok(run) => run,
         Err(why) => {
             if args.json {
-                let document = json!({ "not_finished": why.to_string(), "plan": &plan, "reproduce": &again });
+                let document =
+                    json!({ "not_finished": why.to_string(), "plan": released(&spec), "reproduce": &again });
                 term.json(&document);
             }
             let out = Term::people(args.json);
             term.write(out, &format!("{}: {why}\n", term.paint(out, Style::Yellow, "not finished")));
             // Overwrite any earlier page, so that it is not mistaken for this run's.
-            let unfinished = Chapter::new(&plan.scenario, Tone::Open, format!("Not finished: {why}"));
+            let unfinished = Chapter::new(&spec.scenario, Tone::Open, format!("Not finished: {why}"));
             args.view.page.write(term, || vec![unfinished.pack(None, 1)])?;
             return Ok(Exit::Inconclusive);
         }
@@ -63,18 +67,23 @@ pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
     }
     let report = run.report;
     if args.json {
-        let document = json!({ "report": &report, "plan": &plan, "reproduce": &again });
+        let document = json!({ "report": &report, "plan": released(&spec), "reproduce": &again });
         term.json(&document);
     }
     let out = Term::people(args.json);
-    let mut text = show::report(&plan, &report, took, args.verbose, out, term);
+    let mut text = show::report(&spec, &report, took, args.verbose, out, term);
     if report.verdict != Verdict::Ok {
         text += &format!("{} {again}\n", term.paint(out, Style::Bold, "reproduce: "));
     }
     term.write(out, &text);
     if let Some(timeline) = timeline {
-        views.add(&chapter(&plan, &report, again), timeline)?;
+        views.add(&run_chapter(&spec, &report, again), timeline)?;
     }
     views.finish()?;
     Ok(Exit::of(&report.verdict))
+}
+
+/// The JSON field `plan` keeps the layout of version 0.2.0.
+fn released(spec: &RunSpec) -> Plan {
+    spec.clone().into()
 }

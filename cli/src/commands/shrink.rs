@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use serde_json::json;
-use testbed::plan::Plan;
-use testbed::replay::Replay;
+use testbed::RunSpec;
+use testbed::Seed;
+use testbed::replay::SavedRun;
 use testbed::scenario::Source;
-use testbed::show::chapter;
-use testbed::shrink::{Effort, Progress, Shrunk, Size, shrink};
-use testbed::{RunOptions, Seed};
+use testbed::show::run_chapter;
+use testbed::shrink::{Effort, Progress, ShrunkRun, Size, shrink_spec};
 
 use super::{record, refuse_in_vain, replay_line};
 use crate::args::ShrinkArgs;
@@ -31,12 +31,12 @@ const LINE_EVERY: Duration = Duration::from_secs(30);
 
 /// Shrinks a failing plan and saves the result as a replay.
 pub(crate) fn run(args: &ShrinkArgs, term: &Term) -> Result<Exit, Problem> {
-    let (source, plan) = load(args)?;
+    let (source, spec) = load(args)?;
     let mut views = args.view.prepare(&args.target, 1, term)?;
-    let show_run = |plan: &Plan, again: String| {
+    let show_run = |spec: &RunSpec, again: String| {
         if args.view.is_wanted() {
-            let (run, timeline) = args.view.recording(RunOptions::default(), term).run(plan);
-            views.add(&chapter(plan, &run.report, again), timeline)?;
+            let (run, timeline) = args.view.record(spec, term);
+            views.add(&run_chapter(spec, &run.report, again), timeline)?;
         }
         views.finish()
     };
@@ -56,19 +56,19 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Term) -> Result<Exit, Problem> {
         }
         !stop.load(Ordering::Relaxed)
     };
-    let shrunk = shrink(&plan, Effort::default(), &ThreadPool::of(args.jobs), proceed);
+    let shrunk = shrink_spec(&spec, Effort::default(), &ThreadPool::of(args.jobs), proceed);
     bar.finish_and_clear();
     let out = Term::people(args.json);
     let shrunk = match shrunk {
         Ok(shrunk) => shrunk,
         Err(passes) => {
             term.write(out, &format!("nothing to shrink: {passes}\n"));
-            show_run(&plan, as_called())?;
+            show_run(&spec, as_called())?;
             return Ok(Exit::of(&passes.verdict));
         }
     };
-    let path = args.out.clone().unwrap_or_else(|| beside(&args.target, &shrunk.plan));
-    record(source, shrunk.plan.clone()).save(&path)?;
+    let path = args.out.clone().unwrap_or_else(|| beside(&args.target, &shrunk.spec));
+    record(source, shrunk.spec.clone()).save(&path)?;
     if args.json {
         let document = json!({
             "replay": path, "before": shrunk.before, "after": shrunk.after, "runs": shrunk.runs,
@@ -77,28 +77,28 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Term) -> Result<Exit, Problem> {
         term.json(&document);
     }
     term.write(out, &text(&shrunk, &path, watch.elapsed(), out, term));
-    show_run(&shrunk.plan, replay_line(&path))?;
+    show_run(&shrunk.spec, replay_line(&path))?;
     Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::of(&shrunk.report.verdict) })
 }
 
-fn load(args: &ShrinkArgs) -> Result<(Source, Plan), Problem> {
+fn load(args: &ShrinkArgs) -> Result<(Source, RunSpec), Problem> {
     if args.target.extension().is_some_and(|extension| extension == "json") {
-        let replay = Replay::load(&args.target)?;
-        return Ok((replay.scenario, replay.plan));
+        let replay = SavedRun::load(&args.target)?;
+        return Ok((replay.scenario, replay.spec));
     }
     let scenario = scenarios::load_row(&args.target, &args.changes.set, args.changes.row.as_deref())?;
     refuse_in_vain(args.changes.bug, iter::once(&scenario))?;
-    let plan = scenario.plan(Seed(args.seed), args.changes.bug)?;
-    Ok((scenario.source().clone(), plan))
+    let spec = scenario.spec(Seed(args.seed), args.changes.bug)?;
+    Ok((scenario.source().clone(), spec))
 }
 
 /// The default output path: beside the original replay, or in `runs` for a scenario.
-fn beside(target: &Path, plan: &Plan) -> PathBuf {
+fn beside(target: &Path, spec: &RunSpec) -> PathBuf {
     let name = target.file_stem().map_or("shrunk".into(), |stem| stem.to_string_lossy().into_owned());
     if target.extension().is_some_and(|extension| extension == "json") {
         return target.with_file_name(format!("{name}-small.json"));
     }
-    PathBuf::from("runs").join(format!("{name}-{}-small.json", plan.seed))
+    PathBuf::from("runs").join(format!("{name}-{}-small.json", spec.seed))
 }
 
 fn size(size: &Size) -> String {
@@ -112,7 +112,7 @@ fn size(size: &Size) -> String {
     )
 }
 
-fn text(shrunk: &Shrunk, path: &Path, took: Duration, out: Out, term: &Term) -> String {
+fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: Out, term: &Term) -> String {
     let mut text = format!("before      {}\n", size(&shrunk.before));
     text += &format!("after       {}\n", size(&shrunk.after));
     text += &format!("effort      {} in {}\n", counted(shrunk.runs, "run"), span(took));

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use sim::Digest;
 
 use super::{Outcome, Tally, Task, Work};
-use crate::registry::run_within;
+use crate::RunContext;
+use crate::registry::run_spec_within;
 use crate::report::{Finding, Report, SITUATIONS, Verdict, lasting};
-use crate::run::RunOptions;
 use crate::scenario::ScenarioError;
 use crate::twice;
 
@@ -70,8 +70,8 @@ impl RunRecord {
         limits: impl Fn() -> L,
     ) -> Result<Self, ScenarioError> {
         let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
-        let plan = work.scenarios[task.scenario].plan(seed, work.bug)?;
-        let run = || run_within(&plan, RunOptions::default(), &mut limits()).map(|run| run.report);
+        let spec = work.scenarios[task.scenario].spec(seed, work.bug)?;
+        let run = || run_spec_within(&spec, RunContext::default(), &mut limits()).map(|run| run.report);
         let record = run().and_then(|report| {
             let unstable = twice::is_due(task.seed_index, &report) && !twice::agree(&report, &run()?);
             Ok(Self { unstable, ..Self::of(&report) })

@@ -10,10 +10,10 @@ use serde::Serialize;
 
 use super::index_set::IndexSet;
 use super::{Group, Outcome, RunRecord, Tally, Task, Work};
-use crate::plan::Plan;
-use crate::replay::Replay;
+use crate::replay::SavedRun;
 use crate::scenario::{Scenario, ScenarioError, Seeds};
 use crate::shrink::Workers;
+use crate::spec::RunSpec;
 use crate::twice::Difference;
 
 /// The results of a [`Work`] so far.
@@ -83,7 +83,7 @@ pub struct UnsavedReplay {
     /// The error's message.
     pub error: String,
     /// The replay.
-    pub replay: Replay,
+    pub replay: SavedRun,
 }
 
 /// Why a sweep ended.
@@ -193,8 +193,8 @@ impl<'a> Sweep<'a> {
         self.met_bug |= record.met_bug;
         if record.unstable {
             totals.unstable.insert(record.seed());
-            let plan = || self.work.plan_again(totals.scenario, record.seed());
-            self.difference.get_or_insert_with(|| Difference::of(&plan()));
+            let spec = || self.work.spec_again(totals.scenario, record.seed());
+            self.difference.get_or_insert_with(|| Difference::of_spec(&spec()));
         }
         if let (Outcome::Violation { signature, .. }, Some(_)) = (&record.outcome, record.digest) {
             let details = totals.details.entry(signature.clone()).or_default();
@@ -273,8 +273,8 @@ impl ScenarioTotals<'_> {
 
 impl SweepFinding<'_> {
     /// The plan of the lowest failing seed.
-    pub fn plan(&self) -> Plan {
-        self.work.plan_again(self.scenario, self.group.first)
+    pub fn spec(&self) -> RunSpec {
+        self.work.spec_again(self.scenario, self.group.first)
     }
 }
 

@@ -8,9 +8,9 @@ use contract::{Bug, Seed};
 use runner::limit::Exceeded;
 
 use super::RunRecord;
-use crate::plan::Plan;
 use crate::scenario::{Scenario, ScenarioError, Seeds};
 use crate::shrink::Workers;
+use crate::spec::RunSpec;
 
 /// The description of a sweep.
 #[derive(Clone, Debug)]
@@ -86,7 +86,7 @@ impl Work {
     }
 
     /// Draws the plan of a run that has a record.
-    pub(super) fn plan_again(&self, scenario: &Scenario, seed: Seed) -> Plan {
-        scenario.plan(seed, self.bug).expect("a seed that has run should have a valid plan")
+    pub(super) fn spec_again(&self, scenario: &Scenario, seed: Seed) -> RunSpec {
+        scenario.spec(seed, self.bug).expect("a seed that has run should have a valid plan")
     }
 }

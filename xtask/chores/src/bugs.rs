@@ -8,22 +8,22 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use contract::{Bug, Seed};
-use testbed::replay::Replay;
+use testbed::replay::SavedRun;
 use testbed::scenario::Scenario;
-use testbed::{RunOptions, Verdict, run};
+use testbed::{RunContext, Verdict, run_spec};
 
 /// The number of disjoint seed ranges to search. The median over them is printed.
 const RANGES: u64 = 5;
 const RANGE_STEP: u64 = 1_000_000;
 
-fn replays(folder: &Path) -> Result<Vec<(PathBuf, Replay)>, String> {
+fn replays(folder: &Path) -> Result<Vec<(PathBuf, SavedRun)>, String> {
     let files = std::fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let mut paths: Vec<PathBuf> = files.filter_map(|file| Some(file.ok()?.path())).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
     paths.sort();
     paths
         .into_iter()
-        .map(|path| Replay::load(&path).map(|replay| (path, replay)).map_err(|error| error.to_string()))
+        .map(|path| SavedRun::load(&path).map(|replay| (path, replay)).map_err(|error| error.to_string()))
         .collect()
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn run_all(root: &Path, most: u64, only: &[String]) -> Result<bool, S
     println!("|---|---|---|---|---|");
     let (mut found, mut asked) = (0, 0);
     for (path, replay) in replays(&root.join("replays"))? {
-        let Some(bug) = replay.plan.bugs.0 else { continue };
+        let Some(bug) = replay.spec.bugs.0 else { continue };
         if !only.is_empty() && !only.iter().any(|name| bug.name().contains(name.as_str())) {
             continue;
         }
@@ -55,8 +55,8 @@ pub(crate) fn run_all(root: &Path, most: u64, only: &[String]) -> Result<bool, S
             "| `{bug}` | {} | {} | {median} | {}, {} |",
             scenario.name(),
             by.into_iter().collect::<Vec<_>>().join(", "),
-            replay.plan.faults.len(),
-            replay.plan.only.as_ref().map_or("all".to_owned(), |only| only.len().to_string()),
+            replay.spec.schedule.len(),
+            replay.spec.only.as_ref().map_or("all".to_owned(), |only| only.len().to_string()),
         );
     }
     println!("\n{found} of {asked} bugs found");
@@ -75,8 +75,8 @@ fn search_all(scenario: &Scenario, bug: Bug, most: u64) -> Vec<Option<(u64, Stri
 /// The number of seeds, starting at `from`, up to the first violation, and the check that failed.
 fn search(scenario: &Scenario, bug: Bug, from: u64, most: u64) -> Option<(u64, String)> {
     (0..most).find_map(|number| {
-        let plan = scenario.plan(Seed(from + number), Some(bug)).ok()?;
-        match run(&plan, RunOptions::default()).report.verdict {
+        let spec = scenario.spec(Seed(from + number), Some(bug)).ok()?;
+        match run_spec(&spec, RunContext::default()).report.verdict {
             Verdict::Violation(finding) => Some((number + 1, finding.check)),
             Verdict::Ok | Verdict::Inconclusive { .. } => None,
         }
@@ -88,11 +88,11 @@ fn search(scenario: &Scenario, bug: Bug, from: u64, most: u64) -> Option<(u64, S
 pub(crate) fn renew(root: &Path) -> Result<bool, String> {
     let mut all = true;
     for (path, replay) in replays(&root.join("replays"))? {
-        let again = Replay::record(replay.scenario.clone(), replay.plan.clone());
-        let mut healthy = replay.plan.clone();
+        let again = SavedRun::record(replay.scenario.clone(), replay.spec.clone());
+        let mut healthy = replay.spec.clone();
         healthy.bugs = contract::Bugs::NONE;
-        let passes = run(&healthy, RunOptions::default()).report.verdict == Verdict::Ok;
-        let same = again.verdict.agrees(&replay.verdict) && passes;
+        let passes = run_spec(&healthy, RunContext::default()).report.verdict == Verdict::Ok;
+        let same = replay.fails_alike(&run_spec(&replay.spec, RunContext::default()).report) && passes;
         all &= same;
         match (same, again.digest == replay.digest) {
             (true, true) => {}

@@ -1,7 +1,8 @@
 //! The page of a sweep: its summary, then a run of each finding.
 
-use testbed::show::{self, Recording};
+use testbed::show;
 use testbed::sweep::{ScenarioTotals, SweepFinding};
+use testbed::timeline::Keep;
 use testbed::view::page::{Chapter, Mark, Packed, Plot, Tone};
 
 use super::summary::{ending, pace, simulated, title};
@@ -16,9 +17,9 @@ pub(super) fn chapters(report: &SweepReport<'_>) -> Vec<Packed> {
     let sweep = &report.sweep;
     let chapters = 1 + sweep.findings().take(RUNS_MAX).count();
     let runs = sweep.findings().take(RUNS_MAX).map(|found| {
-        let plan = found.plan();
-        let (run, timeline) = Recording::default().run(&plan);
-        show::chapter(&plan, &run.report, finding::command(&found)).pack(Some(timeline), chapters)
+        let spec = found.spec();
+        let (run, timeline) = show::record(&spec, Keep::default(), None);
+        show::run_chapter(&spec, &run.report, finding::command(&found)).pack(Some(timeline), chapters)
     });
     [summary(report).pack(None, chapters)].into_iter().chain(runs).collect()
 }

@@ -102,8 +102,8 @@ impl SweepStore {
         };
         let totals = &mut sweep.scenarios[task.scenario];
         let details = totals.details.get_mut(signature).expect("Sweep::add should record each violation");
-        let plan = || sweep.work.plan_again(totals.scenario, record.seed());
-        let saved = self.folder.keep(&mut details.replays, totals.scenario.source(), digest, plan);
+        let spec = || sweep.work.spec_again(totals.scenario, record.seed());
+        let saved = self.folder.keep(&mut details.replays, totals.scenario.source(), digest, spec);
         let finding = totals.finding(signature);
         if finding.group.seeds == 1 {
             observer.on_finding(finding);

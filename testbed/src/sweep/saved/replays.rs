@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use sim::Digest;
 
 use super::SweepError;
-use crate::plan::Plan;
-use crate::replay::{Replay, ReplayError};
+use crate::replay::{ReplayError, SavedRun};
 use crate::scenario::Source;
+use crate::spec::RunSpec;
 use crate::sweep::{SavedReplays, UnsavedReplay};
 
 const REPLAYS_PER_FINDING: usize = 10;
@@ -60,16 +60,16 @@ impl ReplayFolder {
         replays: &mut SavedReplays,
         source: &Source,
         digest: Digest,
-        plan: impl FnOnce() -> Plan,
+        spec: impl FnOnce() -> RunSpec,
     ) -> Result<(), ReplayError> {
         if replays.attempts >= REPLAYS_PER_FINDING {
             return Ok(());
         }
         replays.attempts += 1;
-        let plan = plan();
-        let (seed, path) = (plan.seed, self.path.join(file_name(&plan, digest)));
-        if !Replay::load(&path).is_ok_and(|saved| saved.plan == plan) {
-            let replay = Replay { seedbed: self.version.clone(), ..Replay::record(source.clone(), plan) };
+        let spec = plan();
+        let (seed, path) = (spec.seed, self.path.join(file_name(&spec, digest)));
+        if !SavedRun::load(&path).is_ok_and(|saved| saved.spec == spec) {
+            let replay = SavedRun { seedbed: self.version.clone(), ..SavedRun::record(source.clone(), spec) };
             if let Err(error) = replay.save(&path) {
                 replays.lost.get_or_insert(Box::new(UnsavedReplay { error: error.to_string(), replay }));
                 return Err(error);
@@ -90,16 +90,16 @@ impl Drop for ReplayFolder {
 }
 
 /// Two replays share a name only if they have the same plan and digest.
-fn file_name(plan: &Plan, digest: Digest) -> String {
+fn file_name(spec: &RunSpec, digest: Digest) -> String {
     let mut scenario = String::new();
-    for c in plan.scenario.chars() {
+    for c in spec.scenario.chars() {
         if scenario.len() + c.len_utf8() > SCENARIO_BYTES_MAX {
             break;
         }
         scenario.push(if c.is_alphanumeric() || c == '-' { c } else { '_' });
     }
-    let bug = plan.bugs.0.map_or(String::new(), |bug| format!("{bug}-"));
-    let text = serde_json::to_vec(plan).expect("a plan should serialise to JSON");
+    let bug = spec.bugs.0.map_or(String::new(), |bug| format!("{bug}-"));
+    let text = serde_json::to_vec(spec).expect("a plan should serialise to JSON");
     let content = crc32c::crc32c_append(crc32c::crc32c(&text), &digest.0.to_le_bytes());
-    format!("{scenario}-{bug}{}-{content:08x}.json", plan.seed)
+    format!("{scenario}-{bug}{}-{content:08x}.json", spec.seed)
 }

@@ -10,7 +10,7 @@ use server::{FLUSH_EVERY, Protocol};
 use testbed::scenario::Scenario;
 use testbed::storage::{JournalOptions, LsmOptions};
 use testbed::units::format_duration;
-use testbed::{RunOptions, Seed};
+use testbed::{RunContext, Seed};
 
 use crate::problem::Problem;
 
@@ -92,7 +92,9 @@ pub(super) fn simulate(
         format!("cluster.clients={clients}"),
         format!("budget.time={}", format_duration(WARM_UP + time)),
     ];
-    let plan = Scenario::parse("machine.toml", &text(profile), &set)?.plan(Seed(0), None)?;
-    let run = testbed::run(&plan, RunOptions { trace: None, keep_history: true });
+    let spec = Scenario::parse("machine.toml", &text(profile), &set)?.spec(Seed(0), None)?;
+    let mut context = RunContext::default();
+    context.keep_history = true;
+    let run = testbed::run_spec(&spec, context);
     Ok(Sample::of_history(&run.history, WARM_UP..WARM_UP + time))
 }
