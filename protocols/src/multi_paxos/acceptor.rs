@@ -1,11 +1,11 @@
 //! The acceptor's side of both phases (Paxos Made Simple, §2.2). It answers even non-members: the proposer decides
 //! which answers count. A promise or acceptance is durable before it is sent.
 
-use contract::{Bug, Effects, Entry, Epoch, Index, NodeId};
+use contract::{Effects, Entry, Epoch, Index, NodeId};
 
 use super::message::Message;
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing};
+use super::{Law, MultiPaxos, Standing, bugs};
 
 /// How many windows past the commit index an acceptor accepts. This bounds its state. An acceptor that lags further
 /// must first learn the decided slots.
@@ -55,7 +55,7 @@ impl MultiPaxos {
     fn promise(&mut self, ballot: Epoch, fx: &mut Effects<Self>) {
         assert!(ballot > self.promised, "a promise is never taken back");
         (self.promised, self.told) = (ballot, Index::ZERO);
-        if !self.cluster.bugs.has(Bug::PromiseForgotten) {
+        if !bugs::forgets_promises(self) {
             self.write(vec![Record::Promise { ballot }], fx);
         }
     }
@@ -90,7 +90,7 @@ impl MultiPaxos {
         (commit, round): (Index, u64),
         fx: &mut Effects<Self>,
     ) {
-        if ballot < self.promised && !self.cluster.bugs.has(Bug::AcceptBelowPromise) {
+        if ballot < self.promised && !bugs::accepts_below_promise(self) {
             return self.refuse(from, ballot, fx);
         }
         if ballot.owner() != Some(from) {
@@ -134,7 +134,7 @@ impl MultiPaxos {
                         return None;
                     }
                 }
-                // Only planted: what was accepted in a higher ballot stays.
+                // A slot's ballot never decreases. Normally the promise has already refused such a proposal.
                 Some(held) if held.entry.mark.epoch > entry.mark.epoch => continue,
                 Some(_) | None => {
                     records.push(Record::Accepted(entry.clone()));

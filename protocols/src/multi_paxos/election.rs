@@ -6,12 +6,12 @@
 
 use std::collections::BTreeSet;
 
-use contract::{Bug, Effect, Effects, Entry, Epoch, Index, Mark, NodeId};
+use contract::{Effect, Effects, Entry, Epoch, Index, Mark, NodeId};
 
 use super::message::Message;
 use super::proposer::{Proposer, Report};
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing, Timer};
+use super::{Law, MultiPaxos, Standing, Timer, bugs};
 
 impl MultiPaxos {
     /// Handles the election timeout. A leader uses this timer to check its quorum.
@@ -113,7 +113,7 @@ impl MultiPaxos {
             None => self.commit.next(),
         };
         let (ballot, commit, by_leave) = (self.promised, self.commit, proposer.by_leave);
-        let after = if self.cluster.bugs.has(Bug::BallotReused) { None } else { proposer.promise };
+        let after = bugs::prepare_waits_for(self, proposer.promise);
         fx.send(voter, Message::Prepare { ballot, from, commit, by_leave }, after);
     }
 
@@ -175,11 +175,11 @@ impl MultiPaxos {
         if next == self.commit.next() {
             self.learn(entries.iter().filter(|entry| entry.mark.index <= commit).cloned().collect(), fx);
         }
-        let any = self.cluster.bugs.has(Bug::AnyAcceptedAdopted);
+        let replaces = bugs::adoption_rule(self, |held, reported| reported > held);
         let Standing::Proposer(proposer) = &mut self.standing else { panic!("only proposers adopt values") };
         for entry in entries.into_iter().filter(|entry| entry.mark.index >= next) {
             let held = proposer.adopted.get(&entry.mark.index).map(|held| held.mark.epoch);
-            if held.is_none_or(|held| held < entry.mark.epoch && !any) {
+            if held.is_none_or(|held| replaces(held, entry.mark.epoch)) {
                 proposer.inherited = entry.mark.index.max(proposer.inherited);
                 proposer.adopted.insert(entry.mark.index, entry);
             }

@@ -8,11 +8,11 @@
 //! A decided membership reaches the service only once the journal records it as decided. So the service never gets
 //! ahead of the journal's memberships.
 
-use contract::{Bug, Effect, Effects, Entry, Index, Mark, NodeId, Payload, Token};
+use contract::{Effect, Effects, Entry, Index, NodeId, Payload, Token};
 
 use super::message::Message;
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing, Timer};
+use super::{Law, MultiPaxos, Standing, Timer, bugs};
 
 /// A decided membership that is being written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -57,14 +57,9 @@ impl MultiPaxos {
 
     fn is_decided(&mut self, index: Index) -> bool {
         let told = index <= self.told && !matches!(self.standing, Standing::Proposer(_));
-        match self.slots.get(index) {
-            Some(slot) => slot.chosen || told && slot.entry.mark.epoch == self.promised,
-            None if told && self.cluster.bugs.has(Bug::HoleSkipped) => {
-                let mark = Mark { epoch: self.promised, index };
-                self.slots.learn(Entry { mark, payload: Payload::Noop })
-            }
-            None => false,
-        }
+        let slot = self.slots.get(index);
+        let decided = slot.is_some_and(|slot| slot.chosen || told && slot.entry.mark.epoch == self.promised);
+        decided || bugs::fills_hole_with_noop(self, index, told)
     }
 
     /// Hands slots to the service, in order.

@@ -87,6 +87,7 @@
 //! - Acceptors grant leases as in Paxos Made Live. Timers measure them, because a replica has no clock.
 
 mod acceptor;
+mod bugs;
 mod config;
 mod election;
 mod leader;

@@ -5,13 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use contract::{Bug, Effect, Effects, Entry, Index, Mark, NodeId, Payload, RequestId, Token};
+use contract::{Effect, Effects, Entry, Index, Mark, NodeId, Payload, RequestId, Token};
 
 use super::message::Message;
 use super::operator::{Change, Transfer};
 use super::read::{Lease, Reads};
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing};
+use super::{Law, MultiPaxos, Standing, bugs};
 
 /// A replica that has taken a ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -124,8 +124,8 @@ impl MultiPaxos {
     /// survive the failures that it tolerates.
     pub(super) fn has_phase_one(&self) -> bool {
         let Standing::Proposer(proposer) = &self.standing else { return false };
-        let early = self.cluster.bugs.has(Bug::PhaseOneUnfinished);
-        let told = |node| proposer.reports.get(&node).is_some_and(|report| report.done || early);
+        let partial = bugs::counts_partial_reports(self);
+        let told = |node| proposer.reports.get(&node).is_some_and(|report| report.done || partial);
         let knows = |node| proposer.peers.get(&node).is_some_and(|peer| peer.commit >= self.config.since);
         let promised = |node: NodeId| {
             if node == self.cluster.me { proposer.promise.is_none() } else { told(node) && knows(node) }
@@ -144,9 +144,9 @@ impl MultiPaxos {
     }
 
     fn lead(&mut self, fx: &mut Effects<Self>) {
-        let planted = self.cluster.bugs.has(Bug::BallotReused);
-        let Standing::Proposer(proposer) = &mut self.standing else { panic!("only proposers lead") };
-        assert!(proposer.promise.is_none() || planted, "a leader's ballot is durable before it reigns");
+        let durable = self.proposer().promise.is_none();
+        assert!(bugs::ballot_is_durable(self, durable), "a leader's ballot is durable before it reigns");
+        let proposer = self.proposer();
         assert!(proposer.open.is_empty(), "nothing is proposed before Phase 1 is complete");
         proposer.leads = true;
         for peer in proposer.peers.values_mut() {
@@ -257,8 +257,7 @@ impl MultiPaxos {
 
     /// The size of a Phase 2 quorum.
     pub(super) fn second_quorum(&self) -> usize {
-        let second = self.quorums().second;
-        if self.cluster.bugs.has(Bug::PhaseQuorumsDisjoint) { (second - 1).max(1) } else { second }
+        bugs::phase_2_quorum(self, self.quorums().second)
     }
 
     /// The local acceptor's writes are durable up to `token`.

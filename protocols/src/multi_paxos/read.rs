@@ -13,9 +13,9 @@
 
 use std::collections::VecDeque;
 
-use contract::{Bug, Effect, Effects, Index, NodeId, Rejection, RequestId};
+use contract::{Effect, Effects, Index, NodeId, Rejection, RequestId};
 
-use super::{MultiPaxos, Standing, Timer};
+use super::{MultiPaxos, Standing, Timer, bugs};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Reads {
@@ -75,8 +75,8 @@ impl MultiPaxos {
             return fx.push(Effect::Reject { request, reason });
         }
         let index = self.commit;
-        let planted = self.cluster.bugs.has(Bug::ReadWithoutQuorum);
-        if planted || self.proposer().lease.holds.is_some() && self.knows_commit() {
+        let under_lease = self.proposer().lease.holds.is_some() && self.knows_commit();
+        if bugs::reads_locally(self, under_lease) {
             return fx.push(Effect::ReadAt { request, index });
         }
         self.proposer().reads.queued.push(request);
@@ -156,10 +156,7 @@ impl MultiPaxos {
         {
             let lease = &mut self.proposer().lease;
             (lease.holds, lease.asked) = (Some(half), None);
-            if self.cluster.bugs.has(Bug::LeaseFromAnswer) {
-                let within = self.cluster.options.lease();
-                fx.push(Effect::SetTimer { timer: Timer::Lease(half), within: within..=within });
-            }
+            bugs::restart_lease_timer(self, half, fx);
         }
     }
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use contract::{Bug, Bytes, Effects, NodeId};
+use contract::{Bytes, Effects, NodeId};
 
 use super::message::Message;
 use super::record::Record;
-use super::{Ballot, Paxos, Proposal};
+use super::{Ballot, Paxos, Proposal, bugs};
 
 /// What an acceptor remembers of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -79,10 +79,7 @@ impl Paxos {
         }
         acceptor.assert_laws();
         self.round = self.round.max(ballot.round);
-        // Its own ballots are another matter: they are not used again.
-        let forgets = self.cluster.bugs.has(Bug::PromiseForgotten)
-            && proposal.is_none()
-            && ballot.node != self.cluster.me;
+        let forgets = bugs::forgets_promise(&self.cluster, ballot, proposal);
         if *acceptor != before && !forgets {
             let record = Record::of(key, acceptor);
             let all = self.acceptors.iter().map(|(key, acceptor)| Record::of(key, acceptor));

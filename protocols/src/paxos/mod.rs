@@ -48,6 +48,7 @@
 //! - The membership never changes.
 
 mod acceptor;
+mod bugs;
 mod learner;
 mod message;
 mod options;

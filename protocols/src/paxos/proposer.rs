@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use contract::{Bug, Bytes, Effect, Effects, NodeId, RequestId};
+use contract::{Bytes, Effect, Effects, NodeId, RequestId};
 
 use super::message::Message;
-use super::{Ballot, Paxos, Proposal, Timer};
+use super::{Ballot, Paxos, Proposal, Timer, bugs};
 
 /// A node's attempt to decide a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -52,9 +52,8 @@ impl Paxos {
     /// Phase 1a, above every ballot that it knows of.
     fn prepare(&mut self, key: &Bytes, fx: &mut Effects<Self>) {
         tracing::debug!(target: "paxos", %key, "begins phase 1");
-        let counts_in_memory = self.cluster.bugs.has(Bug::BallotReused);
-        let own = self.acceptors.get(key).filter(|_| !counts_in_memory);
-        let promised = own.map(|acceptor| acceptor.promised).unwrap_or_default();
+        let promised = self.acceptors.get(key).map(|acceptor| acceptor.promised).unwrap_or_default();
+        let promised = bugs::ballot_to_exceed(self.cluster.bugs, promised);
         let proposer = self.proposers.get_mut(key).expect("someone proposes for the key");
         let Phase::Refused(by) = proposer.phase else { panic!("a ballot is given up before the next one") };
         let round = promised.round.max(by.round) + 1;
@@ -62,7 +61,7 @@ impl Paxos {
         assert!(ballot > proposer.ballot && ballot > promised, "no ballot is used twice");
         (proposer.ballot, proposer.phase) = (ballot, Phase::Prepare(BTreeMap::new()));
         let own = self.promise(key, ballot, None, fx);
-        assert!(own.is_ok() || counts_in_memory, "it is above what was promised");
+        assert!(own.is_ok() || bugs::ignores_own_refusal(self.cluster.bugs), "it is above what was promised");
         self.ask(key, fx);
     }
 
@@ -96,11 +95,9 @@ impl Paxos {
         if !self.cluster.founders.is_quorum(|node| promises.contains_key(&node)) {
             return;
         }
-        let mut told = promises.values().flatten();
-        let adopted = match self.cluster.bugs.has(Bug::AnyAcceptedAdopted) {
-            true => told.next(),
-            false => told.max_by_key(|proposal| proposal.ballot),
-        };
+        let reported = promises.values().flatten();
+        let highest = reported.clone().max_by_key(|proposal| proposal.ballot);
+        let adopted = bugs::adopted_proposal(self.cluster.bugs, highest, reported);
         let value = adopted.map_or(&proposer.value, |proposal| &proposal.value).clone();
         proposer.phase = Phase::Accept(Proposal { ballot, value });
         self.ask(&key, fx);

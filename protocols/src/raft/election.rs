@@ -10,11 +10,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use contract::{Bug, Effect, Effects, Epoch, Mark, NodeId, Payload, Rejection, RequestId};
+use contract::{Effect, Effects, Epoch, Mark, NodeId, Payload, Rejection, RequestId};
 
 use super::message::Message;
 use super::progress::Progress;
-use super::{Leading, Raft, Standing, Timer};
+use super::{Leading, Raft, Standing, Timer, bugs};
 
 impl Raft {
     pub(super) fn on_election_timer(&mut self, fx: &mut Effects<Self>) {
@@ -59,10 +59,7 @@ impl Raft {
         if self.is_installing() {
             // What its log says is out of date; in a moment it holds more.
             self.arm_election_timer(fx);
-        } else if self.cluster.options.pre_vote
-            && !(matches!(self.standing, Standing::PreCandidate { .. })
-                && self.cluster.bugs.has(Bug::PreVoteTimesOutToVote))
-        {
+        } else if self.cluster.options.pre_vote && !bugs::skips_pre_vote(self) {
             self.ask_first(fx);
         } else {
             self.campaign(false, fx);
@@ -165,8 +162,8 @@ impl Raft {
             self.arm_election_timer(fx);
         }
         self.save(fx);
-        let planted = self.cluster.bugs.has(Bug::VoteNotDurable);
-        let after = if granted && !planted { self.saving } else { None };
+        let after = if granted { self.saving } else { None };
+        let after = bugs::vote_waits_for(self, after);
         fx.send(candidate, Message::Vote { term: self.term, granted }, after);
     }
 
@@ -202,12 +199,10 @@ impl Raft {
     /// Steps down unless a quorum has answered since the last check. Another replica may lead by now, so clients should
     /// ask elsewhere.
     fn check_quorum(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Leader(leading) = &mut self.standing else { panic!("only leaders are in doubt") };
-        let me = self.cluster.me;
-        let counts_itself = !self.cluster.bugs.has(Bug::QuorumCheckWithoutSelf);
-        let is_active = |voter| if voter == me { counts_itself } else { leading.peer(voter).active };
-        let heard = self.log.membership().is_quorum(is_active);
-        for peer in &mut leading.peers {
+        let (leading, me) = (self.leading(), self.cluster.me);
+        let heard = self.log.membership().is_quorum(|voter| voter == me || leading.peer(voter).active);
+        let heard = bugs::has_active_quorum(self, heard);
+        for peer in &mut self.leading_mut().peers {
             peer.active = false;
         }
         if !heard && self.cluster.options.check_quorum {
@@ -219,10 +214,8 @@ impl Raft {
     /// This replica's range of election timeouts. A replica without service state lets the others go first.
     fn election_timeout(&self) -> (Duration, Duration) {
         let (min, max) = self.cluster.options.election_timeout;
-        if self.cluster.bugs.has(Bug::ElectionTooPatient) {
-            return (16 * min, 16 * max);
-        }
-        if self.keeps_no_state() { (max, max + (max - min)) } else { (min, max) }
+        let range = if self.keeps_no_state() { (max, max + (max - min)) } else { (min, max) };
+        bugs::election_timeout(self, range)
     }
 
     pub(super) fn arm_election_timer(&self, fx: &mut Effects<Self>) {

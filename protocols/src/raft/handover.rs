@@ -5,11 +5,11 @@
 //! Meanwhile the leader refuses proposals, so that the successor can catch up. If the transfer has not succeeded after
 //! an election timeout, the leader resumes.
 
-use contract::{Bug, Effect, Effects, NodeId, Rejection, RequestId};
+use contract::{Effect, Effects, NodeId, Rejection, RequestId};
 
 use super::message::Message;
 use super::progress::Progress;
-use super::{Raft, Standing, Timer};
+use super::{Raft, Standing, Timer, bugs};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Handover {
@@ -71,7 +71,7 @@ impl Raft {
         }
         // From now on followers may elect it, loyal or not.
         leading.lease.give_up(fx);
-        if !self.cluster.bugs.has(Bug::HeirNotTold) {
+        if !bugs::withholds_timeout_now(self) {
             fx.send(heir, Message::TimeoutNow { term }, None);
         }
     }

@@ -12,10 +12,10 @@
 //!
 //! Two timers suffice: one for the current lease, and one for the round that renews it.
 
-use contract::{Bug, Effect, Effects};
+use contract::{Effect, Effects};
 
 use super::quorum::agreed;
-use super::{Raft, Standing, Timer};
+use super::{Raft, Standing, Timer, bugs};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Lease {
@@ -82,10 +82,8 @@ impl Lease {
 impl Raft {
     /// Starts a lease round before heartbeats are sent, so that their answers can renew the lease.
     pub(super) fn begin_lease_round(&mut self, fx: &mut Effects<Self>) {
-        let Some(mut lasts) = self.cluster.options.lease() else { return };
-        if self.cluster.bugs.has(Bug::LeaseIgnoresDrift) {
-            lasts = self.cluster.options.election_timeout.0;
-        }
+        let Some(lasts) = self.cluster.options.lease() else { return };
+        let lasts = bugs::lease_duration(self, lasts);
         let Standing::Leader(leading) = &mut self.standing else { panic!("only leaders have leases") };
         let free = leading.lease.rounds.iter().position(|round| *round == Round::None);
         if let Some(slot) = free.filter(|_| !leading.lease.given_up) {

@@ -91,6 +91,7 @@
 //! - During a leadership transfer, the leader refuses proposals but still serves reads.
 //! - Witnesses are not in the paper.
 
+mod bugs;
 mod election;
 mod handover;
 mod law;

@@ -8,9 +8,9 @@
 
 use std::collections::VecDeque;
 
-use contract::{Index, Mark, NodeId};
+use contract::{Bugs, Index, Mark, NodeId};
 
-use super::Options;
+use super::{Options, bugs};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Progress {
@@ -123,10 +123,9 @@ impl Progress {
     }
 
     /// Records an acknowledgement up to `matched`, which may be stale. Returns whether it is new.
-    /// `planted`: [`contract::Bug::MatchedGoesBack`].
-    pub(super) fn acknowledged(&mut self, matched: Index, log_start: Index, planted: bool) -> bool {
+    pub(super) fn acknowledged(&mut self, matched: Index, log_start: Index, bugs: Bugs) -> bool {
         let (before, news) = (self.matched, matched > self.matched);
-        self.matched = if planted { matched } else { self.matched.max(matched) };
+        self.matched = bugs::matched_index(bugs, self.matched.max(matched), matched);
         assert!(self.matched >= before, "what a follower holds durably it holds for good");
         self.next = self.next.max(self.matched.next());
         match &mut self.mode {

@@ -10,10 +10,9 @@
 
 use std::collections::VecDeque;
 
-use contract::{Bug, Effect, Effects, Index, RequestId};
+use contract::{Effect, Effects, Index, RequestId};
 
-use super::quorum::agreed;
-use super::{Raft, Standing};
+use super::{Raft, Standing, bugs};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Reads {
@@ -62,19 +61,17 @@ impl Raft {
         if let Some(reason) = self.refusal() {
             return fx.push(Effect::Reject { request, reason });
         }
-        let known = self.knows_commit();
-        let Standing::Leader(leading) = &mut self.standing else { panic!("others refused") };
-        let at_once = known && leading.lease.is_held() || self.cluster.bugs.has(Bug::ReadWithoutQuorum);
-        if at_once {
+        let under_lease = self.knows_commit() && self.leading().lease.is_held();
+        if under_lease || bugs::reads_without_quorum(self) {
             return fx.push(Effect::ReadAt { request, index: self.commit });
         }
-        leading.reads.queued.push(request);
+        self.leading_mut().reads.queued.push(request);
         self.begin_reads(fx);
     }
 
     /// Whether the commit index includes all that predecessors committed.
     fn knows_commit(&self) -> bool {
-        self.commit >= self.leading().first || self.cluster.bugs.has(Bug::ReadBeforeOwnCommit)
+        self.commit >= self.leading().first || bugs::reads_before_own_commit(self)
     }
 
     /// Begins a round for the reads that wait for one, unless one is in flight or the commit index
@@ -91,10 +88,8 @@ impl Raft {
     }
 
     /// Serves the reads whose rounds a quorum has echoed.
-    pub(super) fn finish_reads(&mut self, mut echoed: u64, fx: &mut Effects<Self>) {
-        if self.cluster.bugs.has(Bug::ReadQuorumTooSmall) {
-            echoed = self.echoed_by_too_few();
-        }
+    pub(super) fn finish_reads(&mut self, echoed: u64, fx: &mut Effects<Self>) {
+        let echoed = bugs::echoed_round(self, echoed);
         let commit = self.commit;
         let reads = &mut self.leading_mut().reads;
         while let Some(read) = reads.begun.pop_front_if(|read| read.round <= echoed) {
@@ -102,14 +97,5 @@ impl Raft {
             fx.push(Effect::ReadAt { request: read.request, index: read.index });
         }
         self.begin_reads(fx);
-    }
-
-    /// Planted: [`Bug::ReadQuorumTooSmall`]. The voter who lags most is taken to have answered.
-    fn echoed_by_too_few(&self) -> u64 {
-        let (leading, me) = (self.leading(), self.cluster.me);
-        let echo = |voter| if voter == me { leading.reads.round } else { leading.peer(voter).round };
-        let membership = self.log.membership();
-        let last = membership.voters.iter().copied().min_by_key(|voter| echo(*voter));
-        agreed(membership, |voter| if Some(voter) == last { leading.reads.round } else { echo(voter) })
     }
 }

@@ -19,11 +19,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use contract::{Bug, Effect, Effects, Membership, NodeId, Payload, Rejection, RequestId};
+use contract::{Effect, Effects, Membership, NodeId, Payload, Rejection, RequestId};
 
 use super::options::ChangeMode;
 use super::progress::Progress;
-use super::{Raft, Standing};
+use super::{Raft, bugs};
 
 /// A change that an operator asked this leader for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -88,7 +88,7 @@ impl Raft {
     fn refusal_of_change(&self, to: &Membership) -> Option<Rejection> {
         let (leading, membership) = (self.leading(), self.log.membership());
         let busy = leading.change.is_some() || leading.handover.is_some();
-        let early = self.commit < leading.first && !self.cluster.bugs.has(Bug::ChangeBeforeOwnCommit);
+        let early = self.commit < leading.first && !bugs::changes_before_own_commit(self);
         if !is_sound(to) {
             return Some(Rejection::Unsupported);
         }
@@ -130,35 +130,41 @@ impl Raft {
 
     /// Takes the next step of a change, if the last one is committed.
     pub(super) fn advance_change(&mut self, fx: &mut Effects<Self>) {
-        let membership = Arc::clone(self.log.membership());
-        let Standing::Leader(leading) = &mut self.standing else { return };
-        if self.log.membership_index() > self.commit {
+        if !self.is_leader() || self.log.membership_index() > self.commit {
             return;
         }
-        let next = match &leading.change {
-            None if !membership.is_joint() => None,
-            // Planted: only who asked for a joint membership leaves it, or nobody does.
-            None if self.cluster.bugs.has(Bug::AutoLeaveLost) => None,
-            _ if membership.is_joint() && self.cluster.bugs.has(Bug::JointNeverLeft) => None,
-            _ if membership.is_joint() => Some(left(&membership)),
-            Some(change) if change.to == *membership => {
-                fx.push(Effect::Controlled { request: change.request });
-                leading.change = None;
+        let membership = self.log.membership();
+        let next = if membership.is_joint() {
+            let next = left(membership);
+            if bugs::keeps_inherited_joint(self) || bugs::never_leaves_joint(self) {
                 None
+            } else {
+                Some(next)
             }
-            Some(change) => Some(change.to.clone()),
-            None => unreachable!("handled above"),
+        } else {
+            self.continue_requested_change(fx)
         };
+        let membership = self.log.membership();
         match next {
-            Some(to) => {
-                let next = if membership.is_joint() { to } else { self.next_step(&membership, &to) };
-                if self.keeps_state(&membership, &next) {
+            Some(next) => {
+                if self.keeps_state(membership, &next) {
                     self.append_own(Payload::Membership(next), fx);
                 }
             }
             None if !membership.votes(self.cluster.me) => self.abdicate(fx),
             None => {}
         }
+    }
+
+    /// Returns the next membership of the operator's change, if any. Answers the operator once the target is reached.
+    fn continue_requested_change(&mut self, fx: &mut Effects<Self>) -> Option<Membership> {
+        let (change, membership) = (self.leading().change.as_ref()?, self.log.membership());
+        if change.to != **membership {
+            return Some(self.next_step(membership, &change.to));
+        }
+        fx.push(Effect::Controlled { request: change.request });
+        self.leading_mut().change = None;
+        None
     }
 
     /// Updates the leader's peers after it appends a membership.

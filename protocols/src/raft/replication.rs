@@ -2,20 +2,17 @@
 
 use std::sync::Arc;
 
-use contract::{Bug, Bugs, Effects, Entry, Index, Mark, NodeId, Payload, WireSize};
+use contract::{Bugs, Effects, Entry, Index, Mark, NodeId, Payload, WireSize};
 
 use super::message::Message;
-use super::progress::{Mode, Progress};
 use super::quorum::agreed;
 use super::record::Record;
-use super::{Law, Leading, Raft, Standing};
+use super::{Law, Leading, Raft, Standing, bugs};
 
-/// Sends an append; twice, if [`Bug::EverythingSentTwice`] is planted.
+/// Sends an append without waiting for the leader's own write (dissertation §10.2.1).
 #[inline]
-fn tell(to: NodeId, append: Message, bugs: Bugs, fx: &mut Effects<Raft>) {
-    if bugs.has(Bug::EverythingSentTwice) {
-        fx.send(to, append.clone(), None);
-    }
+fn send_append(to: NodeId, append: Message, bugs: Bugs, fx: &mut Effects<Raft>) {
+    bugs::send_duplicate(bugs, to, &append, fx);
     fx.send(to, append, None);
 }
 
@@ -52,8 +49,7 @@ impl Raft {
             panic!("only leaders replicate");
         };
         let (options, round) = (&cluster.options, leading.reads.round);
-        let needed = leading.peers.len().div_ceil(2);
-        if cluster.bugs.has(Bug::SlowFollowersForgotten) && slot >= needed {
+        if bugs::skips_follower(cluster.bugs, slot, leading.peers.len()) {
             return;
         }
         let peer = &mut leading.peers[slot];
@@ -68,29 +64,20 @@ impl Raft {
             let (entries, bytes) = log.batch(peer.next, options.max_append_entries, options.max_append_bytes);
             peer.sent(entries.last().map_or(prev, |entry| entry.mark).index, bytes);
             let message = Message::Append { term: *term, prev, entries, commit: *commit, round };
-            tell(peer.peer, message, cluster.bugs, fx);
+            send_append(peer.peer, message, cluster.bugs, fx);
         }
     }
 
     /// Catches up a follower whose next entry was compacted.
     pub(super) fn bring_forward(&mut self, slot: usize, fx: &mut Effects<Self>) {
-        let Progress { peer, next, .. } = self.leading().peers[slot];
-        if self.cluster.bugs.has(Bug::SnapshotBoundaryMissed) && next == self.log.start().index {
-            self.send_nothing(slot, fx);
-        } else if self.log.membership().is_witness(peer) {
+        if bugs::sends_empty_append(self, slot, fx) {
+            return;
+        }
+        if self.log.membership().is_witness(self.leading().peers[slot].peer) {
             self.let_skip(slot, fx);
         } else if !self.lacks_state() {
             self.begin_snapshot(slot, fx);
         }
-    }
-
-    /// Planted: [`Bug::SnapshotBoundaryMissed`]. A follower that needs the last compacted entry gets no entries.
-    fn send_nothing(&mut self, slot: usize, fx: &mut Effects<Self>) {
-        let (term, prev, commit) = (self.term, self.log.start(), self.commit);
-        let leading = self.leading_mut();
-        let (peer, round) = (&mut leading.peers[slot], leading.reads.round);
-        peer.sent(prev.index, 0);
-        fx.send(peer.peer, Message::Append { term, prev, entries: Vec::new(), commit, round }, None);
     }
 
     /// Sends heartbeats. Each follows the last entry sent, so a rejection reveals a lost append.
@@ -102,7 +89,7 @@ impl Raft {
         for peer in &leading.peers {
             let prev = if peer.next <= start.index { start } else { log.mark_at(peer.next.prev()) };
             let message = Message::Append { term: *term, prev, entries: Vec::new(), commit: *commit, round };
-            tell(peer.peer, message, cluster.bugs, fx);
+            send_append(peer.peer, message, cluster.bugs, fx);
         }
     }
 
@@ -128,14 +115,13 @@ impl Raft {
         lacks: Option<Index>,
         fx: &mut Effects<Self>,
     ) {
-        let (last, start, planted) = (self.log.last().index, self.log.start().index, self.cluster.bugs);
+        let (last, start, bugs) = (self.log.last().index, self.log.start().index, self.cluster.bugs);
         let Some((slot, leading)) = self.heard_from(from, round) else { return };
         if matched > last {
             return self.breaks(Law::LeaderAppendOnly);
         }
-        let planted = planted.has(Bug::MatchedGoesBack);
         leading.peers[slot].lacks = lacks;
-        if leading.peers[slot].acknowledged(matched, start, planted) {
+        if leading.peers[slot].acknowledged(matched, start, bugs) {
             self.advance_commit(fx);
         }
         self.confirm_rounds(fx);
@@ -145,7 +131,7 @@ impl Raft {
     }
 
     /// Continues replication to a follower, unless its answer has led to its removal.
-    fn go_on_with(&mut self, follower: NodeId, fx: &mut Effects<Self>) {
+    pub(super) fn go_on_with(&mut self, follower: NodeId, fx: &mut Effects<Self>) {
         let Standing::Leader(leading) = &self.standing else { return };
         if let Some(slot) = leading.slot_of(follower) {
             self.replicate_to(slot, fx);
@@ -160,18 +146,14 @@ impl Raft {
         round: u64,
         fx: &mut Effects<Self>,
     ) {
-        // Before the start nothing is known: `next` falls to the start, which calls for a snapshot.
         let agreement = self.log.agreement(hint).map(|mark| mark.index);
-        let start = self.log.start().index;
-        let planted = agreement.is_none() && self.cluster.bugs.has(Bug::PurgedLogNoSnapshot);
-        let Some((slot, leading)) = self.heard_from(from, round) else { return };
-        let peer = &mut leading.peers[slot];
-        if planted {
-            // What could be sent begins behind the start.
-            (peer.next, peer.mode) = (start.next(), Mode::Probe { waiting: true });
-        } else {
-            peer.rejected(rejected, agreement.unwrap_or(Index(start.0.saturating_sub(1))));
+        if bugs::probes_instead_of_snapshot(self, from, agreement, round, fx) {
+            return;
         }
+        // If the logs can match only at compacted entries, move `next` back to the log's start. That triggers a snapshot.
+        let agreement = agreement.unwrap_or(Index(self.log.start().index.0.saturating_sub(1)));
+        let Some((slot, leading)) = self.heard_from(from, round) else { return };
+        leading.peers[slot].rejected(rejected, agreement);
         self.confirm_rounds(fx);
         self.go_on_with(from, fx);
     }
@@ -195,16 +177,10 @@ impl Raft {
     pub(super) fn advance_commit(&mut self, fx: &mut Effects<Self>) {
         let (leading, me) = (self.leading(), self.cluster.me);
         let held = |voter| if voter == me { self.log.durable() } else { leading.peer(voter).matched };
-        let membership = self.log.membership();
-        let reached = if self.cluster.bugs.has(Bug::QuorumOfUnsorted) {
-            // Planted: the middle of what the voters hold, in the order of the voters.
-            let voters: Vec<Index> = membership.voters.iter().map(|voter| held(*voter)).collect();
-            voters[voters.len() / 2]
-        } else {
-            agreed(membership, held)
-        };
+        let reached = agreed(self.log.membership(), held);
+        let reached = bugs::quorum_index(self, reached, held);
         let own = self.log.epoch_at(reached) == Some(self.term);
-        if reached > self.commit && (own || self.cluster.bugs.has(Bug::OldTermCommitted)) {
+        if reached > self.commit && (own || bugs::commits_old_terms(self)) {
             self.commit_to(reached, fx);
             self.advance_change(fx);
             self.begin_reads(fx);
@@ -223,9 +199,8 @@ impl Raft {
         round: u64,
         fx: &mut Effects<Self>,
     ) {
-        let planted = self.cluster.bugs.has(Bug::InstallRacesApply);
-        if let Some(incoming) = self.incoming.as_ref().filter(|incoming| incoming.is_installing() && !planted)
-        {
+        let installing = bugs::installing(self, self.is_installing());
+        if installing && let Some(incoming) = &self.incoming {
             // The log is about to begin elsewhere; the leader hears that the follower is alive.
             let message = incoming.ack(self.term, round);
             return fx.send(from, message, None);
@@ -244,15 +219,12 @@ impl Raft {
         }
         let reached = entries.last().map_or(prev, |entry| entry.mark).index.max(self.commit);
         self.store(prev, entries, fx);
-        if self.cluster.bugs.has(Bug::StaleAppendTruncates) && reached < self.log.last().index {
-            self.cut_off_behind(reached, fx);
-        }
+        bugs::truncate_after_append(self, reached, fx);
         if commit.min(reached) > self.commit {
             self.commit_to(commit.min(reached), fx);
         }
         // Not up to its own last entry: what stands behind this append may be another leader's.
-        let planted = self.cluster.bugs.has(Bug::AckBeyondAppend);
-        let matched = if planted { self.log.last().index } else { reached };
+        let matched = bugs::acked_index(self, reached);
         self.acknowledge(from, matched, round, fx);
     }
 
@@ -283,20 +255,12 @@ impl Raft {
         }
     }
 
-    /// Planted: [`Bug::StaleAppendTruncates`]. Rewrites the last kept entry, which truncates the journal's log after
-    /// it.
-    fn cut_off_behind(&mut self, last: Index, fx: &mut Effects<Self>) {
-        let kept = self.log.between(self.log.start().index.max(Index(last.0.saturating_sub(1))), last);
-        self.log.truncate(last);
-        self.write(kept.into_iter().map(Record::Entry).collect(), fx);
-    }
-
     /// Acknowledges the log up to `matched`, once that and the term are durable.
     pub(super) fn acknowledge(&mut self, to: NodeId, matched: Index, round: u64, fx: &mut Effects<Self>) {
         assert!(matched <= self.log.last().index, "only what is held is acknowledged");
         self.save(fx);
-        let planted = self.cluster.bugs.has(Bug::AckBeforeDurable);
-        let after = if planted { None } else { self.log.write_of(matched).max(self.saving) };
+        let after = self.log.write_of(matched).max(self.saving);
+        let after = bugs::ack_waits_for(self, after);
         let lacks = self.lacks_state().then_some(self.log.start().index);
         fx.send(to, Message::AppendAck { term: self.term, matched, round, lacks }, after);
     }
@@ -307,8 +271,8 @@ impl Raft {
     pub(super) fn commit_to(&mut self, index: Index, fx: &mut Effects<Self>) {
         assert!(index > self.commit, "a commit index never falls");
         assert!(index <= self.log.last().index, "only entries that exist are committed");
-        let planted = self.cluster.bugs.has(Bug::InstallRacesApply);
-        assert!(!self.is_installing() || planted, "the service's state is being replaced");
+        let installing = bugs::installing(self, self.is_installing());
+        assert!(!installing, "the service's state is being replaced");
         if let Standing::Leader(leading) = &mut self.standing {
             leading.uncommitted_bytes -= self.log.bytes_between(self.commit, index);
         }

@@ -6,12 +6,12 @@
 
 use std::sync::Arc;
 
-use contract::{Bug, Effect, Effects, Epoch, Index, Mark, Membership, NodeId, SnapshotChunk, Token};
+use contract::{Effect, Effects, Epoch, Index, Mark, Membership, NodeId, SnapshotChunk, Token};
 
 use super::message::Message;
 use super::progress::Mode;
 use super::record::{Record, Start};
-use super::{Raft, Standing};
+use super::{Raft, Standing, bugs};
 
 /// Heartbeats without progress before a part is resent.
 const IDLE_HEARTBEATS: u8 = 2;
@@ -200,9 +200,7 @@ impl Raft {
         assert!(!self.is_leader(), "a leader has all that is committed, and needs no snapshot");
         assert!(mark.index > self.handed, "a snapshot only ever moves the state forward");
         assert!(mark.epoch <= self.term, "a snapshot holds entries of terms that have begun");
-        if self.cluster.bugs.has(Bug::SnapshotLowersTerm) {
-            (self.term, self.vote) = (mark.epoch, None);
-        }
+        bugs::adopt_snapshot_term(self, mark);
         (self.handed, self.applied, self.durable) = (mark.index, mark.index, mark);
         self.commit = self.commit.max(mark.index);
         let token = self.move_log_to(mark, membership, fx);
@@ -247,7 +245,7 @@ impl Raft {
     pub(super) fn compact(&mut self, mark: Mark, fx: &mut Effects<Self>) {
         let options = &self.cluster.options;
         let held = mark.index.0.saturating_sub(self.log.start().index.0);
-        if held <= options.snapshot_entries || self.cluster.bugs.has(Bug::LogNeverCompacted) {
+        if held <= options.snapshot_entries || bugs::never_compacts(self) {
             return;
         }
         assert!(self.log.holds(mark), "the log is compacted at what it holds");

@@ -1,13 +1,13 @@
 //! Term changes (§5.1), and the hard state of Fig. 2.
 
-use contract::{Bug, Effect, Effects, Epoch, NodeId, Rejection, Token};
+use contract::{Effect, Effects, Epoch, NodeId, Rejection, Token};
 
 use super::handover::Handover;
 use super::message::Message;
 use super::options::TimerRule;
 use super::reconfigure::Change;
 use super::record::Record;
-use super::{Law, Leading, Raft, Standing, Timer};
+use super::{Law, Leading, Raft, Standing, Timer, bugs};
 
 impl Raft {
     /// Handles a message of an earlier term. A request is answered with the current term (§5.1). An answer is ignored.
@@ -21,9 +21,6 @@ impl Raft {
             | Message::SkipTo { .. }
             | Message::Trim { .. }
             | Message::TimeoutNow { .. } => fx.send(from, Message::Outdated { term }, None),
-            Message::Vote { granted: true, .. } if self.cluster.bugs.has(Bug::StaleVoteCounts) => {
-                self.count_vote(from, fx);
-            }
             Message::PreVote { .. }
             | Message::Vote { .. }
             | Message::AppendAck { .. }
@@ -31,6 +28,7 @@ impl Raft {
             | Message::SnapshotAck { .. }
             | Message::Outdated { .. } => {}
         }
+        bugs::count_stale_vote(self, from, message, fx);
     }
 
     /// Enters a higher term, with no known leader and no vote cast (§5.1).
@@ -92,11 +90,10 @@ impl Raft {
         if self.is_leader() {
             return false;
         }
-        if self.cluster.bugs.has(Bug::LeaderNotHeard) && self.leader() == Some(from) {
+        if bugs::follows_without_loyalty(self, from, fx) {
             return true;
         }
-        let loyal = self.cluster.options.pre_vote && !self.cluster.bugs.has(Bug::LeaderNotHeard);
-        self.standing = Standing::Follower { leader: Some(from), loyal };
+        self.standing = Standing::Follower { leader: Some(from), loyal: self.cluster.options.pre_vote };
         self.arm_election_timer(fx);
         true
     }

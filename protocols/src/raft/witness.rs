@@ -19,11 +19,11 @@
 
 use std::sync::Arc;
 
-use contract::{Bug, Effect, Effects, Index, Mark, Membership, NodeId};
+use contract::{Effect, Effects, Index, Mark, Membership, NodeId};
 
 use super::message::Message;
 use super::progress::Mode;
-use super::{Raft, Standing};
+use super::{Raft, Standing, bugs};
 
 /// Any replica.
 impl Raft {
@@ -43,15 +43,18 @@ impl Raft {
 
     /// Hands the service what is committed, in order.
     pub(super) fn serve(&mut self, fx: &mut Effects<Self>) {
-        let planted = self.cluster.bugs.has(Bug::InstallRacesApply);
+        let installing = bugs::installing(self, self.is_installing());
         let to = self.log.servable(self.commit);
-        if self.handed >= to || self.keeps_no_state() || self.is_installing() && !planted {
+        if self.handed >= to || self.keeps_no_state() || installing {
             return;
         }
         fx.push(Effect::Commit(self.log.between(self.handed, to)));
         self.handed = to;
         // A snapshot that holds no more than that is of no use.
-        self.incoming = self.incoming.take().filter(|incoming| incoming.snapshot.index > to || planted);
+        let outdated = self.incoming.as_ref().is_some_and(|incoming| incoming.snapshot.index <= to);
+        if outdated && !bugs::keeps_outdated_snapshot(self) {
+            self.incoming = None;
+        }
     }
 }
 

@@ -40,6 +40,8 @@
 //!
 //! The membership never changes. `keyed_journal` keeps the journal short.
 
+mod bugs;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -47,9 +49,9 @@ use std::time::Duration;
 
 use contract::kv::{Op, Ret};
 use contract::{
-    Answers, Bug, Bytes, ClientId, Cluster, Command, Effect, Effects, Epoch, Index, JournalRecord, LogShape,
-    Mark, Membership, NodeId, ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role, Service,
-    Token, View, WireSize,
+    Answers, Bytes, ClientId, Cluster, Command, Effect, Effects, Epoch, Index, JournalRecord, LogShape, Mark,
+    Membership, NodeId, ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role, Service, Token,
+    View, WireSize,
 };
 use serde::{Deserialize, Serialize};
 
@@ -157,7 +159,7 @@ impl Abd {
         if !self.cluster.founders.is_quorum(|node| open.heard.contains(&node)) {
             return;
         }
-        let skip = open.put.is_none() && self.cluster.bugs.has(Bug::ReadWithoutWriteBack);
+        let skip = bugs::skips_write_back(self.cluster.bugs, open);
         match answered {
             Round::Query if !skip => self.begin_storing(operation, fx),
             Round::Query | Round::Store => {
@@ -241,7 +243,7 @@ impl Replica for Abd {
             }
             Message::Store { operation, key, register } => {
                 self.store(key, register, fx);
-                let after = self.journal.writing().filter(|_| !self.cluster.bugs.has(Bug::TagNotDurable));
+                let after = bugs::ack_waits_for(self.cluster.bugs, self.journal.writing());
                 fx.send(from, Message::Stored { operation }, after);
             }
             Message::Stored { operation } => {
