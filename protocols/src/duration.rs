@@ -1,4 +1,4 @@
-//! Durations in the options of protocols, as people write them: `"150ms"`.
+//! Durations in the options of protocols, written with a unit: `"150ms"`.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     parse(&text).ok_or_else(|| D::Error::invalid_value(Unexpected::Str(&text), &EXPECTED))
 }
 
-/// Shortest and longest: `["150ms", "300ms"]`.
+/// A range of durations, minimum first: `["150ms", "300ms"]`.
 pub(crate) mod range {
     use std::time::Duration;
 
@@ -44,19 +44,19 @@ pub(crate) mod range {
 
     #[derive(Serialize, Deserialize)]
     #[serde(transparent)]
-    struct Bound(#[serde(with = "super")] Duration);
+    struct RangeBound(#[serde(with = "super")] Duration);
 
     pub(crate) fn serialize<S: Serializer>(
         (min, max): &(Duration, Duration),
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        [Bound(*min), Bound(*max)].serialize(serializer)
+        [RangeBound(*min), RangeBound(*max)].serialize(serializer)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<(Duration, Duration), D::Error> {
-        let [min, max] = <[Bound; 2]>::deserialize(deserializer)?;
+        let [min, max] = <[RangeBound; 2]>::deserialize(deserializer)?;
         Ok((min.0, max.0))
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct KeyedJournal {
 impl KeyedJournal {
     /// A journal with `holds` records. It may grow to `limit` before the first rewrite.
     pub(crate) fn recovered(holds: usize, limit: usize) -> Self {
-        assert!(limit > 0, "a journal holds a record");
+        assert!(limit > 0, "the rewrite limit must be at least 1");
         Self { holds, limit, writing: None }
     }
 
@@ -37,6 +37,7 @@ impl KeyedJournal {
         }
         let all = all();
         self.holds = all.len();
+        // Leave room for as many records again, so that rewrites cost a constant amount per write.
         self.limit = self.limit.max(2 * all.len());
         self.writing = Some(fx.persist(all));
         fx.push(Effect::Purge { below: Index(1) });
@@ -47,7 +48,7 @@ impl KeyedJournal {
         self.writing
     }
 
-    /// A write became durable, and so did every one before it.
+    /// Notes that the writes up to `token` are durable.
     pub(crate) fn on_durable(&mut self, token: Token) {
         self.writing = self.writing.filter(|writing| *writing > token);
     }

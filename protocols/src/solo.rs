@@ -34,7 +34,7 @@ pub struct Solo {
     commit: Index,
     /// Entries whose writes are in flight, in order.
     writing: VecDeque<(Token, Entry)>,
-    /// The journal refused a write: nothing can be promised any more.
+    /// A journal write failed, so the server has stopped.
     failed: bool,
 }
 
@@ -87,10 +87,10 @@ impl fmt::Display for Record {
 
 impl Solo {
     fn server(&self) -> NodeId {
-        *self.members.voters.first().expect("a group has voters")
+        *self.members.voters.first().expect("the membership must have a voter")
     }
 
-    /// Why a request is not served here.
+    /// The reason to refuse a request, if any.
     fn refusal(&self) -> Option<Rejection> {
         if self.me != self.server() {
             return Some(Rejection::NotLeader { leader: Some(self.server()) });
@@ -100,7 +100,11 @@ impl Solo {
 
     fn commit(&mut self, entries: Vec<Entry>, fx: &mut Effects<Self>) {
         let Some(last) = entries.last() else { return };
-        assert_eq!(entries[0].mark.index, self.commit.next(), "entries are committed in order, each once");
+        assert_eq!(
+            entries[0].mark.index,
+            self.commit.next(),
+            "the next committed entry must directly follow the commit index"
+        );
         self.commit = last.mark.index;
         fx.push(Effect::Commit(entries));
     }
@@ -126,6 +130,7 @@ impl Replica for Solo {
             writing: VecDeque::new(),
             failed: false,
         };
+        // Every recovered entry is durable, so commit those that the service has not applied.
         solo.commit(log.entries_behind(durable.applied.index).to_vec(), fx);
         solo
     }
@@ -139,6 +144,7 @@ impl Replica for Solo {
     }
 
     fn on_durable(&mut self, token: Token, fx: &mut Effects<Self>) {
+        // Writes become durable in order, so `token` covers every earlier write.
         let mut durable = Vec::new();
         while let Some((_, entry)) = self.writing.pop_front_if(|(write, _)| *write <= token) {
             durable.push(entry);
@@ -151,7 +157,10 @@ impl Replica for Solo {
     }
 
     fn on_applied(&mut self, applied: Index, durable: Mark, fx: &mut Effects<Self>) {
-        assert!(durable.index <= applied && applied <= self.commit, "what is not committed is not applied");
+        assert!(
+            durable.index <= applied && applied <= self.commit,
+            "the indices must satisfy durable <= applied <= commit"
+        );
         fx.push(Effect::Purge { below: durable.index.next() });
     }
 

@@ -1,13 +1,15 @@
-//! Multi-Paxos under random schedules; its laws are checked from outside.
+//! Runs Multi-Paxos under random schedules, and checks its invariants from the outside.
 
 use std::collections::BTreeMap;
 
-use crate::random::{FAIR, Fx, Host, Judge, Random, Subject, Weather, World, run};
+use crate::random::{
+    DEFAULT_RUN, Fx, Host, InvariantChecker, Random, RunConfig, TestCluster, TestedProtocol, run,
+};
 use contract::{Bug, Effect, Epoch, JournalRecord, Mark, Payload};
 use seedbed_protocols::MultiPaxos;
 use seedbed_protocols::multi_paxos::{Options, Timer};
 
-impl Subject for MultiPaxos {
+impl TestedProtocol for MultiPaxos {
     fn options(random: &mut Random) -> Options {
         let snapshot_entries = 4 + random.below(16) as u64;
         Options {
@@ -24,13 +26,13 @@ impl Subject for MultiPaxos {
     const OTHERS: &'static [Timer] = &[Timer::Heartbeat, Timer::Ask];
 }
 
-/// Acceptors keep their promises, and a ballot proposes one value in a slot.
+/// Checks that acceptors keep their promises, and that a ballot proposes one value per slot.
 #[derive(Default)]
-struct Acceptors {
+struct AcceptorChecker {
     values: BTreeMap<Mark, Payload>,
 }
 
-impl Judge<MultiPaxos> for Acceptors {
+impl InvariantChecker<MultiPaxos> for AcceptorChecker {
     fn check(&mut self, host: &Host<MultiPaxos>, effects: &Fx<MultiPaxos>) -> Result<(), &'static str> {
         let durable = host.segments.iter().flatten().filter_map(promise_of).max().unwrap_or_default();
         for effect in effects {
@@ -54,38 +56,39 @@ fn promise_of(record: &impl JournalRecord) -> Option<Epoch> {
     record.promised().max(record.accepted().map(|mark| mark.epoch))
 }
 
-fn one(seed: u64, weather: Weather) -> Result<World<MultiPaxos, Acceptors>, &'static str> {
-    run(seed, weather)
+fn run_seed(seed: u64, config: RunConfig) -> Result<TestCluster<MultiPaxos, AcceptorChecker>, &'static str> {
+    run(seed, config)
 }
 
 #[test]
-fn the_laws_hold_and_a_healed_group_works() {
+fn random_schedules_keep_invariants_and_recover() {
     let (mut ballots, mut committed, mut snapshots, mut changes, mut served) = (0, 0, 0, 0, 0);
     for seed in 0..500 {
-        let world = one(seed, FAIR).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
-        ballots += world.seen.leaders.len();
-        committed += world.seen.committed.len();
-        snapshots += world.seen.snapshots;
-        changes += world.seen.changes;
-        served += world.seen.served;
+        let cluster =
+            run_seed(seed, DEFAULT_RUN).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
+        ballots += cluster.log_checker.leaders.len();
+        committed += cluster.log_checker.committed.len();
+        snapshots += cluster.log_checker.snapshots;
+        changes += cluster.log_checker.changes;
+        served += cluster.log_checker.served;
     }
-    // The runs went where it hurts.
+    // Print the totals, to show how much of the protocol the runs exercised.
     println!(
         "{ballots} leaders, {committed} committed, {snapshots} snapshots, {changes} changes, {served} reads"
     );
 }
 
-/// The first seed that shows a planted bug, and how.
+/// The first seed that exposes a planted bug, with its violation.
 fn first_violation(bug: Bug, seeds: u64) -> Option<(u64, &'static str)> {
-    let weather = Weather { bug: Some(bug), ..FAIR };
-    let found = (0..seeds).find_map(|seed| one(seed, weather).err().map(|violation| (seed, violation)));
+    let config = RunConfig { bug: Some(bug), ..DEFAULT_RUN };
+    let found = (0..seeds).find_map(|seed| run_seed(seed, config).err().map(|violation| (seed, violation)));
     println!("{bug}: {found:?}");
     found
 }
 
 #[test]
-fn planted_bugs_are_found() {
-    // Those that a schedule without a plan comes to soon; a forgotten promise takes a thousand of them.
+fn random_schedules_find_planted_bugs() {
+    // Random schedules find these bugs quickly. `PromiseForgotten` is left out: it needs about a thousand seeds.
     let bugs = [
         Bug::PhaseQuorumsDisjoint,
         Bug::AnyAcceptedAdopted,
@@ -96,35 +99,41 @@ fn planted_bugs_are_found() {
     ];
     let found = bugs.map(|bug| (bug, first_violation(bug, 3000)));
     for (bug, found) in found {
-        assert!(found.is_some_and(|(_, violation)| violation != "no progress"), "{bug}: {found:?}");
+        assert!(
+            found.is_some_and(|(_, violation)| violation != "no progress"),
+            "{bug} should cause a safety violation, got {found:?}"
+        );
     }
 }
 
-/// A replica asserts what it owes to itself alone: what others, or a lying disk, do to it is no panic.
+/// A replica asserts only its local invariants. A faulty peer or a lying disk must not make it panic.
 #[test]
-fn no_replica_panics_over_the_faults_of_others() {
+fn faulty_peers_and_disks_cause_no_panic() {
     let bugs = [Bug::PromiseForgotten, Bug::AnyAcceptedAdopted, Bug::HoleSkipped, Bug::PhaseQuorumsDisjoint];
-    let planted = bugs.map(|bug| Weather { bug: Some(bug), judged: false, ..FAIR });
-    let lying = Weather { lying_disk: true, judged: false, ..FAIR };
+    let planted = bugs.map(|bug| RunConfig { bug: Some(bug), checked: false, ..DEFAULT_RUN });
+    let lying = RunConfig { lying_disk: true, checked: false, ..DEFAULT_RUN };
     let mut noticed = 0;
-    for weather in planted.into_iter().chain([lying]) {
+    for config in planted.into_iter().chain([lying]) {
         for seed in 0..60 {
-            let mut world = World::<MultiPaxos, Acceptors>::new(seed, weather);
-            for _ in 0..weather.steps {
-                world.random_step().expect("nothing is judged");
+            let mut cluster = TestCluster::<MultiPaxos, AcceptorChecker>::new(seed, config);
+            for _ in 0..config.actions {
+                cluster.random_action().expect("a run without checks cannot report a violation");
             }
             let broken = |host: &&Host<MultiPaxos>| host.replica().broken_law().is_some();
-            noticed += world.hosts.iter().flatten().filter(broken).count();
+            noticed += cluster.hosts.iter().flatten().filter(broken).count();
         }
     }
     println!("{noticed} replicas noticed");
-    assert!(noticed > 0, "somebody received input that violates a law");
+    assert!(noticed > 0, "some replica should have reported a broken invariant");
 }
 
 #[test]
-fn a_disk_that_lies_is_found() {
-    let weather = Weather { lying_disk: true, ..FAIR };
-    let found = (0..300).find_map(|seed| one(seed, weather).err().map(|violation| (seed, violation)));
+fn random_schedules_detect_a_lying_disk() {
+    let config = RunConfig { lying_disk: true, ..DEFAULT_RUN };
+    let found = (0..300).find_map(|seed| run_seed(seed, config).err().map(|violation| (seed, violation)));
     println!("{found:?}");
-    assert!(found.is_some_and(|(_, violation)| violation != "no progress"), "{found:?}");
+    assert!(
+        found.is_some_and(|(_, violation)| violation != "no progress"),
+        "a lying disk should cause a safety violation, got {found:?}"
+    );
 }

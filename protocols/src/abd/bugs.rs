@@ -4,12 +4,12 @@
 
 use contract::{Bug, Bugs, Token};
 
-use super::Open;
+use super::PendingOperation;
 
 /// [`Bug::ReadWithoutWriteBack`]: a get returns after its query round. The value may be on a minority only, so a later
 /// get can return an older one.
 #[inline]
-pub(super) fn skips_write_back(bugs: Bugs, operation: &Open) -> bool {
+pub(super) fn skips_write_back(bugs: Bugs, operation: &PendingOperation) -> bool {
     operation.put.is_none() && bugs.has(Bug::ReadWithoutWriteBack)
 }
 

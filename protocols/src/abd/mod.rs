@@ -38,25 +38,27 @@
 //!   Crash-Recovery Model*, 2004).
 //! - A node sends messages to itself as to any other node. Rounds repeat until a majority has answered.
 //!
-//! The membership never changes. `keyed_journal` keeps the journal short.
+//! The membership never changes. `keyed_journal` keeps the journal short. `bugs.rs` holds the planted bugs: skip every
+//! `bugs::` call.
 
 mod bugs;
+mod options;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use contract::kv::{Op, Ret};
 use contract::{
     Answers, Bytes, ClientId, Cluster, Command, Effect, Effects, Epoch, Index, JournalRecord, LogShape, Mark,
-    Membership, NodeId, ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role, Service, Token,
-    View, WireSize,
+    Membership, NodeId, Recovered, Rejection, Replica, RequestId, Role, Service, Token, View, WireSize,
 };
 use serde::{Deserialize, Serialize};
 
+pub use options::Options;
+
+use crate::KvService;
 use crate::keyed_journal::KeyedJournal;
-use crate::{KvService, duration};
 
 /// The order of a register's values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -67,7 +69,7 @@ pub struct Tag {
     pub node: NodeId,
 }
 
-/// A copy of a register. The one without a value is older than any other.
+/// A copy of a register. A copy without a value is older than any other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Register {
     /// The value's tag.
@@ -86,14 +88,14 @@ pub struct Abd {
     cluster: Arc<Cluster<Options>>,
     registers: BTreeMap<Bytes, Register>,
     journal: KeyedJournal,
-    open: BTreeMap<Operation, Open>,
+    open: BTreeMap<Operation, PendingOperation>,
     /// The latest operation of each client.
     latest: BTreeMap<ClientId, u64>,
 }
 
 /// An operation in flight.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Open {
+struct PendingOperation {
     request: RequestId,
     key: Bytes,
     /// The value to write, for a put.
@@ -118,19 +120,20 @@ impl Abd {
         let (key, put) = match op {
             Op::Get { key } => (key, None),
             Op::Put { key, value } => (key, Some(value)),
-            other => unreachable!("{} is none of the operations served", other.name()),
+            other => unreachable!("ABD does not support the operation {}", other.name()),
         };
+        // All operations share one resend timer, which runs while any of them is open.
         if self.open.is_empty() {
             self.arm_timer(fx);
         }
         let (round, register, heard) = (Round::Query, Register::default(), BTreeSet::new());
-        self.open.insert(operation, Open { request, key, put, round, register, heard });
+        self.open.insert(operation, PendingOperation { request, key, put, round, register, heard });
         self.ask(operation, None, fx);
     }
 
     /// Sends the round's request to the voters that have not answered.
     fn ask(&self, operation: Operation, after: Option<Token>, fx: &mut Effects<Self>) {
-        let Open { key, round, register, heard, .. } = &self.open[&operation];
+        let PendingOperation { key, round, register, heard, .. } = &self.open[&operation];
         for voter in self.cluster.founders.voters.difference(heard) {
             let key = key.clone();
             let message = match round {
@@ -150,7 +153,7 @@ impl Abd {
         register: Register,
         fx: &mut Effects<Self>,
     ) {
-        // Whatever else arrives is late, or comes twice.
+        // Ignore a late or duplicate answer to a finished round.
         let Some(open) = self.open.get_mut(&operation).filter(|open| open.round == answered) else { return };
         open.heard.insert(from);
         if register.tag > open.register.tag {
@@ -161,9 +164,11 @@ impl Abd {
         }
         let skip = bugs::skips_write_back(self.cluster.bugs, open);
         match answered {
+            // A get stores too: it must leave its value on a majority, so that no later get returns an older one.
             Round::Query if !skip => self.begin_storing(operation, fx),
             Round::Query | Round::Store => {
-                let Open { request, put, register, .. } = self.open.remove(&operation).expect("it is open");
+                let PendingOperation { request, put, register, .. } =
+                    self.open.remove(&operation).expect("an unfinished operation must be in the open map");
                 let answer = put.map_or(Ret::Value(register.value), |_| Ret::Done);
                 fx.push(Effect::Reply { request, answer: KvService::encode_answer(&answer), after: None });
             }
@@ -171,17 +176,18 @@ impl Abd {
     }
 
     fn begin_storing(&mut self, operation: Operation, fx: &mut Effects<Self>) {
-        let open = self.open.get_mut(&operation).expect("it is open");
+        let open = self.open.get_mut(&operation).expect("an unfinished operation must be in the open map");
         (open.round, open.heard) = (Round::Store, BTreeSet::new());
         if open.put.is_none() {
             return self.ask(operation, None, fx);
         }
-        // Its own copy may be newer than all it heard of, by another of its puts.
+        // A concurrent put on this node may have stored a higher tag than the query found. Exceed that tag too.
         let own = self.registers.get(&open.key).map(|held| held.tag).unwrap_or_default();
         let tag = Tag { number: open.register.tag.max(own).number + 1, node: self.cluster.me };
         open.register = Register { tag, value: open.put.clone() };
         let (key, register) = (open.key.clone(), open.register.clone());
         self.store(key, register, fx);
+        // Send the tag only once the local copy is durable. Otherwise a restart could reuse the tag for another value.
         self.ask(operation, self.journal.writing(), fx);
     }
 
@@ -218,10 +224,10 @@ impl Replica for Abd {
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, _: &mut Effects<Self>) -> Self {
         let journal = KeyedJournal::recovered(durable.records.len(), cluster.options.rewrite_after);
         let mut registers = BTreeMap::<Bytes, Register>::new();
-        // What was written later is newer.
+        // A later record replaces the earlier records of its key.
         for Record { key, register } in durable.records {
             let held = registers.insert(key, register.clone()).unwrap_or_default();
-            assert!(held.tag <= register.tag, "a copy is never replaced by an older one");
+            assert!(held.tag <= register.tag, "a register's tag must not decrease along the journal");
         }
         Self {
             cluster: Arc::new(cluster.clone()),
@@ -243,6 +249,8 @@ impl Replica for Abd {
             }
             Message::Store { operation, key, register } => {
                 self.store(key, register, fx);
+                // Wait for the latest write even if this copy was not stored: the newer local copy may not be durable
+                // yet.
                 let after = bugs::ack_waits_for(self.cluster.bugs, self.journal.writing());
                 fx.send(from, Message::Stored { operation }, after);
             }
@@ -254,6 +262,7 @@ impl Replica for Abd {
 
     fn on_timer(&mut self, _: Timer, fx: &mut Effects<Self>) {
         for operation in self.open.keys() {
+            // A resend waits for the journal too, because a put's tag may not be durable yet.
             self.ask(*operation, self.journal.writing(), fx);
         }
         if !self.open.is_empty() {
@@ -270,7 +279,8 @@ impl Replica for Abd {
         let contract::Request { client, seq, op } = KvService::decode(&command.data);
         let latest = self.latest.entry(client).or_default();
         if seq <= *latest {
-            // The network repeated it. What becomes of the first one the client hears by that.
+            // The network duplicated this request. Running it again could apply a put twice, and the original gets its
+            // own answer.
             return fx.push(Effect::Reject { request, reason: Rejection::Lost });
         }
         *latest = seq;
@@ -278,7 +288,7 @@ impl Replica for Abd {
     }
 
     fn read(&mut self, request: RequestId, _: &mut Effects<Self>) {
-        unreachable!("{request}: of a protocol that answers by itself, reads are proposed");
+        unreachable!("read {request} must go through propose, because ABD answers clients itself");
     }
 
     fn view(&self) -> View {
@@ -288,36 +298,6 @@ impl Replica for Abd {
 
     fn membership(&self) -> &Membership {
         &self.cluster.founders
-    }
-}
-
-/// ABD's options.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
-pub struct Options {
-    /// Time before an unanswered request is resent.
-    #[serde(with = "duration")]
-    pub resend_after: Duration,
-    /// Minimum journal records before the journal is rewritten.
-    pub rewrite_after: usize,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { resend_after: Duration::from_millis(50), rewrite_after: 1000 }
-    }
-}
-
-impl ProtocolOptions for Options {
-    const RANGES: &'static [(&'static str, &'static str)] =
-        &[("resend-after", r#"["10ms", "200ms"]"#), ("rewrite-after", "[10, 100]")];
-
-    fn check(&self) -> Result<(), String> {
-        match self {
-            _ if self.resend_after.is_zero() => Err("resend-after: must be above zero".to_owned()),
-            _ if self.rewrite_after == 0 => Err("rewrite-after: must be at least 1".to_owned()),
-            _ => Ok(()),
-        }
     }
 }
 

@@ -5,7 +5,7 @@ use contract::{Effects, Entry, Epoch, Index, NodeId};
 
 use super::message::Message;
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing, bugs};
+use super::{Law, MultiPaxos, RoleState, bugs};
 
 /// How many windows past the commit index an acceptor accepts. This bounds its state. An acceptor that lags further
 /// must first learn the decided slots.
@@ -24,37 +24,40 @@ impl MultiPaxos {
         if ballot < self.promised {
             return self.refuse(from, ballot, fx);
         }
+        // Safety depends on each ballot having a single proposer.
         if ballot.owner() != Some(from) {
-            return self.breaks(Law::BallotsAreUnique);
+            return self.report_violation(Law::BallotsAreUnique);
         }
         if ballot > self.promised {
-            // A leader with a lease counts on it that nobody else is promised anything meanwhile.
+            // The leader's lease depends on this acceptor promising no other ballot, unless the leader asked for the
+            // transfer.
             if self.cluster.options.lease_reads && self.trusts() && !by_leave {
                 return;
             }
             self.promise(ballot, fx);
-            // Who stands has a quorum's support: it is given the time to win.
+            // Give the candidate one timeout to finish Phase 1 before competing with it.
             self.follow(None, true, fx);
         } else if self.is_long_report(first, commit)
-            && matches!(self.standing, Standing::Follower { leader: None, .. })
+            && matches!(self.role, RoleState::Follower { leader: None, .. })
         {
+            // The candidate is still fetching a long report, so extend its time.
             self.follow(None, true, fx);
         }
-        let mut behind = self.slots.from(first).map(|slot| slot.entry.clone());
-        let entries: Vec<Entry> = behind.by_ref().take(self.cluster.options.max_batch).collect();
-        let last = behind.next().is_none();
-        drop(behind);
+        let mut accepted = self.slots.from(first).map(|slot| slot.entry.clone());
+        let entries: Vec<Entry> = accepted.by_ref().take(self.cluster.options.max_batch).collect();
+        let last = accepted.next().is_none();
+        drop(accepted);
         let (start, commit_here) = (self.slots.start().index, self.commit);
         let answer = Message::Promise { ballot, from: first, entries, last, start, commit: commit_here };
-        // All that it tells of was written before the promise.
+        // Wait for every write in flight: the promise and the reported entries must all survive a crash.
         fx.send(from, answer, self.writing);
-        self.hear_of(from, commit, fx);
+        self.catch_up_to(from, commit, fx);
     }
 
-    /// From now on nothing below `ballot` is accepted.
+    /// Promises to reject all ballots below `ballot`, and persists the promise.
     fn promise(&mut self, ballot: Epoch, fx: &mut Effects<Self>) {
-        assert!(ballot > self.promised, "a promise is never taken back");
-        (self.promised, self.told) = (ballot, Index::ZERO);
+        assert!(ballot > self.promised, "the promised ballot must increase");
+        (self.promised, self.leader_commit) = (ballot, Index::ZERO);
         if !bugs::forgets_promises(self) {
             self.write(vec![Record::Promise { ballot }], fx);
         }
@@ -62,22 +65,23 @@ impl MultiPaxos {
 
     /// Promises a ballot in which a value was decided. A quorum has promised it, so lower ballots can decide nothing
     /// more. The decision's record is being written, and restores the promise after a restart.
-    pub(super) fn promise_with_others(&mut self, ballot: Epoch) {
+    pub(super) fn promise_decided_ballot(&mut self, ballot: Epoch) {
         if ballot <= self.promised {
             return;
         }
         assert!(
-            !matches!(self.standing, Standing::Proposer(_)),
-            "a proposer is told of nothing above its ballot"
+            !matches!(self.role, RoleState::Proposer(_)),
+            "a proposer learnt a decision from a ballot above its own"
         );
-        (self.promised, self.told) = (ballot, Index::ZERO);
-        if let Standing::Follower { leader, .. } = &mut self.standing {
+        (self.promised, self.leader_commit) = (ballot, Index::ZERO);
+        // The known leader owned a lower ballot, so it has been superseded.
+        if let RoleState::Follower { leader, .. } = &mut self.role {
             *leader = None;
         }
     }
 
     fn refuse(&mut self, from: NodeId, ballot: Epoch, fx: &mut Effects<Self>) {
-        assert!(ballot < self.promised, "what was promised is not refused");
+        assert!(ballot < self.promised, "only a ballot below the promise may be refused");
         fx.send(from, Message::Nack { ballot, promised: self.promised }, None);
     }
 
@@ -90,28 +94,31 @@ impl MultiPaxos {
         (commit, round): (Index, u64),
         fx: &mut Effects<Self>,
     ) {
+        // Keep the promise (P1a): a higher ballot's Phase 1 relies on this acceptor accepting nothing lower.
         if ballot < self.promised && !bugs::accepts_below_promise(self) {
             return self.refuse(from, ballot, fx);
         }
         if ballot.owner() != Some(from) {
-            return self.breaks(Law::BallotsAreUnique);
+            return self.report_violation(Law::BallotsAreUnique);
         }
+        // The acceptor may have missed this ballot's Phase 1. Accepting in a ballot implies promising it.
         let rises = ballot > self.promised;
         if rises {
             self.promise(ballot, fx);
         }
         if ballot == self.promised {
             self.follow(Some(from), true, fx);
-            self.told = commit.max(self.told);
+            self.leader_commit = commit.max(self.leader_commit);
         }
         let Some(slots) = self.accept(entries, fx) else { return };
         self.advance(fx);
+        // A new promise or acceptance must be durable before the answer. A plain heartbeat is answered at once.
         let after = if rises || !slots.is_empty() { self.writing } else { None };
         fx.send(from, Message::Accepted { ballot, slots, commit: self.commit, round }, after);
-        self.hear_of(from, commit, fx);
+        self.catch_up_to(from, commit, fx);
     }
 
-    /// Accepts new entries. Returns the slots that hold the proposed values, or `None` if a law was broken.
+    /// Accepts new entries. Returns the slots that hold the proposed values, or `None` if an invariant was broken.
     fn accept(&mut self, entries: Vec<Entry>, fx: &mut Effects<Self>) -> Option<Vec<Index>> {
         let bound = Index(self.commit.0 + WINDOWS_AHEAD * self.cluster.options.window);
         let mut slots = Vec::with_capacity(entries.len());
@@ -120,17 +127,20 @@ impl MultiPaxos {
             let index = entry.mark.index;
             match self.slots.get(index) {
                 _ if index > bound => continue,
-                // It left the log, and what is decided is what any later ballot proposes.
+                // The slot is decided and compacted. Acknowledge it, because any later ballot proposes the decided
+                // value (P2b).
                 None if index <= self.commit => {}
+                // The slot is decided, so the proposal must repeat its value. No write is needed.
                 Some(held) if held.chosen => {
                     if held.entry.payload != entry.payload {
-                        self.breaks(Law::Agreement);
+                        self.report_violation(Law::Agreement);
                         return None;
                     }
                 }
+                // This is a retransmission, so it must carry the same value.
                 Some(held) if held.entry.mark.epoch == entry.mark.epoch => {
                     if held.entry.payload != entry.payload {
-                        self.breaks(Law::OneValuePerBallot);
+                        self.report_violation(Law::OneValuePerBallot);
                         return None;
                     }
                 }

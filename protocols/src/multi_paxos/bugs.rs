@@ -33,8 +33,8 @@ pub(super) fn ballot_is_durable(paxos: &MultiPaxos, correct: bool) -> bool {
 /// Whether a value reported with the second ballot replaces a value adopted with the first.
 type AdoptionRule = fn(Epoch, Epoch) -> bool;
 
-/// [`Bug::AnyAcceptedAdopted`]: the proposer keeps the first value reported for a slot. A higher ballot may have decided
-/// another value.
+/// [`Bug::AnyAcceptedAdopted`]: the proposer keeps the first value reported for a slot. A higher ballot may have
+/// decided another value.
 pub(super) fn adoption_rule(paxos: &MultiPaxos, correct: AdoptionRule) -> AdoptionRule {
     if paxos.cluster.bugs.has(Bug::AnyAcceptedAdopted) { |_, _| false } else { correct }
 }

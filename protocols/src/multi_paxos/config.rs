@@ -22,7 +22,7 @@ impl Config {
     /// Applies a decided entry.
     pub(super) fn apply(&mut self, entry: &Entry) {
         if let Payload::Membership(members) = &entry.payload {
-            assert!(entry.mark.index > self.since, "memberships come into force in the order of their slots");
+            assert!(entry.mark.index > self.since, "memberships must be applied in slot order");
             *self = Self { since: entry.mark.index, members: members.clone() };
         }
     }

@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use contract::{Effect, Effects, Entry, Epoch, Index, Mark, NodeId};
 
 use super::message::Message;
-use super::proposer::{Proposer, Report};
+use super::proposer::{Proposer, ReportProgress};
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing, Timer, bugs};
+use super::{Law, MultiPaxos, RoleState, Timer, bugs};
 
 impl MultiPaxos {
     /// Handles the election timeout. A leader uses this timer to check its quorum.
@@ -23,13 +23,13 @@ impl MultiPaxos {
         if !self.votes() {
             self.announce(fx);
         } else if self.incoming.is_none() {
-            // (While a snapshot comes it would only learn that it needs one.)
+            // Do not probe during a snapshot transfer: Phase 1 would only find that the snapshot is needed.
             self.probe(fx);
         }
     }
 
     fn probe(&mut self, fx: &mut Effects<Self>) {
-        self.standing = Standing::Prober { supporters: BTreeSet::new() };
+        self.role = RoleState::Prober { supporters: BTreeSet::new() };
         let (ballot, commit) = (self.promised, self.commit);
         for voter in self.other_voters() {
             fx.send(voter, Message::Probe { ballot, commit }, None);
@@ -40,16 +40,17 @@ impl MultiPaxos {
     /// Answers a probe. A replica that trusts a leader refuses, to protect that leader's quorum. A removed voter is
     /// refused too, and learns of its removal through the commit index.
     pub(super) fn on_probe(&mut self, from: NodeId, ballot: Epoch, commit: Index, fx: &mut Effects<Self>) {
+        // A prober with a higher commit index may be a voter in a membership that this replica has not learnt yet.
         let votes = self.config.members.votes(from) || commit > self.commit;
-        let free = match &self.standing {
-            Standing::Follower { trusts, .. } => !trusts,
-            Standing::Prober { .. } => true,
-            Standing::Proposer(_) => false,
+        let free = match &self.role {
+            RoleState::Follower { trusts, .. } => !trusts,
+            RoleState::Prober { .. } => true,
+            RoleState::Proposer(_) => false,
         };
         let (promised, commit_here) = (self.promised, self.commit);
         let answer = Message::Support { ballot, granted: free && votes, promised, commit: commit_here };
         fx.send(from, answer, None);
-        self.hear_of(from, commit, fx);
+        self.catch_up_to(from, commit, fx);
     }
 
     pub(super) fn on_support(
@@ -59,8 +60,9 @@ impl MultiPaxos {
         (promised, commit): (Epoch, Index),
         fx: &mut Effects<Self>,
     ) {
+        // Remember the highest ballot even from a refusal, so that the next campaign starts above it.
         self.seen = promised.max(self.seen);
-        if let Standing::Prober { supporters } = &mut self.standing
+        if let RoleState::Prober { supporters } = &mut self.role
             && ballot == self.promised
             && granted
         {
@@ -68,13 +70,13 @@ impl MultiPaxos {
             self.count_support(fx);
         }
         self.note_informed(from, commit, fx);
-        self.hear_of(from, commit, fx);
+        self.catch_up_to(from, commit, fx);
     }
 
     fn count_support(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Prober { supporters } = &self.standing else { return };
+        let RoleState::Prober { supporters } = &self.role else { return };
         let supports = |node: NodeId| node == self.cluster.me || supporters.contains(&node);
-        if self.voters_for_whom(supports) >= self.quorums().first && self.incoming.is_none() {
+        if self.count_voters(supports) >= self.quorums().first && self.incoming.is_none() {
             self.campaign(false, fx);
         }
     }
@@ -83,19 +85,20 @@ impl MultiPaxos {
     /// crash.
     pub(super) fn campaign(&mut self, by_leave: bool, fx: &mut Effects<Self>) {
         tracing::info!(target: "multi-paxos", by_leave, "begins phase 1");
-        assert!(self.votes(), "only voters stand");
-        assert!(self.incoming.is_none(), "who waits for a snapshot does not stand");
+        assert!(self.votes(), "a non-voter must not campaign");
+        assert!(self.incoming.is_none(), "cannot campaign while receiving a snapshot");
         self.follow(None, false, fx);
         let round = self.promised.round().max(self.seen.round()) + 1;
         let ballot = Epoch::ballot(round, self.cluster.me);
-        assert!(ballot > self.promised, "ballots rise");
-        (self.promised, self.told) = (ballot, Index::ZERO);
+        assert!(ballot > self.promised, "a new ballot must exceed the promised one");
+        (self.promised, self.leader_commit) = (ballot, Index::ZERO);
         let token = self.write(vec![Record::Promise { ballot }], fx);
-        self.standing = Standing::Proposer(Box::new(Proposer::new(token, by_leave)));
-        if self.learning.take().is_some() {
+        self.role = RoleState::Proposer(Box::new(Proposer::new(token, by_leave)));
+        // Phase 1 reports the missing slots, so stop fetching them.
+        if self.catch_up.take().is_some() {
             fx.push(Effect::CancelTimer(Timer::Ask));
         }
-        self.keep_peers();
+        self.add_peers();
         self.arm_heartbeat_timer(fx);
         self.ask_promises(fx);
     }
@@ -106,10 +109,12 @@ impl MultiPaxos {
     }
 
     fn ask_promise(&self, voter: NodeId, fx: &mut Effects<Self>) {
-        let Standing::Proposer(proposer) = &self.standing else { panic!("only proposers ask for promises") };
+        let RoleState::Proposer(proposer) = &self.role else {
+            panic!("ask_promise called on a non-proposer")
+        };
         let from = match proposer.reports.get(&voter) {
-            Some(Report { done: true, .. }) => return,
-            Some(Report { next, .. }) => *next,
+            Some(ReportProgress { done: true, .. }) => return,
+            Some(ReportProgress { next, .. }) => *next,
             None => self.commit.next(),
         };
         let (ballot, commit, by_leave) = (self.promised, self.commit, proposer.by_leave);
@@ -117,8 +122,8 @@ impl MultiPaxos {
         fx.send(voter, Message::Prepare { ballot, from, commit, by_leave }, after);
     }
 
-    /// Whether a report that has come to `next` has taken several round trips. Each further one restarts the timers of
-    /// both sides. Otherwise a Phase 1 that outlasts the election timeout would be begun again for ever.
+    /// Whether a report that has reached slot `next` took several round trips. Each further part then restarts the
+    /// timers on both sides. Otherwise a Phase 1 that outlasts the election timeout would restart for ever.
     pub(super) fn is_long_report(&self, next: Index, commit: Index) -> bool {
         next.0.saturating_sub(commit.0) / 3 >= self.cluster.options.max_batch as u64
     }
@@ -133,15 +138,18 @@ impl MultiPaxos {
         fx: &mut Effects<Self>,
     ) {
         let here = self.commit;
-        let Standing::Proposer(proposer) = &mut self.standing else { return };
+        let RoleState::Proposer(proposer) = &mut self.role else { return };
         let Some(peer) = proposer.peers.get_mut(&from) else { return };
         peer.heard(commit, 0);
-        let report = proposer.reports.entry(from).or_insert(Report { next: here.next(), done: false });
+        let report =
+            proposer.reports.entry(from).or_insert(ReportProgress { next: here.next(), done: false });
+        // Ignore a part after the report is complete, or one that would leave a gap in the report.
         if report.done || first > report.next.max(here.next()) {
             return;
         }
         if start > here && first <= start {
-            // Decided, and gone from its log: nothing can be proposed there, and nobody tells what it was.
+            // The acceptor has compacted decided slots that this proposer lacks, so its report cannot count. Unless
+            // other acceptors have completed Phase 1, step down and fetch a snapshot.
             if !self.has_phase_one() {
                 self.follow(None, false, fx);
                 self.begin_pull(from, fx);
@@ -149,11 +157,11 @@ impl MultiPaxos {
             return;
         }
         let end = entries.last().map_or(first, |entry| entry.mark.index.next());
-        let told = Report { next: end.max(report.next), done: last };
-        let is_news = std::mem::replace(report, told) != told;
-        self.take_in(entries, commit, fx);
-        // Asked once more for each answer that came twice, it would answer ever more often.
-        if is_news {
+        let updated = ReportProgress { next: end.max(report.next), done: last };
+        let advanced = std::mem::replace(report, updated) != updated;
+        self.adopt_reported(entries, commit, fx);
+        // Request the next part only on progress. Otherwise each duplicate answer would multiply the traffic.
+        if advanced {
             self.ask_promise(from, fx);
             if !self.leads() && self.is_long_report(end, here) {
                 self.arm_election_timer(fx);
@@ -165,18 +173,23 @@ impl MultiPaxos {
 
     /// Adopts the highest ballot's value for each slot that this ballot has not yet proposed (Paxos Made Simple, §2.2,
     /// P2c). Also learns the decided entries.
-    pub(super) fn take_in(&mut self, entries: Vec<Entry>, commit: Index, fx: &mut Effects<Self>) {
+    pub(super) fn adopt_reported(&mut self, entries: Vec<Entry>, commit: Index, fx: &mut Effects<Self>) {
         let (ballot, next) = (self.promised, self.next_slot());
-        // In its own slots this ballot has proposed nothing yet, and who has promised it holds nothing above it.
-        let is_alien = |mark: Mark| mark.epoch > ballot || mark.epoch == ballot && mark.index >= next;
-        if entries.iter().any(|entry| is_alien(entry.mark)) {
-            return self.breaks(Law::BallotsAreUnique);
+        // An acceptor that promised this ballot holds no higher one. It also cannot hold this ballot in a slot that has
+        // not been proposed yet.
+        let is_impossible = |mark: Mark| mark.epoch > ballot || mark.epoch == ballot && mark.index >= next;
+        if entries.iter().any(|entry| is_impossible(entry.mark)) {
+            return self.report_violation(Law::BallotsAreUnique);
         }
+        // With no slot open, learn the reported decisions directly instead of proposing them again.
         if next == self.commit.next() {
             self.learn(entries.iter().filter(|entry| entry.mark.index <= commit).cloned().collect(), fx);
         }
+        // If a lower ballot decided a slot, the highest ballot that a quorum reports carries that value (P2c).
         let replaces = bugs::adoption_rule(self, |held, reported| reported > held);
-        let Standing::Proposer(proposer) = &mut self.standing else { panic!("only proposers adopt values") };
+        let RoleState::Proposer(proposer) = &mut self.role else {
+            panic!("adopt_reported called on a non-proposer")
+        };
         for entry in entries.into_iter().filter(|entry| entry.mark.index >= next) {
             let held = proposer.adopted.get(&entry.mark.index).map(|held| held.mark.epoch);
             if held.is_none_or(|held| replaces(held, entry.mark.epoch)) {
@@ -189,7 +202,8 @@ impl MultiPaxos {
     pub(super) fn on_nack(&mut self, ballot: Epoch, promised: Epoch, fx: &mut Effects<Self>) {
         tracing::debug!(target: "multi-paxos", %ballot, %promised, "is refused");
         self.seen = promised.max(self.seen);
-        let is_mine = ballot == self.promised && matches!(self.standing, Standing::Proposer(_));
+        let is_mine = ballot == self.promised && matches!(self.role, RoleState::Proposer(_));
+        // A higher ballot is in use. Step down instead of duelling with its owner (Paxos Made Simple, §2.4).
         if is_mine && promised > ballot {
             self.follow(None, false, fx);
         }

@@ -3,7 +3,7 @@
 use contract::{Effect, Effects, Entry, NodeId};
 
 use super::message::Message;
-use super::{MultiPaxos, Standing, Timer};
+use super::{MultiPaxos, RoleState, Timer};
 
 impl MultiPaxos {
     /// Sends a heartbeat with the commit index.
@@ -16,9 +16,10 @@ impl MultiPaxos {
     }
 
     pub(super) fn on_heartbeat_timer(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Proposer(proposer) = &self.standing else { return };
+        let RoleState::Proposer(proposer) = &self.role else { return };
         let leads = proposer.leads;
         self.arm_heartbeat_timer(fx);
+        // Resend lost prepares. A leader needs this too, to get promises from a new membership.
         if !self.has_phase_one() {
             self.ask_promises(fx);
         }
@@ -32,6 +33,7 @@ impl MultiPaxos {
             let entries = self.unanswered(peer);
             fx.send(peer, Message::Accept { ballot, entries, commit, round }, None);
         }
+        // A slot that is still open at the next heartbeat is sent again.
         self.proposer().open.iter_mut().for_each(|open| open.is_old = true);
     }
 
@@ -40,7 +42,9 @@ impl MultiPaxos {
         if !self.config.members.votes(voter) {
             return Vec::new();
         }
-        let Standing::Proposer(proposer) = &self.standing else { panic!("only leaders repeat themselves") };
+        let RoleState::Proposer(proposer) = &self.role else {
+            panic!("retransmission attempted on a non-proposer")
+        };
         let proposed = self.slots.from(self.commit.next()).zip(&proposer.open);
         let lacking = proposed.filter(|(slot, open)| !slot.chosen && open.lacks(voter));
         lacking.take(self.cluster.options.max_batch).map(|(slot, _)| slot.entry.clone()).collect()
@@ -49,19 +53,22 @@ impl MultiPaxos {
     /// Steps down unless a quorum has answered since the last check. Another replica may lead by now, and followers
     /// that still hear this leader would not look for it.
     pub(super) fn check_quorum(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Proposer(proposer) = &self.standing else { panic!("only leaders count") };
+        let RoleState::Proposer(proposer) = &self.role else {
+            panic!("check_quorum called on a non-proposer")
+        };
         let is_active = |node: NodeId| proposer.peers.get(&node).is_some_and(|peer| peer.active);
-        let heard = self.voters_for_whom(|node| node == self.cluster.me || is_active(node));
+        let heard = self.count_voters(|node| node == self.cluster.me || is_active(node));
+        // A leader needs only a Phase 2 quorum to make progress.
         if heard < self.quorums().second {
             return self.follow(None, false, fx);
         }
         self.proposer().peers.values_mut().for_each(|peer| peer.active = false);
-        self.transfer_takes_time(fx);
+        self.expire_transfer(fx);
         self.arm_quorum_timer(fx);
     }
 
     /// Adds current and joining members as peers. Removed members stay peers until they learn of their removal.
-    pub(super) fn keep_peers(&mut self) {
+    pub(super) fn add_peers(&mut self) {
         let me = self.cluster.me;
         let mut nodes: Vec<NodeId> = self.config.members.all().collect();
         let proposer = self.proposer();

@@ -12,18 +12,18 @@ use contract::{Effect, Effects, Entry, Index, NodeId, Payload, Token};
 
 use super::message::Message;
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing, Timer, bugs};
+use super::{Law, MultiPaxos, RoleState, Timer, bugs};
 
 /// A decided membership that is being written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Gate {
+pub(super) struct PendingMembership {
     pub(super) token: Token,
     index: Index,
 }
 
 /// A catch-up request in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Learning {
+pub(super) struct CatchUp {
     peer: NodeId,
     /// The highest commit index that a peer reported.
     goal: Index,
@@ -32,21 +32,23 @@ pub(super) struct Learning {
 impl MultiPaxos {
     /// Commits decided slots in order, up to the first gap.
     pub(super) fn advance(&mut self, fx: &mut Effects<Self>) {
-        if self.gate.is_some() || self.is_installing() {
+        // Commits pause while a decided membership is being written, or a snapshot is being installed.
+        if self.pending_membership.is_some() || self.is_installing() {
             return;
         }
         let mut upto = self.commit;
         while self.is_decided(upto.next()) {
             upto = upto.next();
             self.slots.choose(upto);
-            let slot = self.slots.get(upto).expect("it is decided");
+            let slot = self.slots.get(upto).expect("a decided slot must hold a value");
             if matches!(slot.entry.payload, Payload::Membership(_)) {
+                // Commit the slots before the membership. The membership itself waits until its decision is durable.
                 if upto.prev() > self.commit {
                     self.commit_to(upto.prev(), fx);
                 }
                 self.recorded = upto;
                 let token = self.write(vec![Record::Decided { upto }], fx);
-                self.gate = Some(Gate { token, index: upto });
+                self.pending_membership = Some(PendingMembership { token, index: upto });
                 return;
             }
         }
@@ -56,76 +58,86 @@ impl MultiPaxos {
     }
 
     fn is_decided(&mut self, index: Index) -> bool {
-        let told = index <= self.told && !matches!(self.standing, Standing::Proposer(_));
+        let committed = index <= self.leader_commit && !matches!(self.role, RoleState::Proposer(_));
+        // The leader's commit index decides a slot only if the slot was accepted in the leader's ballot. A value from
+        // an older ballot may differ from the decided one.
         let slot = self.slots.get(index);
-        let decided = slot.is_some_and(|slot| slot.chosen || told && slot.entry.mark.epoch == self.promised);
-        decided || bugs::fills_hole_with_noop(self, index, told)
+        let decided =
+            slot.is_some_and(|slot| slot.chosen || committed && slot.entry.mark.epoch == self.promised);
+        decided || bugs::fills_hole_with_noop(self, index, committed)
     }
 
     /// Hands slots to the service, in order.
     fn commit_to(&mut self, index: Index, fx: &mut Effects<Self>) {
-        assert!(index > self.commit, "a commit index never falls");
-        assert!(!self.is_installing(), "the service's state is being replaced");
+        assert!(index > self.commit, "the commit index must increase");
+        assert!(!self.is_installing(), "cannot commit while installing a snapshot");
         let entries = self.slots.between(self.commit, index);
-        assert_eq!(entries.first().map(|entry| entry.mark.index), Some(self.commit.next()));
+        assert_eq!(
+            entries.first().map(|entry| entry.mark.index),
+            Some(self.commit.next()),
+            "the next committed slot must directly follow the commit index"
+        );
         entries.iter().for_each(|entry| self.config.apply(entry));
         fx.push(Effect::Commit(entries));
-        if let Standing::Proposer(proposer) = &mut self.standing {
-            proposer.settled(self.commit, index);
+        if let RoleState::Proposer(proposer) = &mut self.role {
+            proposer.on_committed(self.commit, index);
         }
         self.commit = index;
         self.drop_outdated_snapshot(fx);
-        if self.learning.is_some_and(|learning| learning.goal <= index) {
-            self.learning = None;
+        if self.catch_up.is_some_and(|catch_up| catch_up.goal <= index) {
+            self.catch_up = None;
             fx.push(Effect::CancelTimer(Timer::Ask));
         }
     }
 
     /// The membership is durable, and takes effect from the next slot.
     pub(super) fn on_membership_durable(&mut self, fx: &mut Effects<Self>) {
-        let Gate { index, .. } = self.gate.take().expect("a membership was being written");
+        let PendingMembership { index, .. } = self
+            .pending_membership
+            .take()
+            .expect("on_membership_durable called without a pending membership");
         if self.is_installing() {
-            // The snapshot includes it.
+            // The snapshot that is being installed already covers this membership.
             return;
         }
-        assert_eq!(index, self.commit.next(), "nothing passes a membership that is being written");
+        assert_eq!(index, self.commit.next(), "the commit index moved while a membership was being written");
         self.commit_to(index, fx);
-        assert_eq!(self.config.since, index, "a decided membership is in force");
+        assert_eq!(self.config.since, index, "the committed membership must be the current one");
         if let Some(proposer) = self.promised.owner().filter(|owner| *owner != self.cluster.me) {
-            // It counts who knows.
-            let told =
+            // Report the new commit index at once: the proposer counts a voter only if it knows the current membership.
+            let ack =
                 Message::Accepted { ballot: self.promised, slots: Vec::new(), commit: self.commit, round: 0 };
-            fx.send(proposer, told, None);
+            fx.send(proposer, ack, None);
         }
         self.enter_membership(fx);
         self.advance(fx);
-        self.ask_on(fx);
+        self.continue_catch_up(fx);
         self.proceed(fx);
     }
 
     /// Starts to catch up if a peer's commit index is ahead.
-    pub(super) fn hear_of(&mut self, peer: NodeId, commit: Index, fx: &mut Effects<Self>) {
-        if commit <= self.commit || matches!(self.standing, Standing::Proposer(_)) || self.incoming.is_some()
-        {
+    pub(super) fn catch_up_to(&mut self, peer: NodeId, commit: Index, fx: &mut Effects<Self>) {
+        if commit <= self.commit || matches!(self.role, RoleState::Proposer(_)) || self.incoming.is_some() {
             return;
         }
-        match &mut self.learning {
-            Some(learning) => learning.goal = commit.max(learning.goal),
-            None if self.gate.is_some() => {}
+        match &mut self.catch_up {
+            Some(catch_up) => catch_up.goal = commit.max(catch_up.goal),
+            // Commits are paused for a membership write, so this replica may already hold the slots.
+            None if self.pending_membership.is_some() => {}
             None => self.ask(peer, commit, fx),
         }
     }
 
     fn ask(&mut self, peer: NodeId, goal: Index, fx: &mut Effects<Self>) {
-        assert!(goal > self.commit, "what is known is not asked for");
-        self.learning = Some(Learning { peer, goal });
+        assert!(goal > self.commit, "the catch-up target must be past the commit index");
+        self.catch_up = Some(CatchUp { peer, goal });
         fx.send(peer, Message::Learn { from: self.commit.next() }, None);
         self.arm_ask_timer(fx);
     }
 
-    /// Asks for what is still missing.
-    fn ask_on(&mut self, fx: &mut Effects<Self>) {
-        if let Some(Learning { peer, goal }) = self.learning {
+    /// Requests the slots that are still missing, if a catch-up is in progress.
+    fn continue_catch_up(&mut self, fx: &mut Effects<Self>) {
+        if let Some(CatchUp { peer, goal }) = self.catch_up {
             self.ask(peer, goal, fx);
         }
     }
@@ -140,12 +152,12 @@ impl MultiPaxos {
         if self.incoming.is_some() {
             return self.pull_again(fx);
         }
-        let Some(Learning { peer, goal }) = self.learning else { return };
+        let Some(CatchUp { peer, goal }) = self.catch_up else { return };
         let peer = self.next_member(peer);
         self.ask(peer, goal, fx);
     }
 
-    /// The member after another one, in turn.
+    /// The member after `peer`, in round-robin order.
     fn next_member(&self, peer: NodeId) -> NodeId {
         let others = || self.config.members.all().filter(|member| *member != self.cluster.me);
         others().find(|member| *member > peer).or_else(|| others().next()).unwrap_or(peer)
@@ -157,6 +169,7 @@ impl MultiPaxos {
             return;
         }
         let (start, commit) = (self.slots.start().index, self.commit);
+        // If the slot was compacted, send no entries. `start` then tells the receiver to pull a snapshot.
         let entries = if first > start {
             let upto = commit.min(Index(first.prev().0 + self.cluster.options.max_batch as u64));
             self.slots.between(first.prev(), upto)
@@ -173,19 +186,20 @@ impl MultiPaxos {
         (start, commit): (Index, Index),
         fx: &mut Effects<Self>,
     ) {
-        // A proposer finds out in Phase 1; and what is being installed may include it.
-        if matches!(self.standing, Standing::Proposer(_)) || self.incoming.is_some() {
+        // A proposer learns decisions in Phase 1 instead. An incoming snapshot may already cover these slots.
+        if matches!(self.role, RoleState::Proposer(_)) || self.incoming.is_some() {
             return;
         }
         let before = self.commit;
         self.learn(entries, fx);
         self.advance(fx);
-        if start > self.commit && self.gate.is_none() {
+        if start > self.commit && self.pending_membership.is_none() {
+            // The peer has compacted the slots that this replica needs next.
             self.begin_pull(from, fx);
-        } else if self.commit > before && self.gate.is_none() {
-            self.ask_on(fx);
+        } else if self.commit > before && self.pending_membership.is_none() {
+            self.continue_catch_up(fx);
         }
-        self.hear_of(from, commit, fx);
+        self.catch_up_to(from, commit, fx);
     }
 
     /// Learns consecutive decided entries. Keeps known decisions, and stops at a gap.
@@ -201,14 +215,14 @@ impl MultiPaxos {
                     if (held.chosen || held.entry.mark.epoch >= entry.mark.epoch)
                         && held.entry.payload != entry.payload =>
                 {
-                    self.breaks(Law::Agreement);
+                    self.report_violation(Law::Agreement);
                     break;
                 }
                 _ if index > self.commit.next() && !self.slots.is_chosen(index.prev()) => break,
                 _ => {}
             }
             if self.slots.learn(entry.clone()) {
-                self.promise_with_others(entry.mark.epoch);
+                self.promise_decided_ballot(entry.mark.epoch);
                 records.push(Record::Chosen(entry));
             }
         }

@@ -84,7 +84,7 @@ pub enum Message {
         /// The round of the message that is answered; 0 if none is.
         round: u64,
     },
-    /// A leader asks the receiver to take its place.
+    /// A leader asks the receiver to take over.
     Stand {
         /// The leader's ballot.
         ballot: Epoch,
@@ -167,8 +167,8 @@ impl fmt::Display for Message {
 }
 
 fn separated<T: fmt::Display>(f: &mut fmt::Formatter<'_>, items: impl Iterator<Item = T>) -> fmt::Result {
-    for (place, item) in items.enumerate() {
-        let space = if place > 0 { " " } else { "" };
+    for (offset, item) in items.enumerate() {
+        let space = if offset > 0 { " " } else { "" };
         write!(f, "{space}{item}")?;
     }
     Ok(())

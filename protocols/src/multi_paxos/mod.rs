@@ -34,7 +34,8 @@
 //! **Quorums** (Flexible Paxos, §3) must intersect across the two phases, but not within a phase. If two of five voters
 //! decide, four must promise.
 //!
-//! **Reads** take no slot (`read.rs`). **Memberships** are values in slots (`operator.rs`).
+//! **Reads** take no slot (`read.rs`). **Memberships** are values in slots (`operator.rs`). `bugs.rs` holds the planted
+//! bugs: skip every `bugs::` call.
 //!
 //! # Under partial partitions
 //!
@@ -65,8 +66,8 @@
 //! - Nothing is proposed after an undecided membership. A membership takes effect only once the journal records it as
 //!   decided.
 //!
-//! These are asserted. Laws that depend on *other* replicas following the protocol are not. A message that breaks one
-//! is dropped, and [`MultiPaxos::broken_law`] reports it.
+//! These are asserted. Invariants that depend on *other* replicas following the protocol are not. A message that breaks
+//! one is dropped, and [`MultiPaxos::broken_law`] reports it.
 //!
 //! # Deviations from the papers
 //!
@@ -98,9 +99,9 @@ mod options;
 mod proposer;
 mod read;
 mod record;
+mod role;
 mod slots;
 mod snapshot;
-mod standing;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -117,11 +118,11 @@ pub use options::{OptionError, Options};
 pub use read::Half;
 pub use record::Record;
 
-use learner::{Gate, Learning};
-use options::Quorums;
-use slots::Slots;
-use snapshot::Incoming;
-use standing::Standing;
+use learner::{CatchUp, PendingMembership};
+use options::QuorumSizes;
+use role::RoleState;
+use slots::SlotLog;
+use snapshot::IncomingSnapshot;
 
 /// A replica's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -138,7 +139,7 @@ pub enum Timer {
     Lease(Half),
 }
 
-/// A law that holds while every replica follows the protocol and every disk keeps its durable writes.
+/// An invariant that holds while every replica follows the protocol and every disk keeps its durable writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Law {
     /// Each slot decides at most one value. Broken if another replica reports a different decision.
@@ -150,7 +151,7 @@ pub enum Law {
 }
 
 impl Law {
-    /// The law's name.
+    /// The invariant's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Agreement => "agreement",
@@ -170,32 +171,32 @@ impl fmt::Display for Law {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MultiPaxos {
     cluster: Arc<Cluster<Options>>,
-    /// Nothing below this ballot is accepted. A proposer's own ballot.
+    /// The acceptor rejects all lower ballots. On a proposer, this is its own ballot.
     promised: Epoch,
     /// The highest ballot seen.
     seen: Epoch,
     /// The latest write in flight. Once it is durable, so are all earlier writes.
     writing: Option<Token>,
-    slots: Slots,
+    slots: SlotLog,
     /// All slots up to here are decided, and handed to the service.
     commit: Index,
     /// The commit index last written to the journal.
     recorded: Index,
     /// The commit index reported by the promised ballot's owner.
-    told: Index,
+    leader_commit: Index,
     /// The membership as of the log's start.
     base: Config,
     /// The membership as of the commit index. It decides the following slots.
     config: Config,
-    gate: Option<Gate>,
+    pending_membership: Option<PendingMembership>,
     /// While this non-voter retires: the voters that know it has no vote.
     retiring: Option<BTreeSet<NodeId>>,
-    standing: Standing,
-    learning: Option<Learning>,
-    incoming: Option<Incoming>,
+    role: RoleState,
+    catch_up: Option<CatchUp>,
+    incoming: Option<IncomingSnapshot>,
     /// The last entry in the service's durable state.
     durable: Mark,
-    /// The journal refused a write: nothing can be promised any more.
+    /// A journal write failed, so the replica has stopped.
     failed: bool,
     broken: Option<Law>,
 }
@@ -210,12 +211,12 @@ impl Replica for MultiPaxos {
     type Record = Record;
 
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, fx: &mut Effects<Self>) -> Self {
-        assert_eq!(cluster.options.check(), Ok(()), "options were checked when they were read");
+        assert_eq!(cluster.options.check(), Ok(()), "options must be validated before the replica starts");
         let voters = cluster.founders.voters.len();
-        assert_eq!(cluster.options.check_for(voters), Ok(()), "options were checked for this cluster");
+        assert_eq!(cluster.options.check_for(voters), Ok(()), "quorum sizes must fit the founding voters");
         let applied = durable.applied;
         let folded = record::fold(durable.records, applied, &cluster.founders);
-        // Whoever it trusted before may still count on that.
+        // The old leader may still hold a lease, so promise no new ballot for one timeout after a restart.
         let trusts = cluster.options.lease_reads;
         let mut paxos = Self {
             cluster: Arc::new(cluster.clone()),
@@ -225,22 +226,24 @@ impl Replica for MultiPaxos {
             slots: folded.slots,
             commit: folded.commit,
             recorded: folded.commit,
-            told: Index::ZERO,
+            leader_commit: Index::ZERO,
             base: folded.base,
             config: folded.config,
-            gate: None,
+            pending_membership: None,
             retiring: None,
-            standing: Standing::Follower { leader: None, trusts },
-            learning: None,
+            role: RoleState::Follower { leader: None, trusts },
+            catch_up: None,
             incoming: None,
             durable: applied,
             failed: false,
             broken: None,
         };
-        if folded.was_moved {
-            paxos.begin_log(fx);
+        if folded.start_moved {
+            // The service is ahead of the journal. Record the log's new start before any new entry.
+            paxos.persist_log_start(fx);
         }
         if paxos.commit > applied.index {
+            // Apply the decided slots that the service lost in the restart.
             fx.push(Effect::Commit(paxos.slots.between(applied.index, paxos.commit)));
         }
         paxos.retire();
@@ -249,7 +252,7 @@ impl Replica for MultiPaxos {
         } else if paxos.votes() || paxos.retiring.is_some() {
             paxos.arm_election_timer(fx);
         }
-        paxos.assert_laws();
+        paxos.assert_invariants();
         paxos
     }
 
@@ -257,8 +260,8 @@ impl Replica for MultiPaxos {
         if self.failed {
             return;
         }
-        assert!(from != self.cluster.me, "nobody writes to themselves");
-        let proposes = matches!(self.standing, Standing::Proposer(_));
+        assert!(from != self.cluster.me, "a replica must not receive its own message");
+        let proposes = matches!(self.role, RoleState::Proposer(_));
         match message {
             Message::Probe { ballot, commit } => self.on_probe(from, ballot, commit, fx),
             Message::Support { ballot, granted, promised, commit } => {
@@ -268,6 +271,7 @@ impl Replica for MultiPaxos {
                 self.on_prepare(from, ballot, (first, commit), by_leave, fx);
             }
             Message::Promise { ballot, from: first, entries, last, start, commit } => {
+                // A promise for an earlier ballot says nothing about the current one.
                 if proposes && ballot == self.promised {
                     self.on_promise(from, (first, last), entries, (start, commit), fx);
                 }
@@ -277,6 +281,7 @@ impl Replica for MultiPaxos {
                 self.on_accept(from, ballot, entries, (commit, round), fx);
             }
             Message::Accepted { ballot, slots, commit, round } => {
+                // Acceptances decide a value only if all are in the same ballot.
                 if proposes && ballot == self.promised {
                     self.on_accepted(from, &slots, (commit, round), fx);
                 }
@@ -289,7 +294,7 @@ impl Replica for MultiPaxos {
             Message::Pull { snapshot, offset } => self.on_pull(from, snapshot, offset, fx),
             Message::Part { chunk, config } => self.on_part(from, chunk, config, fx),
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_timer(&mut self, timer: Timer, fx: &mut Effects<Self>) {
@@ -301,7 +306,7 @@ impl Replica for MultiPaxos {
             Timer::Ask => self.on_ask_timer(fx),
             Timer::Lease(half) => self.on_lease_end(half),
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_durable(&mut self, token: Token, fx: &mut Effects<Self>) {
@@ -312,22 +317,23 @@ impl Replica for MultiPaxos {
             self.on_installed(fx);
         } else {
             self.writing.take_if(|writing| *writing <= token);
-            if self.gate.is_some_and(|gate| gate.token <= token) {
+            if self.pending_membership.is_some_and(|pending_membership| pending_membership.token <= token) {
                 self.on_membership_durable(fx);
             }
-            self.on_announced(token, fx);
+            self.install_if_ready(token, fx);
             self.on_own_write(token, fx);
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_failed(&mut self, _token: Token, fx: &mut Effects<Self>) {
         if self.failed {
             return;
         }
+        // Without a working journal, no promise or acceptance is safe. Stop until the next restart.
         self.failed = true;
-        let standing = Standing::Follower { leader: None, trusts: false };
-        if let Standing::Proposer(proposer) = std::mem::replace(&mut self.standing, standing) {
+        let role = RoleState::Follower { leader: None, trusts: false };
+        if let RoleState::Proposer(proposer) = std::mem::replace(&mut self.role, role) {
             self.close(*proposer, Rejection::Stopped, fx);
         }
         fx.push(Effect::CancelTimer(Timer::Election));
@@ -335,18 +341,18 @@ impl Replica for MultiPaxos {
     }
 
     fn on_applied(&mut self, applied: Index, durable: Mark, fx: &mut Effects<Self>) {
-        // The entries that this tells of are about to be replaced, or can no longer be written down.
+        // Skip compaction: the journal has failed, or a snapshot is about to replace the applied state.
         if self.failed || self.is_installing() {
             return;
         }
-        assert!(applied <= self.commit, "only what is committed is applied");
-        assert!(durable.index <= applied, "only what is applied is durable");
+        assert!(applied <= self.commit, "the service applied an uncommitted slot");
+        assert!(durable.index <= applied, "the service's durable index exceeds its applied index");
         self.durable = durable;
         let Options { snapshot_entries, keep_entries, .. } = self.cluster.options;
         if durable.index.0.saturating_sub(self.slots.start().index.0) > snapshot_entries {
             self.compact(keep_entries, fx);
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
@@ -359,7 +365,7 @@ impl Replica for MultiPaxos {
         }
         self.proposer().queue.push_back((request, Payload::Command(command)));
         self.proceed(fx);
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn read(&mut self, request: RequestId, fx: &mut Effects<Self>) {
@@ -373,15 +379,15 @@ impl Replica for MultiPaxos {
         if self.failed {
             return fx.push(Effect::Reject { request, reason: Rejection::Stopped });
         }
-        self.carry_out(request, control, fx);
-        self.assert_laws();
+        self.on_control(request, control, fx);
+        self.assert_invariants();
     }
 
     fn view(&self) -> View {
-        let role = match &self.standing {
-            Standing::Follower { .. } => Role::Follower,
-            Standing::Proposer(proposer) if proposer.leads => Role::Leader,
-            Standing::Prober { .. } | Standing::Proposer(_) => Role::Candidate,
+        let role = match &self.role {
+            RoleState::Follower { .. } => Role::Follower,
+            RoleState::Proposer(proposer) if proposer.leads => Role::Leader,
+            RoleState::Prober { .. } | RoleState::Proposer(_) => Role::Candidate,
         };
         View {
             role,
@@ -399,7 +405,7 @@ impl Replica for MultiPaxos {
 }
 
 impl MultiPaxos {
-    /// The first law that another replica's message broke, if any.
+    /// The first invariant that another replica's message broke, if any.
     pub fn broken_law(&self) -> Option<Law> {
         self.broken
     }
@@ -410,7 +416,7 @@ impl MultiPaxos {
         (start, self.slots.from(start.index.next()).map(|slot| &slot.entry))
     }
 
-    fn breaks(&mut self, law: Law) {
+    fn report_violation(&mut self, law: Law) {
         self.broken.get_or_insert(law);
     }
 
@@ -419,12 +425,12 @@ impl MultiPaxos {
     }
 
     /// The sizes of quorums in the membership that is in force.
-    fn quorums(&self) -> Quorums {
+    fn quorums(&self) -> QuorumSizes {
         let quorums = self.cluster.options.quorums(self.config.members.voters.len());
-        quorums.expect("a membership is proposed only if there are quorums in it")
+        quorums.expect("the quorum sizes must fit every decided membership")
     }
 
-    fn voters_for_whom(&self, holds: impl Fn(NodeId) -> bool) -> usize {
+    fn count_voters(&self, holds: impl Fn(NodeId) -> bool) -> usize {
         self.config.members.voters.iter().filter(|voter| holds(**voter)).count()
     }
 
@@ -443,21 +449,24 @@ impl MultiPaxos {
         token
     }
 
-    fn assert_laws(&self) {
-        assert!(self.commit >= self.slots.start().index, "only what is decided leaves the log");
-        assert!(self.commit <= self.slots.last().index, "only what is there is decided");
-        assert!(self.base.since <= self.slots.start().index && self.config.since <= self.commit);
-        if let Standing::Proposer(proposer) = &self.standing {
+    fn assert_invariants(&self) {
+        assert!(self.commit >= self.slots.start().index, "an undecided slot was compacted");
+        assert!(self.commit <= self.slots.last().index, "the commit index is past the last slot");
+        assert!(
+            self.base.since <= self.slots.start().index && self.config.since <= self.commit,
+            "a membership took effect before its slot was compacted or committed"
+        );
+        if let RoleState::Proposer(proposer) = &self.role {
             let owner = self.promised.owner();
-            assert_eq!(owner, Some(self.cluster.me), "a proposer has promised its own ballot");
-            assert!(self.votes(), "only voters propose");
-            assert!(self.incoming.is_none(), "a proposer has, or adopts, all that is decided");
+            assert_eq!(owner, Some(self.cluster.me), "a proposer must own the promised ballot");
+            assert!(self.votes(), "a proposer must be a voter");
+            assert!(self.incoming.is_none(), "a proposer must not be receiving a snapshot");
             assert!(
                 proposer.leads || proposer.open.is_empty(),
-                "nothing is proposed before Phase 1 is complete"
+                "a slot was proposed before Phase 1 completed"
             );
             let open = proposer.open.len() as u64;
-            assert!(open <= self.cluster.options.window, "no more than a window is open");
+            assert!(open <= self.cluster.options.window, "the open slots exceed the window");
         }
     }
 }

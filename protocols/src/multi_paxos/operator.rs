@@ -24,19 +24,19 @@ use std::collections::BTreeSet;
 use contract::{Control, Effect, Effects, Epoch, Index, Membership, NodeId, Payload, Rejection, RequestId};
 
 use super::message::Message;
-use super::{MultiPaxos, Standing, Timer};
+use super::{MultiPaxos, RoleState, Timer};
 
 /// A change of the membership that an operator asked for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Change {
+pub(super) struct MembershipChange {
     /// The request, until the new voters have caught up and the change is queued.
     pub(super) request: Option<RequestId>,
     pub(super) to: Membership,
 }
 
-/// Another replica was asked to stand.
+/// A leadership transfer in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Transfer {
+pub(super) struct LeaderTransfer {
     pub(super) request: RequestId,
     pub(super) to: NodeId,
     /// The transfer began before the last quorum check.
@@ -44,14 +44,14 @@ pub(super) struct Transfer {
 }
 
 impl MultiPaxos {
-    pub(super) fn carry_out(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {
+    pub(super) fn on_control(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {
         let leader_only = matches!(control, Control::Transfer { .. } | Control::Reconfigure { .. });
         if leader_only && !self.leads() {
             let reason = Rejection::NotLeader { leader: self.leader() };
             return fx.push(Effect::Reject { request, reason });
         }
         let done = match control {
-            Control::Campaign => self.stand(fx),
+            Control::Campaign => self.campaign_on_request(fx),
             Control::Compact => {
                 self.compact(0, fx);
                 true
@@ -63,10 +63,10 @@ impl MultiPaxos {
         fx.push(if done { Effect::Controlled { request } } else { Effect::Reject { request, reason } });
     }
 
-    fn stand(&mut self, fx: &mut Effects<Self>) -> bool {
-        // Where leases are given, whoever trusts a leader promises nobody anything: not itself either.
-        let bound = self.cluster.options.lease_reads && self.trusts();
-        if !self.votes() || self.incoming.is_some() || bound {
+    fn campaign_on_request(&mut self, fx: &mut Effects<Self>) -> bool {
+        // A follower that trusts its leader must not promise even its own ballot: the leader's lease may depend on it.
+        let protects_lease = self.cluster.options.lease_reads && self.trusts();
+        if !self.votes() || self.incoming.is_some() || protects_lease {
             return false;
         }
         if !self.leads() {
@@ -82,12 +82,14 @@ impl MultiPaxos {
         if !self.config.members.votes(to) || self.proposer().transfer.is_some() {
             return fx.push(Effect::Reject { request, reason: Rejection::Unsupported });
         }
-        self.proposer().transfer = Some(Transfer { request, to, is_old: false });
-        self.ask_to_stand(to, fx);
+        self.proposer().transfer = Some(LeaderTransfer { request, to, is_old: false });
+        self.appoint(to, fx);
     }
 
-    fn ask_to_stand(&mut self, to: NodeId, fx: &mut Effects<Self>) {
+    fn appoint(&mut self, to: NodeId, fx: &mut Effects<Self>) {
         let ballot = self.promised;
+        // The successor overrides the followers' trust, and the message may be delayed. So give up leases for the rest
+        // of this ballot.
         let lease = &mut self.proposer().lease;
         lease.drop_lease();
         lease.given_up = true;
@@ -95,9 +97,9 @@ impl MultiPaxos {
     }
 
     /// Gives up a transfer that has taken a full election timeout.
-    pub(super) fn transfer_takes_time(&mut self, fx: &mut Effects<Self>) {
+    pub(super) fn expire_transfer(&mut self, fx: &mut Effects<Self>) {
         match &mut self.proposer().transfer {
-            Some(Transfer { request, is_old: true, .. }) => {
+            Some(LeaderTransfer { request, is_old: true, .. }) => {
                 let request = *request;
                 self.proposer().transfer = None;
                 fx.push(Effect::Reject { request, reason: Rejection::Unsupported });
@@ -107,9 +109,9 @@ impl MultiPaxos {
         }
     }
 
-    /// The leader of a ballot asks this replica to take its place.
+    /// Campaigns at once, because the leader of `ballot` has chosen this replica as its successor.
     pub(super) fn on_stand(&mut self, ballot: Epoch, fx: &mut Effects<Self>) {
-        let is_free = !matches!(self.standing, Standing::Proposer(_)) && self.incoming.is_none();
+        let is_free = !matches!(self.role, RoleState::Proposer(_)) && self.incoming.is_none();
         if ballot >= self.promised && is_free && self.votes() {
             self.seen = ballot.max(self.seen);
             self.campaign(true, fx);
@@ -120,19 +122,20 @@ impl MultiPaxos {
         if to == self.config.members {
             return fx.push(Effect::Controlled { request });
         }
-        let sound = to.witnesses.is_empty()
+        let is_valid = to.witnesses.is_empty()
             && to.outgoing.is_empty()
             && to.voters.is_disjoint(&to.learners)
             && !to.voters.is_empty()
             && self.cluster.options.quorums(to.voters.len()).is_ok();
-        if !sound || self.is_changing() {
+        if !is_valid || self.is_changing() {
             return fx.push(Effect::Reject { request, reason: Rejection::Unsupported });
         }
-        let change = Change { request: Some(request), to };
+        let change = MembershipChange { request: Some(request), to };
+        // A new request replaces an earlier one whose voters have not caught up yet.
         if let Some(request) = self.proposer().change.replace(change).and_then(|given_up| given_up.request) {
             fx.push(Effect::Reject { request, reason: Rejection::Unsupported });
         }
-        self.keep_peers();
+        self.add_peers();
         self.broadcast(fx);
         self.consider_change();
         self.proceed(fx);
@@ -147,10 +150,10 @@ impl MultiPaxos {
             || proposer.queue.iter().any(|(_, payload)| is_change(payload))
     }
 
-    /// Proposes the change that waits once enough of its voters have caught up.
+    /// Queues the requested membership once a Phase 1 quorum of its voters has caught up.
     pub(super) fn consider_change(&mut self) {
         let (me, commit, window) = (self.cluster.me, self.commit, self.cluster.options.window);
-        let Standing::Proposer(proposer) = &mut self.standing else { return };
+        let RoleState::Proposer(proposer) = &mut self.role else { return };
         let Some(change) = &mut proposer.change else { return };
         let is_near = |node: &NodeId| {
             let near = proposer.peers.get(node).filter(|peer| peer.active);
@@ -158,23 +161,24 @@ impl MultiPaxos {
         };
         let ready = change.to.voters.iter().filter(|node| is_near(node)).count();
         let quorums = self.cluster.options.quorums(change.to.voters.len());
-        if ready >= quorums.expect("checked when it was asked for").first
+        if ready >= quorums.expect("reconfigure must have validated the quorum sizes").first
             && let Some(request) = change.request.take()
         {
             proposer.queue.push_back((request, Payload::Membership(change.to.clone())));
         }
     }
 
-    /// A membership has come into force.
+    /// Updates this replica's role after a new membership takes effect.
     pub(super) fn enter_membership(&mut self, fx: &mut Effects<Self>) {
         self.retire();
         let votes = self.votes();
-        let (is_proposer, leads) = (matches!(self.standing, Standing::Proposer(_)), self.leads());
+        let (is_proposer, leads) = (matches!(self.role, RoleState::Proposer(_)), self.leads());
         if is_proposer {
             self.proposer().change = None;
-            self.keep_peers();
+            self.add_peers();
         }
         if is_proposer && votes {
+            // The old quorum's lease and promises need not cover a quorum of the new voters.
             self.proposer().lease.drop_lease();
             if leads {
                 self.broadcast(fx);
@@ -198,14 +202,14 @@ impl MultiPaxos {
         let peers = &self.proposer().peers.clone();
         let voters = self.other_voters().filter_map(|voter| Some((peers.get(&voter)?.commit, voter)));
         if let Some((_, to)) = voters.max_by_key(|(commit, voter)| (*commit, std::cmp::Reverse(*voter))) {
-            self.ask_to_stand(to, fx);
+            self.appoint(to, fx);
         }
     }
 
     /// Starts to retire if this replica has no vote: it must make sure that the voters know the new membership.
     pub(super) fn retire(&mut self) {
-        let in_doubt = !self.votes() && self.config.since > Index::ZERO;
-        self.retiring = in_doubt.then(BTreeSet::new);
+        let must_announce = !self.votes() && self.config.since > Index::ZERO;
+        self.retiring = must_announce.then(BTreeSet::new);
     }
 
     /// Sends the commit index to uninformed voters, so that they catch up.
@@ -232,7 +236,7 @@ impl MultiPaxos {
 
     /// Drops removed peers once they know of their removal.
     pub(super) fn drop_informed_peers(&mut self) {
-        let Self { standing: Standing::Proposer(proposer), config, .. } = self else { return };
+        let Self { role: RoleState::Proposer(proposer), config, .. } = self else { return };
         let joins = |node: &NodeId| proposer.change.as_ref().is_some_and(|change| change.to.contains(*node));
         proposer
             .peers

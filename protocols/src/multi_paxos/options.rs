@@ -128,7 +128,7 @@ impl ProtocolOptions for Options {
         ("max-uncommitted", "[2, 16]"),
         ("keep-entries", "[0, 1, 10]"),
         ("snapshot-entries", "[12, 40, 120]"),
-        // The fault budget assumes majorities. With a larger quorum, survivable faults would stop the cluster.
+        // Never vary the quorum sizes. The fault limit assumes majorities, so a larger quorum could stall the cluster.
         ("phase-1-quorum", "[]"),
         ("phase-2-quorum", "[]"),
         ("lease-reads", "[true]"),
@@ -146,7 +146,7 @@ impl ProtocolOptions for Options {
 
 /// The quorum size of each phase. Quorums of different phases intersect (Flexible Paxos, §3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Quorums {
+pub(super) struct QuorumSizes {
     /// Promises needed before proposing.
     pub(super) first: usize,
     /// Acceptances needed to decide.
@@ -183,7 +183,7 @@ impl Options {
     }
 
     /// The quorum sizes for a group of `voters` voters.
-    pub(super) fn quorums(&self, voters: usize) -> Result<Quorums, OptionError> {
+    pub(super) fn quorums(&self, voters: usize) -> Result<QuorumSizes, OptionError> {
         let majority = voters / 2 + 1;
         let (first, second) = match (self.phase_1_quorum, self.phase_2_quorum) {
             (None, None) => (majority, majority),
@@ -199,7 +199,7 @@ impl Options {
         if first + second <= voters {
             return Err(OptionError::Disjoint { first, second, voters });
         }
-        Ok(Quorums { first, second })
+        Ok(QuorumSizes { first, second })
     }
 
     /// The length of a lease on the leader's clock, counted from when it sent the round. Followers start counting
@@ -221,9 +221,9 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever is accepted, any two quorums of the two phases have a voter in common.
+        /// For all valid options, every Phase 1 quorum shares a voter with every Phase 2 quorum.
         #[test]
-        fn quorums_meet(
+        fn valid_phase_quorums_always_intersect(
             voters in 1usize..12,
             first in prop::option::of(1usize..12),
             second in prop::option::of(1usize..12),
@@ -236,12 +236,12 @@ mod tests {
     }
 
     #[test]
-    fn the_other_quorum_follows_from_the_one_that_is_given() {
+    fn unset_quorum_size_is_derived_from_the_other() {
         let quorums = |first, second, voters| flexible(first, second).quorums(voters);
-        assert_eq!(quorums(None, None, 5), Ok(Quorums { first: 3, second: 3 }));
-        assert_eq!(quorums(None, Some(2), 5), Ok(Quorums { first: 4, second: 2 }));
-        assert_eq!(quorums(Some(2), None, 5), Ok(Quorums { first: 2, second: 4 }));
-        assert_eq!(quorums(Some(3), Some(4), 5), Ok(Quorums { first: 3, second: 4 }));
+        assert_eq!(quorums(None, None, 5), Ok(QuorumSizes { first: 3, second: 3 }));
+        assert_eq!(quorums(None, Some(2), 5), Ok(QuorumSizes { first: 4, second: 2 }));
+        assert_eq!(quorums(Some(2), None, 5), Ok(QuorumSizes { first: 2, second: 4 }));
+        assert_eq!(quorums(Some(3), Some(4), 5), Ok(QuorumSizes { first: 3, second: 4 }));
         let disjoint = OptionError::Disjoint { first: 3, second: 2, voters: 5 };
         assert_eq!(quorums(Some(3), Some(2), 5), Err(disjoint));
         let large = OptionError::TooLarge { option: "phase-2-quorum", size: 4, voters: 3 };
@@ -249,11 +249,13 @@ mod tests {
     }
 
     #[test]
-    fn options_that_contradict_each_other_are_refused() {
-        let refusal = |json: &str| serde_json::from_str::<Options>(json).expect("an option").check();
+    fn inconsistent_options_are_rejected() {
+        let refusal = |json: &str| {
+            serde_json::from_str::<Options>(json).expect("the test options should parse").check()
+        };
         let begins = |json: &str, option: &str| {
-            let error = refusal(json).expect_err("it cannot work");
-            assert!(error.starts_with(&format!("{option}:")), "{error}");
+            let error = refusal(json).expect_err("the options should be rejected");
+            assert!(error.starts_with(&format!("{option}:")), "the error should name {option}: {error}");
         };
         begins(r#"{"election-timeout": ["300ms", "150ms"]}"#, "election-timeout");
         begins(r#"{"heartbeat-interval": "150ms"}"#, "heartbeat-interval");
@@ -265,10 +267,10 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_ends_before_the_trust_it_rests_on() {
+    fn lease_expires_before_follower_trust_despite_drift() {
         let options = Options { max_drift_ppm: 10_000, ..Options::default() };
         let (slow, fast) =
             (options.lease().as_secs_f64() / 0.99, options.election_timeout.0.as_secs_f64() / 1.01);
-        assert!(slow <= fast, "{slow} s by a slow leader's clock, {fast} s by a fast follower's");
+        assert!(slow <= fast, "a slow leader's lease ({slow} s) outlasts a fast follower's trust ({fast} s)");
     }
 }

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use contract::{Effect, Effects, Entry, Index, Mark, NodeId, Payload, RequestId, Token};
 
 use super::message::Message;
-use super::operator::{Change, Transfer};
-use super::read::{Lease, Reads};
+use super::operator::{LeaderTransfer, MembershipChange};
+use super::read::{Lease, ReadQueue};
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing, bugs};
+use super::{Law, MultiPaxos, RoleState, bugs};
 
-/// A replica that has taken a ballot.
+/// The state of a replica that runs Phase 1 or leads.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Proposer {
     /// The in-flight write of this replica's own promise.
@@ -21,7 +21,7 @@ pub(super) struct Proposer {
     /// Whether the previous leader asked it to stand.
     pub(super) by_leave: bool,
     /// The other acceptors' Phase 1 reports.
-    pub(super) reports: BTreeMap<NodeId, Report>,
+    pub(super) reports: BTreeMap<NodeId, ReportProgress>,
     /// For each slot not yet proposed, the reported entry with the highest ballot.
     pub(super) adopted: BTreeMap<Index, Entry>,
     /// The last reported slot in which an earlier ballot may have decided a value.
@@ -29,20 +29,20 @@ pub(super) struct Proposer {
     /// Whether Phase 1 has ever completed, making it the leader.
     pub(super) leads: bool,
     /// The consecutive proposed slots after the commit index.
-    pub(super) open: VecDeque<Open>,
+    pub(super) open: VecDeque<OpenSlot>,
     /// Proposals waiting for a slot.
     pub(super) queue: VecDeque<(RequestId, Payload)>,
     /// The replicas that receive heartbeats.
-    pub(super) peers: BTreeMap<NodeId, Peer>,
-    pub(super) reads: Reads,
+    pub(super) peers: BTreeMap<NodeId, PeerProgress>,
+    pub(super) reads: ReadQueue,
     pub(super) lease: Lease,
-    pub(super) change: Option<Change>,
-    pub(super) transfer: Option<Transfer>,
+    pub(super) change: Option<MembershipChange>,
+    pub(super) transfer: Option<LeaderTransfer>,
 }
 
 /// The progress of an acceptor's Phase 1 report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Report {
+pub(super) struct ReportProgress {
     /// The first slot not yet reported.
     pub(super) next: Index,
     /// Whether the report is complete.
@@ -51,7 +51,7 @@ pub(super) struct Report {
 
 /// A proposed slot that is undecided or follows an undecided slot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Open {
+pub(super) struct OpenSlot {
     /// The acceptors that have accepted it.
     acks: BTreeSet<NodeId>,
     /// This replica's in-flight write of the slot.
@@ -60,24 +60,24 @@ pub(super) struct Open {
     pub(super) is_old: bool,
 }
 
-/// What a leader knows of another replica.
+/// A leader's view of another replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Peer {
+pub(super) struct PeerProgress {
     /// The peer's commit index.
     pub(super) commit: Index,
-    /// The latest round of reads that it has echoed.
+    /// The latest read round that the peer has echoed.
     pub(super) round: u64,
-    /// Whether it has answered since the last quorum check.
+    /// Whether the peer has answered since the last quorum check.
     pub(super) active: bool,
 }
 
-impl Open {
+impl OpenSlot {
     pub(super) fn lacks(&self, acceptor: NodeId) -> bool {
         self.is_old && !self.acks.contains(&acceptor)
     }
 }
 
-impl Peer {
+impl PeerProgress {
     pub(super) fn heard(&mut self, commit: Index, round: u64) {
         self.active = true;
         self.commit = commit.max(self.commit);
@@ -97,15 +97,15 @@ impl Proposer {
             open: VecDeque::new(),
             queue: VecDeque::new(),
             peers: BTreeMap::new(),
-            reads: Reads::default(),
+            reads: ReadQueue::default(),
             lease: Lease::default(),
             change: None,
             transfer: None,
         }
     }
 
-    /// The commit index moved.
-    pub(super) fn settled(&mut self, before: Index, commit: Index) {
+    /// Drops the state of the slots that were committed since `before`.
+    pub(super) fn on_committed(&mut self, before: Index, commit: Index) {
         let decided = self.open.len().min((commit.0 - before.0) as usize);
         self.open.drain(..decided);
         self.adopted = self.adopted.split_off(&commit.next());
@@ -115,7 +115,7 @@ impl Proposer {
 impl MultiPaxos {
     /// The slot that is proposed next.
     pub(super) fn next_slot(&self) -> Index {
-        let Standing::Proposer(proposer) = &self.standing else { panic!("only proposers propose") };
+        let RoleState::Proposer(proposer) = &self.role else { panic!("next_slot called on a non-proposer") };
         Index(self.commit.0 + 1 + proposer.open.len() as u64)
     }
 
@@ -123,31 +123,36 @@ impl MultiPaxos {
     /// condition, a new membership decides nothing until enough of its voters durably hold all earlier decisions to
     /// survive the failures that it tolerates.
     pub(super) fn has_phase_one(&self) -> bool {
-        let Standing::Proposer(proposer) = &self.standing else { return false };
+        let RoleState::Proposer(proposer) = &self.role else { return false };
         let partial = bugs::counts_partial_reports(self);
-        let told = |node| proposer.reports.get(&node).is_some_and(|report| report.done || partial);
+        let reported = |node| proposer.reports.get(&node).is_some_and(|report| report.done || partial);
         let knows = |node| proposer.peers.get(&node).is_some_and(|peer| peer.commit >= self.config.since);
         let promised = |node: NodeId| {
-            if node == self.cluster.me { proposer.promise.is_none() } else { told(node) && knows(node) }
+            // The proposer's own promise counts only once it is durable.
+            if node == self.cluster.me { proposer.promise.is_none() } else { reported(node) && knows(node) }
         };
-        self.voters_for_whom(promised) >= self.quorums().first
+        self.count_voters(promised) >= self.quorums().first
     }
 
-    /// Takes the lead, proposes and starts reads, as far as is now possible.
+    /// Becomes leader, proposes values and starts reads, if their conditions are met.
     pub(super) fn proceed(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Proposer(proposer) = &self.standing else { return };
-        if !proposer.leads && self.has_phase_one() && self.gate.is_none() {
+        let RoleState::Proposer(proposer) = &self.role else { return };
+        // Wait while a decided membership is being written: it is about to change the quorums.
+        if !proposer.leads && self.has_phase_one() && self.pending_membership.is_none() {
             self.lead(fx);
         }
-        self.pump(fx);
+        self.propose_ready(fx);
         self.begin_reads(fx);
     }
 
     fn lead(&mut self, fx: &mut Effects<Self>) {
         let durable = self.proposer().promise.is_none();
-        assert!(bugs::ballot_is_durable(self, durable), "a leader's ballot is durable before it reigns");
+        assert!(
+            bugs::ballot_is_durable(self, durable),
+            "the ballot must be durable before the proposer leads"
+        );
         let proposer = self.proposer();
-        assert!(proposer.open.is_empty(), "nothing is proposed before Phase 1 is complete");
+        assert!(proposer.open.is_empty(), "a slot was proposed before Phase 1 completed");
         proposer.leads = true;
         for peer in proposer.peers.values_mut() {
             peer.active = true;
@@ -156,9 +161,9 @@ impl MultiPaxos {
         self.broadcast(fx);
     }
 
-    /// Proposes as long as something may be proposed.
-    fn pump(&mut self, fx: &mut Effects<Self>) {
-        while self.has_phase_one() && self.gate.is_none() {
+    /// Proposes batches until no value is waiting or no slot is available.
+    fn propose_ready(&mut self, fx: &mut Effects<Self>) {
+        while self.has_phase_one() && self.pending_membership.is_none() {
             let mut entries = Vec::new();
             while entries.len() < self.cluster.options.max_batch
                 && let Some((request, payload)) = self.next_proposal()
@@ -166,7 +171,7 @@ impl MultiPaxos {
                 let mark = Mark { epoch: self.promised, index: self.next_slot() };
                 let entry = Entry { mark, payload };
                 self.slots.accept(entry.clone());
-                self.proposer().open.push_back(Open::default());
+                self.proposer().open.push_back(OpenSlot::default());
                 if let Some(request) = request {
                     fx.push(Effect::Proposed { request, mark });
                 }
@@ -184,7 +189,7 @@ impl MultiPaxos {
         let slot = self.next_slot();
         let before = if slot.prev() > self.commit { self.slots.get(slot.prev()) } else { None };
         if before.is_some_and(|before| matches!(before.entry.payload, Payload::Membership(_))) {
-            // By whom the next slot is decided is not known before this one is (a stop sign).
+            // The previous slot holds an undecided membership, so the voters for this slot are not known yet.
             return None;
         }
         let window = self.cluster.options.window;
@@ -192,11 +197,13 @@ impl MultiPaxos {
         if proposer.open.len() as u64 >= window {
             return None;
         }
+        // An earlier ballot may have decided this value, so it takes priority over client commands (P2c).
         if let Some(entry) = proposer.adopted.remove(&slot) {
             return Some((None, entry.payload));
         }
         if !proposer.adopted.is_empty() {
-            // A hole: nothing was decided in it, for a quorum has told of nothing there.
+            // No acceptor in the quorum reported this slot, so it is undecided. Fill the gap with a no-op (Paxos Made
+            // Simple, §3).
             return Some((None, Payload::Noop));
         }
         proposer.queue.pop_front().map(|(request, payload)| (Some(request), payload))
@@ -209,10 +216,11 @@ impl MultiPaxos {
             open.written = Some(token);
         }
         let (ballot, commit, round) = (self.promised, self.commit, self.proposer().reads.round);
+        // Send without waiting for the local write, so that all acceptors write in parallel.
         for voter in self.other_voters() {
             fx.send(voter, Message::Accept { ballot, entries: entries.clone(), commit, round }, None);
         }
-        // What was known to be decided before it was proposed once more.
+        // A slot that was proposed again may already be known as decided.
         self.advance(fx);
     }
 
@@ -225,13 +233,14 @@ impl MultiPaxos {
     ) {
         let next = self.next_slot();
         let proposer = self.proposer();
+        // This proposer never sent that round or slot, so another proposer has used the same ballot.
         if round > proposer.reads.round || slots.iter().any(|slot| *slot >= next) {
-            return self.breaks(Law::BallotsAreUnique);
+            return self.report_violation(Law::BallotsAreUnique);
         }
         let Some(peer) = proposer.peers.get_mut(&from) else { return };
         peer.heard(commit, round);
         for slot in slots {
-            self.count(*slot, from);
+            self.count_acceptance(*slot, from);
         }
         self.advance(fx);
         self.drop_informed_peers();
@@ -241,14 +250,15 @@ impl MultiPaxos {
         self.finish_reads(fx);
     }
 
-    /// An acceptor has accepted what this ballot proposes in a slot.
-    fn count(&mut self, slot: Index, acceptor: NodeId) {
-        let Some(place) = slot.0.checked_sub(self.commit.0 + 1) else { return };
-        let second = self.second_quorum();
-        let Self { standing: Standing::Proposer(proposer), config, slots, .. } = self else {
-            panic!("only proposers count")
+    /// Counts an acceptance of this ballot's value, and decides the slot once a Phase 2 quorum has accepted.
+    fn count_acceptance(&mut self, slot: Index, acceptor: NodeId) {
+        // Ignore a late acceptance of a slot that is already committed.
+        let Some(offset) = slot.0.checked_sub(self.commit.0 + 1) else { return };
+        let second = self.phase_2_quorum();
+        let Self { role: RoleState::Proposer(proposer), config, slots, .. } = self else {
+            panic!("count_acceptance called on a non-proposer")
         };
-        let acks = &mut proposer.open[place as usize].acks;
+        let acks = &mut proposer.open[offset as usize].acks;
         acks.insert(acceptor);
         if config.members.voters.iter().filter(|voter| acks.contains(voter)).count() >= second {
             slots.choose(slot);
@@ -256,23 +266,24 @@ impl MultiPaxos {
     }
 
     /// The size of a Phase 2 quorum.
-    pub(super) fn second_quorum(&self) -> usize {
+    pub(super) fn phase_2_quorum(&self) -> usize {
         bugs::phase_2_quorum(self, self.quorums().second)
     }
 
     /// The local acceptor's writes are durable up to `token`.
     pub(super) fn on_own_write(&mut self, token: Token, fx: &mut Effects<Self>) {
-        let Standing::Proposer(proposer) = &mut self.standing else { return };
+        let RoleState::Proposer(proposer) = &mut self.role else { return };
         if proposer.promise.is_some_and(|promise| promise <= token) {
             proposer.promise = None;
+            // The proposer's own promise is durable. Its accepted entries are its Phase 1 report.
             let own = self.slots.from(self.commit.next()).map(|slot| slot.entry.clone()).collect();
-            self.take_in(own, self.commit, fx);
+            self.adopt_reported(own, self.commit, fx);
         }
         let first = self.commit.next();
-        let durable = |open: &mut Open| open.written.take_if(|written| *written <= token).is_some();
-        for place in 0..self.proposer().open.len() {
-            if durable(&mut self.proposer().open[place]) {
-                self.count(Index(first.0 + place as u64), self.cluster.me);
+        let durable = |open: &mut OpenSlot| open.written.take_if(|written| *written <= token).is_some();
+        for offset in 0..self.proposer().open.len() {
+            if durable(&mut self.proposer().open[offset]) {
+                self.count_acceptance(Index(first.0 + offset as u64), self.cluster.me);
             }
         }
         self.advance(fx);
@@ -280,9 +291,11 @@ impl MultiPaxos {
     }
 
     pub(super) fn proposer(&mut self) -> &mut Proposer {
-        match &mut self.standing {
-            Standing::Proposer(proposer) => proposer,
-            Standing::Follower { .. } | Standing::Prober { .. } => panic!("only a proposer does that"),
+        match &mut self.role {
+            RoleState::Proposer(proposer) => proposer,
+            RoleState::Follower { .. } | RoleState::Prober { .. } => {
+                panic!("proposer state accessed on a non-proposer")
+            }
         }
     }
 }

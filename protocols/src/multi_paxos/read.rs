@@ -15,27 +15,27 @@ use std::collections::VecDeque;
 
 use contract::{Effect, Effects, Index, NodeId, Rejection, RequestId};
 
-use super::{MultiPaxos, Standing, Timer, bugs};
+use super::{MultiPaxos, RoleState, Timer, bugs};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Reads {
-    /// The latest round that began.
+pub(super) struct ReadQueue {
+    /// The number of the latest round.
     pub(super) round: u64,
     /// Reads whose round has begun, in order of rounds.
-    begun: VecDeque<Read>,
+    begun: VecDeque<PendingRead>,
     /// Reads that join the next round.
     queued: Vec<RequestId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Read {
+struct PendingRead {
     request: RequestId,
     round: u64,
     /// The commit index when its round began.
     index: Index,
 }
 
-impl Reads {
+impl ReadQueue {
     /// All reads that were not served, in order of arrival.
     pub(super) fn into_requests(self) -> impl Iterator<Item = RequestId> {
         self.begun.into_iter().map(|read| read.request).chain(self.queued)
@@ -75,24 +75,25 @@ impl MultiPaxos {
             return fx.push(Effect::Reject { request, reason });
         }
         let index = self.commit;
+        // No other leader can exist during the lease, so the read needs no round.
         let under_lease = self.proposer().lease.holds.is_some() && self.knows_commit();
         if bugs::reads_locally(self, under_lease) {
             return fx.push(Effect::ReadAt { request, index });
         }
+        // The read must wait for a new round. A round in flight was sent earlier, and proves nothing about this read.
         self.proposer().reads.queued.push(request);
         self.begin_reads(fx);
     }
 
     /// Whether the commit index covers all earlier leaders' decisions.
     fn knows_commit(&self) -> bool {
-        let Standing::Proposer(proposer) = &self.standing else { return false };
+        let RoleState::Proposer(proposer) = &self.role else { return false };
         proposer.leads && self.has_phase_one() && self.commit >= proposer.inherited
     }
 
-    /// Begins a round for the reads that wait for one, unless one is in flight or the commit index cannot be
-    /// trusted yet.
+    /// Starts a round for the queued reads, unless a round is in flight or the commit index may be stale.
     pub(super) fn begin_reads(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Proposer(proposer) = &self.standing else { return };
+        let RoleState::Proposer(proposer) = &self.role else { return };
         let waits = proposer.reads.queued.is_empty() || !proposer.reads.begun.is_empty();
         if waits || !self.knows_commit() {
             return;
@@ -101,32 +102,33 @@ impl MultiPaxos {
         let reads = &mut self.proposer().reads;
         reads.round += 1;
         let round = reads.round;
-        reads.begun.extend(reads.queued.drain(..).map(|request| Read { request, round, index }));
+        reads.begun.extend(reads.queued.drain(..).map(|request| PendingRead { request, round, index }));
         self.broadcast(fx);
+        // The leader alone may form a Phase 2 quorum, so the round may already be confirmed.
         self.finish_reads(fx);
     }
 
-    /// Whether a quorum has answered a message of a round, or of a later one.
+    /// Whether a Phase 2 quorum has echoed `round` or a later round.
     fn is_echoed(&self, round: u64) -> bool {
-        let Standing::Proposer(proposer) = &self.standing else { panic!("only leaders begin rounds") };
-        assert!(round <= proposer.reads.round, "nobody echoes a round that has not begun");
+        let RoleState::Proposer(proposer) = &self.role else { panic!("is_echoed called on a non-proposer") };
+        assert!(round <= proposer.reads.round, "checked a read round that was never sent");
         let echoes = |node: NodeId| {
             node == self.cluster.me || proposer.peers.get(&node).is_some_and(|peer| peer.round >= round)
         };
-        self.voters_for_whom(echoes) >= self.quorums().second
+        self.count_voters(echoes) >= self.quorums().second
     }
 
     /// Serves the reads whose rounds a quorum has echoed.
     pub(super) fn finish_reads(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Proposer(proposer) = &self.standing else { return };
+        let RoleState::Proposer(proposer) = &self.role else { return };
         let Some(first) = proposer.reads.begun.front().copied() else { return };
         if !self.is_echoed(first.round) {
             return;
         }
         let commit = self.commit;
         for read in std::mem::take(&mut self.proposer().reads.begun) {
-            assert_eq!(read.round, first.round, "one round is under way");
-            assert!(read.index <= commit, "a commit index never falls");
+            assert_eq!(read.round, first.round, "all pending reads must share one round");
+            assert!(read.index <= commit, "a read's index exceeds the commit index");
             fx.push(Effect::ReadAt { request: read.request, index: read.index });
         }
         self.begin_reads(fx);
@@ -136,7 +138,7 @@ impl MultiPaxos {
     pub(super) fn ask_for_lease(&mut self, fx: &mut Effects<Self>) {
         let within = self.cluster.options.lease();
         let wanted = self.cluster.options.lease_reads && self.has_phase_one();
-        let Standing::Proposer(proposer) = &mut self.standing else { return };
+        let RoleState::Proposer(proposer) = &mut self.role else { return };
         let (reads, lease) = (&mut proposer.reads, &mut proposer.lease);
         if !wanted || lease.given_up || lease.asked.is_some() {
             return;
@@ -144,13 +146,14 @@ impl MultiPaxos {
         reads.round += 1;
         let half = if lease.holds == Some(Half::A) { Half::B } else { Half::A };
         lease.asked = Some((half, reads.round));
+        // Start the timer before the heartbeats leave, so that the lease ends before any follower's trust.
         fx.push(Effect::SetTimer { timer: Timer::Lease(half), within: within..=within });
         self.renew_lease(fx);
     }
 
     /// Takes the requested lease if a quorum has granted it.
     pub(super) fn renew_lease(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Proposer(proposer) = &self.standing else { return };
+        let RoleState::Proposer(proposer) = &self.role else { return };
         if let Some((half, round)) = proposer.lease.asked
             && self.is_echoed(round)
         {
@@ -162,7 +165,7 @@ impl MultiPaxos {
 
     /// Ends the lease or the lease request that uses this timer.
     pub(super) fn on_lease_end(&mut self, half: Half) {
-        let Standing::Proposer(proposer) = &mut self.standing else { return };
+        let RoleState::Proposer(proposer) = &mut self.role else { return };
         let lease = &mut proposer.lease;
         lease.holds.take_if(|holds| *holds == half);
         lease.asked.take_if(|(asked, _)| *asked == half);

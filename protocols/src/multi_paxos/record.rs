@@ -7,12 +7,12 @@ use contract::{Entry, Epoch, Index, JournalRecord, Mark, Membership};
 use serde::{Deserialize, Serialize};
 
 use super::config::Config;
-use super::slots::Slots;
+use super::slots::SlotLog;
 
 /// A record of the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Record {
-    /// Nothing below this ballot will be accepted any more.
+    /// The acceptor rejects all lower ballots.
     Promise {
         /// The ballot.
         ballot: Epoch,
@@ -97,9 +97,9 @@ impl fmt::Display for Record {
 
 /// The state recovered from the journal and the service's durable state.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Folded {
+pub(super) struct RecoveredState {
     pub(super) promised: Epoch,
-    pub(super) slots: Slots,
+    pub(super) slots: SlotLog,
     /// The commit index.
     pub(super) commit: Index,
     /// The membership as of the log's start.
@@ -107,11 +107,11 @@ pub(super) struct Folded {
     /// The membership as of `commit`.
     pub(super) config: Config,
     /// The log's start differs from the journal's, and must be written again.
-    pub(super) was_moved: bool,
+    pub(super) start_moved: bool,
 }
 
 /// Replays a journal whose oldest segments may be purged, and reconciles it with the service's state.
-pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -> Folded {
+pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -> RecoveredState {
     let mut promised = Epoch::ZERO;
     let mut decided = Index::ZERO;
     let (mut start, mut base) = (Mark::ZERO, Config::founding(founders.clone()));
@@ -119,60 +119,66 @@ pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -
     for record in records {
         match record {
             Record::Promise { ballot } => {
-                assert!(ballot >= promised, "a promise is never taken back: {promised} precedes {ballot}");
+                assert!(
+                    ballot >= promised,
+                    "the journal's promised ballot decreases from {promised} to {ballot}"
+                );
                 promised = ballot;
             }
             Record::Accepted(entry) => {
-                // To accept is to promise (Phase 2b).
+                // Accepting in a ballot implies promising it.
                 promised = entry.mark.epoch.max(promised);
                 held.insert(entry.mark.index, entry);
             }
             Record::Chosen(entry) => {
-                // And so is to learn of a decision: a quorum has promised its ballot.
+                // Learning a decision also implies a promise, because a quorum has accepted that ballot.
                 promised = entry.mark.epoch.max(promised);
                 held.insert(entry.mark.index, entry);
             }
             Record::Decided { upto } => decided = upto.max(decided),
-            // It was never installed.
+            // The service has not reached this snapshot, so the installation never finished.
             Record::Snapshot { mark, .. } if mark.index > applied.index => {}
             Record::Snapshot { mark, config } | Record::Compacted { mark, config } => {
-                assert!(mark.index <= applied.index, "what left the log is in the service: {mark} is not");
+                assert!(
+                    mark.index <= applied.index,
+                    "the service lost compacted slots: the log starts after {mark}, but the service is at {applied}"
+                );
                 if mark.index >= start.index {
                     (start, base) = (mark, config);
                 }
             }
         }
     }
-    // Behind a slot up to where the journal knows of decisions, and has them all.
-    let knows = |from: Index| {
+    // Finds the end of the gapless run of decided slots after `from`.
+    let decided_after = |from: Index| {
         let known = held.range(from.next()..=decided.max(from.next()));
         let known =
-            known.zip(from.0 + 1..).take_while(|((slot, _), place)| slot.0 == *place && **slot <= decided);
+            known.zip(from.0 + 1..).take_while(|((slot, _), offset)| slot.0 == *offset && **slot <= decided);
         Index(from.0 + known.count() as u64)
     };
-    let take_in = |config: &mut Config, after: Index, upto: Index| {
+    let apply_memberships = |config: &mut Config, after: Index, upto: Index| {
         let slots = held.range(after.next()..).take_while(|(slot, _)| **slot <= upto);
         slots.for_each(|(_, entry)| config.apply(entry));
     };
-    let mut commit = knows(start.index);
-    let was_moved = applied.index > commit;
-    if was_moved {
-        // What the journal holds of the slots that follow may not be what was decided: that was applied
-        // before the journal had it. (A membership is in the journal, as decided, before it is applied.)
-        take_in(&mut base, start.index, decided.min(applied.index));
-        (start, commit) = (applied, knows(applied.index));
+    let mut commit = decided_after(start.index);
+    let start_moved = applied.index > commit;
+    if start_moved {
+        // The service applied slots before the journal recorded them as decided, so the journal may hold stale values
+        // for them. Start the log at the applied slot. No membership is missed: each is durable before it is applied.
+        apply_memberships(&mut base, start.index, decided.min(applied.index));
+        (start, commit) = (applied, decided_after(applied.index));
     }
     promised = start.epoch.max(promised);
     let mut config = base.clone();
-    take_in(&mut config, start.index, commit);
-    let mut slots = Slots::behind(start);
+    apply_memberships(&mut config, start.index, commit);
+    let mut slots = SlotLog::after(start);
     for (index, entry) in held.split_off(&start.index.next()) {
         slots.accept(entry);
         if index <= commit {
             slots.choose(index);
         }
     }
-    Folded { promised, slots, commit, base, config, was_moved }
+    RecoveredState { promised, slots, commit, base, config, start_moved }
 }
 
 #[cfg(test)]
@@ -197,59 +203,59 @@ mod tests {
         Config { since: Index(since), members: members(nodes) }
     }
 
-    fn folded(records: &[Record], applied: Mark) -> Folded {
+    fn recover(records: &[Record], applied: Mark) -> RecoveredState {
         fold(records.to_vec(), applied, &members(&[1, 2, 3]))
     }
 
     #[test]
-    fn to_accept_is_to_promise() {
+    fn recovery_treats_an_acceptance_as_a_promise() {
         let journal = [Record::Promise { ballot: Epoch(3) }, accepted(1, 5)];
-        assert_eq!(folded(&journal, Mark::ZERO).promised, Epoch(5));
+        assert_eq!(recover(&journal, Mark::ZERO).promised, Epoch(5));
         let journal = [accepted(1, 5), Record::Promise { ballot: Epoch(8) }];
-        assert_eq!(folded(&journal, Mark::ZERO).promised, Epoch(8));
+        assert_eq!(recover(&journal, Mark::ZERO).promised, Epoch(8));
     }
 
     #[test]
-    fn accepted_is_not_decided() {
+    fn recovery_does_not_commit_merely_accepted_slots() {
         let journal = [accepted(1, 2), accepted(2, 2), Record::Decided { upto: Index(1) }, accepted(4, 2)];
-        let found = folded(&journal, Mark::ZERO);
-        assert_eq!((found.commit, found.slots.last(), found.was_moved), (Index(1), mark(4, 2), false));
+        let found = recover(&journal, Mark::ZERO);
+        assert_eq!((found.commit, found.slots.last(), found.start_moved), (Index(1), mark(4, 2), false));
         assert!(found.slots.is_chosen(Index(1)) && !found.slots.is_chosen(Index(2)));
     }
 
     #[test]
-    fn what_was_applied_before_the_journal_knew_leaves_the_log() {
+    fn recovery_starts_log_at_service_ahead_of_journal() {
         let journal = [accepted(1, 2), accepted(2, 2), Record::Decided { upto: Index(1) }, accepted(4, 2)];
-        let found = folded(&journal, mark(2, 3));
-        assert_eq!((found.commit, found.slots.start(), found.was_moved), (Index(2), mark(2, 3), true));
-        assert_eq!(found.slots.last(), mark(4, 2), "what was accepted behind it stays accepted");
+        let found = recover(&journal, mark(2, 3));
+        assert_eq!((found.commit, found.slots.start(), found.start_moved), (Index(2), mark(2, 3), true));
+        assert_eq!(found.slots.last(), mark(4, 2), "slots accepted after the applied slot should survive");
     }
 
     #[test]
-    fn a_snapshot_counts_once_it_is_installed() {
+    fn recovery_uses_a_snapshot_only_if_installed() {
         let snapshot = Record::Snapshot { mark: mark(9, 3), config: config(7, &[1, 4]) };
         let journal = [accepted(1, 2), Record::Decided { upto: Index(1) }, accepted(12, 3), snapshot];
-        let before = folded(&journal, mark(1, 2));
+        let before = recover(&journal, mark(1, 2));
         assert_eq!((before.commit, before.config), (Index(1), config(0, &[1, 2, 3])));
-        let after = folded(&journal, mark(9, 3));
-        assert_eq!((after.commit, after.config, after.was_moved), (Index(9), config(7, &[1, 4]), false));
+        let after = recover(&journal, mark(9, 3));
+        assert_eq!((after.commit, after.config, after.start_moved), (Index(9), config(7, &[1, 4]), false));
         assert_eq!(after.slots.last(), mark(12, 3));
     }
 
     #[test]
-    fn a_journal_may_begin_in_the_middle() {
+    fn recovery_handles_a_purged_journal_prefix() {
         let compacted = |index| Record::Compacted { mark: mark(index, 2), config: config(0, &[1, 2, 3]) };
         let change = Entry { mark: mark(8, 2), payload: Payload::Membership(members(&[4])) };
         let journal =
             [accepted(7, 2), compacted(6), Record::Accepted(change), Record::Decided { upto: Index(8) }];
-        let found = folded(&journal, mark(7, 2));
+        let found = recover(&journal, mark(7, 2));
         assert_eq!((found.slots.start(), found.commit), (mark(6, 2), Index(8)));
         assert_eq!((found.base, found.config), (config(0, &[1, 2, 3]), config(8, &[4])));
     }
 
     #[test]
-    #[should_panic(expected = "what left the log is in the service")]
-    fn a_service_behind_the_log_is_a_promise_broken() {
-        folded(&[Record::Compacted { mark: mark(5, 1), config: config(0, &[1]) }], mark(4, 1));
+    #[should_panic(expected = "the service lost compacted slots")]
+    fn recovery_panics_if_the_service_lost_compacted_slots() {
+        recover(&[Record::Compacted { mark: mark(5, 1), config: config(0, &[1]) }], mark(4, 1));
     }
 }

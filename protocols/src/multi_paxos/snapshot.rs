@@ -5,21 +5,21 @@
 //! case. The snapshot's membership is sent with it, and is written to the journal before the state is replaced. So
 //! state and membership match after any crash.
 //!
-//! Accepted entries after the snapshot are kept, because they are promises.
+//! Accepted entries after the snapshot are kept, because a proposer may have counted those acceptances.
 
 use contract::{Effect, Effects, Index, Mark, NodeId, SnapshotChunk, Token};
 
 use super::config::Config;
 use super::message::Message;
 use super::record::Record;
-use super::{Law, MultiPaxos, Standing, Timer};
+use super::{Law, MultiPaxos, RoleState, Timer};
 
 /// Unanswered requests before a sender is abandoned.
 const UNANSWERED_MAX: u8 = 3;
 
 /// A snapshot that is being received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Incoming {
+pub(super) struct IncomingSnapshot {
     peer: NodeId,
     /// The snapshot and its membership, or `None` until a part arrives.
     snapshot: Option<(Mark, Config)>,
@@ -27,15 +27,15 @@ pub(super) struct Incoming {
     next: u64,
     /// Requests since the last part arrived.
     unanswered: u8,
-    stage: Stage,
+    stage: InstallStage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Stage {
+enum InstallStage {
     /// Parts are missing.
     Receiving,
     /// All parts are staged, and the snapshot's membership is being written.
-    Announcing(Token),
+    WritingMembership(Token),
     /// The service's state is being replaced.
     Installing(Token),
 }
@@ -43,31 +43,34 @@ enum Stage {
 /// The receiver's side.
 impl MultiPaxos {
     pub(super) fn begin_pull(&mut self, peer: NodeId, fx: &mut Effects<Self>) {
-        assert!(!matches!(self.standing, Standing::Proposer(_)), "a proposer needs no snapshot");
-        self.learning = None;
-        let stage = Stage::Receiving;
-        self.incoming = Some(Incoming { peer, snapshot: None, next: 0, unanswered: 0, stage });
+        assert!(
+            !matches!(self.role, RoleState::Proposer(_)),
+            "a proposer must step down before it pulls a snapshot"
+        );
+        self.catch_up = None;
+        let stage = InstallStage::Receiving;
+        self.incoming = Some(IncomingSnapshot { peer, snapshot: None, next: 0, unanswered: 0, stage });
         self.pull(fx);
     }
 
     fn pull(&mut self, fx: &mut Effects<Self>) {
-        let incoming = self.incoming.as_ref().expect("a snapshot is being received");
+        let incoming = self.incoming.as_ref().expect("pulling a part requires an incoming snapshot");
         let snapshot = incoming.snapshot.as_ref().map(|(mark, _)| *mark);
         fx.send(incoming.peer, Message::Pull { snapshot, offset: incoming.next }, None);
         self.arm_ask_timer(fx);
     }
 
-    /// No part came for a while.
+    /// Repeats an unanswered request for a part, or abandons the sender.
     pub(super) fn pull_again(&mut self, fx: &mut Effects<Self>) {
-        let incoming = self.incoming.as_mut().expect("a snapshot is being received");
-        if incoming.stage != Stage::Receiving {
+        let incoming = self.incoming.as_mut().expect("pulling a part requires an incoming snapshot");
+        if incoming.stage != InstallStage::Receiving {
             return;
         }
         incoming.unanswered += 1;
         if incoming.unanswered < UNANSWERED_MAX {
             return self.pull(fx);
         }
-        // Somebody else will be heard of.
+        // Abandon this sender. The next message with a higher commit index restarts the catch-up.
         self.incoming = None;
     }
 
@@ -79,15 +82,18 @@ impl MultiPaxos {
         fx: &mut Effects<Self>,
     ) {
         let commit = self.commit;
-        let receives = |incoming: &&mut Incoming| {
-            incoming.stage == Stage::Receiving && incoming.peer == from && chunk.snapshot.index > commit
+        let receives = |incoming: &&mut IncomingSnapshot| {
+            incoming.stage == InstallStage::Receiving
+                && incoming.peer == from
+                && chunk.snapshot.index > commit
         };
         let Some(incoming) = self.incoming.as_mut().filter(receives) else { return };
         let held = incoming.snapshot.as_ref().map(|(mark, _)| *mark);
         if chunk.offset == 0 && held.is_none_or(|held| held.index < chunk.snapshot.index) {
+            // This is the first part, or the sender has moved on to a newer snapshot. Start from the beginning.
             (incoming.snapshot, incoming.next) = (Some((chunk.snapshot, config.clone())), 0);
         } else if held != Some(chunk.snapshot) {
-            // A late part of what was given up.
+            // This is a delayed part of an abandoned snapshot.
             return;
         }
         if chunk.offset != incoming.next {
@@ -101,57 +107,65 @@ impl MultiPaxos {
             return self.pull(fx);
         }
         fx.push(Effect::CancelTimer(Timer::Ask));
+        // Persist the membership before the installation, so that a crash cannot leave the state without it.
         let token = self.write(vec![Record::Snapshot { mark, config }], fx);
-        self.incoming.as_mut().expect("it was received").stage = Stage::Announcing(token);
+        self.incoming.as_mut().expect("staging a part requires an incoming snapshot").stage =
+            InstallStage::WritingMembership(token);
     }
 
-    /// Whether all of a snapshot is there and the state is, or is about to be, replaced by it.
+    /// Whether a snapshot is replacing the service's state.
     pub(super) fn is_installing(&self) -> bool {
-        self.incoming.as_ref().is_some_and(|incoming| matches!(incoming.stage, Stage::Installing(_)))
+        self.incoming.as_ref().is_some_and(|incoming| matches!(incoming.stage, InstallStage::Installing(_)))
     }
 
     /// Whether `token` belongs to the installation in progress.
     pub(super) fn installs(&self, token: Token) -> bool {
-        self.incoming.as_ref().is_some_and(|incoming| incoming.stage == Stage::Installing(token))
+        self.incoming.as_ref().is_some_and(|incoming| incoming.stage == InstallStage::Installing(token))
     }
 
     /// Drops an incoming snapshot that the commit index has caught up with.
     pub(super) fn drop_outdated_snapshot(&mut self, fx: &mut Effects<Self>) {
         let commit = self.commit;
-        let is_outdated =
-            |incoming: &Incoming| incoming.snapshot.as_ref().is_some_and(|(mark, _)| mark.index <= commit);
+        let is_outdated = |incoming: &IncomingSnapshot| {
+            incoming.snapshot.as_ref().is_some_and(|(mark, _)| mark.index <= commit)
+        };
         if self.incoming.take_if(|incoming| is_outdated(incoming)).is_some() {
             fx.push(Effect::CancelTimer(Timer::Ask));
         }
     }
 
     /// Installs the snapshot once its membership is durable.
-    pub(super) fn on_announced(&mut self, written: Token, fx: &mut Effects<Self>) {
+    pub(super) fn install_if_ready(&mut self, written: Token, fx: &mut Effects<Self>) {
         let Some(incoming) = &mut self.incoming else { return };
-        let Stage::Announcing(token) = incoming.stage else { return };
+        let InstallStage::WritingMembership(token) = incoming.stage else { return };
         if token <= written {
             let token = fx.token();
-            incoming.stage = Stage::Installing(token);
-            let (snapshot, _) = *incoming.snapshot.as_ref().expect("all of it was received");
+            incoming.stage = InstallStage::Installing(token);
+            let (snapshot, _) = *incoming
+                .snapshot
+                .as_ref()
+                .expect("a fully received snapshot must have a mark and a membership");
             fx.push(Effect::Install { token, snapshot });
         }
     }
 
-    /// The service's state was replaced, durably.
+    /// Updates the log once the snapshot has durably replaced the service's state.
     pub(super) fn on_installed(&mut self, fx: &mut Effects<Self>) {
-        let incoming = self.incoming.take().expect("an installation is under way");
-        let (mark, config) = incoming.snapshot.expect("all of it was received");
-        assert!(mark.index > self.commit, "a snapshot only ever moves the state forward");
+        let incoming = self.incoming.take().expect("on_installed called without an incoming snapshot");
+        let (mark, config) =
+            incoming.snapshot.expect("a fully received snapshot must have a mark and a membership");
+        assert!(mark.index > self.commit, "an installed snapshot must be past the commit index");
         if config.since < self.config.since {
-            // Whoever sent it decided otherwise in that slot.
-            self.breaks(Law::Agreement);
+            // The snapshot lacks a membership that this replica has committed, so the sender decided another value in
+            // that slot.
+            self.report_violation(Law::Agreement);
         }
-        self.slots.begin_behind(mark);
-        self.promise_with_others(mark.epoch);
-        (self.commit, self.durable, self.gate) = (mark.index, mark, None);
+        self.slots.start_after(mark);
+        self.promise_decided_ballot(mark.epoch);
+        (self.commit, self.durable, self.pending_membership) = (mark.index, mark, None);
         let changes = config != self.config;
         (self.base, self.config) = (config.clone(), config);
-        self.begin_log(fx);
+        self.persist_log_start(fx);
         if changes {
             self.enter_membership(fx);
         }
@@ -174,7 +188,7 @@ impl MultiPaxos {
     pub(super) fn send_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         let index = chunk.snapshot.index;
         if index < self.slots.start().index {
-            // Whoever installed it would lack what left the log since.
+            // The slots after this snapshot have been compacted since. Send a newer snapshot instead.
             return fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }
         if index > Index::ZERO && index <= self.commit {
@@ -188,7 +202,10 @@ impl MultiPaxos {
 impl MultiPaxos {
     /// The membership as of a slot.
     fn config_at(&self, index: Index) -> Config {
-        assert!(index >= self.slots.start().index && index <= self.commit, "only of what is known");
+        assert!(
+            index >= self.slots.start().index && index <= self.commit,
+            "membership requested for a compacted or uncommitted slot"
+        );
         let mut config = self.base.clone();
         let slots = self.slots.from(self.slots.start().index.next());
         slots.take_while(|slot| slot.entry.mark.index <= index).for_each(|slot| config.apply(&slot.entry));
@@ -202,14 +219,14 @@ impl MultiPaxos {
             return;
         }
         self.base = self.config_at(index);
-        let mark = self.slots.get(index).expect("the service applied what the log holds").entry.mark;
-        self.slots.begin_behind(mark);
-        self.begin_log(fx);
+        let mark = self.slots.get(index).expect("the compaction point must be in the log").entry.mark;
+        self.slots.start_after(mark);
+        self.persist_log_start(fx);
     }
 
     /// Writes the log's new start and purges earlier records. The promise is written first, so a torn write cannot keep
     /// the start and lose the promise.
-    pub(super) fn begin_log(&mut self, fx: &mut Effects<Self>) {
+    pub(super) fn persist_log_start(&mut self, fx: &mut Effects<Self>) {
         let mark = self.slots.start();
         let (promise, config) = (Record::Promise { ballot: self.promised }, self.base.clone());
         self.write(vec![promise, Record::Compacted { mark, config }], fx);

@@ -8,19 +8,19 @@ use super::message::Message;
 use super::record::Record;
 use super::{Ballot, Paxos, Proposal, bugs};
 
-/// What an acceptor remembers of a key.
+/// An acceptor's durable state for one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Acceptor {
-    /// It accepts nothing of lower ballots.
+    /// The acceptor rejects all lower ballots.
     pub(super) promised: Ballot,
     /// The last accepted proposal.
     pub(super) accepted: Option<Proposal>,
 }
 
 impl Acceptor {
-    fn assert_laws(&self) {
+    fn assert_invariants(&self) {
         let accepted = self.accepted.as_ref().map(|proposal| proposal.ballot).unwrap_or_default();
-        assert!(accepted <= self.promised, "to accept in a ballot is to promise it (P1a)");
+        assert!(accepted <= self.promised, "the accepted ballot must not exceed the promised ballot");
     }
 }
 
@@ -31,11 +31,11 @@ pub(super) fn fold(records: Vec<Record>) -> BTreeMap<Bytes, Acceptor> {
         let acceptor = acceptors.entry(key).or_default();
         assert!(
             promised >= acceptor.promised,
-            "promises never fall: {} before {promised}",
+            "the journal's promised ballot decreases from {} to {promised}",
             acceptor.promised
         );
         *acceptor = Acceptor { promised, accepted };
-        acceptor.assert_laws();
+        acceptor.assert_invariants();
     }
     acceptors
 }
@@ -45,6 +45,8 @@ impl Paxos {
         match self.promise(&key, ballot, None, fx) {
             Err(promised) => fx.send(from, Message::Refused { key, ballot, promised }, None),
             Ok(()) => {
+                // Report the last accepted proposal, which may be decided. The answer waits until the promise is
+                // durable.
                 let accepted = self.acceptors[&key].accepted.clone();
                 fx.send(from, Message::Promise { key, ballot, accepted }, self.journal.writing());
             }
@@ -55,6 +57,7 @@ impl Paxos {
         let ballot = proposal.ballot;
         match self.promise(&key, ballot, Some(&proposal), fx) {
             Err(promised) => fx.send(from, Message::Refused { key, ballot, promised }, None),
+            // Every voter is a learner (§2.3). The announcement waits until the acceptance is durable.
             Ok(()) => self.broadcast(&Message::Accepted { key, proposal }, self.journal.writing(), fx),
         }
     }
@@ -69,6 +72,7 @@ impl Paxos {
         fx: &mut Effects<Self>,
     ) -> Result<(), Ballot> {
         let acceptor = self.acceptors.entry(key.clone()).or_default();
+        // Keep the promise (P1a): a higher ballot's Phase 1 relies on this acceptor accepting nothing lower.
         if ballot < acceptor.promised {
             return Err(acceptor.promised);
         }
@@ -77,7 +81,7 @@ impl Paxos {
         if let Some(proposal) = proposal {
             acceptor.accepted = Some(proposal.clone());
         }
-        acceptor.assert_laws();
+        acceptor.assert_invariants();
         self.round = self.round.max(ballot.round);
         let forgets = bugs::forgets_promise(&self.cluster, ballot, proposal);
         if *acceptor != before && !forgets {

@@ -33,22 +33,25 @@ impl Paxos {
         fx: &mut Effects<Self>,
     ) {
         let learner = self.learners.entry(key.clone()).or_insert_with(|| Learner::Open(BTreeMap::new()));
-        let told = match learner {
-            Learner::Open(told) => told,
+        let acceptances = match learner {
+            Learner::Open(acceptances) => acceptances,
             Learner::Decided(decided) => {
+                // A lower ballot may carry another value, but no later ballot may (P2b).
                 if proposal.ballot >= decided.ballot && proposal.value != decided.value {
-                    self.breaks(Law::Agreement);
+                    self.report_violation(Law::Agreement);
                 }
                 return;
             }
         };
-        if told.get(&from).is_none_or(|last| last.ballot < proposal.ballot) {
-            told.insert(from, proposal.clone());
+        // Messages may be reordered, so keep each acceptor's highest ballot.
+        if acceptances.get(&from).is_none_or(|last| last.ballot < proposal.ballot) {
+            acceptances.insert(from, proposal.clone());
         }
-        let same = |node| told.get(&node).is_some_and(|last| last.ballot == proposal.ballot);
+        // The quorum must accept in one ballot. Equal values spread over several ballots can still be overridden.
+        let same = |node| acceptances.get(&node).is_some_and(|last| last.ballot == proposal.ballot);
         let decided = self.cluster.founders.is_quorum(same);
         let differs =
-            told.values().any(|last| last.ballot == proposal.ballot && last.value != proposal.value);
+            acceptances.values().any(|last| last.ballot == proposal.ballot && last.value != proposal.value);
         if decided {
             *learner = Learner::Decided(proposal.clone());
             let proposer = self.proposers.remove(&key);
@@ -57,7 +60,7 @@ impl Paxos {
             }
         }
         if differs {
-            self.breaks(Law::OneValuePerBallot);
+            self.report_violation(Law::OneValuePerBallot);
         }
     }
 }

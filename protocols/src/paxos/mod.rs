@@ -35,7 +35,7 @@
 //! - A ballot proposes one value. If a lower ballot has decided, it proposes the decided value.
 //! - A learnt value never changes.
 //!
-//! Laws that depend on *other* replicas following the protocol are not asserted. [`Paxos::broken_law`] reports a
+//! Invariants that depend on *other* replicas following the protocol are not asserted. [`Paxos::broken_law`] reports a
 //! message that breaks one.
 //!
 //! # Deviations from the paper
@@ -101,7 +101,7 @@ pub enum Timer {
     Retry,
 }
 
-/// A law that holds while every replica follows the protocol and every disk keeps its durable writes.
+/// An invariant that holds while every replica follows the protocol and every disk keeps its durable writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Law {
     /// A ballot proposes one value. Broken if two acceptors accept different values in it.
@@ -111,7 +111,7 @@ pub enum Law {
 }
 
 impl Law {
-    /// The law's name.
+    /// The invariant's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::OneValuePerBallot => "one value per ballot",
@@ -129,7 +129,7 @@ pub struct Paxos {
     proposers: BTreeMap<Bytes, Proposer>,
     learners: BTreeMap<Bytes, Learner>,
     journal: KeyedJournal,
-    /// The highest round that was promised, of any key.
+    /// The highest round promised for any key.
     round: u64,
     broken: Option<Law>,
 }
@@ -145,7 +145,7 @@ impl Replica for Paxos {
     type Record = Record;
 
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, _: &mut Effects<Self>) -> Self {
-        assert_eq!(cluster.options.check(), Ok(()), "options were checked when they were read");
+        assert_eq!(cluster.options.check(), Ok(()), "options must be validated before the replica starts");
         let journal = KeyedJournal::recovered(durable.records.len(), cluster.options.rewrite_after);
         let acceptors = acceptor::fold(durable.records);
         let round = acceptors.values().map(|acceptor| acceptor.promised.round).max().unwrap_or(0);
@@ -182,7 +182,7 @@ impl Replica for Paxos {
     fn propose(&mut self, request: RequestId, command: Command, fx: &mut Effects<Self>) {
         let (key, value) = match KvService::decode(&command.data).op {
             Op::Decide { key, value } => (key, value),
-            other => unreachable!("{} is none of the operations served", other.name()),
+            other => unreachable!("Paxos does not support the operation {}", other.name()),
         };
         match self.learners.get(&key).and_then(Learner::decided) {
             Some(decided) => answer(request, decided.clone(), fx),
@@ -191,7 +191,7 @@ impl Replica for Paxos {
     }
 
     fn read(&mut self, request: RequestId, _: &mut Effects<Self>) {
-        unreachable!("{request}: of a protocol that answers by itself, reads are proposed");
+        unreachable!("read {request} must go through propose, because Paxos answers clients itself");
     }
 
     fn view(&self) -> View {
@@ -212,16 +212,16 @@ impl Replica for Paxos {
 }
 
 impl Paxos {
-    /// The first law that another replica's message broke, if any.
+    /// The first invariant that another replica's message broke, if any.
     pub fn broken_law(&self) -> Option<Law> {
         self.broken
     }
 
-    fn breaks(&mut self, law: Law) {
+    fn report_violation(&mut self, law: Law) {
         self.broken.get_or_insert(law);
     }
 
-    /// Sends to every voter, this node among them if it is one.
+    /// Sends a message to every voter, including this node if it is one.
     fn broadcast(&self, message: &Message, after: Option<Token>, fx: &mut Effects<Self>) {
         for voter in &self.cluster.founders.voters {
             fx.send(*voter, message.clone(), after);

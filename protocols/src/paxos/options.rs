@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_that_cannot_work_are_refused() {
+    fn inconsistent_options_are_rejected() {
         let refused = |json: &str| serde_json::from_str::<Options>(json).unwrap().check().unwrap_err();
         assert!(refused(r#"{"retry-after": ["2ms", "1ms"]}"#).starts_with("retry-after: the longest"));
         assert!(refused(r#"{"retry-after": ["0ms", "1ms"]}"#).starts_with("retry-after: must"));

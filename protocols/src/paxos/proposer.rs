@@ -38,8 +38,10 @@ impl Paxos {
         fx: &mut Effects<Self>,
     ) {
         if let Some(proposer) = self.proposers.get_mut(&key) {
+            // A proposal for this key is already running. Its decision answers this request too.
             return proposer.requests.push(request);
         }
+        // All keys share one retry timer, which runs while any proposal is open.
         if self.proposers.is_empty() {
             self.arm_timer(fx);
         }
@@ -49,19 +51,25 @@ impl Paxos {
         self.prepare(&key, fx);
     }
 
-    /// Phase 1a, above every ballot that it knows of.
+    /// Phase 1a, with a ballot above every ballot that this node has seen for the key.
     fn prepare(&mut self, key: &Bytes, fx: &mut Effects<Self>) {
         tracing::debug!(target: "paxos", %key, "begins phase 1");
+        // The local acceptor has durably promised every ballot that this node has sent, so a higher ballot is unused.
         let promised = self.acceptors.get(key).map(|acceptor| acceptor.promised).unwrap_or_default();
         let promised = bugs::ballot_to_exceed(self.cluster.bugs, promised);
-        let proposer = self.proposers.get_mut(key).expect("someone proposes for the key");
-        let Phase::Refused(by) = proposer.phase else { panic!("a ballot is given up before the next one") };
+        let proposer = self.proposers.get_mut(key).expect("prepare called for a key without a proposer");
+        let Phase::Refused(by) = proposer.phase else {
+            panic!("a new ballot was started before the previous one was refused")
+        };
         let round = promised.round.max(by.round) + 1;
         let ballot = Ballot { round, node: self.cluster.me };
-        assert!(ballot > proposer.ballot && ballot > promised, "no ballot is used twice");
+        assert!(ballot > proposer.ballot && ballot > promised, "a new ballot must exceed all earlier ones");
         (proposer.ballot, proposer.phase) = (ballot, Phase::Prepare(BTreeMap::new()));
         let own = self.promise(key, ballot, None, fx);
-        assert!(own.is_ok() || bugs::ignores_own_refusal(self.cluster.bugs), "it is above what was promised");
+        assert!(
+            own.is_ok() || bugs::ignores_own_refusal(self.cluster.bugs),
+            "the local acceptor refused this node's new ballot"
+        );
         self.ask(key, fx);
     }
 
@@ -95,9 +103,11 @@ impl Paxos {
         if !self.cluster.founders.is_quorum(|node| promises.contains_key(&node)) {
             return;
         }
+        // If a lower ballot decided a value, the highest ballot that a quorum reports carries it (P2c).
         let reported = promises.values().flatten();
         let highest = reported.clone().max_by_key(|proposal| proposal.ballot);
         let adopted = bugs::adopted_proposal(self.cluster.bugs, highest, reported);
+        // If no acceptor reports a proposal, no lower ballot can have decided, so the client's value is safe.
         let value = adopted.map_or(&proposer.value, |proposal| &proposal.value).clone();
         proposer.phase = Phase::Accept(Proposal { ballot, value });
         self.ask(&key, fx);
@@ -117,6 +127,7 @@ impl Paxos {
         for key in &open {
             match self.proposers[key].phase {
                 Phase::Refused(_) => self.prepare(key, fx),
+                // No acceptor has refused, so resend in the same ballot in case messages were lost.
                 Phase::Prepare(_) | Phase::Accept(_) => self.ask(key, fx),
             }
         }

@@ -13,7 +13,7 @@ use super::{Ballot, Proposal};
 pub struct Record {
     /// The key.
     pub key: Bytes,
-    /// Nothing of lower ballots is accepted.
+    /// The acceptor rejects all lower ballots.
     pub promised: Ballot,
     /// The last accepted proposal.
     pub accepted: Option<Proposal>,

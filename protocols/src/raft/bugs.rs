@@ -7,18 +7,17 @@ use std::time::Duration;
 use contract::{Bug, Bugs, Effects, Index, Mark, NodeId, Token};
 
 use super::message::Message;
-use super::progress::Mode;
-use super::quorum::agreed;
+use super::progress::ReplicationMode;
+use super::quorum::quorum_value;
 use super::record::Record;
-use super::{Raft, Standing};
+use super::{Raft, RoleState};
 
 // Elections.
 
 /// [`Bug::PreVoteTimesOutToVote`]: a pre-candidate that times out starts a real election. A partitioned replica then
 /// raises its term, and deposes the leader when it returns.
 pub(super) fn skips_pre_vote(raft: &Raft) -> bool {
-    matches!(raft.standing, Standing::PreCandidate { .. })
-        && raft.cluster.bugs.has(Bug::PreVoteTimesOutToVote)
+    matches!(raft.role, RoleState::PreCandidate { .. }) && raft.cluster.bugs.has(Bug::PreVoteTimesOutToVote)
 }
 
 /// [`Bug::VoteNotDurable`]: a vote is sent before it is durable. After a power loss, the voter can vote for a second
@@ -53,7 +52,7 @@ pub(super) fn follows_without_loyalty(raft: &mut Raft, leader: NodeId, fx: &mut 
         return false;
     }
     if raft.leader() != Some(leader) {
-        raft.standing = Standing::Follower { leader: Some(leader), loyal: false };
+        raft.role = RoleState::Follower { leader: Some(leader), loyal: false };
         raft.arm_election_timer(fx);
     }
     true
@@ -159,24 +158,24 @@ pub(super) fn sends_empty_append(raft: &mut Raft, slot: usize, fx: &mut Effects<
     true
 }
 
-/// [`Bug::PurgedLogNoSnapshot`]: a follower's log can match only at compacted entries, but the leader sends no snapshot.
-/// It probes at the start of its own log for ever.
+/// [`Bug::PurgedLogNoSnapshot`]: a follower's log can match only at compacted entries, but the leader sends no
+/// snapshot. It probes at the start of its own log for ever.
 pub(super) fn probes_instead_of_snapshot(
     raft: &mut Raft,
     from: NodeId,
-    agreement: Option<Index>,
+    match_point: Option<Index>,
     round: u64,
     fx: &mut Effects<Raft>,
 ) -> bool {
-    if agreement.is_some() || !raft.cluster.bugs.has(Bug::PurgedLogNoSnapshot) {
+    if match_point.is_some() || !raft.cluster.bugs.has(Bug::PurgedLogNoSnapshot) {
         return false;
     }
     let first = raft.log.start().index.next();
     if let Some((slot, leading)) = raft.heard_from(from, round) {
         let peer = &mut leading.peers[slot];
-        (peer.next, peer.mode) = (first, Mode::Probe { waiting: true });
+        (peer.next, peer.mode) = (first, ReplicationMode::Probe { waiting: true });
         raft.confirm_rounds(fx);
-        raft.go_on_with(from, fx);
+        raft.continue_replication(from, fx);
     }
     true
 }
@@ -234,7 +233,7 @@ pub(super) fn echoed_round(raft: &Raft, correct: u64) -> u64 {
     let echo = |voter| if voter == me { leading.reads.round } else { leading.peer(voter).round };
     let membership = raft.log.membership();
     let slowest = membership.voters.iter().copied().min_by_key(|voter| echo(*voter));
-    agreed(membership, |voter| if Some(voter) == slowest { leading.reads.round } else { echo(voter) })
+    quorum_value(membership, |voter| if Some(voter) == slowest { leading.reads.round } else { echo(voter) })
 }
 
 /// [`Bug::LeaseIgnoresDrift`]: the lease lasts the whole minimum election timeout. On a slow clock, it outlasts the

@@ -13,75 +13,81 @@ use std::time::Duration;
 use contract::{Effect, Effects, Epoch, Mark, NodeId, Payload, Rejection, RequestId};
 
 use super::message::Message;
-use super::progress::Progress;
-use super::{Leading, Raft, Standing, Timer, bugs};
+use super::progress::FollowerProgress;
+use super::{LeaderState, Raft, RoleState, Timer, bugs};
 
 impl Raft {
     pub(super) fn on_election_timer(&mut self, fx: &mut Effects<Self>) {
-        match &mut self.standing {
-            Standing::Leader(_) => self.check_quorum(fx),
-            Standing::Follower { loyal: loyal @ true, .. } => {
+        match &mut self.role {
+            RoleState::Leader(_) => self.check_quorum(fx),
+            RoleState::Follower { loyal: loyal @ true, .. } => {
+                // The minimum timeout has passed, so loyalty ends. Wait out the random rest of the timeout.
                 *loyal = false;
                 let (min, max) = self.election_timeout();
                 let least = self.cluster.options.election_timeout.0;
                 fx.push(Effect::SetTimer { timer: Timer::Election, within: min - least..=max - least });
             }
-            Standing::Follower { .. } | Standing::PreCandidate { .. } | Standing::Candidate { .. } => {
-                self.stand(fx);
+            RoleState::Follower { .. } | RoleState::PreCandidate { .. } | RoleState::Candidate { .. } => {
+                // The leader is silent, or the last election had no winner, so start a new one (§5.2).
+                self.start_election(fx);
             }
         }
     }
 
-    /// Stands at an operator's request, unless that could break a lease.
-    pub(super) fn stand_on_request(&mut self, request: RequestId, fx: &mut Effects<Self>) {
-        let bound = self.cluster.options.lease().is_some()
-            && matches!(self.standing, Standing::Follower { loyal: true, .. });
-        if bound || !self.may_stand() || self.is_installing() {
+    /// Starts an election at an operator's request, unless that could break a lease.
+    pub(super) fn campaign_on_request(&mut self, request: RequestId, fx: &mut Effects<Self>) {
+        // A loyal follower must not vote even for itself: the leader's lease may depend on it.
+        let protects_lease = self.cluster.options.lease().is_some()
+            && matches!(self.role, RoleState::Follower { loyal: true, .. });
+        if protects_lease || !self.may_campaign() || self.is_installing() {
             return fx.push(Effect::Reject { request, reason: Rejection::Unsupported });
         }
         if !self.is_leader() {
-            self.stand(fx);
+            self.start_election(fx);
         }
         fx.push(Effect::Controlled { request });
     }
 
     /// Starts an election, or a pre-vote first.
-    pub(super) fn stand(&mut self, fx: &mut Effects<Self>) {
-        assert!(!self.is_leader(), "a leader does not stand against itself");
-        if !self.may_stand() {
-            // Whoever makes it a voter is a leader, and with the first word of that the timer is armed. Until then it
-            // sends no client to one that is silent: that may be down, and clients would go back and forth.
-            if let Standing::Follower { leader, .. } = &mut self.standing {
+    pub(super) fn start_election(&mut self, fx: &mut Effects<Self>) {
+        assert!(!self.is_leader(), "a leader must not start an election");
+        if !self.may_campaign() {
+            // A non-voter needs no timer: the next message from a leader rearms it. Forget the silent leader, so that
+            // clients are not redirected to a node that may be down.
+            if let RoleState::Follower { leader, .. } = &mut self.role {
                 *leader = None;
             }
             return;
         }
         if self.is_installing() {
-            // What its log says is out of date; in a moment it holds more.
+            // The snapshot is about to replace the log, so postpone the election.
             self.arm_election_timer(fx);
         } else if self.cluster.options.pre_vote && !bugs::skips_pre_vote(self) {
-            self.ask_first(fx);
+            // Poll the voters first, so that a partitioned replica does not keep raising its term (dissertation §9.6).
+            self.request_pre_votes(fx);
         } else {
             self.campaign(false, fx);
         }
     }
 
-    /// Whether this replica may stand. A removed voter may until it knows that its removal is committed, because it may
-    /// hold the only log that can win (dissertation §4.2.2).
-    pub(super) fn may_stand(&self) -> bool {
+    /// Whether this replica may campaign. A removed voter may do so until it knows that its removal is committed,
+    /// because it may hold the only log that can win (dissertation §4.2.2).
+    pub(super) fn may_campaign(&self) -> bool {
         self.log.votes_since(self.commit, self.cluster.me)
     }
 
-    /// Requests pre-votes. A replica that cannot win then starts no term that would depose the leader (§9.6).
-    fn ask_first(&mut self, fx: &mut Effects<Self>) {
+    /// Requests pre-votes. A replica that cannot win then starts no term that would depose the leader.
+    fn request_pre_votes(&mut self, fx: &mut Effects<Self>) {
         tracing::debug!(target: "raft", "asks for pre-votes");
         let (term, last, me) = (self.term, self.log.last(), self.cluster.me);
+        // A sole voter needs no pre-votes.
         if self.log.membership().is_quorum(|voter| voter == me) {
             return self.campaign(false, fx);
         }
-        self.standing = Standing::PreCandidate { votes: BTreeSet::from([me]) };
+        self.role = RoleState::PreCandidate { votes: BTreeSet::from([me]) };
         self.arm_election_timer(fx);
         for voter in self.other_voters() {
+            // A pre-vote promises nothing, so the request waits for no write.
             fx.send(voter, Message::RequestPreVote { term, last }, None);
         }
     }
@@ -90,13 +96,18 @@ impl Raft {
     /// advertise* are durable. Otherwise it could collect votes for state that it lost in a crash.
     pub(super) fn campaign(&mut self, appointed: bool, fx: &mut Effects<Self>) {
         tracing::debug!(target: "raft", appointed, "stands for election");
-        assert!(!self.is_leader() && !self.is_installing(), "whoever stands is free to lead");
-        assert!(self.may_stand(), "only voters stand for election");
+        assert!(
+            !self.is_leader() && !self.is_installing(),
+            "cannot campaign while leading or installing a snapshot"
+        );
+        assert!(self.may_campaign(), "a non-voter must not campaign");
         self.term = self.term.next();
         self.vote = Some(self.cluster.me);
         self.unsaved = true;
-        self.standing = Standing::Candidate { votes: BTreeSet::new() };
+        // The candidate's own vote is added in `on_durable`, once it would survive a crash.
+        self.role = RoleState::Candidate { votes: BTreeSet::new() };
         self.arm_election_timer(fx);
+        // Writes become durable in order, so this token also covers the whole log.
         let token = self.write(Vec::new(), fx);
         let (term, last) = (self.term, self.log.last());
         for voter in self.other_voters() {
@@ -113,32 +124,39 @@ impl Raft {
     fn other_voters(&self) -> impl Iterator<Item = NodeId> + use<'_> {
         let membership = self.log.membership();
         let me = self.cluster.me;
+        // During joint consensus, a candidate needs majorities of both the old and the new voters (§6).
         membership.voters.union(&membership.outgoing).copied().filter(move |voter| *voter != me)
     }
 
     /// Whether this message is a vote request that must be ignored.
     pub(super) fn ignores(&self, message: &Message) -> bool {
         match message {
+            // An appointed candidate is never ignored: the leader itself asked for that election (dissertation §4.2.3).
             Message::RequestPreVote { .. } | Message::RequestVote { appointed: false, .. } => {}
             _ => return false,
         }
-        match self.standing {
-            Standing::Follower { loyal, .. } => loyal,
-            Standing::Leader(_) => self.cluster.options.pre_vote,
-            Standing::PreCandidate { .. } | Standing::Candidate { .. } => false,
+        match self.role {
+            RoleState::Follower { loyal, .. } => loyal,
+            // The leader counts itself in the lease quorum, so it must ignore candidates too.
+            RoleState::Leader(_) => self.cluster.options.pre_vote,
+            // A replica that is campaigning has already given up on its leader.
+            RoleState::PreCandidate { .. } | RoleState::Candidate { .. } => false,
         }
     }
 
     /// Answers a pre-vote request for the term after `term`. The answer is not binding.
     pub(super) fn answer_pre_candidate(&self, from: NodeId, term: Epoch, last: Mark, fx: &mut Effects<Self>) {
+        // Apply the same log check as for a real vote (§5.4.1), but record nothing.
         let granted = !self.is_leader() && last >= self.log.last();
         fx.send(from, Message::PreVote { term, granted }, None);
     }
 
     pub(super) fn count_pre_vote(&mut self, from: NodeId, fx: &mut Effects<Self>) {
-        let Standing::PreCandidate { votes } = &mut self.standing else { return };
+        // Ignore a pre-vote that arrives after the pre-election has ended.
+        let RoleState::PreCandidate { votes } = &mut self.role else { return };
         votes.insert(from);
         if self.log.membership().is_quorum(|voter| votes.contains(&voter)) {
+            // A quorum has lost its leader and accepts this log, so a real election can succeed.
             self.campaign(false, fx);
         }
     }
@@ -147,21 +165,28 @@ impl Raft {
     /// membership yet (dissertation §4.2.2).
     pub(super) fn answer_candidate(&mut self, candidate: NodeId, last: Mark, fx: &mut Effects<Self>) {
         tracing::debug!(target: "raft", %candidate, %last, "is asked for its vote");
-        // One vote per term; and the log of a leader must hold all that is committed (§5.4.1), which
-        // a log that is at least as up to date as those of a quorum does. Marks compare by epoch first.
+        // Vote for at most one candidate per term (§5.2). That candidate may ask again if the answer was lost.
         let free = self.vote.is_none_or(|vote| vote == candidate);
+        // The candidate's log must be at least as up to date as this one, so that the winner holds every committed
+        // entry (§5.4.1). Marks compare by term first, then by index.
         let granted = free && last >= self.log.last();
         if granted && self.vote.is_none() {
             self.vote = Some(candidate);
             self.unsaved = true;
-            match self.standing {
-                Standing::Follower { .. } => {}
-                Standing::PreCandidate { .. } => self.step_down(None, fx),
-                Standing::Candidate { .. } | Standing::Leader(_) => panic!("candidates vote for themselves"),
+            match self.role {
+                RoleState::Follower { .. } => {}
+                // Abandon the pre-election, which would only disrupt the candidate that got this vote.
+                RoleState::PreCandidate { .. } => self.step_down(None, fx),
+                RoleState::Candidate { .. } | RoleState::Leader(_) => {
+                    panic!("a candidate or leader must have voted for itself")
+                }
             }
+            // Give the candidate a full timeout to win before competing with it (Fig. 2).
             self.arm_election_timer(fx);
         }
         self.save(fx);
+        // Send a granted vote only once it is durable (Fig. 2). Otherwise a restart could allow a second vote in this
+        // term.
         let after = if granted { self.saving } else { None };
         let after = bugs::vote_waits_for(self, after);
         fx.send(candidate, Message::Vote { term: self.term, granted }, after);
@@ -169,9 +194,11 @@ impl Raft {
 
     /// Counts a vote in the current term. The candidate's own vote counts once it is durable.
     pub(super) fn count_vote(&mut self, voter: NodeId, fx: &mut Effects<Self>) {
-        let Standing::Candidate { votes } = &mut self.standing else { return };
+        // Ignore a vote that arrives after the election has been won or lost.
+        let RoleState::Candidate { votes } = &mut self.role else { return };
         votes.insert(voter);
         let elected = self.log.membership().is_quorum(|voter| votes.contains(&voter));
+        // Wait for the candidate's own vote even if the others form a quorum: it proves that the term is durable.
         if elected && votes.contains(&self.cluster.me) {
             self.win(fx);
         }
@@ -180,19 +207,20 @@ impl Raft {
     fn win(&mut self, fx: &mut Effects<Self>) {
         tracing::info!(target: "raft", "wins the election");
         let me = self.cluster.me;
-        assert_eq!(self.vote, Some(me), "a leader voted for itself");
-        assert!(self.saving.is_none() && !self.unsaved, "a leader's term is durable before it reigns");
-        assert!(!self.is_installing(), "whoever is about to hold more does not stand");
+        assert_eq!(self.vote, Some(me), "the winner must have voted for itself");
+        assert!(self.saving.is_none() && !self.unsaved, "the term must be durable before the replica leads");
+        assert!(!self.is_installing(), "a candidate must not be installing a snapshot");
         let last = self.log.last();
-        assert!(last.epoch < self.term, "the entries of a term are its leader's, and it has not begun");
-        let peers = self.other_members().map(|peer| Progress::new(peer, last.index)).collect();
+        assert!(last.epoch < self.term, "a new leader's log must hold only entries of earlier terms");
+        let peers = self.other_members().map(|peer| FollowerProgress::new(peer, last.index)).collect();
         let uncommitted = self.log.bytes_between(self.commit, last.index);
+        // A leader holds every committed entry, so drop any partly received snapshot.
         self.incoming = None;
-        self.standing = Standing::Leader(Box::new(Leading::new(peers, last.index.next(), uncommitted)));
+        self.role = RoleState::Leader(Box::new(LeaderState::new(peers, last.index.next(), uncommitted)));
         self.arm_quorum_timer(fx);
         self.arm_heartbeat_timer(fx);
         self.begin_lease_round(fx);
-        // An entry of its own term commits all before it (§5.4.2, §8).
+        // Append a no-op. Committing it also commits the entries of earlier terms (§5.4.2, §8).
         self.append_own(Payload::Noop, fx);
     }
 
@@ -202,10 +230,13 @@ impl Raft {
         let (leading, me) = (self.leading(), self.cluster.me);
         let heard = self.log.membership().is_quorum(|voter| voter == me || leading.peer(voter).active);
         let heard = bugs::has_active_quorum(self, heard);
+        // Each follower must answer again before the next check.
         for peer in &mut self.leading_mut().peers {
             peer.active = false;
         }
         if !heard && self.cluster.options.check_quorum {
+            // This leader may be partitioned from the majority. Stepping down sends its clients elsewhere (dissertation
+            // §6.2).
             return self.step_down(None, fx);
         }
         self.arm_quorum_timer(fx);
@@ -214,13 +245,15 @@ impl Raft {
     /// This replica's range of election timeouts. A replica without service state lets the others go first.
     fn election_timeout(&self) -> (Duration, Duration) {
         let (min, max) = self.cluster.options.election_timeout;
+        // Random timeouts make split votes rare (§5.2).
         let range = if self.keeps_no_state() { (max, max + (max - min)) } else { (min, max) };
         bugs::election_timeout(self, range)
     }
 
     pub(super) fn arm_election_timer(&self, fx: &mut Effects<Self>) {
-        let loyal = matches!(self.standing, Standing::Follower { loyal: true, .. });
+        let loyal = matches!(self.role, RoleState::Follower { loyal: true, .. });
         let least = self.cluster.options.election_timeout.0;
+        // A loyal follower first waits exactly the minimum timeout, which ends its loyalty.
         let (min, max) = if loyal { (least, least) } else { self.election_timeout() };
         fx.push(Effect::SetTimer { timer: Timer::Election, within: min..=max });
     }

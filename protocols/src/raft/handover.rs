@@ -8,8 +8,8 @@
 use contract::{Effect, Effects, NodeId, Rejection, RequestId};
 
 use super::message::Message;
-use super::progress::Progress;
-use super::{Raft, Standing, Timer, bugs};
+use super::progress::FollowerProgress;
+use super::{Raft, RoleState, Timer, bugs};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Handover {
@@ -21,7 +21,7 @@ pub(super) struct Handover {
 }
 
 impl Raft {
-    /// An operator asks for a handover.
+    /// Starts a leadership transfer at an operator's request.
     pub(super) fn transfer(&mut self, request: RequestId, to: NodeId, fx: &mut Effects<Self>) {
         let reason = self.refusal().or_else(|| {
             let busy = self.leading().handover.is_some();
@@ -31,10 +31,12 @@ impl Raft {
         if let Some(reason) = reason {
             return fx.push(Effect::Reject { request, reason });
         }
+        // This replica already leads, so the transfer is complete.
         if to == self.cluster.me {
             return fx.push(Effect::Controlled { request });
         }
         self.leading_mut().handover = Some(Handover { to, request: Some(request), appointed: false });
+        // Proposals pause during the transfer, so give up after one election timeout (dissertation §3.10).
         let (_, max) = self.cluster.options.election_timeout;
         fx.push(Effect::SetTimer { timer: Timer::Handover, within: max..=max });
         self.hand_over_to(to, fx);
@@ -48,55 +50,61 @@ impl Raft {
 
     /// After an acknowledgement, appoints `peer` if it is the successor and is up to date.
     pub(super) fn hand_over_to(&mut self, peer: NodeId, fx: &mut Effects<Self>) {
-        let Standing::Leader(leading) = &self.standing else { return };
+        let RoleState::Leader(leading) = &self.role else { return };
         let chosen = leading.handover.as_ref().is_some_and(|handover| handover.to == peer);
+        // A leader without service state needs no request: it hands over to the first full voter that catches up.
         if !(chosen || self.keeps_no_state() && self.may_lead(peer)) {
             return;
         }
         let Some(slot) = leading.slot_of(peer) else { return };
-        if self.has_all(&leading.peers[slot]) {
+        // A successor with a shorter log could lose the election (§5.4.1).
+        if self.is_caught_up(&leading.peers[slot]) {
             self.appoint(peer, fx);
         }
     }
 
-    fn has_all(&self, peer: &Progress) -> bool {
+    fn is_caught_up(&self, peer: &FollowerProgress) -> bool {
         peer.matched == self.log.last().index && peer.lacks.is_none()
     }
 
-    fn appoint(&mut self, heir: NodeId, fx: &mut Effects<Self>) {
+    fn appoint(&mut self, successor: NodeId, fx: &mut Effects<Self>) {
         let term = self.term;
         let leading = self.leading_mut();
         if let Some(handover) = &mut leading.handover {
-            handover.appointed |= handover.to == heir;
+            handover.appointed |= handover.to == successor;
         }
-        // From now on followers may elect it, loyal or not.
+        // Loyal followers will vote for the successor, so the lease is void.
         leading.lease.give_up(fx);
         if !bugs::withholds_timeout_now(self) {
-            fx.send(heir, Message::TimeoutNow { term }, None);
+            fx.send(successor, Message::TimeoutNow { term }, None);
         }
     }
 
-    /// The successor did not take over in time.
+    /// Abandons a transfer whose successor did not take over in time.
     pub(super) fn on_handover_timer(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Leader(leading) = &mut self.standing else { return };
+        let RoleState::Leader(leading) = &mut self.role else { return };
         if let Some(Handover { request: Some(request), .. }) = leading.handover.take() {
+            // The outcome is unknown: a delayed `TimeoutNow` may still start the election.
             fx.push(Effect::Reject { request, reason: Rejection::Lost });
         }
     }
 
     /// Appoints an up-to-date voter and steps down, once the leader's removal is committed.
-    pub(super) fn abdicate(&mut self, fx: &mut Effects<Self>) {
-        let heirs = self.leading().peers.iter().filter(|peer| self.has_all(peer));
-        if let Some(heir) = heirs.map(|peer| peer.peer).find(|peer| self.may_lead(*peer)) {
-            self.appoint(heir, fx);
+    pub(super) fn leave_group(&mut self, fx: &mut Effects<Self>) {
+        let caught_up = self.leading().peers.iter().filter(|peer| self.is_caught_up(peer));
+        // If no voter is up to date, the group elects a leader after the usual timeout.
+        if let Some(successor) = caught_up.map(|peer| peer.peer).find(|peer| self.may_lead(*peer)) {
+            self.appoint(successor, fx);
         }
         self.step_down(None, fx);
     }
 
-    /// The leader appoints this replica.
+    /// Starts an election at once, because the leader has appointed this replica.
     pub(super) fn on_timeout_now(&mut self, fx: &mut Effects<Self>) {
         let free = !self.is_leader() && !self.is_installing();
-        if free && self.may_stand() {
+        // The message may be delayed: this replica may have been removed, or be installing a snapshot by now.
+        if free && self.may_campaign() {
+            // Skip the pre-vote, which loyal followers would ignore.
             self.campaign(true, fx);
         }
     }

@@ -1,10 +1,10 @@
-//! The laws of Fig. 3, as far as one replica can check them.
+//! The safety properties of Fig. 3, as far as one replica can check them.
 
 use std::fmt;
 
-use super::{Raft, Standing};
+use super::{Raft, RoleState};
 
-/// A law that holds while every replica follows the protocol and every disk keeps its durable writes.
+/// An invariant that holds while every replica follows the protocol and every disk keeps its durable writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Law {
     /// A term has at most one leader (Fig. 3). Broken if a second replica claims to lead it.
@@ -17,7 +17,7 @@ pub enum Law {
 }
 
 impl Law {
-    /// The law's name.
+    /// The invariant's name.
     pub fn name(self) -> &'static str {
         match self {
             Self::ElectionSafety => "election safety",
@@ -34,34 +34,38 @@ impl fmt::Display for Law {
 }
 
 impl Raft {
-    /// The first law that another replica's message broke, if any.
+    /// The first invariant that another replica's message broke, if any.
     pub fn broken_law(&self) -> Option<Law> {
         self.broken
     }
 
-    pub(super) fn breaks(&mut self, law: Law) {
+    pub(super) fn report_violation(&mut self, law: Law) {
         self.broken.get_or_insert(law);
     }
 
-    /// Asserts this replica's local invariants after each step.
-    pub(super) fn assert_laws(&self) {
+    /// Asserts this replica's local invariants after each event.
+    pub(super) fn assert_invariants(&self) {
         let (start, last) = (self.log.start(), self.log.last());
-        assert!(!self.unsaved, "hard state is written in the step that changes it");
-        assert!(self.commit <= last.index, "only entries that exist are committed");
-        assert!(self.commit >= start.index, "only committed entries leave the log");
-        assert!(self.handed <= self.commit, "the service is handed what is committed");
-        assert!(self.term >= last.epoch, "no entry is of a term that has not begun");
-        match &self.standing {
-            Standing::Follower { .. } | Standing::PreCandidate { .. } => {}
-            Standing::Candidate { .. } | Standing::Leader(_) => {
-                assert_eq!(self.vote, Some(self.cluster.me), "who stands votes for itself");
+        assert!(!self.unsaved, "the term or vote changed without a journal write");
+        assert!(self.commit <= last.index, "the commit index is past the end of the log");
+        assert!(self.commit >= start.index, "an uncommitted entry was compacted");
+        assert!(self.handed <= self.commit, "the service was given an uncommitted entry");
+        assert!(self.term >= last.epoch, "the last entry's term exceeds the current term");
+        match &self.role {
+            RoleState::Follower { .. } | RoleState::PreCandidate { .. } => {}
+            RoleState::Candidate { .. } | RoleState::Leader(_) => {
+                assert_eq!(
+                    self.vote,
+                    Some(self.cluster.me),
+                    "a candidate or leader must have voted for itself"
+                );
             }
         }
-        if let Standing::Leader(leading) = &self.standing {
-            assert!(!self.is_installing(), "a leader has all that is committed");
+        if let RoleState::Leader(leading) = &self.role {
+            assert!(!self.is_installing(), "a leader must not be installing a snapshot");
             debug_assert!(
                 leading.peers.iter().map(|progress| progress.peer).eq(self.other_members()),
-                "a leader knows of every other member how far it is"
+                "the leader's peer list must match the membership"
             );
         }
     }

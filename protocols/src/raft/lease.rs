@@ -14,45 +14,48 @@
 
 use contract::{Effect, Effects};
 
-use super::quorum::agreed;
-use super::{Raft, Standing, Timer, bugs};
+use super::quorum::quorum_value;
+use super::{Raft, RoleState, Timer, bugs};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Lease {
-    rounds: [Round; 2],
+    rounds: [LeaseRound; 2],
     /// A successor was appointed in this term.
     given_up: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-enum Round {
+enum LeaseRound {
     #[default]
     None,
-    /// Its heartbeats were sent.
+    /// The heartbeats of this round have been sent.
     Asked(u64),
-    /// A quorum answered.
+    /// A quorum has answered, so the leader holds a lease until this round's timer fires.
     Held,
 }
 
 impl Lease {
     pub(super) fn is_held(&self) -> bool {
-        assert!(!self.given_up || self.rounds == [Round::None; 2], "no lease after an appointment");
-        self.rounds.contains(&Round::Held)
+        assert!(
+            !self.given_up || self.rounds == [LeaseRound::None; 2],
+            "a leader must hold no lease after appointing a successor"
+        );
+        self.rounds.contains(&LeaseRound::Held)
     }
 
     /// Whether an answer could confirm a round.
     pub(super) fn is_asked(&self) -> bool {
-        self.rounds.iter().any(|round| matches!(round, Round::Asked(_)))
+        self.rounds.iter().any(|round| matches!(round, LeaseRound::Asked(_)))
     }
 
     pub(super) fn give_up(&mut self, fx: &mut Effects<Raft>) {
         self.cancel_timers(fx);
-        (self.rounds, self.given_up) = ([Round::None; 2], true);
+        (self.rounds, self.given_up) = ([LeaseRound::None; 2], true);
     }
 
     pub(super) fn cancel_timers(&self, fx: &mut Effects<Raft>) {
         for (slot, round) in (0..).zip(self.rounds) {
-            if round != Round::None {
+            if round != LeaseRound::None {
                 fx.push(Effect::CancelTimer(Timer::Lease(slot)));
             }
         }
@@ -61,17 +64,20 @@ impl Lease {
     /// A quorum has echoed `round`. The latest lease that this grants replaces the earlier ones.
     fn confirm(&mut self, round: u64, fx: &mut Effects<Raft>) {
         let latest = self.rounds.iter().filter_map(|asked| match asked {
-            Round::Asked(asked) if *asked <= round => Some(*asked),
+            LeaseRound::Asked(asked) if *asked <= round => Some(*asked),
             _ => None,
         });
         let Some(latest) = latest.max() else { return };
         for (slot, held) in (0..).zip(&mut self.rounds) {
             match *held {
-                Round::Asked(asked) if asked == latest => *held = Round::Held,
-                Round::Asked(asked) if asked > latest => {}
-                Round::None => {}
-                Round::Asked(_) | Round::Held => {
-                    *held = Round::None;
+                // The timer keeps running, so the lease counts from when the round was sent.
+                LeaseRound::Asked(asked) if asked == latest => *held = LeaseRound::Held,
+                // A newer round still waits for its quorum.
+                LeaseRound::Asked(asked) if asked > latest => {}
+                LeaseRound::None => {}
+                // The new lease outlasts this older round, so free its timer.
+                LeaseRound::Asked(_) | LeaseRound::Held => {
+                    *held = LeaseRound::None;
                     fx.push(Effect::CancelTimer(Timer::Lease(slot)));
                 }
             }
@@ -82,34 +88,39 @@ impl Lease {
 impl Raft {
     /// Starts a lease round before heartbeats are sent, so that their answers can renew the lease.
     pub(super) fn begin_lease_round(&mut self, fx: &mut Effects<Self>) {
-        let Some(lasts) = self.cluster.options.lease() else { return };
-        let lasts = bugs::lease_duration(self, lasts);
-        let Standing::Leader(leading) = &mut self.standing else { panic!("only leaders have leases") };
-        let free = leading.lease.rounds.iter().position(|round| *round == Round::None);
+        let Some(duration) = self.cluster.options.lease() else { return };
+        let duration = bugs::lease_duration(self, duration);
+        let RoleState::Leader(leading) = &mut self.role else {
+            panic!("begin_lease_round called on a non-leader")
+        };
+        let free = leading.lease.rounds.iter().position(|round| *round == LeaseRound::None);
+        // Skip the round if both timers are in use, or if an appointed successor could be elected at any time.
         if let Some(slot) = free.filter(|_| !leading.lease.given_up) {
-            leading.lease.rounds[slot] = Round::Asked(leading.reads.next_round());
-            fx.push(Effect::SetTimer { timer: Timer::Lease(slot as u8), within: lasts..=lasts });
+            leading.lease.rounds[slot] = LeaseRound::Asked(leading.reads.next_round());
+            fx.push(Effect::SetTimer { timer: Timer::Lease(slot as u8), within: duration..=duration });
         }
     }
 
     /// A lease ran out, or a round was not answered in time.
     pub(super) fn on_lease_timer(&mut self, slot: u8) {
-        if let Standing::Leader(leading) = &mut self.standing {
-            leading.lease.rounds[usize::from(slot)] = Round::None;
+        if let RoleState::Leader(leading) = &mut self.role {
+            leading.lease.rounds[usize::from(slot)] = LeaseRound::None;
         }
     }
 
     /// Serves reads and renews the lease, for the rounds that a quorum has echoed.
     pub(super) fn confirm_rounds(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Leader(leading) = &mut self.standing else { return };
-        if !leading.reads.is_begun() && !leading.lease.is_asked() {
+        let RoleState::Leader(leading) = &mut self.role else { return };
+        // No round is waiting, so skip the quorum computation.
+        if !leading.reads.has_pending_round() && !leading.lease.is_asked() {
             return;
         }
         let (me, membership) = (self.cluster.me, self.log.membership());
         let round = leading.reads.round;
+        // An answer to one round confirms all earlier rounds too. The leader counts as having answered the latest.
         let echo = |voter| if voter == me { round } else { leading.peer(voter).round };
-        let echoed = agreed(membership, echo);
-        assert!(echoed <= round, "nobody echoes a round that has not begun");
+        let echoed = quorum_value(membership, echo);
+        assert!(echoed <= round, "a quorum echoed a round that was never sent");
         leading.lease.confirm(echoed, fx);
         self.finish_reads(echoed, fx);
     }
@@ -119,28 +130,32 @@ impl Raft {
 mod tests {
     use super::*;
 
-    fn after(rounds: [Round; 2], echoed: u64) -> ([Round; 2], Vec<Timer>) {
+    fn confirm(rounds: [LeaseRound; 2], echoed: u64) -> ([LeaseRound; 2], Vec<Timer>) {
         let (mut lease, mut fx) = (Lease { rounds, given_up: false }, Effects::default());
         lease.confirm(echoed, &mut fx);
         let cancelled = fx.drain().map(|effect| match effect {
             Effect::CancelTimer(timer) => timer,
-            other => panic!("{other:?}"),
+            other => panic!("expected only timer cancellations, got {other:?}"),
         });
         (lease.rounds, cancelled.collect())
     }
 
     #[test]
-    fn the_latest_round_that_a_quorum_echoed_is_the_lease() {
-        use Round::{Asked, Held, None};
-        assert_eq!(after([Asked(1), None], 1), ([Held, None], vec![]));
-        assert_eq!(after([Held, Asked(2)], 1), ([Held, Asked(2)], vec![]), "an older echo renews nothing");
-        assert_eq!(after([Held, Asked(2)], 2), ([None, Held], vec![Timer::Lease(0)]));
+    fn latest_confirmed_round_becomes_the_lease() {
+        use LeaseRound::{Asked, Held, None};
+        assert_eq!(confirm([Asked(1), None], 1), ([Held, None], vec![]));
         assert_eq!(
-            after([Held, Asked(2)], 5),
-            ([None, Held], vec![Timer::Lease(0)]),
-            "it came after round 2"
+            confirm([Held, Asked(2)], 1),
+            ([Held, Asked(2)], vec![]),
+            "an older echo should not renew the lease"
         );
-        assert_eq!(after([Asked(3), Asked(2)], 3), ([Held, None], vec![Timer::Lease(1)]));
-        assert_eq!(after([Asked(3), Asked(2)], 2), ([Asked(3), Held], vec![]));
+        assert_eq!(confirm([Held, Asked(2)], 2), ([None, Held], vec![Timer::Lease(0)]));
+        assert_eq!(
+            confirm([Held, Asked(2)], 5),
+            ([None, Held], vec![Timer::Lease(0)]),
+            "an echo of round 5 should confirm round 2"
+        );
+        assert_eq!(confirm([Asked(3), Asked(2)], 3), ([Held, None], vec![Timer::Lease(1)]));
+        assert_eq!(confirm([Asked(3), Asked(2)], 2), ([Asked(3), Held], vec![]));
     }
 }

@@ -3,7 +3,7 @@
 //! of its last membership entry, committed or not (§6).
 //!
 //! Invariants:
-//! - Indices have no gaps; epochs never fall along the log.
+//! - Indices have no gaps, and terms never decrease along the log.
 //! - There is always a membership. The one at the log's start comes from before the log or from a snapshot.
 //! - An index is durable once the write of *its current entry* is. A write covers only the entries that have not been
 //!   replaced since.
@@ -22,9 +22,9 @@ pub(super) struct Log {
     writes: VecDeque<(Token, Index)>,
     /// Each membership and the index at which it takes effect. The first is that of the log's start.
     memberships: Vec<(Index, Arc<Membership>)>,
-    /// Whether the next write changes the memberships. `regrouping` is the latest such write in flight.
-    regroups: bool,
-    regrouping: Option<Token>,
+    /// Whether the next write changes the memberships. `membership_write` is the latest such write in flight.
+    membership_changed: bool,
+    membership_write: Option<Token>,
 }
 
 impl Log {
@@ -34,8 +34,8 @@ impl Log {
         let mut memberships = vec![(start.index, membership)];
         let mut before = start;
         for entry in &entries {
-            assert_eq!(entry.mark.index, before.index.next(), "a log has no gaps");
-            assert!(entry.mark.epoch >= before.epoch, "epochs never fall along a log");
+            assert_eq!(entry.mark.index, before.index.next(), "log indices must be consecutive");
+            assert!(entry.mark.epoch >= before.epoch, "terms must not decrease along the log");
             note_membership(&mut memberships, entry);
             before = entry.mark;
         }
@@ -45,8 +45,8 @@ impl Log {
             durable,
             writes: VecDeque::new(),
             memberships,
-            regroups: false,
-            regrouping: None,
+            membership_changed: false,
+            membership_write: None,
         }
     }
 
@@ -68,26 +68,26 @@ impl Log {
         self.entries.iter()
     }
 
-    /// The membership.
+    /// The latest membership, committed or not.
     pub(super) fn membership(&self) -> &Arc<Membership> {
-        &self.memberships.last().expect("there is always a membership").1
+        &self.memberships.last().expect("the log must always have a membership").1
     }
 
     /// The index at which the current membership took effect.
     pub(super) fn membership_index(&self) -> Index {
-        self.memberships.last().expect("there is always a membership").0
+        self.memberships.last().expect("the log must always have a membership").0
     }
 
     /// The membership as of an index at or after the log's start.
     pub(super) fn membership_at(&self, index: Index) -> &Arc<Membership> {
         let held = self.memberships.iter().rfind(|(from, _)| *from <= index);
-        &held.expect("what left the log took its membership along").1
+        &held.expect("membership requested for a compacted index").1
     }
 
     /// The last index up to `commit` that the service may apply. The service may run ahead of the journal, but not
     /// while a membership write is in flight: a crash must not lose that membership.
-    pub(super) fn servable(&self, commit: Index) -> Index {
-        if self.regrouping.is_some() { commit.min(self.durable) } else { commit }
+    pub(super) fn apply_limit(&self, commit: Index) -> Index {
+        if self.membership_write.is_some() { commit.min(self.durable) } else { commit }
     }
 
     /// Whether a node votes by the membership as of an index, or by any later one.
@@ -96,21 +96,22 @@ impl Log {
         self.memberships[later..].iter().any(|(_, membership)| membership.votes(node))
     }
 
-    fn place(&self, index: Index) -> Option<usize> {
-        index.0.checked_sub(self.start.index.0 + 1).map(|place| place as usize)
+    fn offset(&self, index: Index) -> Option<usize> {
+        index.0.checked_sub(self.start.index.0 + 1).map(|offset| offset as usize)
     }
 
     /// The epoch at an index, or `None` before the start or after the last entry.
     pub(super) fn epoch_at(&self, index: Index) -> Option<Epoch> {
-        match self.place(index) {
-            Some(place) => self.entries.get(place).map(|entry| entry.mark.epoch),
+        match self.offset(index) {
+            Some(offset) => self.entries.get(offset).map(|entry| entry.mark.epoch),
+            // The last compacted entry keeps its term, because the next append's consistency check needs it (§7).
             None => (index == self.start.index).then_some(self.start.epoch),
         }
     }
 
     /// The mark at an index that the log holds.
     pub(super) fn mark_at(&self, index: Index) -> Mark {
-        let epoch = self.epoch_at(index).expect("the log holds the index");
+        let epoch = self.epoch_at(index).expect("mark requested for an index outside the log");
         Mark { epoch, index }
     }
 
@@ -121,11 +122,12 @@ impl Log {
 
     /// The last mark at or before `mark` where a log that ends in `mark` may match this one. Epochs never decrease, so
     /// later entries cannot match. `None` if that is before the log's start.
-    pub(super) fn agreement(&self, mark: Mark) -> Option<Mark> {
+    pub(super) fn match_point(&self, mark: Mark) -> Option<Mark> {
         if mark.index < self.start.index || mark.epoch < self.start.epoch {
             return None;
         }
         let held = self.entries.len().min((mark.index.0 - self.start.index.0) as usize);
+        // Terms are sorted, so binary search finds the last entry whose term is at most the mark's.
         let (mut low, mut high) = (0, held);
         while low < high {
             let middle = (low + high) / 2;
@@ -135,24 +137,28 @@ impl Log {
                 high = middle;
             }
         }
-        let agreed = low.checked_sub(1).map_or(self.start, |place| self.entries[place].mark);
-        assert!(agreed.index <= mark.index && agreed.epoch <= mark.epoch, "a hint never points ahead");
+        let agreed = low.checked_sub(1).map_or(self.start, |offset| self.entries[offset].mark);
+        assert!(
+            agreed.index <= mark.index && agreed.epoch <= mark.epoch,
+            "the possible match point must not be after the given mark"
+        );
         Some(agreed)
     }
 
     /// Up to `most` entries starting at `from`, and their size. Only a single entry may exceed `most_bytes`.
     pub(super) fn batch(&self, from: Index, most: usize, most_bytes: u64) -> (Vec<Entry>, u64) {
-        let place = self.place(from).expect("what left the log cannot be sent");
-        assert!(place <= self.entries.len(), "a batch begins at most right behind the last entry");
+        let offset = self.offset(from).expect("cannot send compacted entries");
+        assert!(offset <= self.entries.len(), "the batch starts past the end of the log");
         let (mut count, mut bytes) = (0, 0);
-        for entry in self.entries.range(place..).take(most) {
+        for entry in self.entries.range(offset..).take(most) {
             let more = entry.wire_size() as u64;
+            // Always take the first entry. Otherwise an oversized entry would block replication.
             if count > 0 && bytes + more > most_bytes {
                 break;
             }
             (count, bytes) = (count + 1, bytes + more);
         }
-        (self.entries.range(place..place + count).cloned().collect(), bytes)
+        (self.entries.range(offset..offset + count).cloned().collect(), bytes)
     }
 
     /// The entries after `after` up to `to`.
@@ -166,38 +172,44 @@ impl Log {
     }
 
     fn range(&self, after: Index, to: Index) -> impl Iterator<Item = &Entry> {
-        assert!(after >= self.start.index && to <= self.last().index, "the log holds what is committed");
-        let place = |index: Index| (index.0 - self.start.index.0) as usize;
-        self.entries.range(place(after)..place(to))
+        assert!(
+            after >= self.start.index && to <= self.last().index,
+            "the requested range is outside the log"
+        );
+        let offset = |index: Index| (index.0 - self.start.index.0) as usize;
+        self.entries.range(offset(after)..offset(to))
     }
 
     /// Appends an entry. `token` identifies its write.
     pub(super) fn append(&mut self, entry: Entry, token: Token) {
-        assert_eq!(entry.mark.index, self.last().index.next(), "a log has no gaps");
-        assert!(entry.mark.epoch >= self.last().epoch, "epochs never fall along a log");
+        assert_eq!(entry.mark.index, self.last().index.next(), "log indices must be consecutive");
+        assert!(entry.mark.epoch >= self.last().epoch, "terms must not decrease along the log");
         match self.writes.back_mut() {
+            // The entries of one append share a write.
             Some((last, covers)) if *last == token => *covers = entry.mark.index,
             back => {
-                assert!(back.is_none_or(|(last, _)| *last < token), "writes are issued in order");
+                assert!(back.is_none_or(|(last, _)| *last < token), "write tokens must increase");
                 self.writes.push_back((token, entry.mark.index));
             }
         }
-        self.regroups |= note_membership(&mut self.memberships, &entry);
-        if std::mem::take(&mut self.regroups) {
-            self.regrouping = Some(token);
+        // This write changes the membership if it adds a membership entry, or overwrites one that was truncated.
+        self.membership_changed |= note_membership(&mut self.memberships, &entry);
+        if std::mem::take(&mut self.membership_changed) {
+            self.membership_write = Some(token);
         }
         self.entries.push_back(entry);
     }
 
     /// Removes the entries after `last`.
     pub(super) fn truncate(&mut self, last: Index) {
-        assert!(last >= self.start.index, "what left the log is committed and cannot be cut off");
-        assert!(last < self.last().index, "a truncation removes something");
+        assert!(last >= self.start.index, "cannot truncate compacted entries");
+        assert!(last < self.last().index, "a truncation must remove at least one entry");
         self.entries.truncate((last.0 - self.start.index.0) as usize);
         self.durable = self.durable.min(last);
-        // Without its entry a membership is none: that before it holds again.
-        self.regroups |= self.membership_index() > last;
+        // Truncating a membership entry restores the previous membership (dissertation §4.1).
+        self.membership_changed |= self.membership_index() > last;
         self.memberships.retain(|(from, _)| *from <= last);
+        // Writes in flight hold the truncated entries, so they must not mark the replacements as durable.
         for (_, covers) in &mut self.writes {
             *covers = last.min(*covers);
         }
@@ -206,14 +218,15 @@ impl Log {
     /// Marks the writes up to `token` as durable. Returns whether the durable prefix grew.
     pub(super) fn on_durable(&mut self, token: Token) -> bool {
         let before = self.durable;
+        // Writes become durable in order, so `token` covers every earlier write.
         while let Some((first, covers)) = self.writes.front().copied()
             && first <= token
         {
             self.durable = self.durable.max(covers);
             self.writes.pop_front();
         }
-        self.regrouping = self.regrouping.filter(|regrouping| *regrouping > token);
-        assert!(self.durable <= self.last().index, "only entries that exist are durable");
+        self.membership_write = self.membership_write.filter(|membership_write| *membership_write > token);
+        assert!(self.durable <= self.last().index, "the durable index is past the end of the log");
         self.durable > before
     }
 
@@ -223,27 +236,30 @@ impl Log {
             return None;
         }
         let write = self.writes.iter().find(|(_, covers)| *covers >= index);
-        Some(write.expect("every entry is durable or being written").0)
+        Some(write.expect("a non-durable entry must have a write in flight").0)
     }
 
     /// Drops the entries up to `mark`, which the service has durably applied or does not need.
     pub(super) fn compact(&mut self, mark: Mark) {
-        assert!(mark.index > self.start.index, "a compaction removes something");
-        assert!(self.holds(mark), "a log is compacted at an entry that it holds");
+        assert!(mark.index > self.start.index, "a compaction must remove at least one entry");
+        assert!(self.holds(mark), "the compaction point must be in the log");
         self.entries.drain(..(mark.index.0 - self.start.index.0) as usize);
+        // Keep the membership in force at `mark`, although its entry is dropped.
         let outdated = self.memberships.iter().rposition(|(from, _)| *from <= mark.index);
-        self.memberships.drain(..outdated.expect("the start has a membership"));
+        self.memberships.drain(..outdated.expect("the log's start must have a membership"));
         self.memberships[0].0 = mark.index;
         self.start = mark;
+        // Compacted entries need no further write, even if their own is still in flight.
         self.durable = self.durable.max(mark.index);
     }
 
     /// Empties the log after installing a snapshot with this mark and membership.
     pub(super) fn reset(&mut self, mark: Mark, membership: Arc<Membership>) {
-        assert!(mark.index > self.start.index, "a snapshot only ever moves the log forward");
+        assert!(mark.index > self.start.index, "a snapshot must move the log's start forward");
         self.entries.clear();
+        // Writes in flight hold discarded entries, so they must not advance the durable index.
         self.writes.clear();
-        (self.regroups, self.regrouping) = (false, None);
+        (self.membership_changed, self.membership_write) = (false, None);
         self.memberships = vec![(mark.index, membership)];
         self.start = mark;
         self.durable = mark.index;
@@ -275,45 +291,53 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_entry_is_not_durable_by_its_predecessors_write() {
+    fn write_of_truncated_entry_does_not_cover_its_replacement() {
         let mut log = log(&[1, 1]);
         log.append(entry(3, 1), Token(1));
         log.append(entry(4, 1), Token(2));
         log.truncate(Index(2));
         log.append(entry(3, 2), Token(3));
-        assert!(!log.on_durable(Token(2)), "the writes of what was cut off tell nothing of what replaced it");
+        assert!(
+            !log.on_durable(Token(2)),
+            "writes of truncated entries should not advance the durable index"
+        );
         assert_eq!(log.write_of(Index(3)), Some(Token(3)));
         assert!(log.on_durable(Token(3)));
         assert_eq!(log.durable(), Index(3));
     }
 
     #[test]
-    fn agreement_skips_terms_that_the_other_log_lacks() {
+    fn match_point_skips_terms_the_other_log_lacks() {
         let log = log(&[1, 1, 3, 3, 5]);
-        let agreement = |index, epoch| log.agreement(Mark { epoch: Epoch(epoch), index: Index(index) });
+        let match_point = |index, epoch| log.match_point(Mark { epoch: Epoch(epoch), index: Index(index) });
         assert_eq!(
-            agreement(9, 5),
+            match_point(9, 5),
             Some(log.mark_at(Index(5))),
-            "a longer log agrees at most up to our last"
+            "the match point should not pass this log's last entry"
         );
-        assert_eq!(agreement(5, 4), Some(log.mark_at(Index(4))));
-        assert_eq!(agreement(4, 2), Some(log.mark_at(Index(2))), "all of term 3 is skipped");
-        assert_eq!(agreement(1, 1), Some(log.mark_at(Index(1))));
-        assert_eq!(agreement(0, 0), Some(Mark::ZERO));
+        assert_eq!(match_point(5, 4), Some(log.mark_at(Index(4))));
+        assert_eq!(
+            match_point(4, 2),
+            Some(log.mark_at(Index(2))),
+            "the match point should skip all of term 3"
+        );
+        assert_eq!(match_point(1, 1), Some(log.mark_at(Index(1))));
+        assert_eq!(match_point(0, 0), Some(Mark::ZERO));
     }
 
     #[test]
-    fn agreement_before_the_start_is_unknown() {
+    fn match_point_in_compacted_entries_is_unknown() {
         let mut log = log(&[1, 2, 2]);
         log.compact(log.mark_at(Index(2)));
-        assert_eq!(log.agreement(Mark { epoch: Epoch(2), index: Index(1) }), None);
-        assert_eq!(log.agreement(Mark { epoch: Epoch(1), index: Index(9) }), None);
-        assert_eq!(log.agreement(log.mark_at(Index(2))), Some(log.start()));
+        assert_eq!(log.match_point(Mark { epoch: Epoch(2), index: Index(1) }), None);
+        assert_eq!(log.match_point(Mark { epoch: Epoch(1), index: Index(9) }), None);
+        assert_eq!(log.match_point(log.mark_at(Index(2))), Some(log.start()));
     }
+
     #[test]
-    fn the_membership_is_what_the_last_entry_says_that_has_one() {
+    fn membership_follows_appends_truncation_and_compaction() {
         let mut log = log(&[1]);
-        assert_eq!(log.servable(Index(1)), Index(1));
+        assert_eq!(log.apply_limit(Index(1)), Index(1));
         for (index, nodes) in [(2, 4), (3, 5)] {
             log.append(Entry { payload: Payload::Membership(of(nodes)), ..entry(index, 1) }, Token(index));
         }
@@ -321,20 +345,24 @@ mod tests {
         assert_eq!((**log.membership() == of(5), log.membership_index()), (true, Index(3)));
         log.on_durable(Token(2));
         assert_eq!(
-            log.servable(Index(4)),
+            log.apply_limit(Index(4)),
             Index(2),
-            "of the third entry's membership the journal may not tell"
+            "entry 3 should not be applied before its membership is durable"
         );
         log.on_durable(Token(4));
-        assert_eq!(log.servable(Index(4)), Index(4));
+        assert_eq!(log.apply_limit(Index(4)), Index(4));
         log.truncate(Index(2));
         assert_eq!((**log.membership() == of(4), log.membership_index()), (true, Index(2)));
         assert_eq!(**log.membership_at(Index(1)), of(3));
         log.append(entry(3, 2), Token(5));
-        assert_eq!(log.servable(Index(3)), Index(2), "the journal may still tell of the one that is gone");
+        assert_eq!(
+            log.apply_limit(Index(3)),
+            Index(2),
+            "entry 3 should wait until the truncated membership is durably overwritten"
+        );
         log.append(entry(4, 2), Token(6));
         log.on_durable(Token(5));
-        assert_eq!(log.servable(Index(4)), Index(4));
+        assert_eq!(log.apply_limit(Index(4)), Index(4));
         log.compact(log.mark_at(Index(3)));
         assert_eq!((**log.membership() == of(4), log.membership_index()), (true, Index(3)));
         log.reset(Mark { epoch: Epoch(3), index: Index(9) }, Arc::new(of(6)));
@@ -342,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_keeps_to_its_bounds_and_has_an_entry_in_it() {
+    fn batch_respects_limits_but_is_never_empty() {
         let log = log(&[1, 1, 1]);
         let (one, all) = (entry(1, 1).wire_size() as u64, 3 * entry(1, 1).wire_size() as u64);
         let sizes = |most, bytes| {
@@ -352,6 +380,6 @@ mod tests {
         assert_eq!(sizes(9, u64::MAX), (3, all));
         assert_eq!(sizes(2, u64::MAX), (2, 2 * one));
         assert_eq!(sizes(9, all - 1), (2, 2 * one));
-        assert_eq!(sizes(9, 1), (1, one), "what is larger than the bound goes alone");
+        assert_eq!(sizes(9, 1), (1, one), "an oversized entry should form its own batch");
     }
 }

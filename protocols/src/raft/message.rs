@@ -68,9 +68,9 @@ pub enum Message {
     AppendReject {
         /// The follower's term.
         term: Epoch,
-        /// The index of the append's `prev`: tells stale rejections from current ones.
+        /// The index of the append's `prev`, by which the leader recognises a stale rejection.
         rejected: Index,
-        /// The last place at which the follower's log may still agree with the leader's.
+        /// The last entry at which the follower's log may still match the leader's.
         hint: Mark,
         /// The append's round.
         round: u64,
@@ -115,7 +115,7 @@ pub enum Message {
         /// The last index that may be trimmed.
         index: Index,
     },
-    /// The leader appoints its successor, who stands for election at once (dissertation §3.10).
+    /// The leader appoints its successor, which stands for election at once (dissertation §3.10).
     TimeoutNow {
         /// The leader's term.
         term: Epoch,

@@ -38,26 +38,27 @@
 //! election at once.
 //!
 //! Reading order: `election.rs`, `replication.rs` with `progress.rs` and `log.rs`, `read.rs`, `snapshot.rs`, and
-//! `record.rs` for recovery from the journal. Each remaining file is a separate feature.
+//! `record.rs` for recovery from the journal. Each remaining file is a separate feature. `bugs.rs` holds the planted
+//! bugs: skip every `bugs::` call.
 //!
 //! # Invariants
 //!
 //! - Terms and commit indices never decrease. A vote never changes within a term.
 //! - A leader only ever appends to its log (Leader Append-Only, Fig. 3).
-//! - Nothing that is committed is ever removed or replaced.
+//! - A committed entry is never truncated or replaced.
 //! - Nothing is acknowledged, and no vote counted, before it is durable.
 //! - During a snapshot installation, the log and the commit index do not change, and the replica does not stand for
 //!   election.
 //! - The service receives committed entries in order, once each. It receives none after a membership entry that may not
 //!   be durable yet.
-//! - A membership changes in steps that commit one by one. The first waits for an entry of the leader's own term to
-//!   commit.
+//! - A leader appends a membership only once the previous one is committed. A new change also waits for an entry of the
+//!   leader's own term to commit.
 //! - A lease is counted from when its round was sent. After appointing a successor, a leader holds no lease for the
 //!   rest of the term.
 //!
-//! These are asserted where one replica can check them. Laws that depend on *other* replicas following the protocol are
-//! not. A message that breaks one is dropped, and [`Raft::broken_law`] reports it. The message proves that some replica
-//! misbehaved, and a panic in the receiver would hide which.
+//! These are asserted where one replica can check them. Invariants that depend on *other* replicas following the
+//! protocol are not. A message that breaks one is dropped, and [`Raft::broken_law`] reports it. The message proves that
+//! some replica misbehaved, and a panic in the receiver would hide which.
 //!
 //! # Limits
 //!
@@ -83,8 +84,8 @@
 //!   `timer-rule = "higher-term"`, as in raft-rs.
 //! - A snapshot is installed as a whole when its last part arrives. A log suffix is kept only if it follows the
 //!   snapshot's last entry.
-//! - A single-server change takes as many steps as it needs. New voters do not catch up first. If that matters, an
-//!   operator adds them as learners.
+//! - One request can replace many voters by successive single-server changes. New voters do not catch up first. If that
+//!   matters, an operator adds them as learners.
 //! - A joint membership lists the voters, learners and witnesses of both sides. The dissertation's has no learners.
 //! - A removed leader appoints a successor. A removed follower may never learn of its removal, and then requests votes
 //!   without success.
@@ -95,7 +96,7 @@ mod bugs;
 mod election;
 mod handover;
 mod law;
-mod leading;
+mod leader_state;
 mod lease;
 mod log;
 mod message;
@@ -123,9 +124,9 @@ pub use message::Message;
 pub use options::{ChangeMode, OptionError, Options, ReadMode, TimerRule};
 pub use record::{Record, Start};
 
-use leading::Leading;
+use leader_state::LeaderState;
 use log::Log;
-use snapshot::Incoming;
+use snapshot::IncomingSnapshot;
 
 /// A replica's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -149,7 +150,7 @@ pub struct Raft {
     term: Epoch,
     /// `votedFor` in the current term.
     vote: Option<NodeId>,
-    /// Term or vote changed and no write holds them yet; only ever true within a step.
+    /// The term or vote has changed, and no write has been issued yet. Always false between events.
     unsaved: bool,
     /// The in-flight write of the term and vote.
     saving: Option<Token>,
@@ -160,17 +161,17 @@ pub struct Raft {
     /// The last index that the service applied. `durable` is the last entry that it applied durably.
     applied: Index,
     durable: Mark,
-    standing: Standing,
+    role: RoleState,
     /// A snapshot that is being received.
-    incoming: Option<Incoming>,
-    /// The journal refused a write: nothing can be promised any more.
+    incoming: Option<IncomingSnapshot>,
+    /// A journal write failed, so the replica has stopped.
     failed: bool,
     broken: Option<Law>,
 }
 
 /// A replica's role in its term, with that role's state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Standing {
+enum RoleState {
     Follower {
         /// The leader of this term, if known.
         leader: Option<NodeId>,
@@ -184,7 +185,7 @@ enum Standing {
     Candidate {
         votes: BTreeSet<NodeId>,
     },
-    Leader(Box<Leading>),
+    Leader(Box<LeaderState>),
 }
 
 impl Replica for Raft {
@@ -196,9 +197,9 @@ impl Replica for Raft {
     type Record = Record;
 
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, fx: &mut Effects<Self>) -> Self {
-        assert_eq!(cluster.options.check(), Ok(()), "options were checked when they were read");
+        assert_eq!(cluster.options.check(), Ok(()), "options must be validated before the replica starts");
         let applied = durable.applied;
-        let record::Folded { term, vote, log, was_reset } =
+        let record::RecoveredState { term, vote, log, was_reset } =
             record::fold(durable.records, applied, &cluster.founders);
         let mut raft = Self {
             cluster: Arc::new(cluster.clone()),
@@ -206,22 +207,24 @@ impl Replica for Raft {
             vote,
             unsaved: false,
             saving: None,
+            // The commit index is not persisted (Fig. 2). Applied and compacted entries are known to be committed.
             commit: applied.index.max(log.start().index),
             log,
             handed: applied.index,
             applied: applied.index,
             durable: applied,
-            // Whom it heard before it crashed it has forgotten; the leases of those it must not break.
-            standing: Standing::Follower { leader: None, loyal: cluster.options.lease().is_some() },
+            // The old leader may still hold a lease, so refuse votes for one timeout after a restart.
+            role: RoleState::Follower { leader: None, loyal: cluster.options.lease().is_some() },
             incoming: None,
             failed: false,
             broken: None,
         };
         if was_reset {
-            raft.begin_log_here(Record::Reset, fx);
+            // The service is ahead of the journal or diverges from it. Record the log's new start before any new entry.
+            raft.persist_log_start(Record::Reset, fx);
         }
         raft.arm_election_timer(fx);
-        raft.assert_laws();
+        raft.assert_invariants();
         raft
     }
 
@@ -229,22 +232,27 @@ impl Replica for Raft {
         if self.failed {
             return;
         }
-        assert!(from != self.cluster.me, "nobody writes to themselves");
+        assert!(from != self.cluster.me, "a replica must not receive its own message");
+        // A message from an earlier term must not change any state (§5.1).
         if message.term() < self.term {
             return self.refuse_outdated(from, &message, fx);
         }
+        // Check loyalty before the term, so that a disruptive candidate cannot raise it (dissertation §4.2.3).
         if self.ignores(&message) {
             return;
         }
+        // A pre-vote request never changes the receiver's term (dissertation §9.6).
         if let Message::RequestPreVote { term, last } = message {
             return self.answer_pre_candidate(from, term, last, fx);
         }
+        // Any other message from a higher term turns this replica into a follower in that term (§5.1).
         if message.term() > self.term {
             self.enter_term(message.term(), fx);
         }
         self.on_current_message(from, message, fx);
+        // Persist a new term even if the message caused no other write.
         self.save(fx);
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_timer(&mut self, timer: Timer, fx: &mut Effects<Self>) {
@@ -255,7 +263,7 @@ impl Replica for Raft {
             Timer::Lease(slot) => self.on_lease_timer(slot),
             Timer::Handover => self.on_handover_timer(fx),
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_durable(&mut self, token: Token, fx: &mut Effects<Self>) {
@@ -263,46 +271,52 @@ impl Replica for Raft {
             return;
         }
         if self.installs(token) {
+            // This token marks the end of a snapshot installation, not a journal write.
             self.on_installed(fx);
         } else {
             let grew = self.log.on_durable(token);
             if self.saving.is_some_and(|saving| saving <= token) {
                 self.saving = None;
+                // The term and vote are durable, so a candidate may count its own vote.
                 self.count_vote(self.cluster.me, fx);
             }
+            // The leader's own write may complete a quorum (dissertation §10.2.1).
             if grew && self.is_leader() {
                 self.advance_commit(fx);
             }
-            self.serve(fx);
-            self.install_noted(token, fx);
+            // Committed entries may have been waiting for a membership entry to become durable.
+            self.apply_committed(fx);
+            self.install_if_ready(token, fx);
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_failed(&mut self, _token: Token, fx: &mut Effects<Self>) {
         if self.failed {
             return;
         }
+        // Without a working journal, no vote or acknowledgement is safe. Stop until the next restart.
         self.failed = true;
         let leading = self.resign(None, fx);
-        for request in leading.into_iter().flat_map(Leading::into_requests) {
+        for request in leading.into_iter().flat_map(LeaderState::into_requests) {
             fx.push(Effect::Reject { request, reason: Rejection::Stopped });
         }
         fx.push(Effect::CancelTimer(Timer::Election));
     }
 
     fn on_applied(&mut self, applied: Index, durable: Mark, fx: &mut Effects<Self>) {
-        // The entries that this tells of are about to be replaced, or can no longer be written down.
+        // Skip compaction: the journal has failed, or a snapshot is about to replace the applied state.
         if self.failed || self.is_installing() {
             return;
         }
-        assert!(applied <= self.handed, "only what was handed out is applied");
-        assert!(durable.index <= applied, "only what is applied is durable");
+        assert!(applied <= self.handed, "the service applied an entry that it was never given");
+        assert!(durable.index <= applied, "the service's durable index exceeds its applied index");
         (self.applied, self.durable) = (applied, durable);
+        // A replica without service state cannot offer a snapshot in place of the entries that it drops.
         if !self.keeps_no_state() {
             self.compact(durable, fx);
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
@@ -314,8 +328,9 @@ impl Replica for Raft {
             return fx.push(Effect::Reject { request, reason });
         }
         let mark = self.append_own(Payload::Command(command), fx);
+        // A later leader may overwrite this entry. The host compares marks to find out whether the command took effect.
         fx.push(Effect::Proposed { request, mark });
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn read(&mut self, request: RequestId, fx: &mut Effects<Self>) {
@@ -325,7 +340,7 @@ impl Replica for Raft {
     fn control(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {
         match control {
             _ if self.failed => fx.push(Effect::Reject { request, reason: Rejection::Stopped }),
-            Control::Campaign => self.stand_on_request(request, fx),
+            Control::Campaign => self.campaign_on_request(request, fx),
             Control::Transfer { to } => self.transfer(request, to, fx),
             Control::Reconfigure { to } => self.reconfigure(request, to, fx),
             Control::Compact => {
@@ -333,14 +348,14 @@ impl Replica for Raft {
                 fx.push(Effect::Controlled { request });
             }
         }
-        self.assert_laws();
+        self.assert_invariants();
     }
 
     fn view(&self) -> View {
-        let role = match self.standing {
-            Standing::Follower { .. } => Role::Follower,
-            Standing::PreCandidate { .. } | Standing::Candidate { .. } => Role::Candidate,
-            Standing::Leader(_) => Role::Leader,
+        let role = match self.role {
+            RoleState::Follower { .. } => Role::Follower,
+            RoleState::PreCandidate { .. } | RoleState::Candidate { .. } => Role::Candidate,
+            RoleState::Leader(_) => Role::Leader,
         };
         let (last, commit) = (self.log.last(), self.commit);
         View {
@@ -367,11 +382,15 @@ impl Raft {
     /// Handles a message of the current term.
     fn on_current_message(&mut self, from: NodeId, message: Message, fx: &mut Effects<Self>) {
         match message {
-            Message::RequestPreVote { .. } => unreachable!("it is answered whatever the term"),
+            Message::RequestPreVote { .. } => {
+                unreachable!("on_message answers pre-vote requests before this point")
+            }
             Message::PreVote { granted: true, .. } => self.count_pre_vote(from, fx),
             Message::RequestVote { last, .. } => self.answer_candidate(from, last, fx),
             Message::Vote { granted: true, .. } => self.count_vote(from, fx),
+            // A refusal matters only for its term, which `on_message` has already handled.
             Message::PreVote { .. } | Message::Vote { .. } | Message::Outdated { .. } => {}
+            // Only a leader sends the next four messages, so each one also resets the election timer (§5.2).
             Message::Append { prev, entries, commit, round, .. } => {
                 if self.follow(from, fx) {
                     self.on_append(from, prev, entries, commit, round, fx);
@@ -404,28 +423,28 @@ impl Raft {
     }
 
     fn is_leader(&self) -> bool {
-        matches!(self.standing, Standing::Leader(_))
+        matches!(self.role, RoleState::Leader(_))
     }
 
     fn leader(&self) -> Option<NodeId> {
-        match self.standing {
-            Standing::Follower { leader, .. } => leader,
-            Standing::PreCandidate { .. } | Standing::Candidate { .. } => None,
-            Standing::Leader(_) => Some(self.cluster.me),
+        match self.role {
+            RoleState::Follower { leader, .. } => leader,
+            RoleState::PreCandidate { .. } | RoleState::Candidate { .. } => None,
+            RoleState::Leader(_) => Some(self.cluster.me),
         }
     }
 
-    fn leading(&self) -> &Leading {
-        match &self.standing {
-            Standing::Leader(leading) => leading,
-            _ => panic!("only leaders lead"),
+    fn leading(&self) -> &LeaderState {
+        match &self.role {
+            RoleState::Leader(leading) => leading,
+            _ => panic!("leader state accessed on a non-leader"),
         }
     }
 
-    fn leading_mut(&mut self) -> &mut Leading {
-        match &mut self.standing {
-            Standing::Leader(leading) => leading,
-            _ => panic!("only leaders lead"),
+    fn leading_mut(&mut self) -> &mut LeaderState {
+        match &mut self.role {
+            RoleState::Leader(leading) => leading,
+            _ => panic!("leader state accessed on a non-leader"),
         }
     }
 
@@ -436,7 +455,7 @@ impl Raft {
         } else if !self.is_leader() {
             Some(Rejection::NotLeader { leader: self.leader() })
         } else if self.keeps_no_state() {
-            // It leads until someone can.
+            // A leader without service state cannot serve clients. It leads only until a full voter can take over.
             Some(Rejection::NotLeader { leader: None })
         } else {
             None
@@ -447,6 +466,8 @@ impl Raft {
     fn refusal_of_proposal(&self) -> Option<Rejection> {
         let (options, leading) = (&self.cluster.options, self.leading());
         let entries = self.log.last().index.0 - self.commit.0;
+        // Bound the uncommitted log, which would grow for ever without a quorum. Also pause proposals during a
+        // transfer, so that the successor can catch up (dissertation §3.10).
         let full = entries >= options.max_uncommitted
             || leading.uncommitted_bytes >= options.max_uncommitted_bytes
             || leading.handover.is_some();

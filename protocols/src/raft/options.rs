@@ -5,7 +5,7 @@ use std::time::Duration;
 use contract::{Membership, NodeId, ProtocolOptions};
 use serde::{Deserialize, Serialize};
 
-use super::reconfigure::one_step;
+use super::reconfigure::single_server_change;
 use crate::duration;
 
 /// A replica's options. In a scenario: `options = { election-timeout = ["150ms", "300ms"] }`.
@@ -157,7 +157,7 @@ impl ProtocolOptions for Options {
         ("heartbeat-interval", r#"["20ms", "40ms"]"#),
         ("max-append-entries", "[1, 2, 8]"),
         ("max-append-bytes", "[64, 1024]"),
-        // With fewer, the retries of clients can exceed what a slow network carries.
+        // With a smaller window, client retries can pile up faster than a slow network replicates them.
         ("max-inflight", "[4, 64]"),
         ("max-inflight-bytes", "[1024, 8192]"),
         ("max-uncommitted", "[2, 16]"),
@@ -188,11 +188,11 @@ impl ProtocolOptions for Options {
         (self.reads == ReadMode::Lease).then_some(self.clock_drift_bound)
     }
 
-    /// Single-server changes pass through standalone memberships. Joint consensus has only the target.
+    /// Each intermediate membership of a single-server change may stay in force. A joint change lists only its target.
     fn steps(&self, leader: NodeId, from: &Membership, to: &Membership) -> Vec<Membership> {
         let (mut steps, mut last) = (Vec::new(), from);
         while self.membership_change == ChangeMode::SingleServer && last != to {
-            steps.push(one_step(last, to, leader));
+            steps.push(single_server_change(last, to, leader));
             last = &steps[steps.len() - 1];
         }
         if steps.is_empty() { vec![to.clone()] } else { steps }
@@ -226,6 +226,8 @@ impl Options {
         if self.clock_drift_bound >= MILLION {
             return Err(OptionError::Drift { bound: self.clock_drift_bound });
         }
+        // Leases rely on loyalty, which only `pre-vote` enables. `check-quorum` frees the followers of a leader that
+        // has lost its quorum.
         if self.reads == ReadMode::Lease && !(self.pre_vote && self.check_quorum) {
             return Err(OptionError::Lease);
         }
@@ -238,7 +240,8 @@ impl Options {
     pub(super) fn lease(&self) -> Option<Duration> {
         let (loyal, bound) = (self.election_timeout.0.as_nanos(), u128::from(self.clock_drift_bound));
         let nanos = loyal * (u128::from(MILLION) - bound) / (u128::from(MILLION) + bound);
-        let lease = Duration::from_nanos(u64::try_from(nanos).expect("shorter than a timeout"));
+        let lease =
+            Duration::from_nanos(u64::try_from(nanos).expect("a lease must fit in 64 bits of nanoseconds"));
         (self.reads == ReadMode::Lease).then_some(lease)
     }
 }
@@ -252,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn options_read_as_people_write_them() {
+    fn options_round_trip_with_duration_units() {
         let options =
             parse(r#"{"election-timeout": ["1s", "1500ms"], "heartbeat-interval": "500us"}"#).unwrap();
         assert_eq!(options.election_timeout, (Duration::from_secs(1), Duration::from_millis(1500)));
@@ -264,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn single_steps_may_each_be_in_force_and_joint_ones_not() {
+    fn only_single_server_changes_list_intermediate_memberships() {
         let group = |nodes: &[u16]| Membership::of(nodes.iter().copied().map(NodeId));
         let (from, to) = (group(&[1, 2, 3]), group(&[2, 3, 4]));
         let steps = |membership_change, to: &Membership| {
@@ -275,13 +278,13 @@ mod tests {
         assert_eq!(
             steps(ChangeMode::SingleServer, &from),
             std::slice::from_ref(&from),
-            "nothing is to be done"
+            "an unchanged membership should list only itself"
         );
         assert_eq!(steps(ChangeMode::Joint, &to), std::slice::from_ref(&to));
     }
 
     #[test]
-    fn errors_say_what_was_expected() {
+    fn parse_errors_name_the_expected_format() {
         for text in ["50", "fast", "-1ms", "1.5s", "ms", "99999999999999999999s"] {
             let error = parse(&format!(r#"{{"heartbeat-interval": "{text}"}}"#)).unwrap_err();
             assert!(error.contains("a whole number with a unit"), "{text}: {error}");
@@ -290,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn options_that_cannot_work_are_refused() {
+    fn inconsistent_options_are_rejected() {
         let with = |change: fn(&mut Options)| {
             let mut options = Options::default();
             change(&mut options);
@@ -326,10 +329,10 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_ends_before_the_loyalty_of_the_fastest_clock() {
+    fn lease_is_shortened_by_worst_case_clock_drift() {
         let options = Options { reads: ReadMode::Lease, clock_drift_bound: 200_000, ..Options::default() };
         let lease = options.lease().unwrap();
-        assert_eq!(lease, Duration::from_millis(100), "of 150ms, by clocks at 0.8 and 1.2 times true time");
+        assert_eq!(lease, Duration::from_millis(100), "the lease should be 150 ms * 0.8 / 1.2");
         assert_eq!(lease * 12, options.election_timeout.0 * 8);
         assert_eq!(Options::default().lease(), None);
     }

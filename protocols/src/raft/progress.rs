@@ -13,38 +13,38 @@ use contract::{Bugs, Index, Mark, NodeId};
 use super::{Options, bugs};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Progress {
+pub(super) struct FollowerProgress {
     pub(super) peer: NodeId,
-    /// The follower durably holds the log up to here (`matchIndex`); never falls.
+    /// The follower durably holds the log up to here (`matchIndex`). It never decreases.
     pub(super) matched: Index,
     /// The first entry of the next append (`nextIndex`).
     pub(super) next: Index,
-    pub(super) mode: Mode,
-    /// The latest round of reads that it has echoed.
+    pub(super) mode: ReplicationMode,
+    /// The latest read round that the follower has echoed.
     pub(super) round: u64,
-    /// Whether it has answered since the last quorum check.
+    /// Whether the follower has answered since the last quorum check.
     pub(super) active: bool,
     /// If the follower lacks service state, the minimum index that a snapshot must reach.
     pub(super) lacks: Option<Index>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Mode {
+pub(super) enum ReplicationMode {
     Probe {
         /// An append is in flight. If it is lost, the next heartbeat replaces it.
         waiting: bool,
     },
-    Replicate(Window),
-    Snapshot(Transfer),
+    Replicate(InflightWindow),
+    Snapshot(SnapshotTransfer),
 }
 
 /// The appends in flight to a follower that keeps up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Window {
-    /// The last index of each, in order, and its bytes.
+pub(super) struct InflightWindow {
+    /// The last index and the size of each append, oldest first.
     appends: VecDeque<(Index, u64)>,
     bytes: u64,
-    /// By how many appends it has grown beyond [`FIRST_WINDOW`].
+    /// How many appends the window has grown beyond [`FIRST_WINDOW`].
     grown: usize,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct Window {
 /// makes a leader send its window again. On a link that reorders, a large window would cause ever more rejections.
 const FIRST_WINDOW: usize = 8;
 
-impl Window {
+impl InflightWindow {
     fn is_full(&self, options: &Options) -> bool {
         self.appends.len() >= options.max_inflight.min(FIRST_WINDOW + self.grown)
             || self.bytes >= options.max_inflight_bytes
@@ -64,106 +64,119 @@ impl Window {
     }
 
     fn free_up_to(&mut self, matched: Index) {
-        // Only a window that is in use grows.
+        // Grow the window only under load. A few appends in flight do not show that the link can carry more.
         let is_used = self.appends.len() >= FIRST_WINDOW;
         while let Some((_, bytes)) = self.appends.pop_front_if(|(last, _)| *last <= matched) {
             self.bytes -= bytes;
             self.grown += usize::from(is_used);
         }
-        assert!(!self.appends.is_empty() || self.bytes == 0, "an empty window holds no bytes");
+        assert!(!self.appends.is_empty() || self.bytes == 0, "an empty window must count zero bytes");
     }
 }
 
 /// A snapshot being sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Transfer {
+pub(super) struct SnapshotTransfer {
     /// The snapshot, or `None` until its first part is read.
     pub(super) snapshot: Option<Mark>,
     /// The first byte that the follower lacks.
     pub(super) offset: u64,
-    /// The length of the whole, known when its last part was sent.
+    /// The snapshot's length, known once its last part has been sent.
     pub(super) end: Option<u64>,
     /// Heartbeats without progress. After two, the part is read and sent again.
     pub(super) idle_heartbeats: u8,
 }
 
-impl Progress {
-    /// At the start of a term a follower is taken to hold all that the leader does (Fig. 2).
+impl FollowerProgress {
+    /// Starts by probing at the end of the leader's log (Fig. 2).
     pub(super) fn new(peer: NodeId, last: Index) -> Self {
-        let mode = Mode::Probe { waiting: false };
+        let mode = ReplicationMode::Probe { waiting: false };
         Self { peer, matched: Index::ZERO, next: last.next(), mode, round: 0, active: true, lacks: None }
     }
 
     pub(super) fn heard(&mut self, round: u64) {
         self.active = true;
+        // Answers may be reordered, so keep the highest round.
         self.round = self.round.max(round);
     }
 
     /// Whether an append may be sent, given the leader's last index.
     pub(super) fn may_send(&self, last: Index, options: &Options) -> bool {
-        assert!(self.next <= last.next(), "nothing is sent before it exists");
+        assert!(self.next <= last.next(), "the follower's next index is past the end of the leader's log");
         match &self.mode {
-            Mode::Probe { waiting } => !waiting,
-            Mode::Replicate(window) => self.next <= last && !window.is_full(options),
-            Mode::Snapshot(_) => false,
+            // Send one probe at a time: until the match point is known, more appends would probably be rejected too.
+            ReplicationMode::Probe { waiting } => !waiting,
+            ReplicationMode::Replicate(window) => self.next <= last && !window.is_full(options),
+            ReplicationMode::Snapshot(_) => false,
         }
     }
 
     /// Records a sent append that ends at `last` and holds `bytes` bytes of entries.
     pub(super) fn sent(&mut self, last: Index, bytes: u64) {
         match &mut self.mode {
-            Mode::Probe { waiting } => *waiting = true,
-            Mode::Replicate(window) => {
-                assert!(last >= self.next, "a follower that keeps up is sent entries or nothing");
+            ReplicationMode::Probe { waiting } => *waiting = true,
+            ReplicationMode::Replicate(window) => {
+                assert!(last >= self.next, "a pipelined append must hold at least one entry");
                 window.add(last, bytes);
+                // Pipeline: advance `next` without waiting for the acknowledgement (dissertation §10.2.2).
                 self.next = last.next();
             }
-            Mode::Snapshot(_) => panic!("a follower that is sent a snapshot is not sent entries"),
+            ReplicationMode::Snapshot(_) => panic!("entries must not be sent during a snapshot transfer"),
         }
     }
 
     /// Records an acknowledgement up to `matched`, which may be stale. Returns whether it is new.
     pub(super) fn acknowledged(&mut self, matched: Index, log_start: Index, bugs: Bugs) -> bool {
-        let (before, news) = (self.matched, matched > self.matched);
+        let (before, advanced) = (self.matched, matched > self.matched);
+        // Acknowledgements may be reordered, so keep the highest index.
         self.matched = bugs::matched_index(bugs, self.matched.max(matched), matched);
-        assert!(self.matched >= before, "what a follower holds durably it holds for good");
+        assert!(self.matched >= before, "a follower's match index must not decrease");
+        // A rejection may have moved `next` back before this delayed acknowledgement arrived.
         self.next = self.next.max(self.matched.next());
         match &mut self.mode {
-            Mode::Probe { .. } => self.replicate(),
-            Mode::Replicate(window) => window.free_up_to(matched),
-            Mode::Snapshot(transfer) => {
+            // An acknowledgement gives a match point, so start pipelining from there.
+            ReplicationMode::Probe { .. } => self.replicate(),
+            ReplicationMode::Replicate(window) => window.free_up_to(matched),
+            ReplicationMode::Snapshot(transfer) => {
+                // The transfer ends once the follower has service state, and has reached the snapshot or the log's
+                // start.
                 let arrived = transfer.snapshot.map_or(log_start, |mark| mark.index.min(log_start));
                 if self.matched >= arrived && self.lacks.is_none() {
                     self.replicate();
                 }
             }
         }
-        assert!(self.next > self.matched, "what is acknowledged is not sent again");
-        news
+        assert!(self.next > self.matched, "the next index must exceed the match index");
+        advanced
     }
 
     fn replicate(&mut self) {
-        self.mode = Mode::Replicate(Window::default());
+        self.mode = ReplicationMode::Replicate(InflightWindow::default());
         self.next = self.matched.next();
     }
 
-    /// Records the rejection of the append after `rejected`, and returns whether it was current. `agreement` is the
+    /// Records the rejection of the append after `rejected`, and returns whether it was current. `match_point` is the
     /// last index at which the logs may match.
-    pub(super) fn rejected(&mut self, rejected: Index, agreement: Index) -> bool {
+    pub(super) fn rejected(&mut self, rejected: Index, match_point: Index) -> bool {
         match self.mode {
-            Mode::Replicate(_) if rejected > self.matched => self.next = self.matched.next(),
-            Mode::Probe { .. } if rejected.next() == self.next && rejected > self.matched => {
-                self.next = agreement.next().min(rejected).max(self.matched.next());
+            // A pipelined append was lost or reordered. Resume after the last acknowledged entry.
+            ReplicationMode::Replicate(_) if rejected > self.matched => self.next = self.matched.next(),
+            ReplicationMode::Probe { .. } if rejected.next() == self.next && rejected > self.matched => {
+                // Follow the hint. Move back by at least one entry, but never into the acknowledged prefix.
+                self.next = match_point.next().min(rejected).max(self.matched.next());
             }
-            Mode::Probe { .. } | Mode::Replicate(_) | Mode::Snapshot(_) => return false,
+            // The rejection is stale: a later acknowledgement, probe or snapshot has superseded that append.
+            ReplicationMode::Probe { .. } | ReplicationMode::Replicate(_) | ReplicationMode::Snapshot(_) => {
+                return false;
+            }
         }
-        assert!(self.next <= rejected.next(), "a rejection never moves a probe forward");
-        self.mode = Mode::Probe { waiting: false };
+        assert!(self.next <= rejected.next(), "a rejection must not move the next index forward");
+        self.mode = ReplicationMode::Probe { waiting: false };
         true
     }
 
     pub(super) fn begin_snapshot(&mut self) {
-        let transfer = Transfer { snapshot: None, offset: 0, end: None, idle_heartbeats: 0 };
-        self.mode = Mode::Snapshot(transfer);
+        let transfer = SnapshotTransfer { snapshot: None, offset: 0, end: None, idle_heartbeats: 0 };
+        self.mode = ReplicationMode::Snapshot(transfer);
     }
 }

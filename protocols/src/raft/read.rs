@@ -12,27 +12,27 @@ use std::collections::VecDeque;
 
 use contract::{Effect, Effects, Index, RequestId};
 
-use super::{Raft, Standing, bugs};
+use super::{Raft, RoleState, bugs};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Reads {
-    /// The latest round that began.
+pub(super) struct ReadQueue {
+    /// The number of the latest round.
     pub(super) round: u64,
     /// Reads whose round has begun, in order of rounds.
-    begun: VecDeque<Read>,
+    pending: VecDeque<PendingRead>,
     /// Reads that join the next round.
     queued: Vec<RequestId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Read {
+struct PendingRead {
     request: RequestId,
     round: u64,
     /// The commit index when its round began.
     index: Index,
 }
 
-impl Reads {
+impl ReadQueue {
     /// Starts a round and returns its number, which later messages carry.
     pub(super) fn next_round(&mut self) -> u64 {
         self.round += 1;
@@ -40,19 +40,23 @@ impl Reads {
     }
 
     /// Whether reads wait for a round to be echoed.
-    pub(super) fn is_begun(&self) -> bool {
-        !self.begun.is_empty()
+    pub(super) fn has_pending_round(&self) -> bool {
+        !self.pending.is_empty()
     }
 
     fn begin_round(&mut self, commit: Index) {
-        assert!(!self.queued.is_empty(), "a round is begun for a read");
+        assert!(!self.queued.is_empty(), "a read round needs at least one queued read");
         let round = self.next_round();
-        self.begun.extend(self.queued.drain(..).map(|request| Read { request, round, index: commit }));
+        self.pending.extend(self.queued.drain(..).map(|request| PendingRead {
+            request,
+            round,
+            index: commit,
+        }));
     }
 
     /// All reads that were not served, in order of arrival.
     pub(super) fn into_requests(self) -> impl Iterator<Item = RequestId> {
-        self.begun.into_iter().map(|read| read.request).chain(self.queued)
+        self.pending.into_iter().map(|read| read.request).chain(self.queued)
     }
 }
 
@@ -61,29 +65,32 @@ impl Raft {
         if let Some(reason) = self.refusal() {
             return fx.push(Effect::Reject { request, reason });
         }
+        // No other leader can exist during the lease, so the read needs no round (dissertation §6.4.1).
         let under_lease = self.knows_commit() && self.leading().lease.is_held();
         if under_lease || bugs::reads_without_quorum(self) {
             return fx.push(Effect::ReadAt { request, index: self.commit });
         }
+        // The read must wait for a new round. A round in flight was sent earlier, and proves nothing about this read.
         self.leading_mut().reads.queued.push(request);
         self.begin_reads(fx);
     }
 
-    /// Whether the commit index includes all that predecessors committed.
+    /// Whether the commit index covers every entry that earlier leaders committed.
     fn knows_commit(&self) -> bool {
+        // A new leader learns the true commit index only by committing an entry of its own term (§8).
         self.commit >= self.leading().first || bugs::reads_before_own_commit(self)
     }
 
-    /// Begins a round for the reads that wait for one, unless one is in flight or the commit index
-    /// cannot be trusted yet.
+    /// Starts a round for the queued reads, unless a round is in flight or the commit index may be stale.
     pub(super) fn begin_reads(&mut self, fx: &mut Effects<Self>) {
-        let Standing::Leader(leading) = &self.standing else { return };
-        if leading.reads.queued.is_empty() || leading.reads.is_begun() || !self.knows_commit() {
+        let RoleState::Leader(leading) = &self.role else { return };
+        if leading.reads.queued.is_empty() || leading.reads.has_pending_round() || !self.knows_commit() {
             return;
         }
         let commit = self.commit;
         self.leading_mut().reads.begin_round(commit);
         self.broadcast_heartbeat(fx);
+        // A sole voter is its own quorum, and gets no answers.
         self.confirm_rounds(fx);
     }
 
@@ -92,10 +99,12 @@ impl Raft {
         let echoed = bugs::echoed_round(self, echoed);
         let commit = self.commit;
         let reads = &mut self.leading_mut().reads;
-        while let Some(read) = reads.begun.pop_front_if(|read| read.round <= echoed) {
-            assert!(read.index <= commit, "a commit index never falls");
+        // A quorum still followed this leader after these reads arrived, so their noted commit index is recent enough.
+        while let Some(read) = reads.pending.pop_front_if(|read| read.round <= echoed) {
+            assert!(read.index <= commit, "a read's index exceeds the commit index");
             fx.push(Effect::ReadAt { request: read.request, index: read.index });
         }
+        // Reads that arrived during the finished round share the next one.
         self.begin_reads(fx);
     }
 }

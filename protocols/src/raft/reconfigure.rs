@@ -1,17 +1,17 @@
 //! Changes of the membership: by joint consensus (§6) or one voter at a time (dissertation §4.1).
 //!
-//! A membership is a log entry, and takes effect when it is appended, committed or not. A change proceeds in steps, and
-//! each must commit before the next begins:
+//! A membership is a log entry, and takes effect when it is appended, committed or not. A change appends a sequence of
+//! memberships, and each must commit before the next is appended:
 //!
 //! - *Joint*: the first membership needs majorities of both the old and the new voters. The second is the new
-//!   membership. Any leader takes the second step once the joint membership commits, so a later leader finishes an
+//!   membership. Any leader appends the second once the joint membership commits, so a later leader finishes an
 //!   interrupted change.
-//! - *Single server*: each step adds or removes one voter, so the majorities of successive memberships overlap. Only
-//!   the leader that started the change continues it. If it steps down, the rest of the change is lost, and the
-//!   intermediate membership stays valid.
+//! - *Single server*: each membership adds or removes one voter, so successive majorities overlap. Only the leader that
+//!   started the change continues it. If it steps down, the rest of the change is lost, and the intermediate membership
+//!   stays valid.
 //!
 //! In both modes, a change waits until an entry of the leader's own term is committed. Otherwise two leaders could each
-//! take a step from the same membership (Ongaro on raft-dev, 2015).
+//! change one voter of the same membership (Ongaro on raft-dev, 2015).
 //!
 //! A removed leader leads without counting itself until its removal commits (dissertation §4.2.2). It then appoints a
 //! successor.
@@ -22,19 +22,19 @@ use std::sync::Arc;
 use contract::{Effect, Effects, Membership, NodeId, Payload, Rejection, RequestId};
 
 use super::options::ChangeMode;
-use super::progress::Progress;
+use super::progress::FollowerProgress;
 use super::{Raft, bugs};
 
 /// A change that an operator asked this leader for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Change {
+pub(super) struct MembershipChange {
     pub(super) request: RequestId,
     to: Membership,
 }
 
 /// Whether a target membership is valid: it is not joint, voters and learners are disjoint, witnesses are voters, and
 /// some voter keeps service state.
-fn is_sound(membership: &Membership) -> bool {
+fn is_valid_target(membership: &Membership) -> bool {
     let Membership { voters, outgoing, learners, witnesses } = membership;
     let serves = voters.difference(witnesses).next().is_some();
     serves && outgoing.is_empty() && learners.is_disjoint(voters) && witnesses.is_subset(voters)
@@ -42,22 +42,23 @@ fn is_sound(membership: &Membership) -> bool {
 
 /// The membership in which both the voters of `from` and those of `to` must agree.
 fn joint(from: &Membership, to: &Membership) -> Membership {
-    // Who leaves keeps its part until it has left.
+    // A departing witness stays a witness until the joint membership ends.
     let leaving = from.witnesses.difference(&to.voters);
     let witnesses = to.witnesses.iter().chain(leaving).copied().collect();
     Membership { outgoing: from.voters.clone(), witnesses, ..to.clone() }
 }
 
 /// The membership that follows a joint one.
-fn left(joint: &Membership) -> Membership {
+fn leave_joint(joint: &Membership) -> Membership {
     let witnesses = joint.witnesses.intersection(&joint.voters).copied().collect();
     Membership { outgoing: BTreeSet::new(), witnesses, ..joint.clone() }
 }
 
-/// The next step from `from` to `to` that changes one voter at most; `me` is removed last.
-pub(super) fn one_step(from: &Membership, to: &Membership, me: NodeId) -> Membership {
+/// The next membership on the way from `from` to `to`. It changes at most one voter, and removes `me` last.
+pub(super) fn single_server_change(from: &Membership, to: &Membership, me: NodeId) -> Membership {
     let mut next = from.clone();
     let removed = || from.voters.difference(&to.voters).copied();
+    // Add voters before removing any, so that the group never shrinks below its target size.
     if let Some(added) = to.voters.difference(&from.voters).next() {
         next.voters.insert(*added);
         next.learners.remove(added);
@@ -65,12 +66,14 @@ pub(super) fn one_step(from: &Membership, to: &Membership, me: NodeId) -> Member
             next.witnesses.insert(*added);
         }
     } else if let Some(removed) = removed().find(|node| *node != me).or_else(|| removed().next()) {
+        // The leader goes last, because no other replica would continue the change after it steps down.
         next.voters.remove(&removed);
         next.witnesses.remove(&removed);
         if to.learners.contains(&removed) {
             next.learners.insert(removed);
         }
     } else {
+        // The voters already match. The remaining differences do not affect quorums.
         next = to.clone();
     }
     next
@@ -81,26 +84,29 @@ impl Raft {
         if let Some(reason) = self.refusal().or_else(|| self.refusal_of_change(&to)) {
             return fx.push(Effect::Reject { request, reason });
         }
-        self.leading_mut().change = Some(Change { request, to });
+        self.leading_mut().change = Some(MembershipChange { request, to });
         self.advance_change(fx);
     }
 
     fn refusal_of_change(&self, to: &Membership) -> Option<Rejection> {
         let (leading, membership) = (self.leading(), self.log.membership());
         let busy = leading.change.is_some() || leading.handover.is_some();
+        // Until an entry of this term commits, an earlier leader's uncommitted change could still take effect.
         let early = self.commit < leading.first && !bugs::changes_before_own_commit(self);
-        if !is_sound(to) {
+        if !is_valid_target(to) {
             return Some(Rejection::Unsupported);
         }
+        // Allow one change at a time: overlapping changes could have disjoint majorities (dissertation §4.1).
         let under_way = self.log.membership_index() > self.commit || membership.is_joint();
-        let next = self.next_step(membership, to);
+        let next = self.next_membership(membership, to);
         let refused = busy || early || under_way || !self.keeps_state(membership, &next);
         refused.then_some(Rejection::Overloaded)
     }
 
-    fn next_step(&self, from: &Membership, to: &Membership) -> Membership {
+    fn next_membership(&self, from: &Membership, to: &Membership) -> Membership {
         match self.cluster.options.membership_change {
-            ChangeMode::SingleServer => one_step(from, to, self.cluster.me),
+            ChangeMode::SingleServer => single_server_change(from, to, self.cluster.me),
+            // The quorums stay the same, so no joint membership is needed.
             ChangeMode::Joint if from.voters == to.voters => to.clone(),
             ChangeMode::Joint => joint(from, to),
         }
@@ -112,30 +118,35 @@ impl Raft {
     fn keeps_state(&self, from: &Membership, to: &Membership) -> bool {
         let leading = self.leading();
         let lacking = leading.peers.iter().any(|peer| peer.lacks.is_some());
+        // Without witnesses or missing state, every quorum holds the service state.
         if from.witnesses.is_empty() && to.witnesses.is_empty() && !lacking && !self.lacks_state() {
             return true;
         }
         let keeps = |group: &Membership, node| group.votes(node) && !group.is_witness(node);
-        // What a witness has now it may drop before it learns that it is to keep it.
+        // Never count a witness's leftover state: it may trim its log before it learns of its promotion.
         let has = |node: NodeId| match leading.slot_of(node) {
             _ if from.is_witness(node) => false,
             _ if node == self.cluster.me => !self.lacks_state(),
+            // A follower has the whole state if it needs no snapshot and holds every committed entry.
             Some(slot) => leading.peers[slot].lacks.is_none() && leading.peers[slot].matched >= self.commit,
             None => false,
         };
         let gives_up = from.all().any(|node| keeps(from, node) && !keeps(to, node));
+        // Some full voter must hold the state. If a full voter is removed or demoted, a quorum of the new membership
+        // must also be ready for its roles.
         to.all().any(|node| keeps(to, node) && has(node))
             && (!gives_up || to.is_quorum(|node| to.is_witness(node) || has(node)))
     }
 
-    /// Takes the next step of a change, if the last one is committed.
+    /// Appends the next membership of a change, once the current one is committed.
     pub(super) fn advance_change(&mut self, fx: &mut Effects<Self>) {
         if !self.is_leader() || self.log.membership_index() > self.commit {
             return;
         }
         let membership = self.log.membership();
         let next = if membership.is_joint() {
-            let next = left(membership);
+            // The joint membership is committed, so any leader may append the new one (§6).
+            let next = leave_joint(membership);
             if bugs::keeps_inherited_joint(self) || bugs::never_leaves_joint(self) {
                 None
             } else {
@@ -146,12 +157,13 @@ impl Raft {
         };
         let membership = self.log.membership();
         match next {
-            Some(next) => {
-                if self.keeps_state(membership, &next) {
-                    self.append_own(Payload::Membership(next), fx);
-                }
+            Some(next) if self.keeps_state(membership, &next) => {
+                self.append_own(Payload::Membership(next), fx);
             }
-            None if !membership.votes(self.cluster.me) => self.abdicate(fx),
+            // The change would endanger the service state, so wait. Each heartbeat retries.
+            Some(_) => {}
+            // The leader's own removal is committed, so it must step down (dissertation §4.2.2).
+            None if !membership.votes(self.cluster.me) => self.leave_group(fx),
             None => {}
         }
     }
@@ -160,7 +172,7 @@ impl Raft {
     fn continue_requested_change(&mut self, fx: &mut Effects<Self>) -> Option<Membership> {
         let (change, membership) = (self.leading().change.as_ref()?, self.log.membership());
         if change.to != **membership {
-            return Some(self.next_step(membership, &change.to));
+            return Some(self.next_membership(membership, &change.to));
         }
         fx.push(Effect::Controlled { request: change.request });
         self.leading_mut().change = None;
@@ -168,16 +180,17 @@ impl Raft {
     }
 
     /// Updates the leader's peers after it appends a membership.
-    pub(super) fn regroup(&mut self, before: &Membership) {
+    pub(super) fn update_peers(&mut self, before: &Membership) {
         let (me, last) = (self.cluster.me, self.log.last().index);
         let now = Arc::clone(self.log.membership());
         let leading = self.leading_mut();
-        // Whoever was a witness has acknowledged a log, and now owes a state too.
+        // Reset a promoted witness's progress: its match index covers the log, but says nothing about service state.
         let stays = |peer| now.contains(peer) && (!before.is_witness(peer) || now.is_witness(peer));
         leading.peers.retain(|progress| stays(progress.peer));
         for peer in now.all().filter(|peer| *peer != me) {
             if leading.slot_of(peer).is_none() {
-                leading.peers.push(Progress::new(peer, last));
+                // Start replicating to a new member at once: committing this very entry may need its acknowledgement.
+                leading.peers.push(FollowerProgress::new(peer, last));
             }
         }
         leading.peers.sort_by_key(|progress| progress.peer);
@@ -198,24 +211,33 @@ mod tests {
     }
 
     #[test]
-    fn a_sound_group_has_someone_who_votes_and_keeps_the_state() {
-        assert!(is_sound(&group(&[1, 2], &[3], &[2])));
-        assert!(!is_sound(&group(&[], &[3], &[])), "nobody votes");
-        assert!(!is_sound(&group(&[1, 2], &[], &[1, 2])), "nobody keeps the state");
-        assert!(!is_sound(&group(&[1, 2], &[2], &[])), "both voter and learner");
-        assert!(!is_sound(&group(&[1, 2], &[], &[3])), "a witness that is no voter");
-        assert!(!is_sound(&joint(&group(&[1], &[], &[]), &group(&[2], &[], &[]))), "joint");
+    fn invalid_target_memberships_are_rejected() {
+        assert!(is_valid_target(&group(&[1, 2], &[3], &[2])));
+        assert!(!is_valid_target(&group(&[], &[3], &[])), "a target needs a voter");
+        assert!(
+            !is_valid_target(&group(&[1, 2], &[], &[1, 2])),
+            "a target needs a voter that is not a witness"
+        );
+        assert!(!is_valid_target(&group(&[1, 2], &[2], &[])), "a voter must not also be a learner");
+        assert!(!is_valid_target(&group(&[1, 2], &[], &[3])), "a witness must be a voter");
+        assert!(
+            !is_valid_target(&joint(&group(&[1], &[], &[]), &group(&[2], &[], &[]))),
+            "a target must not be joint"
+        );
     }
 
     #[test]
-    fn single_steps_reach_any_membership_one_voter_at_a_time() {
+    fn single_server_changes_move_one_voter_at_a_time() {
         let (from, to) = (group(&[1, 2, 3], &[4], &[3]), group(&[2, 4, 5], &[1], &[5]));
         let mut path = vec![from];
         while path[path.len() - 1] != to {
             let last = &path[path.len() - 1];
-            let next = one_step(last, &to, NodeId(1));
+            let next = single_server_change(last, &to, NodeId(1));
             let changed = last.voters.symmetric_difference(&next.voters).count();
-            assert!(changed <= 1 && next != *last && is_sound(&next), "{last} is followed by {next}");
+            assert!(
+                changed <= 1 && next != *last && is_valid_target(&next),
+                "invalid single-server change from {last} to {next}"
+            );
             path.push(next);
         }
         let path: Vec<String> = path.iter().map(ToString::to_string).collect();
@@ -230,10 +252,10 @@ mod tests {
     }
 
     #[test]
-    fn a_joint_membership_is_left_for_the_one_that_was_asked_for() {
+    fn leaving_joint_consensus_yields_the_target() {
         let (from, to) = (group(&[1, 2, 3], &[4], &[3]), group(&[2, 4, 5], &[1], &[5]));
         let both = joint(&from, &to);
         assert_eq!(both.to_string(), "n2,n4,n5 replacing n1,n2,n3 learners n1 witnesses n3,n5");
-        assert_eq!(left(&both), to);
+        assert_eq!(leave_joint(&both), to);
     }
 }

@@ -18,7 +18,7 @@ pub enum Record {
         /// `votedFor`.
         vote: Option<NodeId>,
     },
-    /// An entry. It replaces whatever the log held from its index on.
+    /// An entry. It replaces any earlier entries at its index and after it.
     Entry(Entry),
     /// The log now starts after `mark`. Later entries are kept.
     Compacted(Start),
@@ -87,7 +87,7 @@ impl fmt::Display for Start {
 
 /// The state recovered from the journal and the service's durable state.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Folded {
+pub(super) struct RecoveredState {
     pub(super) term: Epoch,
     pub(super) vote: Option<NodeId>,
     pub(super) log: Log,
@@ -96,8 +96,8 @@ pub(super) struct Folded {
     pub(super) was_reset: bool,
 }
 
-/// A journal as far as it has been read.
-struct Fold {
+/// The state built from the journal records replayed so far.
+struct JournalReplay {
     term: Epoch,
     vote: Option<NodeId>,
     /// The index before the first entry.
@@ -106,16 +106,16 @@ struct Fold {
     start_epoch: Option<Epoch>,
     /// The membership as of `start`. It is the founders' until a record changes it.
     membership: Membership,
-    /// Whether all up to `start` is in the service's durable state.
+    /// Whether the service's durable state includes every entry up to `start`.
     served: bool,
     entries: Vec<Entry>,
-    /// The snapshot that was last about to be installed.
+    /// The snapshot of the latest [`Record::Installing`].
     installing: Option<(Mark, Membership)>,
 }
 
 /// Replays a journal whose oldest segments may be purged, and reconciles it with the service's state.
-pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -> Folded {
-    let mut fold = Fold {
+pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -> RecoveredState {
+    let mut fold = JournalReplay {
         term: Epoch::ZERO,
         vote: None,
         start: Index::ZERO,
@@ -128,10 +128,10 @@ pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -
     for record in records {
         fold.replay(record);
     }
-    fold.settle(applied)
+    fold.reconcile(applied)
 }
 
-impl Fold {
+impl JournalReplay {
     fn last(&self) -> Index {
         Index(self.start.0 + self.entries.len() as u64)
     }
@@ -139,96 +139,120 @@ impl Fold {
     fn replay(&mut self, record: Record) {
         match record {
             Record::State { term, vote } => {
-                assert!(term >= self.term, "terms never fall (Fig. 2): {} is followed by {term}", self.term);
+                assert!(term >= self.term, "the journal's term decreases from {} to {term}", self.term);
                 (self.term, self.vote) = (term, vote);
             }
             Record::Entry(entry) => self.replace_from(entry),
-            // An older compaction, whose suffix went in a later one: only that tells the start.
+            // The entries after this old compaction point were purged too. A later record gives the real start.
             Record::Compacted(Start { mark, .. }) if mark.index < self.start => {
-                assert!(self.start_epoch.is_none(), "a log's start only moves forward");
+                assert!(self.start_epoch.is_none(), "the journal moves the log's start backwards");
             }
             Record::Compacted(start) => {
-                let left = (start.mark.index.0 - self.start.0) as usize;
-                if let Some(entry) = left.checked_sub(1).and_then(|last| self.entries.get(last)) {
-                    assert_eq!(entry.mark, start.mark, "a log is compacted at an entry that it holds");
+                let dropped = (start.mark.index.0 - self.start.0) as usize;
+                if let Some(entry) = dropped.checked_sub(1).and_then(|last| self.entries.get(last)) {
+                    assert_eq!(
+                        entry.mark, start.mark,
+                        "the compaction record does not match the entry at its index"
+                    );
                 }
-                self.entries.drain(..left.min(self.entries.len()));
-                self.start_behind(start);
+                self.entries.drain(..dropped.min(self.entries.len()));
+                self.start_after(start);
             }
             Record::Reset(start) => {
                 self.entries.clear();
-                self.start_behind(start);
+                self.start_after(start);
             }
+            // This membership counts only if the service's state shows that the installation finished.
             Record::Installing { mark, membership } => self.installing = Some((mark, membership)),
         }
     }
 
-    fn start_behind(&mut self, Start { mark, membership, served }: Start) {
+    fn start_after(&mut self, Start { mark, membership, served }: Start) {
         (self.start, self.start_epoch) = (mark.index, Some(mark.epoch));
         (self.membership, self.served) = (membership, served);
     }
 
     fn replace_from(&mut self, entry: Entry) {
         let index = entry.mark.index;
-        assert!(index > Index::ZERO, "the first entry has index 1");
-        // What stood between was purged, or what is left of the log so far was itself replaced.
+        assert!(index > Index::ZERO, "log indices must start at 1");
+        // After a purge, the journal can begin in the middle of the log. Start the log at this entry if the entries
+        // before it were purged, or if it overwrites all that were replayed so far.
         let follows_purged = self.entries.is_empty() && index > self.start.next();
         if follows_purged || (index <= self.start && self.start_epoch.is_none()) {
             self.entries.clear();
             self.start = index.prev();
             self.start_epoch = (index.prev() == Index::ZERO).then_some(Epoch::ZERO);
         }
-        assert!(index > self.start, "{index} is in the service's state and cannot be replaced");
-        assert!(index <= self.last().next(), "a log has no holes: {index} follows {}", self.last());
+        assert!(index > self.start, "the journal overwrites compacted entry {index}");
+        assert!(
+            index <= self.last().next(),
+            "gap in the journal: entry {index} follows entry {}",
+            self.last()
+        );
+        // The journal has no truncation record: an entry implicitly deletes the old entries from its index on.
         self.entries.truncate((index.0 - self.start.0 - 1) as usize);
         self.entries.push(entry);
     }
 
-    fn settle(mut self, applied: Mark) -> Folded {
-        // At index 0 nothing told it: of a disk that lied the records that did may be gone.
-        let start_was_told = self.start > Index::ZERO && self.start_epoch.is_some();
-        // Without a known start the epoch of `applied` stands in: all up to there is in the service.
+    fn reconcile(mut self, applied: Mark) -> RecoveredState {
+        // Index 0 is only the default start: a lying disk may have lost the record that set it.
+        let start_was_recorded = self.start > Index::ZERO && self.start_epoch.is_some();
+        // If the start's term was purged and the service stopped exactly there, take the term from the service.
         let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
         if self.start_epoch.is_none() && applied.index == self.start && follows {
             self.start_epoch = Some(applied.epoch);
         }
+        // Find the term that the log has at the service's applied index.
         let held = match applied.index.0.checked_sub(self.start.0) {
             Some(0) => self.start_epoch,
-            Some(place) => self.entries.get(place as usize - 1).map(|entry| entry.mark.epoch),
+            Some(offset) => self.entries.get(offset as usize - 1).map(|entry| entry.mark.epoch),
+            // A witness drops entries without applying them, so its service may trail the log's start.
             None if !self.served => Some(applied.epoch),
-            None => panic!("what left the log is in the service: {} is beyond {applied}", self.start),
+            None => panic!(
+                "the service lost compacted entries: the log starts after {}, but the service is at {applied}",
+                self.start
+            ),
         };
+        // The service holds only committed entries, so it wins if the log is shorter or conflicts.
         let was_reset = held != Some(applied.epoch);
+        // The log needs a start with a known term. The service's applied entry provides one.
         if was_reset || self.start_epoch.is_none() {
             self.begin_at(applied, was_reset);
         }
-        let start = Mark { epoch: self.start_epoch.expect("settled above"), index: self.start };
+        let start = Mark {
+            epoch: self.start_epoch.expect("recovery must have found the term at the log's start"),
+            index: self.start,
+        };
         let log = Log::recovered(start, Arc::new(self.membership), self.entries);
-        // Behind a start that a record tells, the hard state that was written with it is there too.
-        let vouched = start_was_told && !was_reset;
-        assert!(!vouched || self.term >= log.last().epoch, "a term is durable before its entries");
-        // A term that was learnt but not durable was never promised to anyone: no vote was cast in it.
+        // Each start record is written with the term and vote. So if the start survived, the term did too.
+        let term_was_recorded = start_was_recorded && !was_reset;
+        assert!(
+            !term_was_recorded || self.term >= log.last().epoch,
+            "the journal holds an entry from a term after its saved term"
+        );
+        // The write of this term was lost, so no vote was sent in it. Adopt the term without a vote.
         if log.last().epoch > self.term {
             (self.term, self.vote) = (log.last().epoch, None);
         }
-        Folded { term: self.term, vote: self.vote, log, was_reset }
+        RecoveredState { term: self.term, vote: self.vote, log, was_reset }
     }
 
     /// Starts the log at the service's applied mark. Later entries are dropped if `was_reset` is set.
     fn begin_at(&mut self, applied: Mark, was_reset: bool) {
         let covered = (applied.index.0 - self.start.0) as usize;
-        let left: Vec<Entry> = self.entries.drain(..covered.min(self.entries.len())).collect();
+        let dropped: Vec<Entry> = self.entries.drain(..covered.min(self.entries.len())).collect();
         if was_reset {
             self.entries.clear();
         }
-        let told = left.into_iter().rev().find_map(|entry| match entry.payload {
+        let from_entries = dropped.into_iter().rev().find_map(|entry| match entry.payload {
             Payload::Membership(membership) => Some(membership),
             Payload::Noop | Payload::Command(_) => None,
         });
         let installed = self.installing.take().filter(|(mark, _)| *mark == applied);
         let installed = installed.map(|(_, membership)| membership);
-        let membership = installed.or(told).unwrap_or_else(|| self.membership.clone());
-        self.start_behind(Start { mark: applied, membership, served: true });
+        // Prefer the installed snapshot's membership, then the last dropped membership entry, then the old start's.
+        let membership = installed.or(from_entries).unwrap_or_else(|| self.membership.clone());
+        self.start_after(Start { mark: applied, membership, served: true });
     }
 }
 
@@ -259,75 +283,97 @@ mod tests {
     }
 
     /// Where the log begins, the epochs of its entries, term, and whether it was reset.
-    fn folded(records: &[Record], applied: Mark) -> (Mark, Vec<u64>, u64, bool) {
-        let Folded { term, log, was_reset, .. } = fold(records.to_vec(), applied, &of(3));
+    fn recover(records: &[Record], applied: Mark) -> (Mark, Vec<u64>, u64, bool) {
+        let RecoveredState { term, log, was_reset, .. } = fold(records.to_vec(), applied, &of(3));
         (log.start(), log.entries().map(|entry| entry.mark.epoch.0).collect(), term.0, was_reset)
     }
 
     #[test]
-    fn an_entry_replaces_what_stood_from_its_index_on() {
+    fn replayed_entry_truncates_the_log_at_its_index() {
         let journal = [state(1), entry(1, 1), entry(2, 1), entry(3, 1), state(2), entry(2, 2)];
-        assert_eq!(folded(&journal, Mark::ZERO), (Mark::ZERO, vec![1, 2], 2, false));
-        assert_eq!(folded(&journal, mark(2, 2)), (Mark::ZERO, vec![1, 2], 2, false));
+        assert_eq!(recover(&journal, Mark::ZERO), (Mark::ZERO, vec![1, 2], 2, false));
+        assert_eq!(recover(&journal, mark(2, 2)), (Mark::ZERO, vec![1, 2], 2, false));
     }
 
     #[test]
-    fn a_journal_may_begin_in_the_middle() {
-        // Segments with the entries up to 4 are gone; entry 5 was replaced before the compaction.
+    fn recovery_handles_a_purged_journal_prefix() {
+        // Entries 1 to 4 were purged. Entry 5 was overwritten before the compaction.
         let journal =
             [entry(5, 1), entry(6, 1), entry(5, 2), entry(6, 2), entry(7, 2), state(2), compacted(6, 2)];
-        assert_eq!(folded(&journal, mark(7, 2)), (mark(6, 2), vec![2], 2, false));
-        // What is left was itself replaced, from further back.
+        assert_eq!(recover(&journal, mark(7, 2)), (mark(6, 2), vec![2], 2, false));
+        // The first surviving entry, 9, was later truncated by a new entry 5.
         let journal = [entry(9, 1), entry(5, 2), entry(6, 2), state(2), compacted(5, 2)];
-        assert_eq!(folded(&journal, mark(5, 2)), (mark(5, 2), vec![2], 2, false));
+        assert_eq!(recover(&journal, mark(5, 2)), (mark(5, 2), vec![2], 2, false));
     }
 
     #[test]
-    fn an_older_compaction_tells_nothing_when_its_suffix_is_gone() {
+    fn recovery_ignores_a_superseded_compaction_record() {
         let (old, new) = (compacted(3, 1), compacted(8, 1));
-        let behind = [state(1), old.clone(), entry(7, 1), entry(8, 1), entry(9, 1), state(1), new.clone()];
-        assert_eq!(folded(&behind, mark(8, 1)), (mark(8, 1), vec![1], 1, false));
+        let compaction_first =
+            [state(1), old.clone(), entry(7, 1), entry(8, 1), entry(9, 1), state(1), new.clone()];
+        assert_eq!(recover(&compaction_first, mark(8, 1)), (mark(8, 1), vec![1], 1, false));
         let before = [entry(7, 1), state(1), old, entry(8, 1), entry(9, 1), state(1), new];
-        assert_eq!(folded(&before, mark(9, 1)), (mark(8, 1), vec![1], 1, false));
+        assert_eq!(recover(&before, mark(9, 1)), (mark(8, 1), vec![1], 1, false));
     }
 
     #[test]
-    fn a_service_beyond_or_beside_the_log_resets_it() {
+    fn recovery_resets_a_log_that_lacks_the_applied_entry() {
         let journal = [state(1), entry(1, 1), entry(2, 1), entry(3, 1)];
-        assert_eq!(folded(&journal, mark(9, 1)), (mark(9, 1), vec![], 1, true), "beyond its end");
-        assert_eq!(folded(&journal, mark(9, 3)), (mark(9, 3), vec![], 3, true), "of a term that was lost");
-        assert_eq!(folded(&journal, mark(2, 2)), (mark(2, 2), vec![], 2, true), "at another entry's place");
+        assert_eq!(
+            recover(&journal, mark(9, 1)),
+            (mark(9, 1), vec![], 1, true),
+            "the log should reset if the service is past its end"
+        );
+        assert_eq!(
+            recover(&journal, mark(9, 3)),
+            (mark(9, 3), vec![], 3, true),
+            "recovery should adopt the service's later term"
+        );
+        assert_eq!(
+            recover(&journal, mark(2, 2)),
+            (mark(2, 2), vec![], 2, true),
+            "the log should reset if it conflicts with the service"
+        );
         assert_eq!(
             fold(journal.to_vec(), mark(2, 2), &of(3)).vote,
             None,
-            "in the lost term nobody got the vote"
+            "an adopted term should have no vote"
         );
     }
 
     #[test]
-    fn without_a_known_start_the_applied_mark_stands_in() {
+    fn unknown_log_start_defaults_to_the_applied_entry() {
         let journal = [entry(5, 2), entry(6, 2), entry(7, 2)];
-        assert_eq!(folded(&journal, mark(6, 2)), (mark(6, 2), vec![2], 2, false));
-        assert_eq!(folded(&journal, mark(4, 1)), (mark(4, 1), vec![2, 2, 2], 2, false));
-        assert_eq!(folded(&journal, mark(4, 3)), (mark(4, 3), vec![], 3, true), "beside the log");
+        assert_eq!(recover(&journal, mark(6, 2)), (mark(6, 2), vec![2], 2, false));
+        assert_eq!(recover(&journal, mark(4, 1)), (mark(4, 1), vec![2, 2, 2], 2, false));
+        assert_eq!(
+            recover(&journal, mark(4, 3)),
+            (mark(4, 3), vec![], 3, true),
+            "the log should reset if its terms are older than the service's"
+        );
     }
 
     #[test]
-    #[should_panic(expected = "what left the log is in the service")]
-    fn a_service_behind_the_log_is_a_promise_broken() {
+    #[should_panic(expected = "the service lost compacted entries")]
+    fn recovery_panics_if_the_service_lost_compacted_entries() {
         let start = Start { mark: mark(5, 1), membership: of(3), served: true };
-        folded(&[state(1), Record::Reset(start)], mark(4, 1));
+        recover(&[state(1), Record::Reset(start)], mark(4, 1));
     }
+
     #[test]
-    fn a_witness_drops_what_no_service_has() {
+    fn witness_recovers_without_service_state() {
         let start = Start { mark: mark(5, 1), membership: of(3), served: false };
         let journal = [state(1), Record::Reset(start), entry(6, 1)];
-        assert_eq!(folded(&journal, Mark::ZERO), (mark(5, 1), vec![1], 1, false));
-        assert_eq!(folded(&journal, mark(6, 1)), (mark(5, 1), vec![1], 1, false), "a state came later");
+        assert_eq!(recover(&journal, Mark::ZERO), (mark(5, 1), vec![1], 1, false));
+        assert_eq!(
+            recover(&journal, mark(6, 1)),
+            (mark(5, 1), vec![1], 1, false),
+            "the log should survive a later snapshot installation"
+        );
     }
 
     #[test]
-    fn the_membership_is_the_founders_or_the_start_s_or_an_entry_s() {
+    fn recovery_uses_latest_membership() {
         let membership = |records: &[Record], applied| {
             let log = fold(records.to_vec(), applied, &of(3)).log;
             (log.membership_index().0, log.membership().voters.len())
@@ -337,13 +383,25 @@ mod tests {
         assert_eq!(membership(&[state(1), entry(1, 1)], Mark::ZERO), (0, 3));
         let journal = [state(1), entry(1, 1), changed, entry(3, 1)];
         assert_eq!(membership(&journal, Mark::ZERO), (2, 5));
-        assert_eq!(membership(&[&journal[..], &[entry(2, 1)]].concat(), Mark::ZERO), (0, 3), "replaced");
+        assert_eq!(
+            membership(&[&journal[..], &[entry(2, 1)]].concat(), Mark::ZERO),
+            (0, 3),
+            "an overwritten membership should not count"
+        );
         let journal = [&journal[..], &[Record::Compacted(start(5))]].concat();
         assert_eq!(membership(&journal, mark(2, 1)), (2, 5));
         assert_eq!(membership(&[state(1), Record::Reset(start(4)), entry(3, 1)], mark(2, 1)), (2, 4));
         let installing = Record::Installing { mark: mark(9, 1), membership: of(7) };
         let journal = [&journal[..], &[installing]].concat();
-        assert_eq!(membership(&journal, mark(2, 1)), (2, 5), "it was not installed");
-        assert_eq!(membership(&journal, mark(9, 1)), (9, 7), "it was, and what tells so was lost");
+        assert_eq!(
+            membership(&journal, mark(2, 1)),
+            (2, 5),
+            "an unfinished installation should not change the membership"
+        );
+        assert_eq!(
+            membership(&journal, mark(9, 1)),
+            (9, 7),
+            "a finished installation should set the membership even if its reset record was lost"
+        );
     }
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use contract::{Bugs, Effects, Entry, Index, Mark, NodeId, Payload, WireSize};
 
 use super::message::Message;
-use super::quorum::agreed;
+use super::quorum::quorum_value;
 use super::record::Record;
-use super::{Law, Leading, Raft, Standing, bugs};
+use super::{Law, LeaderState, Raft, RoleState, bugs};
 
 /// Sends an append without waiting for the leader's own write (dissertation §10.2.1).
 #[inline]
@@ -21,7 +21,7 @@ impl Raft {
     /// Appends an entry to the leader's log and replicates it. Like a follower, the leader counts towards the quorum
     /// once its write is durable.
     pub(super) fn append_own(&mut self, payload: Payload, fx: &mut Effects<Self>) -> Mark {
-        assert!(self.is_leader(), "only leaders append of their own accord");
+        assert!(self.is_leader(), "only a leader may create log entries");
         let mark = Mark { epoch: self.term, index: self.log.last().index.next() };
         let entry = Entry { mark, payload };
         let token = self.write(vec![Record::Entry(entry.clone())], fx);
@@ -30,13 +30,14 @@ impl Raft {
             matches!(entry.payload, Payload::Membership(_)).then(|| Arc::clone(self.log.membership()));
         self.log.append(entry, token);
         if let Some(before) = before {
-            self.regroup(&before);
+            // A membership takes effect when it is appended, not when it commits (§6).
+            self.update_peers(&before);
         }
         self.replicate(fx);
         mark
     }
 
-    /// Sends every follower what its window admits.
+    /// Sends each follower as many entries as its window allows.
     fn replicate(&mut self, fx: &mut Effects<Self>) {
         for slot in 0..self.leading().peers.len() {
             self.replicate_to(slot, fx);
@@ -45,21 +46,23 @@ impl Raft {
 
     fn replicate_to(&mut self, slot: usize, fx: &mut Effects<Self>) {
         let start = self.log.start().index;
-        let Self { cluster, term, log, commit, standing: Standing::Leader(leading), .. } = self else {
-            panic!("only leaders replicate");
+        let Self { cluster, term, log, commit, role: RoleState::Leader(leading), .. } = self else {
+            panic!("replicate_to called on a non-leader");
         };
         let (options, round) = (&cluster.options, leading.reads.round);
         if bugs::skips_follower(cluster.bugs, slot, leading.peers.len()) {
             return;
         }
         let peer = &mut leading.peers[slot];
+        // The follower's next entry has been compacted, so appends cannot catch it up (§7).
         if peer.next <= start {
             if peer.may_send(log.last().index, options) {
-                self.bring_forward(slot, fx);
+                self.catch_up_from_log_start(slot, fx);
             }
             return;
         }
         while peer.may_send(log.last().index, options) {
+            // The follower accepts the entries only if it holds `prev`: the consistency check of §5.3.
             let prev = log.mark_at(peer.next.prev());
             let (entries, bytes) = log.batch(peer.next, options.max_append_entries, options.max_append_bytes);
             peer.sent(entries.last().map_or(prev, |entry| entry.mark).index, bytes);
@@ -69,24 +72,27 @@ impl Raft {
     }
 
     /// Catches up a follower whose next entry was compacted.
-    pub(super) fn bring_forward(&mut self, slot: usize, fx: &mut Effects<Self>) {
+    pub(super) fn catch_up_from_log_start(&mut self, slot: usize, fx: &mut Effects<Self>) {
         if bugs::sends_empty_append(self, slot, fx) {
             return;
         }
         if self.log.membership().is_witness(self.leading().peers[slot].peer) {
-            self.let_skip(slot, fx);
+            // A witness keeps no service state, so it needs no snapshot.
+            self.send_skip_to(slot, fx);
         } else if !self.lacks_state() {
+            // Only a leader whose service state reaches the log's start has a useful snapshot.
             self.begin_snapshot(slot, fx);
         }
     }
 
     /// Sends heartbeats. Each follows the last entry sent, so a rejection reveals a lost append.
     pub(super) fn broadcast_heartbeat(&mut self, fx: &mut Effects<Self>) {
-        let Self { cluster, term, log, commit, standing: Standing::Leader(leading), .. } = self else {
-            panic!("only leaders send heartbeats");
+        let Self { cluster, term, log, commit, role: RoleState::Leader(leading), .. } = self else {
+            panic!("broadcast_heartbeat called on a non-leader");
         };
         let (start, round) = (log.start(), leading.reads.round);
         for peer in &leading.peers {
+            // The terms of compacted entries are unknown, so `prev` cannot precede the log's start.
             let prev = if peer.next <= start.index { start } else { log.mark_at(peer.next.prev()) };
             let message = Message::Append { term: *term, prev, entries: Vec::new(), commit: *commit, round };
             send_append(peer.peer, message, cluster.bugs, fx);
@@ -98,12 +104,14 @@ impl Raft {
             return;
         }
         self.arm_heartbeat_timer(fx);
+        // Start the lease timer before the heartbeats leave, so that the lease ends before any follower's loyalty.
         self.begin_lease_round(fx);
-        self.nudge_snapshots(fx);
+        self.tick_snapshots(fx);
         self.broadcast_heartbeat(fx);
         self.trim_witnesses(fx);
-        // Of a group of one nobody answers.
+        // A single-node group gets no acks, so confirm reads and leases here.
         self.confirm_rounds(fx);
+        // Retry a membership change that was waiting for a voter to receive the service state.
         self.advance_change(fx);
     }
 
@@ -117,22 +125,27 @@ impl Raft {
     ) {
         let (last, start, bugs) = (self.log.last().index, self.log.start().index, self.cluster.bugs);
         let Some((slot, leading)) = self.heard_from(from, round) else { return };
+        // A leader never shortens its log, so no correct follower acknowledges past its end.
         if matched > last {
-            return self.breaks(Law::LeaderAppendOnly);
+            return self.report_violation(Law::LeaderAppendOnly);
         }
         leading.peers[slot].lacks = lacks;
+        // Only a higher match index can move the commit index.
         if leading.peers[slot].acknowledged(matched, start, bugs) {
             self.advance_commit(fx);
         }
+        // Even a stale acknowledgement may complete a quorum for a read round.
         self.confirm_rounds(fx);
+        // This acknowledgement may show that a successor has caught up.
         self.hand_over_to(from, fx);
         self.send_state_to(from, fx);
-        self.go_on_with(from, fx);
+        // The acknowledgement may have freed room in the follower's window.
+        self.continue_replication(from, fx);
     }
 
     /// Continues replication to a follower, unless its answer has led to its removal.
-    pub(super) fn go_on_with(&mut self, follower: NodeId, fx: &mut Effects<Self>) {
-        let Standing::Leader(leading) = &self.standing else { return };
+    pub(super) fn continue_replication(&mut self, follower: NodeId, fx: &mut Effects<Self>) {
+        let RoleState::Leader(leading) = &self.role else { return };
         if let Some(slot) = leading.slot_of(follower) {
             self.replicate_to(slot, fx);
         }
@@ -146,42 +159,48 @@ impl Raft {
         round: u64,
         fx: &mut Effects<Self>,
     ) {
-        let agreement = self.log.agreement(hint).map(|mark| mark.index);
-        if bugs::probes_instead_of_snapshot(self, from, agreement, round, fx) {
+        let match_point = self.log.match_point(hint).map(|mark| mark.index);
+        if bugs::probes_instead_of_snapshot(self, from, match_point, round, fx) {
             return;
         }
-        // If the logs can match only at compacted entries, move `next` back to the log's start. That triggers a snapshot.
-        let agreement = agreement.unwrap_or(Index(self.log.start().index.0.saturating_sub(1)));
+        // If the logs can match only at compacted entries, move `next` back to the log's start, which triggers a
+        // snapshot.
+        let match_point = match_point.unwrap_or(Index(self.log.start().index.0.saturating_sub(1)));
         let Some((slot, leading)) = self.heard_from(from, round) else { return };
-        leading.peers[slot].rejected(rejected, agreement);
+        leading.peers[slot].rejected(rejected, match_point);
+        // A rejection also shows that the follower accepts this leader's term, so it counts for reads and leases.
         self.confirm_rounds(fx);
-        self.go_on_with(from, fx);
+        self.continue_replication(from, fx);
     }
 
     /// Notes that a follower answered in the current term. Returns `None` if the answer must be ignored.
-    pub(super) fn heard_from(&mut self, from: NodeId, round: u64) -> Option<(usize, &mut Leading)> {
-        // A leader that stepped down in doubt still gets answers.
-        let Standing::Leader(leading) = &mut self.standing else { return None };
+    pub(super) fn heard_from(&mut self, from: NodeId, round: u64) -> Option<(usize, &mut LeaderState)> {
+        // A leader that failed its quorum check is a follower in the same term, and may still get answers.
+        let RoleState::Leader(leading) = &mut self.role else { return None };
+        // This leader never sent that round, so the answer is to another leader of the same term.
         if round > leading.reads.round {
             self.broken.get_or_insert(Law::LeaderAppendOnly);
             return None;
         }
-        // Who was removed may still answer.
+        // A removed member may still answer. Ignore it.
         let slot = leading.slot_of(from)?;
         leading.peers[slot].heard(round);
         Some((slot, leading))
     }
 
-    /// Commits what a quorum holds durably: only entries of the own term are committed by counting
-    /// (§5.4.2, Fig. 8); those before them follow by log matching.
+    /// Commits the entries that a quorum holds durably (§5.3).
     pub(super) fn advance_commit(&mut self, fx: &mut Effects<Self>) {
         let (leading, me) = (self.leading(), self.cluster.me);
+        // The leader counts only its durable entries, because it writes in parallel with its followers.
         let held = |voter| if voter == me { self.log.durable() } else { leading.peer(voter).matched };
-        let reached = agreed(self.log.membership(), held);
+        let reached = quorum_value(self.log.membership(), held);
         let reached = bugs::quorum_index(self, reached, held);
+        // Count replicas only for an entry of the current term: an older entry on a quorum can still be overwritten
+        // (§5.4.2, Fig. 8). Committing an entry commits all entries before it.
         let own = self.log.epoch_at(reached) == Some(self.term);
         if reached > self.commit && (own || bugs::commits_old_terms(self)) {
             self.commit_to(reached, fx);
+            // Membership changes and reads may have been waiting for this commit.
             self.advance_change(fx);
             self.begin_reads(fx);
         }
@@ -201,35 +220,42 @@ impl Raft {
     ) {
         let installing = bugs::installing(self, self.is_installing());
         if installing && let Some(incoming) = &self.incoming {
-            // The log is about to begin elsewhere; the leader hears that the follower is alive.
+            // The snapshot is about to replace the log, so drop the append. Still answer, to show that this follower is
+            // alive.
             let message = incoming.ack(self.term, round);
             return fx.send(from, message, None);
         }
         let term = self.term;
+        // A current leader holds every committed entry (§5.4.3), so a conflict with one proves a bug.
         if self.contradicts_commit(prev, &entries) {
-            return self.breaks(Law::LeaderCompleteness);
+            return self.report_violation(Law::LeaderCompleteness);
         }
-        // What is committed here is in every later leader's log (§5.4.3): behind it, `prev` tells
-        // nothing new, and may have left the log already.
+        // Reject the append unless this log holds `prev` (§5.3). Skip the check for a committed `prev`: it must match
+        // the leader's log (§5.4.3), and may have been compacted.
         if prev.index > self.commit && !self.log.holds(prev) {
-            let hint = self.log.agreement(prev).unwrap_or(self.log.start());
+            // The hint lets the leader skip whole terms instead of one entry per round trip.
+            let hint = self.log.match_point(prev).unwrap_or(self.log.start());
+            // The logs match at least up to the commit index.
             let hint = hint.max(self.log.mark_at(self.commit));
             let message = Message::AppendReject { term, rejected: prev.index, hint, round };
             return fx.send(from, message, None);
         }
+        // This log matches the leader's up to the end of the append, and up to the local commit index.
         let reached = entries.last().map_or(prev, |entry| entry.mark).index.max(self.commit);
         self.store(prev, entries, fx);
         bugs::truncate_after_append(self, reached, fx);
+        // Commit only entries that are known to match the leader's (Fig. 2, AppendEntries rule 5).
         if commit.min(reached) > self.commit {
             self.commit_to(commit.min(reached), fx);
         }
-        // Not up to its own last entry: what stands behind this append may be another leader's.
+        // Acknowledge only the matching prefix: later entries may come from another leader.
         let matched = bugs::acked_index(self, reached);
         self.acknowledge(from, matched, round, fx);
     }
 
-    /// Whether an append contradicts what is committed here.
+    /// Whether an append conflicts with an entry that this replica has committed.
     fn contradicts_commit(&self, prev: Mark, entries: &[Entry]) -> bool {
+        // Two entries with the same index and term are identical (§5.3), so comparing terms is enough.
         let differs = |mark: Mark| self.log.epoch_at(mark.index).is_some_and(|epoch| epoch != mark.epoch);
         let mut committed =
             entries.iter().map(|entry| entry.mark).take_while(|mark| mark.index <= self.commit);
@@ -239,28 +265,37 @@ impl Raft {
     /// Stores the missing entries. Only a conflict truncates the log, because later appends may have overtaken this
     /// one.
     fn store(&mut self, prev: Mark, mut entries: Vec<Entry>, fx: &mut Effects<Self>) {
+        // Skip committed entries without a lookup: they must match, and may have been compacted.
         let lacks = |entry: &Entry| entry.mark.index > self.commit && !self.log.holds(entry.mark);
+        // A duplicate or delayed append holds no new entry, and must leave the log unchanged.
         let Some(first) = entries.iter().position(lacks) else { return };
-        assert_eq!(entries[0].mark.index, prev.index.next(), "an append has no holes");
+        assert_eq!(
+            entries[0].mark.index,
+            prev.index.next(),
+            "an append's first entry must directly follow prev"
+        );
         entries.drain(..first);
         let before = entries[0].mark.index.prev();
-        assert!(before >= self.commit, "what is committed is never replaced");
+        assert!(before >= self.commit, "a committed entry must not be overwritten");
+        // The first new entry conflicts with an existing one. Delete that entry and all that follow it (§5.3).
         if before < self.log.last().index {
             self.log.truncate(before);
         }
         let token = self.write(entries.iter().cloned().map(Record::Entry).collect(), fx);
         for entry in entries {
-            assert!(entry.mark.epoch <= self.term, "no entry is of a term that has not begun");
+            assert!(entry.mark.epoch <= self.term, "an appended entry's term exceeds the current term");
             self.log.append(entry, token);
         }
     }
 
     /// Acknowledges the log up to `matched`, once that and the term are durable.
     pub(super) fn acknowledge(&mut self, to: NodeId, matched: Index, round: u64, fx: &mut Effects<Self>) {
-        assert!(matched <= self.log.last().index, "only what is held is acknowledged");
+        assert!(matched <= self.log.last().index, "cannot acknowledge past the end of the log");
         self.save(fx);
+        // The leader may commit on this acknowledgement, so the entries and the term must survive a crash (Fig. 2).
         let after = self.log.write_of(matched).max(self.saving);
         let after = bugs::ack_waits_for(self, after);
+        // A former witness asks for a snapshot that reaches the start of its log.
         let lacks = self.lacks_state().then_some(self.log.start().index);
         fx.send(to, Message::AppendAck { term: self.term, matched, round, lacks }, after);
     }
@@ -269,14 +304,14 @@ impl Raft {
 impl Raft {
     /// Commits entries and hands them to the service.
     pub(super) fn commit_to(&mut self, index: Index, fx: &mut Effects<Self>) {
-        assert!(index > self.commit, "a commit index never falls");
-        assert!(index <= self.log.last().index, "only entries that exist are committed");
+        assert!(index > self.commit, "the commit index must increase");
+        assert!(index <= self.log.last().index, "cannot commit past the end of the log");
         let installing = bugs::installing(self, self.is_installing());
-        assert!(!installing, "the service's state is being replaced");
-        if let Standing::Leader(leading) = &mut self.standing {
+        assert!(!installing, "cannot commit while installing a snapshot");
+        if let RoleState::Leader(leading) = &mut self.role {
             leading.uncommitted_bytes -= self.log.bytes_between(self.commit, index);
         }
         self.commit = index;
-        self.serve(fx);
+        self.apply_committed(fx);
     }
 }

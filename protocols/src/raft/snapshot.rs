@@ -9,37 +9,37 @@ use std::sync::Arc;
 use contract::{Effect, Effects, Epoch, Index, Mark, Membership, NodeId, SnapshotChunk, Token};
 
 use super::message::Message;
-use super::progress::Mode;
+use super::progress::ReplicationMode;
 use super::record::{Record, Start};
-use super::{Raft, Standing, bugs};
+use super::{Raft, RoleState, bugs};
 
 /// Heartbeats without progress before a part is resent.
 const IDLE_HEARTBEATS: u8 = 2;
 
 /// A snapshot that is being received.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Incoming {
+pub(super) struct IncomingSnapshot {
     /// The sender's term. Another leader may encode the same state differently.
     term: Epoch,
     pub(super) snapshot: Mark,
     membership: Arc<Membership>,
     /// The first byte that is not staged.
     next: u64,
-    stage: Stage,
+    stage: InstallStage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Stage {
+enum InstallStage {
     Receiving,
     /// All parts are staged. The membership is being written first, because the state is useless without it.
-    Noting(Token),
+    WritingMembership(Token),
     /// The service's state is being replaced.
     Installing(Token),
 }
 
-impl Incoming {
+impl IncomingSnapshot {
     pub(super) fn is_installing(&self) -> bool {
-        self.stage != Stage::Receiving
+        self.stage != InstallStage::Receiving
     }
 
     pub(super) fn ack(&self, term: Epoch, round: u64) -> Message {
@@ -50,23 +50,31 @@ impl Incoming {
 /// The leader's side.
 impl Raft {
     pub(super) fn begin_snapshot(&mut self, slot: usize, fx: &mut Effects<Self>) {
-        let Standing::Leader(leading) = &mut self.standing else { panic!("only leaders send snapshots") };
+        let RoleState::Leader(leading) = &mut self.role else {
+            panic!("begin_snapshot called on a non-leader")
+        };
         let peer = &mut leading.peers[slot];
-        assert!(peer.next <= self.log.start().index, "entries are sent as long as they are there");
+        assert!(
+            peer.next <= self.log.start().index,
+            "a snapshot was started although the follower's next entry is in the log"
+        );
         peer.begin_snapshot();
         fx.push(Effect::ReadChunk { to: peer.peer, snapshot: None, offset: 0 });
     }
 
     /// At each heartbeat, starts the transfers that compaction made necessary and resends stalled parts. Skips inactive
     /// followers.
-    pub(super) fn nudge_snapshots(&mut self, fx: &mut Effects<Self>) {
+    pub(super) fn tick_snapshots(&mut self, fx: &mut Effects<Self>) {
         for slot in 0..self.leading().peers.len() {
             let start = self.log.start().index;
-            let Standing::Leader(leading) = &mut self.standing else { return };
+            let RoleState::Leader(leading) = &mut self.role else { return };
             let peer = &mut leading.peers[slot];
             match &mut peer.mode {
+                // Reading a snapshot is costly, so skip a follower that may be down.
                 _ if !peer.active => {}
-                Mode::Snapshot(transfer) => {
+                ReplicationMode::Snapshot(transfer) => {
+                    // The part or its answer may be lost. Resend only after a delay, because the part may still be in
+                    // flight.
                     transfer.idle_heartbeats += 1;
                     if transfer.idle_heartbeats >= IDLE_HEARTBEATS {
                         transfer.idle_heartbeats = 0;
@@ -74,35 +82,40 @@ impl Raft {
                         fx.push(Effect::ReadChunk { to: peer.peer, snapshot, offset });
                     }
                 }
-                Mode::Probe { .. } | Mode::Replicate(_) if peer.next <= start => self.bring_forward(slot, fx),
-                Mode::Probe { .. } | Mode::Replicate(_) => {}
+                ReplicationMode::Probe { .. } | ReplicationMode::Replicate(_) if peer.next <= start => {
+                    self.catch_up_from_log_start(slot, fx)
+                }
+                ReplicationMode::Probe { .. } | ReplicationMode::Replicate(_) => {}
             }
         }
     }
 
     pub(super) fn send_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         let (term, start) = (self.term, self.log.start().index);
-        // By now it may have lost its office, or the follower its part, or have caught up.
-        let Standing::Leader(leading) = &mut self.standing else { return };
+        // During the read, this replica may have stepped down, or the follower may have been removed or caught up.
+        let RoleState::Leader(leading) = &mut self.role else { return };
         let Some(slot) = leading.slot_of(to) else { return };
-        let Mode::Snapshot(transfer) = &mut leading.peers[slot].mode else { return };
+        let ReplicationMode::Snapshot(transfer) = &mut leading.peers[slot].mode else { return };
         if chunk.snapshot.index < start {
-            // What should follow it has left the log since it was taken.
+            // The entries after this snapshot have been compacted since. Start again with a newer snapshot.
             (transfer.snapshot, transfer.offset, transfer.end) = (None, 0, None);
             return fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }
+        // The host may have replaced its snapshot. The first part of a newer one restarts the transfer.
         let newer = chunk.offset == 0 && transfer.snapshot.is_none_or(|held| held < chunk.snapshot);
         if newer {
             (transfer.snapshot, transfer.offset, transfer.end) = (Some(chunk.snapshot), 0, None);
         }
+        // Drop the result of an earlier read that the follower does not need any more.
         if transfer.snapshot != Some(chunk.snapshot) || transfer.offset != chunk.offset {
             return;
         }
-        assert!(chunk.snapshot.index <= self.commit, "a snapshot holds what is committed");
+        assert!(chunk.snapshot.index <= self.commit, "the snapshot is past the commit index");
         if chunk.last {
             transfer.end = Some(chunk.offset + chunk.data.len() as u64);
         }
         transfer.idle_heartbeats = 0;
+        // The snapshot replaces membership entries too, so send the membership as of its last entry (§7).
         let membership = Arc::clone(self.log.membership_at(chunk.snapshot.index));
         let round = leading.reads.round;
         fx.send(to, Message::InstallSnapshot { term, chunk, membership, round }, None);
@@ -117,16 +130,20 @@ impl Raft {
         fx: &mut Effects<Self>,
     ) {
         let Some((slot, leading)) = self.heard_from(from, round) else { return };
-        if let Mode::Snapshot(transfer) = &mut leading.peers[slot].mode
+        // Ignore an unchanged offset. Otherwise each duplicate answer would send one more part.
+        if let ReplicationMode::Snapshot(transfer) = &mut leading.peers[slot].mode
             && transfer.snapshot == Some(snapshot)
             && transfer.offset != offset
         {
+            // The offset may also move back, because a restarted follower has lost its staged parts.
             transfer.offset = offset;
             transfer.idle_heartbeats = 0;
+            // After the last part, wait for the `AppendAck` that follows the installation.
             if transfer.end != Some(offset) {
                 fx.push(Effect::ReadChunk { to: from, snapshot: Some(snapshot), offset });
             }
         }
+        // A follower that is receiving a snapshot still counts for reads and leases.
         self.confirm_rounds(fx);
     }
 }
@@ -143,29 +160,35 @@ impl Raft {
     ) {
         let term = self.term;
         if let Some(incoming) = self.incoming.as_ref().filter(|incoming| incoming.is_installing()) {
+            // Finish the current installation before staging anything else.
             return fx.send(from, incoming.ack(term, round), None);
         }
         if chunk.snapshot.index <= self.handed || chunk.snapshot.index < self.log.start().index {
-            // It tells nothing new, or too little; what is committed here is in the leader's log (§5.4.3).
+            // The snapshot is already applied, or ends before this log starts. Acknowledge the commit index instead:
+            // committed entries always match the leader's log (§5.4.3).
             return self.acknowledge(from, self.commit, round, fx);
         }
         let held = self.incoming.as_ref().filter(|incoming| incoming.term == term);
         if held.is_some_and(|incoming| incoming.snapshot > chunk.snapshot) {
-            // A late part of what the leader itself has given up.
+            // This is a delayed part of an older snapshot, which the leader has abandoned.
             return;
         }
         let snapshot = chunk.snapshot;
-        let fresh = Incoming { term, snapshot, membership, next: 0, stage: Stage::Receiving };
+        let fresh = IncomingSnapshot { term, snapshot, membership, next: 0, stage: InstallStage::Receiving };
+        // Resume only the same snapshot from the same term: another leader may encode that state differently.
         let known = self.incoming.take().filter(|held| (held.term, held.snapshot) == (term, snapshot));
         let mut incoming = known.unwrap_or(fresh);
+        // Stage parts in order only. For any other part, the answer reports the offset to resend from.
         if chunk.offset == incoming.next {
             incoming.next += chunk.data.len() as u64;
             let last = chunk.last;
             fx.push(Effect::Stage(chunk));
             if last {
+                // Persist the membership before the installation, so that a crash cannot leave the state without it.
                 let membership = Membership::clone(&incoming.membership);
-                incoming.stage =
-                    Stage::Noting(self.write(vec![Record::Installing { mark: snapshot, membership }], fx));
+                incoming.stage = InstallStage::WritingMembership(
+                    self.write(vec![Record::Installing { mark: snapshot, membership }], fx),
+                );
             }
         }
         fx.send(from, incoming.ack(term, round), None);
@@ -173,46 +196,49 @@ impl Raft {
     }
 
     pub(super) fn is_installing(&self) -> bool {
-        self.incoming.as_ref().is_some_and(Incoming::is_installing)
+        self.incoming.as_ref().is_some_and(IncomingSnapshot::is_installing)
     }
 
     /// Whether `token` belongs to the installation in progress.
     pub(super) fn installs(&self, token: Token) -> bool {
-        self.incoming.as_ref().is_some_and(|incoming| incoming.stage == Stage::Installing(token))
+        self.incoming.as_ref().is_some_and(|incoming| incoming.stage == InstallStage::Installing(token))
     }
 
-    /// A write is durable: if it was a snapshot's membership, the snapshot itself comes next.
-    pub(super) fn install_noted(&mut self, token: Token, fx: &mut Effects<Self>) {
+    /// Starts the installation if the durable write `token` held the snapshot's membership.
+    pub(super) fn install_if_ready(&mut self, token: Token, fx: &mut Effects<Self>) {
         if let Some(incoming) =
-            self.incoming.as_mut().filter(|incoming| incoming.stage == Stage::Noting(token))
+            self.incoming.as_mut().filter(|incoming| incoming.stage == InstallStage::WritingMembership(token))
         {
             let install = fx.token();
-            incoming.stage = Stage::Installing(install);
+            incoming.stage = InstallStage::Installing(install);
             fx.push(Effect::Install { token: install, snapshot: incoming.snapshot });
         }
     }
 
-    /// The service's state was replaced, durably.
+    /// Updates the log once the snapshot has durably replaced the service's state.
     pub(super) fn on_installed(&mut self, fx: &mut Effects<Self>) {
         tracing::info!(target: "raft", "has installed a snapshot");
-        let Incoming { snapshot: mark, membership, .. } =
-            self.incoming.take().expect("an installation is under way");
-        assert!(!self.is_leader(), "a leader has all that is committed, and needs no snapshot");
-        assert!(mark.index > self.handed, "a snapshot only ever moves the state forward");
-        assert!(mark.epoch <= self.term, "a snapshot holds entries of terms that have begun");
+        let IncomingSnapshot { snapshot: mark, membership, .. } =
+            self.incoming.take().expect("on_installed called without an incoming snapshot");
+        assert!(!self.is_leader(), "a leader must not install a snapshot");
+        assert!(mark.index > self.handed, "an installed snapshot must be newer than the service's state");
+        assert!(mark.epoch <= self.term, "the snapshot's term exceeds the current term");
         bugs::adopt_snapshot_term(self, mark);
         (self.handed, self.applied, self.durable) = (mark.index, mark.index, mark);
+        // A snapshot holds only committed entries. A former witness may have committed further already.
         self.commit = self.commit.max(mark.index);
         let token = self.move_log_to(mark, membership, fx);
-        // What a witness committed beyond it the service was not handed.
-        self.serve(fx);
+        // A former witness may have committed entries after the snapshot. The service can apply them now.
+        self.apply_committed(fx);
         if let Some(leader) = self.leader() {
+            // This acknowledgement answers no particular message, so round 0 keeps it from confirming a read.
             let message = Message::AppendAck { term: self.term, matched: mark.index, round: 0, lacks: None };
+            // Like any acknowledgement, this one waits until the log's new start is durable.
             fx.send(leader, message, Some(token));
         }
     }
 
-    /// Starts the log after `mark`. A suffix that follows that entry is kept (Fig. 13, step 6).
+    /// Starts the log after `mark`. A suffix that follows that entry is kept (Fig. 13, rule 6).
     pub(super) fn move_log_to(
         &mut self,
         mark: Mark,
@@ -223,20 +249,23 @@ impl Raft {
         match keeps {
             true if mark == self.log.start() => {}
             true => self.log.compact(mark),
+            // The log conflicts with the snapshot or ends before it, so discard the whole log (Fig. 13).
             false => self.log.reset(mark, membership),
         }
-        self.begin_log_here(if keeps { Record::Compacted } else { Record::Reset }, fx)
+        self.persist_log_start(if keeps { Record::Compacted } else { Record::Reset }, fx)
     }
 
     /// Writes the log's new start and purges earlier records. The hard state is written first, so a torn write cannot
     /// keep the start and lose the hard state.
-    pub(super) fn begin_log_here(&mut self, record: fn(Start) -> Record, fx: &mut Effects<Self>) -> Token {
+    pub(super) fn persist_log_start(&mut self, record: fn(Start) -> Record, fx: &mut Effects<Self>) -> Token {
         let mark = self.log.start();
         let membership = Membership::clone(self.log.membership_at(mark.index));
         let start = Start { mark, membership, served: self.durable.index >= mark.index };
         self.save(fx);
+        // Repeat the term and vote, because the purge may remove their last record.
         let state = Record::State { term: self.term, vote: self.vote };
         let token = fx.persist(vec![state, record(start)]);
+        // The purge follows the write, so recovery always finds a start record for the remaining entries.
         fx.push(Effect::Purge { below: mark.index.next() });
         token
     }
@@ -245,20 +274,21 @@ impl Raft {
     pub(super) fn compact(&mut self, mark: Mark, fx: &mut Effects<Self>) {
         let options = &self.cluster.options;
         let held = mark.index.0.saturating_sub(self.log.start().index.0);
+        // Each compaction costs a journal write, so wait until enough entries have accumulated.
         if held <= options.snapshot_entries || bugs::never_compacts(self) {
             return;
         }
-        assert!(self.log.holds(mark), "the log is compacted at what it holds");
+        assert!(self.log.holds(mark), "the compaction point must be in the log");
         let mark = self.log.mark_at(Index(mark.index.0 - options.keep_entries));
         self.log.compact(mark);
-        self.begin_log_here(Record::Compacted, fx);
+        self.persist_log_start(Record::Compacted, fx);
     }
 
     /// Drops all durably applied entries, at an operator's request.
     pub(super) fn compact_now(&mut self, fx: &mut Effects<Self>) {
         if self.durable.index > self.log.start().index && !self.is_installing() {
             self.log.compact(self.durable);
-            self.begin_log_here(Record::Compacted, fx);
+            self.persist_log_start(Record::Compacted, fx);
         }
     }
 }

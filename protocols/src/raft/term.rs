@@ -5,15 +5,16 @@ use contract::{Effect, Effects, Epoch, NodeId, Rejection, Token};
 use super::handover::Handover;
 use super::message::Message;
 use super::options::TimerRule;
-use super::reconfigure::Change;
+use super::reconfigure::MembershipChange;
 use super::record::Record;
-use super::{Law, Leading, Raft, Standing, Timer, bugs};
+use super::{Law, LeaderState, Raft, RoleState, Timer, bugs};
 
 impl Raft {
     /// Handles a message of an earlier term. A request is answered with the current term (§5.1). An answer is ignored.
     pub(super) fn refuse_outdated(&mut self, from: NodeId, message: &Message, fx: &mut Effects<Self>) {
         let term = self.term;
         match message {
+            // The reply carries the current term, so the stale candidate or leader steps down.
             Message::RequestVote { .. } => fx.send(from, Message::Vote { term, granted: false }, None),
             Message::RequestPreVote { .. }
             | Message::Append { .. }
@@ -21,6 +22,7 @@ impl Raft {
             | Message::SkipTo { .. }
             | Message::Trim { .. }
             | Message::TimeoutNow { .. } => fx.send(from, Message::Outdated { term }, None),
+            // An answer from an earlier term says nothing about the current election or log.
             Message::PreVote { .. }
             | Message::Vote { .. }
             | Message::AppendAck { .. }
@@ -34,13 +36,14 @@ impl Raft {
     /// Enters a higher term, with no known leader and no vote cast (§5.1).
     pub(super) fn enter_term(&mut self, term: Epoch, fx: &mut Effects<Self>) {
         tracing::debug!(target: "raft", %term, "enters a later term");
-        assert!(term > self.term, "terms never fall");
+        assert!(term > self.term, "the term must increase");
         let led = self.is_leader();
+        // A vote binds the replica for one term only (§5.2).
         (self.term, self.vote, self.unsaved) = (term, None, true);
         self.step_down(None, fx);
-        // Who lets others go first is not to be put off by each that goes in vain: its may be the only log that can
-        // win.
+        // Failed elections must not reset a witness's longer timer: its log may be the only electable one.
         let waits_longer = self.keeps_no_state();
+        // For a former leader, `step_down` has already armed the timer.
         if self.cluster.options.timer_rule == TimerRule::HigherTerm && !led && !waits_longer {
             self.arm_election_timer(fx);
         }
@@ -50,27 +53,31 @@ impl Raft {
     pub(super) fn step_down(&mut self, leader: Option<NodeId>, fx: &mut Effects<Self>) {
         let Some(leading) = self.resign(leader, fx) else { return };
         if let Some(Handover { request: Some(request), appointed, .. }) = leading.handover {
+            // The transfer counts as done if the successor was told to start its election.
             fx.push(match appointed {
                 true => Effect::Controlled { request },
                 false => Effect::Reject { request, reason: Rejection::NotLeader { leader } },
             });
         }
-        if let Some(Change { request, .. }) = leading.change {
-            // The next leader may yet commit an entry of it.
+        if let Some(MembershipChange { request, .. }) = leading.change {
+            // The outcome is unknown: the next leader may still commit the membership entry.
             fx.push(Effect::Reject { request, reason: Rejection::Lost });
         }
+        // No quorum has confirmed these reads, so the clients must retry at the new leader.
         for request in leading.reads.into_requests() {
             fx.push(Effect::Reject { request, reason: Rejection::NotLeader { leader } });
         }
-        // The others have theirs armed: a leader's served another purpose.
+        // A leader uses this timer for its quorum check, so rearm it as an election timeout.
         self.arm_election_timer(fx);
     }
 
-    pub(super) fn resign(&mut self, leader: Option<NodeId>, fx: &mut Effects<Self>) -> Option<Leading> {
-        // Loyalty is owed for a time, whatever the term.
-        let loyal = matches!(self.standing, Standing::Follower { loyal: true, .. });
-        match std::mem::replace(&mut self.standing, Standing::Follower { leader, loyal }) {
-            Standing::Leader(leading) => {
+    /// Switches to the follower role. If this replica was leading, cancels its leader timers and returns its leader
+    /// state.
+    pub(super) fn resign(&mut self, leader: Option<NodeId>, fx: &mut Effects<Self>) -> Option<LeaderState> {
+        // Keep loyalty across a term change: the old leader's lease may still depend on it.
+        let loyal = matches!(self.role, RoleState::Follower { loyal: true, .. });
+        match std::mem::replace(&mut self.role, RoleState::Follower { leader, loyal }) {
+            RoleState::Leader(leading) => {
                 fx.push(Effect::CancelTimer(Timer::Heartbeat));
                 leading.lease.cancel_timers(fx);
                 if leading.handover.is_some() {
@@ -78,22 +85,26 @@ impl Raft {
                 }
                 Some(*leading)
             }
-            Standing::Follower { .. } | Standing::PreCandidate { .. } | Standing::Candidate { .. } => None,
+            RoleState::Follower { .. } | RoleState::PreCandidate { .. } | RoleState::Candidate { .. } => None,
         }
     }
 
     /// Follows `from` as the current term's leader. Returns whether to process its message.
     pub(super) fn follow(&mut self, from: NodeId, fx: &mut Effects<Self>) -> bool {
+        // Two replicas claim to lead this term, which breaks Election Safety (Fig. 3).
         if self.leader().is_some_and(|leader| leader != from) {
-            self.breaks(Law::ElectionSafety);
+            self.report_violation(Law::ElectionSafety);
         }
         if self.is_leader() {
+            // Keep leading, and drop the rival's message. The violation has been recorded above.
             return false;
         }
         if bugs::follows_without_loyalty(self, from, fx) {
             return true;
         }
-        self.standing = Standing::Follower { leader: Some(from), loyal: self.cluster.options.pre_vote };
+        // A candidate yields to the leader of its own term. Each message from the leader postpones the next election
+        // (§5.2).
+        self.role = RoleState::Follower { leader: Some(from), loyal: self.cluster.options.pre_vote };
         self.arm_election_timer(fx);
         true
     }
@@ -102,10 +113,12 @@ impl Raft {
     pub(super) fn write(&mut self, mut records: Vec<Record>, fx: &mut Effects<Self>) -> Token {
         let changed = std::mem::take(&mut self.unsaved);
         if changed {
+            // The term goes first, so a torn write cannot leave an entry whose term is not durable.
             records.insert(0, Record::State { term: self.term, vote: self.vote });
         }
         let token = fx.persist(records);
         if changed {
+            // Votes and acknowledgements wait for this token (Fig. 2).
             self.saving = Some(token);
         }
         token
@@ -126,9 +139,8 @@ mod tests {
     use super::*;
     use crate::raft::Options;
 
-    /// Whether a follower, as a witness or not, arms its election timer anew when someone asks for its vote in a
-    /// higher term.
-    fn arms(timer_rule: TimerRule, witness: bool, grants: bool) -> bool {
+    /// Whether a vote request from a higher term resets a follower's election timer.
+    fn resets_timer(timer_rule: TimerRule, witness: bool, grants: bool) -> bool {
         let options = Options { timer_rule, ..Options::default() };
         let mut fx = Effects::default();
         let entry = Record::Entry(contract::Entry {
@@ -148,15 +160,21 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_vote_arms_the_timer_by_one_of_the_rules() {
-        assert!(arms(TimerRule::GrantedVote, false, true) && arms(TimerRule::HigherTerm, false, true));
-        assert!(arms(TimerRule::HigherTerm, false, false));
-        assert!(!arms(TimerRule::GrantedVote, false, false));
+    fn refused_vote_resets_timer_only_under_higher_term_rule() {
+        assert!(
+            resets_timer(TimerRule::GrantedVote, false, true)
+                && resets_timer(TimerRule::HigherTerm, false, true)
+        );
+        assert!(resets_timer(TimerRule::HigherTerm, false, false));
+        assert!(!resets_timer(TimerRule::GrantedVote, false, false));
     }
 
     #[test]
-    fn a_witness_is_not_put_off_by_those_who_cannot_win() {
-        assert!(arms(TimerRule::HigherTerm, true, true), "whom it elects it lets go first");
-        assert!(!arms(TimerRule::HigherTerm, true, false));
+    fn refused_vote_never_resets_a_witness_timer() {
+        assert!(
+            resets_timer(TimerRule::HigherTerm, true, true),
+            "a granted vote should reset the witness's timer"
+        );
+        assert!(!resets_timer(TimerRule::HigherTerm, true, false));
     }
 }

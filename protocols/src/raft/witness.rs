@@ -22,8 +22,8 @@ use std::sync::Arc;
 use contract::{Effect, Effects, Index, Mark, Membership, NodeId};
 
 use super::message::Message;
-use super::progress::Mode;
-use super::{Raft, Standing, bugs};
+use super::progress::ReplicationMode;
+use super::{Raft, RoleState, bugs};
 
 /// Any replica.
 impl Raft {
@@ -36,21 +36,22 @@ impl Raft {
         self.handed < self.log.start().index
     }
 
-    /// Whether it has no state to serve clients from.
+    /// Whether this replica has no service state to serve clients from.
     pub(super) fn keeps_no_state(&self) -> bool {
         self.lacks_state() || self.is_witness()
     }
 
-    /// Hands the service what is committed, in order.
-    pub(super) fn serve(&mut self, fx: &mut Effects<Self>) {
+    /// Hands the committed entries to the service, in order.
+    pub(super) fn apply_committed(&mut self, fx: &mut Effects<Self>) {
         let installing = bugs::installing(self, self.is_installing());
-        let to = self.log.servable(self.commit);
+        let to = self.log.apply_limit(self.commit);
+        // Entries need a state to apply to. A witness has none, and a snapshot installation is replacing it.
         if self.handed >= to || self.keeps_no_state() || installing {
             return;
         }
         fx.push(Effect::Commit(self.log.between(self.handed, to)));
         self.handed = to;
-        // A snapshot that holds no more than that is of no use.
+        // Drop a partly received snapshot that the service has caught up with: installing it would undo entries.
         let outdated = self.incoming.as_ref().is_some_and(|incoming| incoming.snapshot.index <= to);
         if outdated && !bugs::keeps_outdated_snapshot(self) {
             self.incoming = None;
@@ -61,12 +62,15 @@ impl Raft {
 /// The leader's side.
 impl Raft {
     /// Lets a witness skip compacted entries.
-    pub(super) fn let_skip(&mut self, slot: usize, fx: &mut Effects<Self>) {
+    pub(super) fn send_skip_to(&mut self, slot: usize, fx: &mut Effects<Self>) {
         let (term, mark) = (self.term, self.log.start());
         let membership = Arc::clone(self.log.membership_at(mark.index));
-        let Standing::Leader(leading) = &mut self.standing else { panic!("only leaders let others skip") };
+        let RoleState::Leader(leading) = &mut self.role else {
+            panic!("send_skip_to called on a non-leader")
+        };
         let peer = &mut leading.peers[slot];
-        peer.mode = Mode::Probe { waiting: true };
+        // Send no appends until the witness answers.
+        peer.mode = ReplicationMode::Probe { waiting: true };
         let round = leading.reads.round;
         fx.send(peer.peer, Message::SkipTo { term, mark, membership, round }, None);
     }
@@ -81,11 +85,14 @@ impl Raft {
         let leading = self.leading();
         let held = |node: NodeId| match leading.slot_of(node) {
             Some(slot) => leading.peers[slot].matched,
+            // The leader is the only member without a progress record.
             None => self.log.durable(),
         };
-        let keepers =
+        let full_voters =
             membership.all().filter(|node| membership.votes(*node) && !membership.is_witness(*node));
-        let index = keepers.map(held).min().unwrap_or_default().min(self.applied);
+        // A witness cannot send a snapshot, so it keeps each entry until all full voters have it.
+        let index = full_voters.map(held).min().unwrap_or_default().min(self.applied);
+        // Trim in large batches, as often as a full voter compacts.
         if index.0 < leading.trimmed.0 + every {
             return;
         }
@@ -98,13 +105,15 @@ impl Raft {
     /// Sends a snapshot to a follower that has the log but lacks service state.
     pub(super) fn send_state_to(&mut self, follower: NodeId, fx: &mut Effects<Self>) {
         let offers = !self.lacks_state() && !self.log.membership().is_witness(follower);
-        let Standing::Leader(leading) = &mut self.standing else { return };
+        let RoleState::Leader(leading) = &mut self.role else { return };
         let Some(slot) = leading.slot_of(follower).filter(|_| offers) else { return };
         let peer = &mut leading.peers[slot];
+        // The snapshot must reach the start of the follower's log, so wait until the leader has applied that far.
         let Some(state) = peer.lacks.filter(|state| *state <= self.applied) else { return };
+        // Restart a running transfer only if its snapshot is too old to close the follower's gap.
         let under_way = match &peer.mode {
-            Mode::Snapshot(transfer) => transfer.snapshot.is_none_or(|mark| mark.index >= state),
-            Mode::Probe { .. } | Mode::Replicate(_) => false,
+            ReplicationMode::Snapshot(transfer) => transfer.snapshot.is_none_or(|mark| mark.index >= state),
+            ReplicationMode::Probe { .. } | ReplicationMode::Replicate(_) => false,
         };
         if !under_way {
             peer.begin_snapshot();
@@ -123,11 +132,13 @@ impl Raft {
         round: u64,
         fx: &mut Effects<Self>,
     ) {
-        // Whether this is a witness the leader knows, who may not have come to send it the entry that says so.
+        // The log must not change during a snapshot installation.
         if self.is_installing() {
             return;
         }
+        // Trust the leader that this node is a witness: the membership entry that says so may not have arrived.
         if mark.index > self.commit {
+            // The leader compacts only committed entries.
             self.commit = mark.index;
             self.move_log_to(mark, membership, fx);
         }
@@ -136,9 +147,12 @@ impl Raft {
 
     /// Trims a witness's log, since all full voters hold it up to `index`.
     pub(super) fn on_trim(&mut self, index: Index, fx: &mut Effects<Self>) {
+        // An uncommitted membership may be rolled back, which could make this node a full voter again.
         let settled = self.log.membership_index() <= self.commit;
+        // Entries after the local commit index may still differ from the leader's, so keep them.
         let index = index.min(self.commit);
-        // Its state would continue into the log only until the next crash, and a leader could count on it meanwhile.
+        // Do not start the log among entries that are applied only in memory. A crash would open a gap between the
+        // state and the log, while the leader still counts on that state.
         let start = Index(index.0.saturating_sub(self.cluster.options.keep_entries));
         let is_premature = self.durable.index < start && start <= self.handed;
         let is_free = self.is_witness() && settled && !self.is_installing();

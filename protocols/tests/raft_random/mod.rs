@@ -1,84 +1,90 @@
-//! Raft under random schedules: messages are delivered in any order, repeated and lost; writes and
-//! the service's work take any time; replicas crash and lose what was not durable; operators change
-//! who takes part and who leads. Meanwhile the paper's laws (Fig. 3) are checked from outside. Then
-//! everything heals, and the cluster must work.
+//! Runs Raft under random schedules. Messages are reordered, duplicated and lost. Writes and applies take any time.
+//! Replicas crash and lose their non-durable writes. Operators change the membership and the leader. The safety
+//! properties of Fig. 3 are checked throughout. Then all faults end, and the cluster must make progress.
 
-mod climate;
-mod judge;
-mod world;
+mod checker;
+mod cluster;
+mod swarm;
 
+use checker::Violation;
+use cluster::{RunConfig, TestCluster};
 use contract::{Bug, Payload};
-use judge::Violation;
 use seedbed_protocols::Raft;
-use world::{Weather, World};
 
 type Host = script::by_hand::Host<Raft>;
 type Fx = script::by_hand::Fx<Raft>;
 
-/// One run; what it saw happen.
-fn run(seed: u64, weather: Weather) -> Result<World, Violation> {
+/// Runs one seed, and returns the final cluster or the violation.
+fn run(seed: u64, config: RunConfig) -> Result<TestCluster, Violation> {
     let nodes = match seed % 4 {
         0 | 2 => 3,
         1 => 5,
-        _ if weather.operated => 4,
+        _ if config.with_operator => 4,
         _ => 5,
     };
-    let mut world = World::new(seed, nodes, weather);
-    for _ in 0..weather.steps {
-        world.random_step()?;
+    let mut cluster = TestCluster::new(seed, nodes, config);
+    for _ in 0..config.actions {
+        cluster.random_action()?;
     }
-    world.heal().inspect_err(|_| world.show())?;
-    Ok(world)
+    cluster.heal().inspect_err(|_| cluster.show())?;
+    Ok(cluster)
 }
 
-const FAIR: Weather = Weather { bug: None, lying_disk: false, judged: true, operated: false, steps: 20_000 };
-const OPERATED: Weather = Weather { operated: true, ..FAIR };
+const DEFAULT_RUN: RunConfig =
+    RunConfig { bug: None, lying_disk: false, checked: true, with_operator: false, actions: 20_000 };
+const OPERATOR_RUN: RunConfig = RunConfig { with_operator: true, ..DEFAULT_RUN };
 
 #[test]
-fn the_laws_hold_and_a_healed_cluster_works() {
+fn random_schedules_keep_invariants_and_recover() {
     let (mut terms, mut committed, mut snapshots) = (0, 0, 0);
     for seed in 0..500 {
-        let world = run(seed, FAIR).unwrap_or_else(|violation| panic!("seed {seed}: {violation:?}"));
-        terms += world.judge.leaders.len();
-        committed += world.judge.committed.len();
-        snapshots += world.seen.snapshots;
+        let cluster = run(seed, DEFAULT_RUN).unwrap_or_else(|violation| panic!("seed {seed}: {violation:?}"));
+        terms += cluster.checker.leaders.len();
+        committed += cluster.checker.committed.len();
+        snapshots += cluster.stats.snapshots;
     }
-    // The runs went where it hurts.
+    // Check that the runs exercised elections, commits and snapshots.
     println!("{terms} leaders, {committed} entries committed, {snapshots} snapshots installed");
-    assert!(terms > 3000 && committed > 10_000 && snapshots > 300, "{terms} {committed} {snapshots}");
+    assert!(
+        terms > 3000 && committed > 10_000 && snapshots > 300,
+        "too little coverage: {terms} leaders, {committed} commits, {snapshots} snapshots"
+    );
 }
 
 #[test]
-fn the_laws_hold_while_members_come_and_go() {
-    let mut all = world::Seen::default();
+fn invariants_hold_during_membership_changes() {
+    let mut all = cluster::RunStats::default();
     let (mut committed, mut memberships) = (0, 0);
     for seed in 0..1000 {
-        let World { seen, judge, .. } =
-            run(seed, OPERATED).unwrap_or_else(|violation| panic!("seed {seed}: {violation:?}"));
-        committed += judge.committed.len();
-        let regroups = |entry: &contract::Entry| matches!(entry.payload, Payload::Membership(_));
-        memberships += judge.committed.iter().filter(|(entry, _)| regroups(entry)).count();
-        all.snapshots += seen.snapshots;
-        all.controlled += seen.controlled;
-        all.rejected += seen.rejected;
-        all.read_at_once += seen.read_at_once;
-        all.stateless_leader_steps += seen.stateless_leader_steps;
+        let TestCluster { stats, checker, .. } =
+            run(seed, OPERATOR_RUN).unwrap_or_else(|violation| panic!("seed {seed}: {violation:?}"));
+        committed += checker.committed.len();
+        let is_membership = |entry: &contract::Entry| matches!(entry.payload, Payload::Membership(_));
+        memberships += checker.committed.iter().filter(|(entry, _)| is_membership(entry)).count();
+        all.snapshots += stats.snapshots;
+        all.controlled += stats.controlled;
+        all.rejected += stats.rejected;
+        all.read_at_once += stats.read_at_once;
+        all.stateless_leader_events += stats.stateless_leader_events;
     }
     println!("{committed} entries committed, {memberships} with a membership, {all:?}");
-    let gets_on = committed > 10_000 && memberships > 1000 && all.snapshots > 300;
-    assert!(gets_on && all.read_at_once > 1000 && all.stateless_leader_steps > 1000, "{committed} {all:?}");
+    let progressed = committed > 10_000 && memberships > 1000 && all.snapshots > 300;
+    assert!(
+        progressed && all.read_at_once > 1000 && all.stateless_leader_events > 1000,
+        "too little coverage: {committed} commits, {memberships} memberships, {all:?}"
+    );
 }
 
-/// Whether one of these seeds shows what is wrong, by a broken law or by an assertion of the replica's own.
-fn is_found(weather: Weather, seeds: u64) -> bool {
-    (0..seeds).any(|seed| match std::panic::catch_unwind(|| run(seed, weather)) {
+/// Whether any of the first `seeds` seeds ends in a violation or a panic.
+fn is_found(config: RunConfig, seeds: u64) -> bool {
+    (0..seeds).any(|seed| match std::panic::catch_unwind(|| run(seed, config)) {
         Ok(outcome) => outcome.is_err(),
         Err(_) => true,
     })
 }
 
 #[test]
-fn planted_bugs_are_found() {
+fn random_schedules_find_planted_bugs() {
     let in_any_group = [
         Bug::VoteNotDurable,
         Bug::ReadWithoutQuorum,
@@ -94,19 +100,19 @@ fn planted_bugs_are_found() {
         Bug::AckBeforeDurable,
     ];
     for bug in in_any_group {
-        assert!(is_found(Weather { bug: Some(bug), ..FAIR }, 300), "{bug}");
+        assert!(is_found(RunConfig { bug: Some(bug), ..DEFAULT_RUN }, 300), "300 seeds should expose {bug}");
     }
-    assert!(is_found(Weather { bug: Some(Bug::AutoLeaveLost), ..OPERATED }, 300));
+    assert!(is_found(RunConfig { bug: Some(Bug::AutoLeaveLost), ..OPERATOR_RUN }, 300));
 }
 
 #[test]
-fn a_disk_that_lies_is_found() {
-    assert!(is_found(Weather { lying_disk: true, ..FAIR }, 300));
+fn random_schedules_detect_a_lying_disk() {
+    assert!(is_found(RunConfig { lying_disk: true, ..DEFAULT_RUN }, 300));
 }
 
-/// A replica asserts what it owes to itself alone: what others, or a lying disk, do to it is no panic.
+/// A replica asserts only its local invariants. A faulty peer or a lying disk must not make it panic.
 #[test]
-fn no_replica_panics_over_the_faults_of_others() {
+fn faulty_peers_and_disks_cause_no_panic() {
     let planted = [
         Bug::VoteNotDurable,
         Bug::StaleAppendTruncates,
@@ -115,19 +121,19 @@ fn no_replica_panics_over_the_faults_of_others() {
         Bug::AckBeforeDurable,
         Bug::QuorumOfUnsorted,
     ];
-    let planted = planted.map(|bug| Weather { bug: Some(bug), judged: false, ..FAIR });
-    let lying = Weather { lying_disk: true, judged: false, ..FAIR };
+    let planted = planted.map(|bug| RunConfig { bug: Some(bug), checked: false, ..DEFAULT_RUN });
+    let lying = RunConfig { lying_disk: true, checked: false, ..DEFAULT_RUN };
     let mut noticed = 0;
-    for weather in planted.into_iter().chain([lying]) {
+    for config in planted.into_iter().chain([lying]) {
         for seed in 0..60 {
-            let mut world = World::new(seed, 3, weather);
-            for _ in 0..weather.steps {
-                world.random_step().expect("nothing is judged");
+            let mut cluster = TestCluster::new(seed, 3, config);
+            for _ in 0..config.actions {
+                cluster.random_action().expect("a run without checks cannot report a violation");
             }
             noticed +=
-                world.hosts.iter().flatten().filter(|host| host.replica().broken_law().is_some()).count();
+                cluster.hosts.iter().flatten().filter(|host| host.replica().broken_law().is_some()).count();
         }
     }
     println!("{noticed} replicas noticed");
-    assert!(noticed > 20, "{noticed}");
+    assert!(noticed > 20, "only {noticed} replicas reported a broken invariant");
 }

@@ -1,6 +1,6 @@
-//! A protocol under random schedules: messages are delivered in any order, repeated and lost; writes and
-//! the service's work take any time; replicas crash and lose what was not durable; operators ask for
-//! anything. Then everything heals, and the group must work.
+//! Runs a protocol under random schedules. Messages are reordered, duplicated and lost. Writes and applies take any
+//! time. Replicas crash and lose their non-durable writes. Operators send random requests. Then all faults end, and the
+//! cluster must make progress.
 
 pub(crate) mod splitmix;
 
@@ -16,33 +16,34 @@ use script::by_hand::Outgoing;
 pub(crate) use splitmix::Random;
 pub(crate) type Host<R> = script::by_hand::Host<R>;
 
-/// What a schedule has to know of a protocol.
-pub(crate) trait Subject: Replica {
-    /// Draws its options: small bounds, so that a short run reaches them.
+/// A protocol that can run under a random schedule.
+pub(crate) trait TestedProtocol: Replica {
+    /// Draws options with small limits, so that a short run reaches them.
     fn options(random: &mut Random) -> Self::Options;
-    /// The timers that say that somebody should stand, and whether its leader is still there.
+    /// The timers that detect a missing leader or start an election.
     const ELECTIONS: &'static [Self::Timer];
     /// All other timers.
     const OTHERS: &'static [Self::Timer];
 }
 
-/// What is true of a group by its protocol's laws; says which law a step broke.
-pub(crate) trait Judge<R: Replica>: Default {
+/// Checks a protocol's own invariants after each event. The error names the broken invariant.
+pub(crate) trait InvariantChecker<R: Replica>: Default {
     fn check(&mut self, host: &Host<R>, effects: &Fx<R>) -> Result<(), &'static str>;
 }
 
-/// How hostile a run is.
+/// The settings of a run.
 #[derive(Clone, Copy)]
-pub(crate) struct Weather {
+pub(crate) struct RunConfig {
     pub(crate) bug: Option<Bug>,
     /// The journal reports writes as durable that a crash may still lose.
     pub(crate) lying_disk: bool,
     /// Violations end the run.
-    pub(crate) judged: bool,
-    pub(crate) steps: usize,
+    pub(crate) checked: bool,
+    pub(crate) actions: usize,
 }
 
-pub(crate) const FAIR: Weather = Weather { bug: None, lying_disk: false, judged: true, steps: 20_000 };
+pub(crate) const DEFAULT_RUN: RunConfig =
+    RunConfig { bug: None, lying_disk: false, checked: true, actions: 20_000 };
 
 #[derive(Clone, Copy)]
 enum Action {
@@ -57,22 +58,22 @@ enum Action {
     Election,
     Operator,
     Crash,
-    Cut,
-    Mend,
+    Partition,
+    Reconnect,
 }
 
-/// How often what happens: drawn anew for each run, so that runs differ in kind (swarm testing).
-struct Climate {
+/// The frequency of each action. Each run draws its own mix (swarm testing).
+struct ActionMix {
     weights: [(Action, usize); 13],
     in_order_percent: usize,
     duplicate_percent: usize,
-    downtime_steps: usize,
+    downtime_actions: usize,
     reconfigures: bool,
 }
 
-impl Climate {
+impl ActionMix {
     fn draw(random: &mut Random) -> Self {
-        let mut between = |low: usize, high: usize| low + random.below(high - low);
+        let mut between = |low: usize, high: usize| random.between(low, high);
         let weights = [
             (Action::Deliver, between(4000, 7000)),
             (Action::Lose, between(0, 600)),
@@ -85,27 +86,27 @@ impl Climate {
             (Action::Election, between(6, 240)),
             (Action::Operator, between(0, 300)),
             (Action::Crash, between(0, 200)),
-            (Action::Cut, between(0, 30)),
-            (Action::Mend, between(10, 100)),
+            (Action::Partition, between(0, 30)),
+            (Action::Reconnect, between(10, 100)),
         ];
         Self {
             weights,
             in_order_percent: between(0, 100),
             duplicate_percent: between(0, 15),
-            downtime_steps: between(1, 200),
+            downtime_actions: between(1, 200),
             reconfigures: between(0, 2) == 0,
         }
     }
 }
 
-/// The laws of any replicated log, as clients and operators see it.
+/// Checks the invariants of any replicated log, from the outside.
 #[derive(Default)]
-pub(crate) struct Seen {
-    /// Who led each epoch.
+pub(crate) struct LogChecker {
+    /// The leader of each epoch.
     pub(crate) leaders: BTreeMap<contract::Epoch, NodeId>,
-    /// What was committed, by index from 1.
+    /// The committed payloads, starting at index 1.
     pub(crate) committed: Vec<Payload>,
-    /// How much was committed when each read began.
+    /// The cluster's commit index when each read began.
     reads: BTreeMap<RequestId, Index>,
     /// Snapshots installed.
     pub(crate) snapshots: usize,
@@ -113,11 +114,11 @@ pub(crate) struct Seen {
     pub(crate) changes: usize,
     /// Reads served.
     pub(crate) served: usize,
-    /// Requests that were answered: none is twice.
+    /// The answered requests, to detect a second answer.
     answered: BTreeSet<RequestId>,
 }
 
-impl Seen {
+impl LogChecker {
     fn check<R: Replica>(
         &mut self,
         host: &Host<R>,
@@ -126,7 +127,7 @@ impl Seen {
     ) -> Result<(), &'static str> {
         let view = host.replica().view();
         if view.commit < before.commit || view.epoch < before.epoch {
-            return Err("a commit index or an epoch fell");
+            return Err("a commit index or an epoch decreased");
         }
         for effect in effects {
             match effect {
@@ -168,66 +169,66 @@ impl Seen {
     }
 }
 
-pub(crate) struct World<R: Subject, J> {
-    climate: Climate,
+pub(crate) struct TestCluster<R: TestedProtocol, J> {
+    mix: ActionMix,
     random: Random,
     pub(crate) hosts: Vec<Option<Host<R>>>,
     down: Vec<bool>,
-    flying: Vec<(NodeId, NodeId, R::Message)>,
+    in_flight: Vec<(NodeId, NodeId, R::Message)>,
     /// Nodes on one side of a partition, by slot.
     cut: Vec<bool>,
-    pub(crate) seen: Seen,
-    judge: J,
+    pub(crate) log_checker: LogChecker,
+    checker: J,
     requests: u64,
-    weather: Weather,
+    config: RunConfig,
 }
 
-type Step = Result<(), &'static str>;
+type CheckResult = Result<(), &'static str>;
 
-impl<R: Subject, J: Judge<R>> World<R, J> {
-    pub(crate) fn new(seed: u64, weather: Weather) -> Self {
+impl<R: TestedProtocol, J: InvariantChecker<R>> TestCluster<R, J> {
+    pub(crate) fn new(seed: u64, config: RunConfig) -> Self {
         let mut random = Random(seed);
-        let climate = Climate::draw(&mut random);
+        let mix = ActionMix::draw(&mut random);
         let options = R::options(&mut random);
         let founders = if random.percent(50) { 3 } else { 5 };
-        let nodes = founders + if climate.reconfigures { 2 } else { 0 };
+        let nodes = founders + if mix.reconfigures { 2 } else { 0 };
         let hosts = (1..=nodes).map(|node| {
             let mut cluster = Cluster::new(NodeId::new(node), nodes, options.clone());
             cluster.founders = Membership::of((1..=founders).map(NodeId::new));
-            cluster.bugs = Bugs(weather.bug);
+            cluster.bugs = Bugs(config.bug);
             Some(Host::start(cluster).0)
         });
         Self {
             hosts: hosts.collect(),
-            climate,
+            mix,
             random,
             down: vec![false; usize::from(nodes)],
-            flying: Vec::new(),
+            in_flight: Vec::new(),
             cut: vec![false; usize::from(nodes)],
-            seen: Seen::default(),
-            judge: J::default(),
+            log_checker: LogChecker::default(),
+            checker: J::default(),
             requests: 0,
-            weather,
+            config,
         }
     }
 
-    fn act(&mut self, slot: usize, action: impl FnOnce(&mut Host<R>) -> Fx<R>) -> Step {
-        let host = self.hosts[slot].as_mut().expect("hosts are only away while they restart");
+    fn act(&mut self, slot: usize, action: impl FnOnce(&mut Host<R>) -> Fx<R>) -> CheckResult {
+        let host = self.hosts[slot].as_mut().expect("a host may be missing only during its restart");
         let before = host.replica().view();
         let effects = action(host);
         let from = host.cluster.me;
-        self.flying.extend(host.take_outbox().into_iter().map(|(to, outgoing)| match outgoing {
+        self.in_flight.extend(host.take_outbox().into_iter().map(|(to, outgoing)| match outgoing {
             Outgoing::Message(message) => (from, to, message),
-            Outgoing::Break => unreachable!("these protocols speak in datagrams"),
+            Outgoing::Break => unreachable!("a datagram protocol never disconnects a stream"),
         }));
-        if !self.weather.judged {
+        if !self.config.checked {
             return Ok(());
         }
         if host.replica().view().broken.is_some() {
-            return Err("a replica saw a law broken");
+            return Err("a replica reported a broken invariant");
         }
-        self.seen.check(host, &before, &effects)?;
-        self.judge.check(host, &effects)
+        self.log_checker.check(host, &before, &effects)?;
+        self.checker.check(host, &effects)
     }
 
     fn request(&mut self) -> RequestId {
@@ -235,20 +236,20 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
         RequestId(self.requests)
     }
 
-    fn propose(&mut self, slot: usize) -> Step {
+    fn propose(&mut self, slot: usize) -> CheckResult {
         let request = self.request();
         let data: Bytes = request.to_string().as_str().into();
         let command = Command { proposed_at: Time::ZERO, data };
         self.act(slot, |host| host.propose(request, command))
     }
 
-    fn read(&mut self, slot: usize) -> Step {
+    fn read(&mut self, slot: usize) -> CheckResult {
         let request = self.request();
-        self.seen.reads.insert(request, Index(self.seen.committed.len() as u64));
+        self.log_checker.reads.insert(request, Index(self.log_checker.committed.len() as u64));
         self.act(slot, |host| host.read(request))
     }
 
-    fn operate(&mut self, slot: usize) -> Step {
+    fn operate(&mut self, slot: usize) -> CheckResult {
         let request = self.request();
         let nodes = self.hosts.len();
         let someone = NodeId::new(1 + self.random.below(nodes) as u16);
@@ -256,13 +257,13 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
             0 => Control::Campaign,
             1 => Control::Transfer { to: someone },
             2 => Control::Compact,
-            _ if !self.climate.reconfigures => Control::Compact,
+            _ if !self.mix.reconfigures => Control::Compact,
             _ => Control::Reconfigure { to: self.membership() },
         };
         self.act(slot, |host| host.control(request, control))
     }
 
-    /// One that differs little from a present one, or not at all like any.
+    /// Draws a target membership: usually a current one with one node changed, sometimes a random set of voters.
     fn membership(&mut self) -> Membership {
         let nodes = self.hosts.len() as u16;
         let mut to = Membership::default();
@@ -270,7 +271,13 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
             to.voters = (1..=nodes).map(NodeId).filter(|_| self.random.percent(60)).collect();
         } else {
             let slot = self.random.below(usize::from(nodes));
-            to.clone_from(self.hosts[slot].as_ref().expect("it is there").replica().membership());
+            to.clone_from(
+                self.hosts[slot]
+                    .as_ref()
+                    .expect("a host may be missing only during its restart")
+                    .replica()
+                    .membership(),
+            );
             let changed = NodeId::new(1 + self.random.below(usize::from(nodes)) as u16);
             let voted = to.voters.remove(&changed);
             let learnt = to.learners.remove(&changed);
@@ -287,18 +294,18 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
         to
     }
 
-    fn deliver(&mut self, place: usize) -> Step {
-        let (from, to, message) = self.flying.remove(place);
+    fn deliver(&mut self, position: usize) -> CheckResult {
+        let (from, to, message) = self.in_flight.remove(position);
         if self.down[to.slot()] || self.cut[from.slot()] != self.cut[to.slot()] {
             return Ok(());
         }
-        if self.random.percent(self.climate.duplicate_percent) {
-            self.flying.push((from, to, message.clone()));
+        if self.random.percent(self.mix.duplicate_percent) {
+            self.in_flight.push((from, to, message.clone()));
         }
         self.act(to.slot(), |host| host.message(from, message))
     }
 
-    fn fire(&mut self, slot: usize, timers: &[R::Timer]) -> Step {
+    fn fire(&mut self, slot: usize, timers: &[R::Timer]) -> CheckResult {
         let timer = timers[self.random.below(timers.len())];
         if self.hosts[slot].as_ref().is_some_and(|host| host.timers.contains(&timer)) {
             self.act(slot, |host| host.fire(timer))?;
@@ -306,35 +313,31 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
         Ok(())
     }
 
-    /// A power loss. What was being written may survive in part.
-    fn crash(&mut self, slot: usize) -> Step {
-        let host = self.hosts[slot].take().expect("hosts are only away while they restart");
+    /// Restarts a host after a power loss. Some of its writes in flight may survive.
+    fn crash(&mut self, slot: usize) -> CheckResult {
+        let host = self.hosts[slot].take().expect("a host may be missing only during its restart");
         let survivors = if host.writes.is_empty() { 0 } else { self.random.below(host.writes.len() + 1) };
-        let lost = if self.weather.lying_disk { self.random.below(4) } else { 0 };
+        let lost = if self.config.lying_disk { self.random.below(4) } else { 0 };
         let (host, effects) = host.restart(survivors, lost);
         self.hosts[slot] = Some(host);
         self.down[slot] = false;
         self.act(slot, |_| effects)
     }
 
-    pub(crate) fn random_step(&mut self) -> Step {
+    pub(crate) fn random_action(&mut self) -> CheckResult {
         let slot = self.random.below(self.hosts.len());
         if self.down[slot] {
-            return if self.random.below(self.climate.downtime_steps) == 0 {
-                self.crash(slot)
-            } else {
-                Ok(())
-            };
+            return if self.random.below(self.mix.downtime_actions) == 0 { self.crash(slot) } else { Ok(()) };
         }
         match self.draw() {
-            Action::Deliver if !self.flying.is_empty() => {
-                let in_order = self.random.percent(self.climate.in_order_percent);
-                let place = if in_order { 0 } else { self.random.below(self.flying.len()) };
-                self.deliver(place)
+            Action::Deliver if !self.in_flight.is_empty() => {
+                let in_order = self.random.percent(self.mix.in_order_percent);
+                let position = if in_order { 0 } else { self.random.below(self.in_flight.len()) };
+                self.deliver(position)
             }
-            Action::Lose if !self.flying.is_empty() => {
-                let place = self.random.below(self.flying.len());
-                self.flying.remove(place);
+            Action::Lose if !self.in_flight.is_empty() => {
+                let position = self.random.below(self.in_flight.len());
+                self.in_flight.remove(position);
                 Ok(())
             }
             Action::Deliver | Action::Lose => Ok(()),
@@ -350,13 +353,13 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
                 self.down[slot] = self.random.percent(50);
                 if self.down[slot] { Ok(()) } else { self.crash(slot) }
             }
-            Action::Cut => {
+            Action::Partition => {
                 for side in &mut self.cut {
                     *side = self.random.percent(50);
                 }
                 Ok(())
             }
-            Action::Mend => {
+            Action::Reconnect => {
                 self.cut.fill(false);
                 Ok(())
             }
@@ -364,30 +367,30 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
     }
 
     fn draw(&mut self) -> Action {
-        let total: usize = self.climate.weights.iter().map(|(_, weight)| weight).sum();
+        let total: usize = self.mix.weights.iter().map(|(_, weight)| weight).sum();
         let mut left = self.random.below(total);
-        for (action, weight) in self.climate.weights {
+        for (action, weight) in self.mix.weights {
             if left < weight {
                 return action;
             }
             left -= weight;
         }
-        unreachable!("the weights add up to their total")
+        unreachable!("a draw below the total weight must select an action")
     }
 
-    /// Everything that can happen without a timer happens, in order.
-    fn settle(&mut self) -> Step {
+    /// Completes all writes, applies and deliveries in order, without firing timers.
+    fn settle(&mut self) -> CheckResult {
         loop {
             let mut quiet = true;
             for slot in 0..self.hosts.len() {
-                let host = self.hosts[slot].as_ref().expect("all are up");
+                let host = self.hosts[slot].as_ref().expect("every host should be running after healing");
                 if !host.writes.is_empty() || !host.work.is_empty() {
                     quiet = false;
                     self.act(slot, |host| host.complete_write().map_or(Vec::new(), |(_, fx)| fx))?;
                     self.act(slot, |host| host.complete_work().unwrap_or_default())?;
                 }
             }
-            for (from, to, message) in std::mem::take(&mut self.flying) {
+            for (from, to, message) in std::mem::take(&mut self.in_flight) {
                 quiet = false;
                 self.act(to.slot(), |host| host.message(from, message))?;
             }
@@ -403,8 +406,8 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
         leaders.max_by_key(|(_, view)| view.epoch).map(|(slot, _)| slot)
     }
 
-    /// Nothing fails any more: a leader must emerge, and commit what it is given, everywhere where it counts.
-    pub(crate) fn heal(&mut self) -> Step {
+    /// Ends all faults. A leader must then emerge, and every member must apply its new proposals.
+    pub(crate) fn heal(&mut self) -> CheckResult {
         self.cut.fill(false);
         for slot in 0..self.hosts.len() {
             if self.down[slot] {
@@ -425,14 +428,14 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
                 self.fire(slot, R::ELECTIONS)?;
                 continue;
             };
-            let host = self.hosts[leader].as_ref().expect("all are up");
+            let host = self.hosts[leader].as_ref().expect("every host should be running after healing");
             match goal {
                 None if round >= 40 => {
                     for _ in 0..5 {
                         self.propose(leader)?;
                     }
                     self.settle()?;
-                    goal = Some(self.seen.committed.len());
+                    goal = Some(self.log_checker.committed.len());
                 }
                 Some(goal) if goal >= 5 => {
                     let members = host.replica().membership();
@@ -448,10 +451,10 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
         Err("no progress")
     }
 
-    fn check_converged(&self) -> Step {
+    fn check_converged(&self) -> CheckResult {
         let differs = |host: &Host<R>| {
             host.state.iter().map(|entry| &entry.payload).ne(self
-                .seen
+                .log_checker
                 .committed
                 .iter()
                 .take(host.state.len()))
@@ -460,12 +463,15 @@ impl<R: Subject, J: Judge<R>> World<R, J> {
     }
 }
 
-/// One run; what it saw happen.
-pub(crate) fn run<R: Subject, J: Judge<R>>(seed: u64, weather: Weather) -> Result<World<R, J>, &'static str> {
-    let mut world = World::new(seed, weather);
-    for _ in 0..weather.steps {
-        world.random_step()?;
+/// Runs one seed, and returns the final cluster or the broken invariant.
+pub(crate) fn run<R: TestedProtocol, J: InvariantChecker<R>>(
+    seed: u64,
+    config: RunConfig,
+) -> Result<TestCluster<R, J>, &'static str> {
+    let mut cluster = TestCluster::new(seed, config);
+    for _ in 0..config.actions {
+        cluster.random_action()?;
     }
-    world.heal()?;
-    Ok(world)
+    cluster.heal()?;
+    Ok(cluster)
 }

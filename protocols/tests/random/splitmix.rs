@@ -14,7 +14,12 @@ impl Random {
         (self.next() % bound as u64) as usize
     }
 
-    /// True in `n` of a hundred cases.
+    /// A number in `low..high`.
+    pub(crate) fn between(&mut self, low: usize, high: usize) -> usize {
+        low + self.below(high - low)
+    }
+
+    /// True with a probability of `n` percent.
     pub(crate) fn percent(&mut self, n: usize) -> bool {
         self.below(100) < n
     }

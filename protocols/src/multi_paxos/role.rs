@@ -10,41 +10,41 @@ use super::{MultiPaxos, Timer};
 
 /// A replica's role, with that role's state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Standing {
+pub(super) enum RoleState {
     Follower {
         /// The leader of the promised ballot, if known.
         leader: Option<NodeId>,
         /// Whether it still trusts that leader, or a candidate that it promised.
         trusts: bool,
     },
-    /// Asks whether to stand.
+    /// Polls the voters before it takes a ballot.
     Prober { supporters: BTreeSet<NodeId> },
-    /// Has taken a ballot.
+    /// Runs Phase 1 or leads, in its own ballot.
     Proposer(Box<Proposer>),
 }
 
 impl MultiPaxos {
     pub(super) fn leads(&self) -> bool {
-        matches!(&self.standing, Standing::Proposer(proposer) if proposer.leads)
+        matches!(&self.role, RoleState::Proposer(proposer) if proposer.leads)
     }
 
     pub(super) fn trusts(&self) -> bool {
-        matches!(self.standing, Standing::Follower { trusts: true, .. })
+        matches!(self.role, RoleState::Follower { trusts: true, .. })
     }
 
     pub(super) fn leader(&self) -> Option<NodeId> {
-        match &self.standing {
-            Standing::Follower { leader, .. } => *leader,
-            Standing::Proposer(proposer) if proposer.leads => Some(self.cluster.me),
-            Standing::Prober { .. } | Standing::Proposer(_) => None,
+        match &self.role {
+            RoleState::Follower { leader, .. } => *leader,
+            RoleState::Proposer(proposer) if proposer.leads => Some(self.cluster.me),
+            RoleState::Prober { .. } | RoleState::Proposer(_) => None,
         }
     }
 
-    /// Why a proposal cannot be taken, if it cannot.
+    /// The reason to refuse a proposal, if any.
     pub(super) fn refusal(&self) -> Option<Rejection> {
-        match &self.standing {
+        match &self.role {
             _ if self.failed => Some(Rejection::Stopped),
-            Standing::Proposer(proposer) if proposer.leads => {
+            RoleState::Proposer(proposer) if proposer.leads => {
                 let waiting = proposer.open.len() + proposer.queue.len();
                 (waiting >= self.cluster.options.max_uncommitted).then_some(Rejection::Overloaded)
             }
@@ -55,12 +55,13 @@ impl MultiPaxos {
     /// Becomes a follower, with or without a leader. `trusts` starts the trust timer.
     pub(super) fn follow(&mut self, leader: Option<NodeId>, trusts: bool, fx: &mut Effects<Self>) {
         let trusted = self.trusts();
-        let before = std::mem::replace(&mut self.standing, Standing::Follower { leader, trusts });
-        if let Standing::Proposer(proposer) = before {
+        let before = std::mem::replace(&mut self.role, RoleState::Follower { leader, trusts });
+        if let RoleState::Proposer(proposer) = before {
             self.close(*proposer, Rejection::NotLeader { leader }, fx);
         }
         if trusts {
             self.arm_trust_timer(fx);
+            // The election timer stays off while the follower trusts a leader. `on_trust_timer` rearms it.
             if !trusted {
                 fx.push(Effect::CancelTimer(Timer::Election));
             }
@@ -69,6 +70,7 @@ impl MultiPaxos {
         if trusted {
             fx.push(Effect::CancelTimer(Timer::Trust));
         }
+        // A removed voter uses the election timer to announce the new membership.
         if self.votes() || self.retiring.is_some() {
             self.arm_election_timer(fx);
         } else {
@@ -81,6 +83,7 @@ impl MultiPaxos {
         fx.push(Effect::CancelTimer(Timer::Heartbeat));
         if let Some(transfer) = proposer.transfer {
             let request = transfer.request;
+            // The transfer succeeded if this replica has promised the successor's ballot.
             let took_over = self.promised.owner() == Some(transfer.to);
             fx.push(if took_over {
                 Effect::Controlled { request }
@@ -103,7 +106,7 @@ impl MultiPaxos {
     /// The leader has been silent for the minimum election timeout. A random delay keeps the followers from all probing
     /// at once.
     pub(super) fn on_trust_timer(&mut self, fx: &mut Effects<Self>) {
-        self.standing = Standing::Follower { leader: None, trusts: false };
+        self.role = RoleState::Follower { leader: None, trusts: false };
         if self.votes() || self.retiring.is_some() {
             let (min, max) = self.cluster.options.election_timeout;
             fx.push(Effect::SetTimer { timer: Timer::Election, within: Duration::ZERO..=max - min });

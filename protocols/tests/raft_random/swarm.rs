@@ -1,4 +1,4 @@
-//! How a run goes: what is drawn anew for each, so that runs differ in kind (swarm testing).
+//! The settings that each run draws anew (swarm testing).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,30 +6,7 @@ use std::time::Duration;
 use contract::{Membership, NodeId};
 use seedbed_protocols::raft::{ChangeMode, Options, ReadMode, TimerRule};
 
-/// SplitMix64 (Steele, Lea and Flood, 2014).
-pub(crate) struct Random(pub(crate) u64);
-
-impl Random {
-    pub(crate) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        z ^ (z >> 31)
-    }
-
-    pub(crate) fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound as u64) as usize
-    }
-
-    pub(crate) fn between(&mut self, low: usize, high: usize) -> usize {
-        low + self.below(high - low)
-    }
-
-    /// True in `n` of a hundred cases.
-    pub(crate) fn percent(&mut self, n: usize) -> bool {
-        self.below(100) < n
-    }
-}
+use crate::random::Random;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Action {
@@ -44,26 +21,27 @@ pub(crate) enum Action {
     Election,
     Handover,
     Crash,
-    Cut,
-    Mend,
-    Stand,
+    Partition,
+    Reconnect,
+    Campaign,
     Transfer,
     Reconfigure,
     Compact,
 }
 
-pub(crate) struct Climate {
+/// The frequency of each action in one run.
+pub(crate) struct ActionMix {
     weights: [(Action, usize); 17],
     pub(crate) in_order_percent: usize,
     pub(crate) duplicate_percent: usize,
-    pub(crate) downtime_steps: usize,
-    /// How much time passes between two steps at most, in nanoseconds.
-    pub(crate) step_max: usize,
+    pub(crate) downtime_actions: usize,
+    /// The maximum time between two actions, in nanoseconds.
+    pub(crate) gap_nanos_max: usize,
 }
 
-impl Climate {
-    /// `operated`: whether somebody changes the membership.
-    pub(crate) fn draw(random: &mut Random, operated: bool) -> Self {
+impl ActionMix {
+    /// Draws a mix. Operator requests occur only if `with_operator` is set.
+    pub(crate) fn draw(random: &mut Random, with_operator: bool) -> Self {
         let mut between = |low: usize, high: usize| random.between(low, high);
         let mut weights = [
             (Action::Deliver, between(4000, 7000)),
@@ -77,22 +55,22 @@ impl Climate {
             (Action::Election, between(3, 120)),
             (Action::Handover, between(3, 30)),
             (Action::Crash, between(0, 200)),
-            (Action::Cut, between(0, 30)),
-            (Action::Mend, between(10, 100)),
-            (Action::Stand, between(0, 20)),
+            (Action::Partition, between(0, 30)),
+            (Action::Reconnect, between(10, 100)),
+            (Action::Campaign, between(0, 20)),
             (Action::Transfer, between(0, 40)),
             (Action::Reconfigure, between(0, 60)),
             (Action::Compact, between(0, 60)),
         ];
-        if !operated {
+        if !with_operator {
             weights[13..].iter_mut().for_each(|(_, weight)| *weight = 0);
         }
         Self {
             weights,
             in_order_percent: between(0, 100),
             duplicate_percent: between(0, 15),
-            downtime_steps: between(1, 200),
-            step_max: between(100_000, 20_000_000),
+            downtime_actions: between(1, 200),
+            gap_nanos_max: between(100_000, 20_000_000),
         }
     }
 
@@ -105,7 +83,7 @@ impl Climate {
             }
             left -= weight;
         }
-        unreachable!("the weights add up to their total")
+        unreachable!("a draw below the total weight must select an action")
     }
 }
 
@@ -131,17 +109,17 @@ pub(crate) fn options(random: &mut Random) -> Options {
     }
 }
 
-/// What a clock shows of a true duration, and how long a host waits that wants to wait for one.
+/// A host's clock, which runs fast or slow at a constant rate.
 #[derive(Clone, Copy)]
-pub(crate) struct Clock {
-    /// How fast it goes, in millionths of true time.
+pub(crate) struct DriftingClock {
+    /// The clock's rate, in millionths of true time.
     rate: u64,
 }
 
-impl Clock {
+impl DriftingClock {
     pub(crate) fn draw(random: &mut Random, bound: u32) -> Self {
         let bound = u64::from(bound);
-        // The worst clocks are the interesting ones.
+        // Favour the slowest and fastest allowed clocks, which put leases most at risk.
         let rate = match random.below(3) {
             0 => 1_000_000 - bound,
             1 => 1_000_000 + bound,
@@ -150,13 +128,14 @@ impl Clock {
         Self { rate }
     }
 
+    /// The true time that passes while this clock measures `duration`.
     pub(crate) fn wait(self, duration: Duration) -> Duration {
         let nanos = duration.as_nanos() * 1_000_000 / u128::from(self.rate);
         Duration::from_nanos(nanos as u64)
     }
 }
 
-/// Some of the nodes, each in some part. It may be one that no group can have.
+/// Draws a role for each node. The resulting membership may be invalid.
 pub(crate) fn membership(random: &mut Random, nodes: u16) -> Membership {
     let mut drawn = Membership::default();
     let witnesses = random.percent(40);
@@ -175,12 +154,12 @@ pub(crate) fn membership(random: &mut Random, nodes: u16) -> Membership {
     drawn
 }
 
-/// A first membership: one that a group can have.
+/// Draws a valid initial membership with at least two full voters.
 pub(crate) fn founders(random: &mut Random, nodes: u16) -> Membership {
     loop {
         let drawn = membership(random, nodes);
-        let keepers: BTreeSet<_> = drawn.voters.difference(&drawn.witnesses).collect();
-        if keepers.len() > 1 {
+        let full_voters: BTreeSet<_> = drawn.voters.difference(&drawn.witnesses).collect();
+        if full_voters.len() > 1 {
             return drawn;
         }
     }

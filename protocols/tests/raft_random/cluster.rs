@@ -1,7 +1,7 @@
-//! A cluster in which anything that may happen next does, and time passes meanwhile.
+//! A Raft cluster that takes one random action at a time, on a simulated clock.
 //!
-//! Time matters to leases alone: no timer fires before its time by its host's clock, the timer of a lease
-//! exactly at it, before anything else reaches the host, and every other whenever it is drawn afterwards.
+//! Only leases depend on time. No timer fires early by its host's clock. An expired lease timer fires before any other
+//! event reaches its host. Other timers fire whenever the schedule picks them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,86 +12,87 @@ use contract::{
 };
 use seedbed_protocols::raft::{Message, Timer};
 
-use super::climate::{self, Action, Climate, Clock, Random};
-use super::judge::{Judge, Violation};
+use super::checker::{SafetyChecker, Violation};
+use super::swarm::{self, Action, ActionMix, DriftingClock};
 use super::{Fx, Host};
+use crate::random::Random;
 
-/// How hostile a run is.
+/// The settings of a run.
 #[derive(Clone, Copy)]
-pub(crate) struct Weather {
+pub(crate) struct RunConfig {
     pub(crate) bug: Option<Bug>,
     /// The journal reports writes as durable that a crash may still lose.
     pub(crate) lying_disk: bool,
     /// Violations end the run.
-    pub(crate) judged: bool,
-    /// Memberships differ and change, and leaders hand over.
-    pub(crate) operated: bool,
-    pub(crate) steps: usize,
+    pub(crate) checked: bool,
+    /// Whether the initial membership is random, and an operator changes the membership and the leader.
+    pub(crate) with_operator: bool,
+    pub(crate) actions: usize,
 }
 
 /// When a timer may fire, in true time.
-struct Due {
+struct TimerWindow {
     from: Duration,
     to: Duration,
 }
 
-pub(crate) struct World {
-    climate: Climate,
+pub(crate) struct TestCluster {
+    mix: ActionMix,
     random: Random,
     pub(crate) hosts: Vec<Option<Host>>,
-    clocks: Vec<Clock>,
+    clocks: Vec<DriftingClock>,
     now: Duration,
-    due: Vec<BTreeMap<Timer, Due>>,
+    due: Vec<BTreeMap<Timer, TimerWindow>>,
     down: Vec<bool>,
-    flying: Vec<(NodeId, NodeId, Message)>,
+    in_flight: Vec<(NodeId, NodeId, Message)>,
     /// Nodes on one side of a partition, by slot.
     cut: Vec<bool>,
-    pub(crate) judge: Judge,
+    pub(crate) checker: SafetyChecker,
     requests: u64,
-    weather: Weather,
-    pub(crate) seen: Seen,
+    config: RunConfig,
+    pub(crate) stats: RunStats,
 }
 
-/// Where a run went.
+/// Counts of the situations that a run reached.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct RunStats {
     pub(crate) snapshots: usize,
-    /// Changes and handovers that were done.
+    /// Operator requests that succeeded.
     pub(crate) controlled: usize,
     pub(crate) rejected: usize,
-    /// Reads served in the step in which they came.
+    /// Reads served at once, without a round of messages.
     pub(crate) read_at_once: usize,
-    /// Steps of a leader that keeps no state.
-    pub(crate) stateless_leader_steps: usize,
+    /// Events handled by a witness while it was leader.
+    pub(crate) stateless_leader_events: usize,
 }
 
-impl World {
-    pub(crate) fn new(seed: u64, nodes: u16, weather: Weather) -> Self {
+impl TestCluster {
+    pub(crate) fn new(seed: u64, nodes: u16, config: RunConfig) -> Self {
         let mut random = Random(seed);
-        let climate = Climate::draw(&mut random, weather.operated);
-        let options = climate::options(&mut random);
+        let mix = ActionMix::draw(&mut random, config.with_operator);
+        let options = swarm::options(&mut random);
         let all = || Membership::of((1..=nodes).map(NodeId::new));
-        let founders = if weather.operated { climate::founders(&mut random, nodes) } else { all() };
-        let clock = |_| Clock::draw(&mut random, options.clock_drift_bound);
+        let founders = if config.with_operator { swarm::founders(&mut random, nodes) } else { all() };
+        let clock = |_| DriftingClock::draw(&mut random, options.clock_drift_bound);
         let clocks = (0..nodes).map(clock).collect();
         let mut world = Self {
             hosts: Vec::new(),
-            climate,
+            mix,
             clocks,
             random,
             now: Duration::ZERO,
             due: (0..nodes).map(|_| BTreeMap::new()).collect(),
             down: vec![false; usize::from(nodes)],
-            flying: Vec::new(),
+            in_flight: Vec::new(),
             cut: vec![false; usize::from(nodes)],
-            judge: Judge::default(),
+            checker: SafetyChecker::default(),
             requests: 0,
-            weather,
-            seen: Seen::default(),
+            config,
+            stats: RunStats::default(),
         };
         for node in (1..=nodes).map(NodeId::new) {
             let mut cluster = Cluster::new(node, nodes, options.clone());
-            cluster.bugs = Bugs(weather.bug);
+            cluster.bugs = Bugs(config.bug);
             cluster.founders.clone_from(&founders);
             let (host, effects) = Host::start(cluster);
             world.hosts.push(Some(host));
@@ -101,7 +102,7 @@ impl World {
     }
 
     fn host(&self, slot: usize) -> &Host {
-        self.hosts[slot].as_ref().expect("hosts are only away while they restart")
+        self.hosts[slot].as_ref().expect("a host may be missing only during its restart")
     }
 
     fn note_timers(&mut self, slot: usize, effects: &Fx) {
@@ -109,7 +110,7 @@ impl World {
             match effect {
                 Effect::SetTimer { timer, within } => {
                     let at = |bound: &Duration| self.now + self.clocks[slot].wait(*bound);
-                    let due = Due { from: at(within.start()), to: at(within.end()) };
+                    let due = TimerWindow { from: at(within.start()), to: at(within.end()) };
                     self.due[slot].insert(*timer, due);
                 }
                 Effect::CancelTimer(timer) => drop(self.due[slot].remove(timer)),
@@ -118,7 +119,7 @@ impl World {
         }
     }
 
-    /// Something happens at a host, after the timers that it must not miss.
+    /// Runs an action on a host, after firing its expired lease timers.
     fn act(&mut self, slot: usize, action: impl FnOnce(&mut Host) -> Fx) -> Result<(), Violation> {
         for lease in [Timer::Lease(0), Timer::Lease(1)] {
             if self.due[slot].get(&lease).is_some_and(|due| due.to <= self.now) {
@@ -130,39 +131,41 @@ impl World {
     }
 
     fn act_now(&mut self, slot: usize, action: impl FnOnce(&mut Host) -> Fx) -> Result<(), Violation> {
-        let host = self.hosts[slot].as_mut().expect("hosts are only away while they restart");
+        let host = self.hosts[slot].as_mut().expect("a host may be missing only during its restart");
         let view = host.replica().view();
         let effects = action(host);
         let from = host.cluster.me;
-        self.flying.extend(host.take_outbox().into_iter().map(|(to, outgoing)| match outgoing {
+        self.in_flight.extend(host.take_outbox().into_iter().map(|(to, outgoing)| match outgoing {
             script::by_hand::Outgoing::Message(message) => (from, to, message),
-            script::by_hand::Outgoing::Break => unreachable!("Raft speaks in datagrams"),
+            script::by_hand::Outgoing::Break => {
+                unreachable!("Raft uses datagrams, so it never disconnects a stream")
+            }
         }));
         for effect in &effects {
             match effect {
-                Effect::Install { .. } => self.seen.snapshots += 1,
-                Effect::Controlled { .. } => self.seen.controlled += 1,
-                Effect::Reject { .. } => self.seen.rejected += 1,
+                Effect::Install { .. } => self.stats.snapshots += 1,
+                Effect::Controlled { .. } => self.stats.controlled += 1,
+                Effect::Reject { .. } => self.stats.rejected += 1,
                 _ => {}
             }
         }
         let stateless = host.replica().membership().is_witness(from);
-        self.seen.stateless_leader_steps += usize::from(view.role == Role::Leader && stateless);
+        self.stats.stateless_leader_events += usize::from(view.role == Role::Leader && stateless);
         self.note_timers(slot, &effects);
-        if !self.weather.judged {
+        if !self.config.checked {
             return Ok(());
         }
-        let host = self.hosts[slot].as_ref().expect("it was there just now");
-        if host.replica().broken_law().is_some() && self.weather.bug.is_none() && !self.weather.lying_disk {
-            return Err(Violation::BrokenLawNoticed);
+        let host = self.hosts[slot].as_ref().expect("a host may be missing only during its restart");
+        if host.replica().broken_law().is_some() && self.config.bug.is_none() && !self.config.lying_disk {
+            return Err(Violation::ReportedByReplica);
         }
-        self.judge.check(host, (view.epoch, view.commit), &effects)
+        self.checker.check(host, (view.epoch, view.commit), &effects)
     }
 
     fn request(&mut self, slot: usize) -> RequestId {
         self.requests += 1;
         let request = RequestId(self.requests);
-        self.judge.asked(request, self.host(slot).cluster.me);
+        self.checker.asked(request, self.host(slot).cluster.me);
         request
     }
 
@@ -181,11 +184,11 @@ impl World {
             at_once = effects.iter().any(|effect| matches!(effect, Effect::ReadAt { .. }));
             effects
         })?;
-        self.seen.read_at_once += usize::from(at_once);
+        self.stats.read_at_once += usize::from(at_once);
         Ok(())
     }
 
-    /// An operator asks someone, as a rule the leader.
+    /// Sends an operator request, usually to the leader.
     fn control(&mut self, slot: usize, control: Control) -> Result<(), Violation> {
         let leader = self.leader().filter(|leader| !self.down[*leader]);
         let slot = leader.filter(|_| self.random.percent(80)).unwrap_or(slot);
@@ -193,13 +196,13 @@ impl World {
         self.act(slot, |host| host.control(request, control))
     }
 
-    fn deliver(&mut self, place: usize) -> Result<(), Violation> {
-        let (from, to, message) = self.flying.remove(place);
+    fn deliver(&mut self, position: usize) -> Result<(), Violation> {
+        let (from, to, message) = self.in_flight.remove(position);
         if self.down[to.slot()] || self.cut[from.slot()] != self.cut[to.slot()] {
             return Ok(());
         }
-        if self.random.percent(self.climate.duplicate_percent) {
-            self.flying.push((from, to, message.clone()));
+        if self.random.percent(self.mix.duplicate_percent) {
+            self.in_flight.push((from, to, message.clone()));
         }
         self.act(to.slot(), |host| host.message(from, message))
     }
@@ -222,12 +225,12 @@ impl World {
         self.fire(slot, timer)
     }
 
-    /// A power loss. What was being written may survive in part.
+    /// Restarts a host after a power loss. Some of its writes in flight may survive.
     fn crash(&mut self, slot: usize) -> Result<(), Violation> {
-        let host = self.hosts[slot].take().expect("hosts are only away while they restart");
-        self.judge.went_down(host.cluster.me);
+        let host = self.hosts[slot].take().expect("a host may be missing only during its restart");
+        self.checker.went_down(host.cluster.me);
         let survivors = if host.writes.is_empty() { 0 } else { self.random.below(host.writes.len() + 1) };
-        let lost = if self.weather.lying_disk { self.random.below(4) } else { 0 };
+        let lost = if self.config.lying_disk { self.random.below(4) } else { 0 };
         let (host, effects) = host.restart(survivors, lost);
         self.hosts[slot] = Some(host);
         self.down[slot] = false;
@@ -236,27 +239,23 @@ impl World {
         self.act(slot, |_| Vec::new())
     }
 
-    pub(crate) fn random_step(&mut self) -> Result<(), Violation> {
+    pub(crate) fn random_action(&mut self) -> Result<(), Violation> {
         let slot = self.random.below(self.hosts.len());
-        self.now += Duration::from_nanos(self.random.below(self.climate.step_max) as u64);
+        self.now += Duration::from_nanos(self.random.below(self.mix.gap_nanos_max) as u64);
         if self.down[slot] {
-            return if self.random.below(self.climate.downtime_steps) == 0 {
-                self.crash(slot)
-            } else {
-                Ok(())
-            };
+            return if self.random.below(self.mix.downtime_actions) == 0 { self.crash(slot) } else { Ok(()) };
         }
         let nodes = self.hosts.len() as u16;
         let someone = NodeId::new(self.random.between(1, 1 + self.hosts.len()) as u16);
-        match self.climate.action(&mut self.random) {
-            Action::Deliver if !self.flying.is_empty() => {
-                let in_order = self.random.percent(self.climate.in_order_percent);
-                let place = if in_order { 0 } else { self.random.below(self.flying.len()) };
-                self.deliver(place)
+        match self.mix.action(&mut self.random) {
+            Action::Deliver if !self.in_flight.is_empty() => {
+                let in_order = self.random.percent(self.mix.in_order_percent);
+                let position = if in_order { 0 } else { self.random.below(self.in_flight.len()) };
+                self.deliver(position)
             }
-            Action::Lose if !self.flying.is_empty() => {
-                let place = self.random.below(self.flying.len());
-                self.flying.remove(place);
+            Action::Lose if !self.in_flight.is_empty() => {
+                let position = self.random.below(self.in_flight.len());
+                self.in_flight.remove(position);
                 Ok(())
             }
             Action::Deliver | Action::Lose => Ok(()),
@@ -272,27 +271,27 @@ impl World {
                 self.down[slot] = self.random.percent(50);
                 if self.down[slot] { Ok(()) } else { self.crash(slot) }
             }
-            Action::Cut => {
+            Action::Partition => {
                 for side in &mut self.cut {
                     *side = self.random.percent(50);
                 }
                 Ok(())
             }
-            Action::Mend => {
+            Action::Reconnect => {
                 self.cut.fill(false);
                 Ok(())
             }
-            Action::Stand => self.control(slot, Control::Campaign),
+            Action::Campaign => self.control(slot, Control::Campaign),
             Action::Compact => self.control(slot, Control::Compact),
             Action::Transfer => self.control(slot, Control::Transfer { to: someone }),
             Action::Reconfigure => {
-                let to = climate::membership(&mut self.random, nodes);
+                let to = swarm::membership(&mut self.random, nodes);
                 self.control(slot, Control::Reconfigure { to })
             }
         }
     }
 
-    /// Everything that can happen without a timer happens, in order.
+    /// Completes all writes, applies and deliveries in order, without firing timers.
     fn settle(&mut self) -> Result<(), Violation> {
         loop {
             let mut quiet = true;
@@ -303,7 +302,7 @@ impl World {
                     self.act(slot, |host| host.complete_work().unwrap_or_default())?;
                 }
             }
-            for (from, to, message) in std::mem::take(&mut self.flying) {
+            for (from, to, message) in std::mem::take(&mut self.in_flight) {
                 quiet = false;
                 self.act(to.slot(), |host| host.message(from, message))?;
             }
@@ -319,7 +318,7 @@ impl World {
         leaders.max_by_key(|(_, view)| view.epoch).map(|(slot, _)| slot)
     }
 
-    /// Nothing fails any more: a leader must emerge, stay, and commit what it is given, everywhere.
+    /// Ends all faults. A stable leader must then emerge, and every member with state must apply its new proposals.
     pub(crate) fn heal(&mut self) -> Result<(), Violation> {
         const SETTLING: usize = 40;
         self.cut.fill(false);
@@ -352,22 +351,22 @@ impl World {
             }
             self.settle()?;
             if round >= SETTLING && self.leader() == Some(leader) {
-                // A leader that everyone answers does not doubt itself.
+                // Every follower has just answered, so the leader must pass its quorum check.
                 self.await_timer(leader, Timer::Election)?;
-                assert_eq!(self.leader(), Some(leader));
+                assert_eq!(self.leader(), Some(leader), "the leader stepped down in a healthy cluster");
             }
         }
         Err(Violation::NoProgress)
     }
 
-    /// Whether all who keep the state have what the leader had been given.
+    /// Whether every member except the witnesses has applied the log up to `goal`.
     fn have_reached(&self, leader: usize, goal: Index) -> bool {
         let membership = self.host(leader).replica().membership();
         let mut keepers = membership.all().filter(|node| !membership.is_witness(*node));
         keepers.all(|node| self.host(node.slot()).state.len() as u64 >= goal.0)
     }
 
-    /// Prints what each replica is and knows: why a cluster does not get on shows in it.
+    /// Prints each replica's state, to explain why the cluster is stuck.
     pub(crate) fn show(&self) {
         for host in self.hosts.iter().flatten() {
             let (replica, applied) = (host.replica(), host.state.len());
@@ -382,7 +381,7 @@ impl World {
 
     fn check_converged(&self, leader: usize) -> Result<(), Violation> {
         let differs = |host: &Host| {
-            let committed = self.judge.committed.iter().map(|(entry, _)| entry);
+            let committed = self.checker.committed.iter().map(|(entry, _)| entry);
             host.state.iter().ne(committed.take(host.state.len()))
         };
         if self.hosts.iter().flatten().any(differs) {

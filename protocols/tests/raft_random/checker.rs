@@ -1,4 +1,4 @@
-//! What is true of a cluster by the protocol's laws; says which law a run broke.
+//! Checks Raft's safety properties (Fig. 3) from the outside.
 
 use std::collections::BTreeMap;
 
@@ -14,32 +14,32 @@ pub(crate) enum Violation {
     StateMachineSafety,
     CommitMonotonic,
     StaleRead,
-    /// A request was answered that nobody asked, or for the second time.
+    /// An unknown request was answered, or a request was answered twice.
     AnsweredTwice,
-    BrokenLawNoticed,
-    /// Nothing fails any more, and still the cluster does not get on.
+    ReportedByReplica,
+    /// The cluster makes no progress after all faults have ended.
     NoProgress,
-    /// Nothing fails any more, and two sets of voters are still to agree.
+    /// The cluster stays in a joint membership after all faults have ended.
     StaysJoint,
 }
 
 #[derive(Default)]
-pub(crate) struct Judge {
+pub(crate) struct SafetyChecker {
     pub(crate) leaders: BTreeMap<Epoch, NodeId>,
-    /// Every entry ever seen in a log, with the one before it: a mark identifies a whole prefix.
+    /// Each entry seen in any log, with its predecessor. Equal marks must have equal prefixes (Log Matching).
     entries: BTreeMap<Mark, (Mark, Payload)>,
-    /// What was committed, and the lowest term of a replica that knew it.
+    /// The committed entries, each with the lowest term in which a replica committed it.
     pub(crate) committed: Vec<(Entry, Epoch)>,
-    /// Requests that wait for their answer: at whom, and what was committed when they came.
+    /// The unanswered requests, each with its node and the cluster's commit index when it arrived.
     open: BTreeMap<RequestId, (NodeId, Index)>,
 }
 
-impl Judge {
+impl SafetyChecker {
     pub(crate) fn asked(&mut self, request: RequestId, node: NodeId) {
         self.open.insert(request, (node, Index(self.committed.len() as u64)));
     }
 
-    /// Whoever asked a replica that went down hears nothing any more.
+    /// Forgets the requests of a crashed node, which will never answer them.
     pub(crate) fn went_down(&mut self, node: NodeId) {
         self.open.retain(|_, (asked, _)| *asked != node);
     }

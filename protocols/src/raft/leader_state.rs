@@ -4,33 +4,33 @@ use contract::{Index, NodeId, RequestId};
 
 use super::handover::Handover;
 use super::lease::Lease;
-use super::progress::Progress;
-use super::read::Reads;
-use super::reconfigure::Change;
+use super::progress::FollowerProgress;
+use super::read::ReadQueue;
+use super::reconfigure::MembershipChange;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Leading {
-    /// Every other member, in their order.
-    pub(super) peers: Vec<Progress>,
-    pub(super) reads: Reads,
+pub(super) struct LeaderState {
+    /// The progress of every other member, sorted by node id.
+    pub(super) peers: Vec<FollowerProgress>,
+    pub(super) reads: ReadQueue,
     pub(super) lease: Lease,
-    /// The first entry of its own term.
+    /// The index of the first entry of the leader's term.
     pub(super) first: Index,
-    /// How many bytes of entries are not committed.
+    /// The total size of the uncommitted entries.
     pub(super) uncommitted_bytes: u64,
     /// A change of the membership that an operator asked for.
-    pub(super) change: Option<Change>,
+    pub(super) change: Option<MembershipChange>,
     /// The leadership transfer in progress.
     pub(super) handover: Option<Handover>,
     /// The index up to which witnesses were told to trim their logs.
     pub(super) trimmed: Index,
 }
 
-impl Leading {
-    pub(super) fn new(peers: Vec<Progress>, first: Index, uncommitted_bytes: u64) -> Self {
+impl LeaderState {
+    pub(super) fn new(peers: Vec<FollowerProgress>, first: Index, uncommitted_bytes: u64) -> Self {
         Self {
             peers,
-            reads: Reads::default(),
+            reads: ReadQueue::default(),
             lease: Lease::default(),
             first,
             uncommitted_bytes,
@@ -46,8 +46,8 @@ impl Leading {
     }
 
     /// Another voter's progress.
-    pub(super) fn peer(&self, voter: NodeId) -> &Progress {
-        &self.peers[self.slot_of(voter).expect("every other voter is a peer")]
+    pub(super) fn peer(&self, voter: NodeId) -> &FollowerProgress {
+        &self.peers[self.slot_of(voter).expect("the leader must track every other voter's progress")]
     }
 
     /// The requests that are still open.
