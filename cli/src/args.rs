@@ -101,7 +101,7 @@ pub(crate) enum Command {
 
 /// Options that modify a scenario.
 #[derive(Clone, Debug, Default, ClapArgs)]
-pub(crate) struct Changes {
+pub(crate) struct ScenarioChanges {
     /// Override a key: net.loss=0.1, fault.NAME.at=4s
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) set: Vec<String>,
@@ -133,7 +133,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub(crate) seed: u64,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: ScenarioChanges,
     #[command(flatten)]
     pub(crate) limits: LimitArgs,
     /// Write every event of the run to a file, one per line
@@ -152,7 +152,7 @@ pub(crate) struct RunArgs {
     pub(crate) view: ViewArgs,
 }
 
-/// More threads than any machine has cores. Far above this, the system cannot allocate memory for them.
+/// The limit on `--jobs`. It exceeds any machine's core count, and far more threads would exhaust memory.
 pub(crate) const JOBS_MAX: i64 = 1024;
 
 #[derive(Debug, ClapArgs)]
@@ -167,7 +167,7 @@ pub(crate) struct CompareArgs {
     #[arg(long, value_name = "A..B", default_value = "0..100", value_parser = compare::bounded)]
     pub(crate) seeds: Seeds,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: ScenarioChanges,
     /// Number of parallel runs; by default one per core
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=JOBS_MAX))]
     pub(crate) jobs: Option<u16>,
@@ -188,7 +188,7 @@ pub(crate) struct ReplayArgs {
     pub(crate) files: Vec<PathBuf>,
     /// The expected result; use `pass` to confirm a fix
     #[arg(long, value_name = "WHAT", default_value = "same")]
-    pub(crate) expect: Expected,
+    pub(crate) expect: ExpectedResult,
     /// Write every event of the run to a file, one per line; use with a single replay
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) trace: Option<PathBuf>,
@@ -225,7 +225,7 @@ pub(crate) struct PlayArgs {
 
 /// The expected result of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Expected {
+pub(crate) enum ExpectedResult {
     /// The same verdict and the same digest
     Same,
     /// No violation; the digest may differ
@@ -340,7 +340,7 @@ pub(crate) enum SearchOrder {
 
 /// Options for reading a history file.
 #[derive(Clone, Debug, ClapArgs)]
-pub(crate) struct Reading {
+pub(crate) struct HistoryInputArgs {
     /// The model of the history; required if the file names none. `seedbed list models` shows each model's operations
     #[arg(long, value_name = "NAME", value_parser = model_parser())]
     pub(crate) model: Option<AnyModel>,
@@ -358,13 +358,13 @@ pub(crate) struct CheckArgs {
     #[arg(required = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) files: Vec<PathBuf>,
     #[command(flatten)]
-    pub(crate) reading: Reading,
+    pub(crate) reading: HistoryInputArgs,
     /// The consistency to check: linearizable (default), sequential, monotonic-reads, monotonic-writes,
     /// read-your-writes, writes-follow-reads, or stale-bounded=DURATION; for transactions: strict-serializable
     /// (default), serializable, repeatable-read, strong-snapshot-isolation, strong-session-snapshot-isolation,
     /// snapshot-isolation, read-committed or read-uncommitted
     #[arg(long, value_name = "PROMISE", value_parser = promise)]
-    pub(crate) consistency: Option<Promise>,
+    pub(crate) consistency: Option<Guarantee>,
     /// Step limit for the checker; a history that needs more is inconclusive
     #[arg(long, value_name = "N", default_value_t = Budget::default().steps)]
     pub(crate) steps: u64,
@@ -380,7 +380,7 @@ pub(crate) struct CheckArgs {
 
 /// The guarantee to check.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Promise {
+pub(crate) enum Guarantee {
     /// A consistency model for single operations.
     Consistency(Consistency),
     /// An isolation level for transactions.
@@ -428,9 +428,9 @@ pub(crate) struct ConvertArgs {
     pub(crate) file: PathBuf,
     /// The output format
     #[arg(long)]
-    pub(crate) to: Target,
+    pub(crate) to: OutputFormat,
     #[command(flatten)]
-    pub(crate) reading: Reading,
+    pub(crate) reading: HistoryInputArgs,
     /// The output file; stdout by default
     #[arg(long, short, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) out: Option<PathBuf>,
@@ -438,7 +438,7 @@ pub(crate) struct ConvertArgs {
 
 /// An output format for histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Target {
+pub(crate) enum OutputFormat {
     /// Seedbed's own format
     Jsonl,
     /// Jepsen's history.edn
@@ -456,7 +456,7 @@ pub(crate) struct ShrinkArgs {
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub(crate) seed: u64,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: ScenarioChanges,
     /// Number of parallel runs; by default one per core
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=JOBS_MAX))]
     pub(crate) jobs: Option<u16>,
@@ -511,12 +511,12 @@ pub(crate) struct ManArgs {
 #[derive(Debug, ClapArgs)]
 pub(crate) struct ListArgs {
     /// What to list; everything by default
-    pub(crate) what: Option<Topic>,
+    pub(crate) what: Option<ListTopic>,
 }
 
 /// What can be listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Topic {
+pub(crate) enum ListTopic {
     Scenarios,
     Protocols,
     Engines,

@@ -44,10 +44,10 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
     let args = match Args::try_parse() {
         Ok(args) => args,
         Err(error) => {
-            // clap also returns `--help` and `--version` as errors.
-            term::note(error.print().and_then(|()| io::stdout().flush()));
+            // clap reports `--help` and `--version` as errors too, with exit code 0.
+            term::record_write_error(error.print().and_then(|()| io::stdout().flush()));
             return if error.exit_code() == 0 {
-                written(Exit::Holds, &Term::detect())
+                check_stdout(Exit::Holds, &Term::detect())
             } else {
                 Exit::BadInput
             }
@@ -55,7 +55,7 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
         }
     };
     let term = Term::detect();
-    let done = panics::guarded(|| match args.command {
+    let done = panics::catch(|| match args.command {
         Command::Run(args) => commands::run::run(&args, &term),
         Command::Sweep(mut args) => match args.command.take() {
             Some(command) => commands::shards::run(command, &term),
@@ -95,12 +95,12 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
             Exit::OwnBug
         }
     };
-    written(exit, &term).into()
+    check_stdout(exit, &term).into()
 }
 
 /// Turns success into an error if output was lost.
-fn written(exit: Exit, term: &Term) -> Exit {
-    let Some(error) = term::lost() else { return exit };
+fn check_stdout(exit: Exit, term: &Term) -> Exit {
+    let Some(error) = term::write_error() else { return exit };
     Problem::Stdout(error).show(term);
     if exit == Exit::Holds { Exit::BadInput } else { exit }
 }

@@ -1,4 +1,4 @@
-//! Files that are written while a run goes on.
+//! Files that are written during a run.
 
 use std::cell::RefCell;
 use std::fs::File;
@@ -12,13 +12,13 @@ use crate::problem::Problem;
 
 /// A file written line by line. The first error is reported at the end, so it does not interrupt the run.
 #[derive(Clone)]
-pub(crate) struct Lines {
+pub(crate) struct LineWriter {
     pub(crate) path: PathBuf,
     state: Rc<RefCell<(BufWriter<File>, io::Result<()>)>>,
 }
 
-impl Lines {
-    /// Does `work`, whose trace goes to a file if one is named.
+impl LineWriter {
+    /// Calls `work` with a trace sink that writes to `path`, if a path is given.
     pub(crate) fn tracing<T>(
         path: Option<&Path>,
         work: impl FnOnce(Option<TraceSink>) -> T,

@@ -11,7 +11,7 @@ use sysinfo::System;
 
 /// The memory use of the process, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Memory {
+pub(crate) struct MemoryUsage {
     /// Current use.
     pub(crate) now: u64,
     /// Peak use.
@@ -24,8 +24,8 @@ const TICK: Duration = Duration::from_millis(10);
 /// The share of free memory that the process may use. The rest prevents swapping.
 const SHARE_PERCENT: u64 = 90;
 
-impl Memory {
-    /// Asks the system; `None` where it has no `/proc`.
+impl MemoryUsage {
+    /// Reads the current figures; `None` on systems without `/proc`.
     pub(crate) fn read() -> Option<Self> {
         let status = fs::read_to_string("/proc/self/status").ok()?;
         let kibibytes = |name: &str| {
@@ -45,7 +45,7 @@ static HELD: OnceLock<fn() -> u64> = OnceLock::new();
 /// # Panics
 /// If it was called before.
 pub fn count_memory(held: fn() -> u64) {
-    assert!(HELD.set(held).is_ok(), "a program has one allocator");
+    assert!(HELD.set(held).is_ok(), "count_memory was called twice");
 }
 
 /// How many bytes this thread holds; `None` if this program does not count them.
@@ -68,7 +68,7 @@ fn free() -> u64 {
 
 /// The limit per job once the process exceeds its share of memory, or `None` until then.
 pub(crate) fn share(jobs: u64) -> Option<u64> {
-    share_of(Memory::read()?.now, free(), jobs)
+    share_of(MemoryUsage::read()?.now, free(), jobs)
 }
 
 fn share_of(taken: u64, free: u64, jobs: u64) -> Option<u64> {
@@ -92,7 +92,7 @@ pub(crate) fn within<T: Send + 'static>(
             Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {}
         }
-        if Memory::read().is_some_and(|memory| memory.now > bytes) {
+        if MemoryUsage::read().is_some_and(|memory| memory.now > bytes) {
             // Keep the results that are already queued.
             results.try_iter().for_each(done);
             return false;
@@ -107,9 +107,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_is_held_to_a_share_while_there_is_room() {
+    fn per_job_limit_applies_only_when_memory_is_low() {
         assert_eq!(share_of(8_000, 2_000, 1_000), None);
         assert_eq!(share_of(9_500, 500, 10), Some(900));
-        assert_eq!(share_of(9_500, u64::MAX, 10), None, "where the system does not tell");
+        assert_eq!(share_of(9_500, u64::MAX, 10), None, "no limit should apply when free memory is unknown");
     }
 }

@@ -6,32 +6,32 @@ use std::sync::{Mutex, PoisonError};
 use crate::term::{Out, Style, Term};
 
 /// The location of the last panic. A panic that is caught as a finding also sets this, and prints nothing.
-static LAST: Mutex<Option<String>> = Mutex::new(None);
+static LAST_LOCATION: Mutex<Option<String>> = Mutex::new(None);
 
 /// A panic that reached the top.
-pub(crate) struct OwnBug {
+pub(crate) struct UncaughtPanic {
     message: String,
-    place: String,
+    location: String,
 }
 
-/// Does `work`, with panics turned into values.
-pub(crate) fn guarded<T>(work: impl FnOnce() -> T) -> Result<T, OwnBug> {
+/// Calls `work`, and returns a panic as an error.
+pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, UncaughtPanic> {
     set_hook(Box::new(|info| {
-        let place = info.location().map(ToString::to_string);
-        *LAST.lock().unwrap_or_else(PoisonError::into_inner) = place;
+        let location = info.location().map(ToString::to_string);
+        *LAST_LOCATION.lock().unwrap_or_else(PoisonError::into_inner) = location;
     }));
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-        let place = LAST.lock().unwrap_or_else(PoisonError::into_inner).take();
-        OwnBug {
+        let location = LAST_LOCATION.lock().unwrap_or_else(PoisonError::into_inner).take();
+        UncaughtPanic {
             message: text.unwrap_or_else(|| "no message".to_owned()),
-            place: place.unwrap_or_else(|| "an unknown place".to_owned()),
+            location: location.unwrap_or_else(|| "an unknown place".to_owned()),
         }
     })
 }
 
-impl OwnBug {
+impl UncaughtPanic {
     /// Prints the bug report on stderr.
     pub(crate) fn show(&self, term: &Term) {
         let arguments: Vec<_> = std::env::args().collect();
@@ -40,7 +40,7 @@ impl OwnBug {
              above and the scenario file.\n",
             term.paint(Out::Stderr, Style::Red, "bug in Seedbed"),
             self.message,
-            self.place,
+            self.location,
             env!("CARGO_PKG_VERSION"),
             arguments.join(" "),
         );

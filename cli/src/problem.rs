@@ -17,7 +17,7 @@ use testbed::storage::inspect::NotOurs;
 
 use crate::scenarios;
 use crate::term::{Out, Style, Term};
-use crate::text::inert;
+use crate::text::sanitize;
 
 /// Why a command could not do its work.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(crate) enum Problem {
     /// A folder without a store in it.
     NoStore(PathBuf),
     /// A file that does not belong to a store.
-    NoFileOfAStore(PathBuf, NotOurs),
+    NotAStoreFile(PathBuf, NotOurs),
     /// A limit on the memory of runs, in a program that does not count it.
     MemoryNotCounted,
     /// An exploration that cannot start.
@@ -54,10 +54,10 @@ pub(crate) enum Problem {
         help: String,
     },
     /// A planted bug that no run can reach.
-    InVain {
+    UnreachableBug {
         /// The scenario or exploration that cannot reach it.
         what: String,
-        /// Where the bug lives.
+        /// The component that contains the bug.
         why: String,
     },
     /// A request that cannot be met, and its remedy.
@@ -67,7 +67,7 @@ pub(crate) enum Problem {
         /// What to do instead.
         help: String,
     },
-    /// Output that is lost.
+    /// A failed write to stdout.
     Stdout(&'static io::Error),
     /// A folder in which replays cannot be saved.
     NoRoomForReplays(PathBuf, io::Error),
@@ -76,7 +76,7 @@ pub(crate) enum Problem {
 /// An unusable history file.
 #[derive(Debug)]
 pub(crate) struct BadHistory {
-    /// Which file.
+    /// The file's path.
     pub(crate) path: PathBuf,
     /// The file's text, or empty if it could not be read.
     pub(crate) text: String,
@@ -115,7 +115,7 @@ impl Problem {
             }
             Self::Scenario(ScenarioError::Invalid { diagnostics }) => {
                 for diagnostic in diagnostics {
-                    term.verbatim(Out::Stderr, &graphical(diagnostic, term));
+                    term.verbatim(Out::Stderr, &render_diagnostic(diagnostic, term));
                 }
             }
             Self::Replay(error) => error_line(term, error, None),
@@ -128,7 +128,7 @@ impl Problem {
                 format!("{}: there is no store in it or below it", path.display()),
                 Some("a store has a file CURRENT (LSM), data (B-tree), *.segment (log-structured) or *.journal".to_owned()),
             ),
-            Self::NoFileOfAStore(path, error) => error_line(term, format!("{}: {error}", path.display()), None),
+            Self::NotAStoreFile(path, error) => error_line(term, format!("{}: {error}", path.display()), None),
             Self::MemoryNotCounted => error_line(
                 term,
                 "this program does not count the memory of its runs, and cannot limit it",
@@ -136,7 +136,7 @@ impl Problem {
             ),
             Self::Exploration(error) => error_line(term, error, None),
             Self::Refused { what, help } => error_line(term, what, Some(help.clone())),
-            Self::InVain { what, why } => error_line(
+            Self::UnreachableBug { what, why } => error_line(
                 term,
                 format!("--bug {why}, and {what}"),
                 Some("`seedbed list bugs` shows where each bug applies".to_owned()),
@@ -165,11 +165,12 @@ impl BadHistory {
     fn show(&self, term: &Term) {
         let message = self.message();
         let help = self.help.clone().or_else(|| self.usual_help());
-        let place = self.error.line().and_then(|line| Some((line, self.line(line)?)));
-        let Some((line, span)) = place else {
+        let location = self.error.line().and_then(|line| Some((line, self.line(line)?)));
+        let Some((line, span)) = location else {
             let path = self.path.display();
-            let place = self.error.line().map_or_else(|| path.to_string(), |line| format!("{path}:{line}"));
-            return error_line(term, format!("{place}: {message}"), help);
+            let location =
+                self.error.line().map_or_else(|| path.to_string(), |line| format!("{path}:{line}"));
+            return error_line(term, format!("{location}: {message}"), help);
         };
         let diagnostic = Diagnostic {
             source: self.path.display().to_string(),
@@ -180,7 +181,7 @@ impl BadHistory {
             message,
             help,
         };
-        term.verbatim(Out::Stderr, &graphical(&diagnostic, term));
+        term.verbatim(Out::Stderr, &render_diagnostic(&diagnostic, term));
     }
 
     /// The general hint for this kind of error.
@@ -213,7 +214,7 @@ impl BadHistory {
                 Some(format!("give --consistency one of {promises}, or a --model of transactions"))
             }
             FormatError::Io { source, .. } => match source.kind() {
-                io::ErrorKind::NotFound => similar(&self.path),
+                io::ErrorKind::NotFound => similar_file(&self.path),
                 io::ErrorKind::IsADirectory => {
                     let inside = self.path.join("history.edn");
                     inside.exists().then(|| format!("give {}", inside.display()))
@@ -224,14 +225,14 @@ impl BadHistory {
         }
     }
 
-    /// What is wrong, without the place.
+    /// What is wrong, without the location.
     pub(crate) fn message(&self) -> String {
         let text = match &self.error {
             FormatError::Io { source, .. } => source.to_string(),
             error => error.to_string(),
         };
-        let place = self.error.line().map_or(String::new(), |line| format!("line {line}: "));
-        text.strip_prefix(&place).unwrap_or(&text).to_owned()
+        let location = self.error.line().map_or(String::new(), |line| format!("line {line}: "));
+        text.strip_prefix(&location).unwrap_or(&text).to_owned()
     }
 
     /// The byte range of a line, if it can be shown.
@@ -252,7 +253,7 @@ fn error_line(term: &Term, what: impl Display, help: Option<String>) {
 }
 
 /// The file that a misspelt path most likely means.
-fn similar(path: &Path) -> Option<String> {
+fn similar_file(path: &Path) -> Option<String> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let names: Vec<String> = std::fs::read_dir(folder)
         .ok()?
@@ -265,7 +266,7 @@ fn similar(path: &Path) -> Option<String> {
 
 /// A suggestion for an unknown scenario path or name.
 fn similar_scenario(path: &Path) -> String {
-    match (similar(path), scenarios::meant(path).as_slice()) {
+    match (similar_file(path), scenarios::suggestions(path).as_slice()) {
         (Some(file), _) => file,
         (None, []) => "give a scenario file, or a name that `seedbed list scenarios` shows".to_owned(),
         (None, [name]) => format!("did you mean the built-in scenario {name}?"),
@@ -273,15 +274,16 @@ fn similar_scenario(path: &Path) -> String {
     }
 }
 
-/// The diagnostic with its line and a mark under its place.
-fn graphical(diagnostic: &Diagnostic, term: &Term) -> String {
-    let place = AnnotationKind::Primary.span(diagnostic.span.clone());
-    // The renderer replaces ASCII controls only. `¿` is as long as the others, so the span stays right.
+/// The diagnostic with its line and a mark under its span.
+fn render_diagnostic(diagnostic: &Diagnostic, term: &Term) -> String {
+    let location = AnnotationKind::Primary.span(diagnostic.span.clone());
+    // The renderer replaces only ASCII control characters, so replace the others here.
+    // They and `¿` are all two bytes in UTF-8, so the span's offsets stay valid.
     let text = diagnostic.text.replace(|c: char| c.is_control() && !c.is_ascii(), "¿");
-    let source = Snippet::source(text).path(inert(&diagnostic.source)).annotation(place);
-    let mut shown = Severity::ERROR.primary_title(inert(&diagnostic.message)).element(source);
+    let source = Snippet::source(text).path(sanitize(&diagnostic.source)).annotation(location);
+    let mut shown = Severity::ERROR.primary_title(sanitize(&diagnostic.message)).element(source);
     if let Some(help) = &diagnostic.help {
-        shown = shown.element(Severity::HELP.message(inert(help)));
+        shown = shown.element(Severity::HELP.message(sanitize(help)));
     }
     let renderer = if term.colour(Out::Stderr) { Renderer::styled() } else { Renderer::plain() };
     renderer.render(&[shown]) + "\n"

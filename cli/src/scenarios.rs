@@ -9,7 +9,7 @@ use testbed::scenario::{Scenario, ScenarioError, nearest};
 /// The repository's `scenarios` folder as sorted pairs of name, such as `raft/swarm`, and text.
 pub(crate) static BUILT_IN: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
-/// Reads a row of a scenario, or with `None` one without rows.
+/// Reads one row of a scenario. Pass `None` for a scenario that has no rows.
 pub(crate) fn load_row(
     scenario: &Path,
     set: &[String],
@@ -30,7 +30,7 @@ pub(crate) fn read(scenario: &Path) -> Result<Cow<'static, str>, ScenarioError> 
         Err(error) => error,
     };
     let name = scenario.display().to_string();
-    // A folder called `quickstart` does not hide the built-in scenario. An unreadable file does.
+    // A file shadows the built-in scenario of the same name, even if it is unreadable. A folder does not.
     let built_in = BUILT_IN.iter().find(|(known, _)| *known == name && !scenario.is_file());
     if let Some((_, text)) = built_in {
         return Ok((*text).into());
@@ -48,7 +48,7 @@ pub(crate) fn about(text: &str) -> &str {
 
 /// Suggests built-in scenarios: those whose names contain the word, otherwise the closest spelling. A scenario's path
 /// in the repository also matches.
-pub(crate) fn meant(scenario: &Path) -> Vec<&'static str> {
+pub(crate) fn suggestions(scenario: &Path) -> Vec<&'static str> {
     let path = scenario.with_extension("").display().to_string().replace('\\', "/");
     let name = path.strip_prefix("scenarios/").unwrap_or(&path).trim_matches('/');
     let names = || BUILT_IN.iter().map(|(known, _)| *known);
@@ -70,29 +70,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_scenario_of_the_folder_is_built_in_and_told_of() {
+    fn every_scenario_file_is_built_in_with_its_description() {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-        // In a package the files lie in the crate, and where git makes no symbolic links only beside it.
+        // A packaged crate contains the scenarios. A checkout without symlinks has them only in the parent folder.
         let root = ["scenarios", "../scenarios"].map(|folder| here.join(folder));
-        let root = root.into_iter().find(|folder| folder.is_dir()).expect("one of them is there");
+        let root =
+            root.into_iter().find(|folder| folder.is_dir()).expect("the scenarios folder should exist");
         let mut folders = vec![root.clone()];
         let mut found = Vec::new();
         while let Some(folder) = folders.pop() {
-            for entry in fs::read_dir(folder).expect("a folder") {
-                let path = entry.expect("an entry").path();
+            for entry in fs::read_dir(folder).expect("the scenarios folder should be readable") {
+                let path = entry.expect("the directory entry should be readable").path();
                 if path.is_dir() {
                     folders.push(path);
                 } else if path.extension().is_some_and(|extension| extension == "toml") {
-                    let name = path.strip_prefix(&root).expect("it lies below").with_extension("");
+                    let name = path
+                        .strip_prefix(&root)
+                        .expect("the path should be inside the scenarios folder")
+                        .with_extension("");
                     let name = name.display().to_string().replace('\\', "/");
-                    found.push((name, fs::read_to_string(path).expect("a text")));
+                    found.push((
+                        name,
+                        fs::read_to_string(path).expect("the scenario file should be readable"),
+                    ));
                 }
             }
         }
         found.sort();
         let built_in: Vec<_> = BUILT_IN.iter().map(|(name, text)| ((*name).into(), (*text).into())).collect();
         assert_eq!(built_in, found);
-        assert!(found.len() > 70, "{} scenarios", found.len());
+        assert!(found.len() > 70, "expected over 70 scenarios, found {}", found.len());
         for (name, text) in &found {
             let scenarios = Scenario::parse_all(name, text, &[]).expect(name);
             assert_eq!(scenarios[0].about(), Some(about(text)), "{name}");
@@ -100,12 +107,12 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_is_none_leads_to_those_that_are() {
-        let meant = |name: &str| meant(Path::new(name));
-        assert_eq!(meant("quikstart"), ["quickstart"]);
-        assert_eq!(meant("scenarios/raft/swarm.toml"), ["raft/swarm"]);
-        assert_eq!(meant("kv"), ["course/kv", "kv/one-partition", "kv/torn-pages"]);
-        assert!(meant("swarm").contains(&"zab/swarm"));
-        assert_eq!(meant("elephant"), [""; 0]);
+    fn unknown_name_suggests_built_in_scenarios() {
+        let suggestions = |name: &str| suggestions(Path::new(name));
+        assert_eq!(suggestions("quikstart"), ["quickstart"]);
+        assert_eq!(suggestions("scenarios/raft/swarm.toml"), ["raft/swarm"]);
+        assert_eq!(suggestions("kv"), ["course/kv", "kv/one-partition", "kv/torn-pages"]);
+        assert!(suggestions("swarm").contains(&"zab/swarm"));
+        assert_eq!(suggestions("elephant"), [""; 0]);
     }
 }

@@ -41,11 +41,11 @@ pub(crate) fn evidence(verdict: &Verdict) -> String {
 /// A warning line if no run reached the planted bug.
 pub(crate) fn unreached(bug: Option<Bug>, out: Out, term: &Term) -> String {
     bug.filter(|bug| !bug.was_consulted()).map_or(String::new(), |bug| {
-        format!("{}: {}\n", term.paint(out, Style::Yellow, "nothing shown"), not_met(bug))
+        format!("{}: {}\n", term.paint(out, Style::Yellow, "nothing shown"), bug_not_reached(bug))
     })
 }
 
-pub(crate) fn not_met(bug: Bug) -> String {
+pub(crate) fn bug_not_reached(bug: Bug) -> String {
     format!("execution never reached {bug}")
 }
 
@@ -147,8 +147,8 @@ pub(crate) fn report(
     text += &evidence(&report.verdict);
     text += "what happened\n";
     let shown = report.counts().filter(|(_, n)| verbose || *n > 0);
-    let rows: Vec<_> = shown.map(|(name, n)| vec![name.to_owned(), count(n)]).collect();
-    text += &table(2, &rows);
+    let table_lines: Vec<_> = shown.map(|(name, n)| vec![name.to_owned(), count(n)]).collect();
+    text += &table(2, &table_lines);
     if report.faults().next().is_some() {
         text += "faults\n";
     }

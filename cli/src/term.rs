@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 
-use crate::text::inert;
+use crate::text::sanitize;
 
 /// The capabilities of the terminal.
 #[derive(Clone, Copy, Debug)]
@@ -33,24 +33,24 @@ pub(crate) enum Out {
 }
 
 /// The first write error on stdout.
-static LOST: OnceLock<io::Error> = OnceLock::new();
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
 
 /// Records the first error on stdout. Ignores a broken pipe, because readers such as `head` close early.
-pub(crate) fn note(written: io::Result<()>) {
+pub(crate) fn record_write_error(written: io::Result<()>) {
     if let Err(error) = written
         && error.kind() != io::ErrorKind::BrokenPipe
     {
-        let _ = LOST.set(error);
+        let _ = WRITE_ERROR.set(error);
     }
 }
 
 /// The error that lost output on stdout, if any.
-pub(crate) fn lost() -> Option<&'static io::Error> {
-    LOST.get()
+pub(crate) fn write_error() -> Option<&'static io::Error> {
+    WRITE_ERROR.get()
 }
 
 impl Term {
-    /// Looks at the process's streams. `NO_COLOR` with any content turns colours off.
+    /// Checks whether stdout and stderr are terminals. `NO_COLOR` with any content turns colours off.
     pub(crate) fn detect() -> Self {
         let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
             && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
@@ -63,7 +63,7 @@ impl Term {
         if json { Out::Stderr } else { Out::Stdout }
     }
 
-    /// Whether text that goes there may be coloured.
+    /// Whether text written to `out` may be coloured.
     pub(crate) fn colour(&self, out: Out) -> bool {
         match out {
             Out::Stdout => self.colour_out,
@@ -73,7 +73,7 @@ impl Term {
 
     /// Writes text for people. Its control characters are replaced, so no name from a file can command the terminal.
     pub(crate) fn write(&self, out: Out, text: &str) {
-        let text = inert(text);
+        let text = sanitize(text);
         self.verbatim(out, &if self.colour(out) { coloured(text) } else { text });
     }
 
@@ -86,40 +86,40 @@ impl Term {
     pub(crate) fn bytes(&self, bytes: &[u8]) {
         let mut stdout = io::stdout().lock();
         if stdout.is_terminal() {
-            return self.verbatim(Out::Stdout, &inert(&String::from_utf8_lossy(bytes)));
+            return self.verbatim(Out::Stdout, &sanitize(&String::from_utf8_lossy(bytes)));
         }
-        note(stdout.write_all(bytes).and_then(|()| stdout.flush()));
+        record_write_error(stdout.write_all(bytes).and_then(|()| stdout.flush()));
     }
 
     pub(crate) fn json(&self, document: &serde_json::Value) {
         self.data(&format!("{document:#}\n"));
     }
 
-    /// Writes text unchanged. A failed write to stdout fails the process: see [`lost`].
+    /// Writes text unchanged. A failed write to stdout fails the process: see [`write_error`].
     pub(crate) fn verbatim(&self, out: Out, text: &str) {
         match out {
             Out::Stdout => {
                 let mut stdout = io::stdout().lock();
-                note(stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()));
+                record_write_error(stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()));
             }
-            // There is nowhere to report this error.
+            // Ignore the error: a failed write to stderr cannot be reported anywhere.
             Out::Stderr => drop(io::stderr().lock().write_all(text.as_bytes())),
         }
     }
 
-    /// Text in a style, if it may be coloured there.
-    pub(crate) fn paint<T: Display>(&self, out: Out, style: Style, text: T) -> Painted<T> {
-        Painted { style: self.colour(out).then_some(style), text }
+    /// Styles `text`, if `out` allows colour.
+    pub(crate) fn paint<T: Display>(&self, out: Out, style: Style, text: T) -> StyledText<T> {
+        StyledText { style: self.colour(out).then_some(style), text }
     }
 }
 
 /// Text in a style.
-pub(crate) struct Painted<T> {
+pub(crate) struct StyledText<T> {
     style: Option<Style>,
     text: T,
 }
 
-impl<T: Display> Display for Painted<T> {
+impl<T: Display> Display for StyledText<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(style) = self.style else { return self.text.fmt(f) };
         write!(f, "{}", MARKS[style as usize].0)?;
@@ -128,8 +128,8 @@ impl<T: Display> Display for Painted<T> {
     }
 }
 
-/// A mark for each [`Style`], with its code of ECMA-48. Painted text carries marks until it is written, so every
-/// escape character in it is foreign. The marks are noncharacters, which Unicode reserves for internal use.
+/// A placeholder for each [`Style`], with its ECMA-48 code. Styled text holds placeholders until it is written, so any
+/// escape character in it is untrusted input. The placeholders are noncharacters, which Unicode reserves for internal use.
 const MARKS: [(char, u8); 6] =
     [('\u{fdd1}', 1), ('\u{fdd2}', 2), ('\u{fdd3}', 32), ('\u{fdd4}', 31), ('\u{fdd5}', 33), (RESET, 0)];
 const RESET: char = '\u{fdd0}';
@@ -143,8 +143,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_our_own_colours_reach_the_terminal() {
-        let painted = Painted { style: Some(Style::Red), text: "a\x1b[2Jb" }.to_string();
-        assert_eq!(coloured(inert(&painted)), "\x1b[31ma\u{fffd}[2Jb\x1b[0m");
+    fn styling_survives_while_input_escapes_are_replaced() {
+        let painted = StyledText { style: Some(Style::Red), text: "a\x1b[2Jb" }.to_string();
+        assert_eq!(coloured(sanitize(&painted)), "\x1b[31ma\u{fffd}[2Jb\x1b[0m");
     }
 }

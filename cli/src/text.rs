@@ -10,8 +10,8 @@ use std::time::Duration;
 pub(crate) fn count(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             text.push(' ');
         }
         text.push(digit);
@@ -56,7 +56,7 @@ pub(crate) fn percent(part: u64, whole: u64) -> String {
     }
     let share = part as f64 * 100.0 / whole as f64;
     match share {
-        // Do not round to 0 % or 100 %.
+        // Never round to 0 % or 100 %, which would read as "none" or "all".
         s if part > 0 && s < 0.05 => "<0.1 %".to_owned(),
         s if part < whole && s >= 99.95 => ">99.9 %".to_owned(),
         s => format!("{s:.1} %"),
@@ -73,17 +73,17 @@ pub(crate) fn counted(number: u64, what: &str) -> String {
     format!("{} {what}{ending}", count(number))
 }
 
-/// Rows with their columns aligned, the first to the left and the others to the right.
-pub(crate) fn table(indent: usize, rows: &[Vec<String>]) -> String {
-    let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
+/// Formats a table. The first column is aligned left, and the others right.
+pub(crate) fn table(indent: usize, lines: &[Vec<String>]) -> String {
+    let columns = lines.iter().map(Vec::len).max().unwrap_or(0);
     let width = |column: usize| {
-        rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max().unwrap_or(0)
+        lines.iter().filter_map(|cells| cells.get(column)).map(|cell| cell.chars().count()).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..columns).map(width).collect();
     let mut text = String::new();
-    for row in rows {
+    for cells in lines {
         let mut line = " ".repeat(indent);
-        for (column, cell) in row.iter().enumerate() {
+        for (column, cell) in cells.iter().enumerate() {
             match column {
                 0 => line += &format!("{cell:<width$}", width = widths[0]),
                 _ => line += &format!("  {cell:>width$}", width = widths[column]),
@@ -128,7 +128,7 @@ pub(crate) fn called_without(words: &BTreeSet<&OsStr>) -> String {
 }
 
 /// Replaces control characters that a terminal would interpret.
-pub(crate) fn inert(text: &str) -> String {
+pub(crate) fn sanitize(text: &str) -> String {
     text.replace(|c: char| c.is_control() && c != '\n' && c != '\t', "\u{fffd}")
 }
 
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_short_and_honest() {
+    fn numbers_sizes_and_durations_are_formatted_compactly() {
         assert_eq!(bytes(0), "0.00 B");
         assert_eq!(bytes(3 << 19), "1.50 MiB");
         assert_eq!([count(7), count(1_000), count(1_234_567)], ["7", "1 000", "1 234 567"]);
@@ -164,13 +164,13 @@ mod tests {
     }
 
     #[test]
-    fn tables_align() {
-        let rows = [vec!["a".to_owned(), "100".to_owned()], vec!["longer".to_owned(), "5".to_owned()]];
-        assert_eq!(table(2, &rows), "  a       100\n  longer    5\n");
+    fn table_columns_are_aligned() {
+        let lines = [vec!["a".to_owned(), "100".to_owned()], vec!["longer".to_owned(), "5".to_owned()]];
+        assert_eq!(table(2, &lines), "  a       100\n  longer    5\n");
     }
 
     #[test]
-    fn a_shell_gives_back_what_was_quoted() {
+    fn shell_words_are_quoted_only_when_needed() {
         assert_eq!(quoted("net.loss=0.1"), "net.loss=0.1");
         assert_eq!(quoted("a={ min = 1 }"), "'a={ min = 1 }'");
         assert_eq!(quoted("it's"), r"'it'\''s'");

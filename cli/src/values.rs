@@ -13,11 +13,11 @@ use testbed::registry;
 use testbed::scenario::nearest;
 use testbed::units::{parse_bytes, parse_duration};
 
-use crate::args::Promise;
+use crate::args::Guarantee;
 
 pub(crate) fn bug_parser() -> impl TypedValueParser<Value = Bug> {
     let names = Bug::all().map(Bug::name);
-    PossibleValuesParser::new(names).map(|name| name.parse().expect("a listed name is a bug's"))
+    PossibleValuesParser::new(names).map(|name| name.parse().expect("clap accepts only known bug names"))
 }
 
 pub(crate) fn protocol_parser() -> impl TypedValueParser<Value = String> {
@@ -26,14 +26,15 @@ pub(crate) fn protocol_parser() -> impl TypedValueParser<Value = String> {
 
 pub(crate) fn model_parser() -> impl TypedValueParser<Value = AnyModel> {
     let names = AnyModel::all().map(AnyModel::name);
-    PossibleValuesParser::new(names).map(|name| AnyModel::named(&name).expect("a listed name is a model's"))
+    PossibleValuesParser::new(names)
+        .map(|name| AnyModel::named(&name).expect("clap accepts only known model names"))
 }
 
 pub(crate) fn format_parser() -> impl TypedValueParser<Value = Format> {
     let names = Format::ALL.iter().map(|(_, name)| *name);
     PossibleValuesParser::new(names).map(|name| {
         let listed = Format::ALL.iter().find(|(_, known)| *known == name);
-        listed.expect("a listed name is a format's").0
+        listed.expect("clap accepts only known format names").0
     })
 }
 
@@ -45,19 +46,19 @@ pub(crate) fn initial(text: &str) -> Result<serde_json::Value, std::convert::Inf
     })
 }
 
-pub(crate) fn promise(text: &str) -> Result<Promise, String> {
+pub(crate) fn promise(text: &str) -> Result<Guarantee, String> {
     let bounded = Consistency::STALE_BOUNDED;
     if let Some(bound) = text.strip_prefix(bounded).and_then(|rest| rest.strip_prefix('=')) {
-        return duration(bound).map(Consistency::StaleBounded).map(Promise::Consistency);
+        return duration(bound).map(Consistency::StaleBounded).map(Guarantee::Consistency);
     }
     if text == bounded {
         return Err(format!("say how stale a read may be: {bounded}=500ms"));
     }
     if let Some((promise, _)) = Consistency::NAMED.iter().find(|(_, name)| *name == text) {
-        return Ok(Promise::Consistency(*promise));
+        return Ok(Guarantee::Consistency(*promise));
     }
     if let Some(level) = Level::named(text) {
-        return Ok(Promise::Level(level));
+        return Ok(Guarantee::Level(level));
     }
     let mut names: Vec<&str> = Consistency::NAMED.iter().map(|(_, name)| *name).collect();
     names.push(bounded);

@@ -17,7 +17,7 @@ use crate::term::{Out, Term};
 use crate::text::{bytes, count};
 
 /// The default report path for `--open`.
-const USUAL_PAGE: &str = "runs/report.html";
+const DEFAULT_REPORT_PATH: &str = "runs/report.html";
 
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Views")]
@@ -71,7 +71,7 @@ pub(crate) fn prepare(path: &Path) -> Result<(), Problem> {
 
 impl PageArgs {
     pub(crate) fn path(&self) -> Option<&Path> {
-        self.report.as_deref().or(self.open.then_some(Path::new(USUAL_PAGE)))
+        self.report.as_deref().or(self.open.then_some(Path::new(DEFAULT_REPORT_PATH)))
     }
 
     pub(crate) fn is_wanted(&self) -> bool {
@@ -101,11 +101,11 @@ impl PageArgs {
     }
 }
 
-type Export = fn(&Timeline, &mut dyn Write) -> io::Result<()>;
+type ExportFn = fn(&Timeline, &mut dyn Write) -> io::Result<()>;
 
 impl ViewArgs {
-    fn exports(&self) -> impl Iterator<Item = (&Path, Export)> {
-        let all: [(_, Export); 3] = [
+    fn exports(&self) -> impl Iterator<Item = (&Path, ExportFn)> {
+        let all: [(_, ExportFn); 3] = [
             (&self.perfetto, export::perfetto),
             (&self.shiviz, export::shiviz),
             (&self.measures, export::csv),
@@ -124,7 +124,7 @@ impl ViewArgs {
         input: &Path,
         runs: usize,
         term: &'a Term,
-    ) -> Result<Views<'a>, Problem> {
+    ) -> Result<ViewWriter<'a>, Problem> {
         for (path, _) in self.exports() {
             let refuse = |why: &str, help: &str| {
                 Err(Problem::Refused { what: format!("{}: {why}", path.display()), help: help.to_owned() })
@@ -141,10 +141,10 @@ impl ViewArgs {
             prepare(path)?;
         }
         self.page.prepare()?;
-        Ok(Views { args: self, runs, chapters: Vec::new(), term })
+        Ok(ViewWriter { args: self, runs, chapters: Vec::new(), term })
     }
 
-    /// Runs a plan, and records it if a view is wanted.
+    /// Runs a spec, and records its timeline if a view was requested.
     pub(crate) fn run(
         &self,
         spec: &RunSpec,
@@ -160,7 +160,7 @@ impl ViewArgs {
         Ok((run, Some(timeline)))
     }
 
-    /// Carries out a run without limits, and records it.
+    /// Runs a spec without limits, and records its timeline.
     pub(crate) fn record(&self, spec: &RunSpec, term: &Term) -> (RunResult, Timeline) {
         show::record(spec, Keep::default(), self.logging(false, term))
     }
@@ -177,15 +177,15 @@ impl ViewArgs {
     }
 }
 
-/// The views of a command's runs.
-pub(crate) struct Views<'a> {
+/// Writes the exports and the report for a command's runs.
+pub(crate) struct ViewWriter<'a> {
     args: &'a ViewArgs,
     runs: usize,
     chapters: Vec<Packed>,
     term: &'a Term,
 }
 
-impl Views<'_> {
+impl ViewWriter<'_> {
     /// Writes the exports of a run, and keeps its chapter for the page.
     pub(crate) fn add(&mut self, chapter: &Chapter, timeline: Timeline) -> Result<(), Problem> {
         let Self { args, term, .. } = *self;

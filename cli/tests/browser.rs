@@ -12,12 +12,12 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-const QUIET: &str = "--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking \
+const CHROMIUM_FLAGS: &str = "--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking \
     --disable-component-update --disable-sync --disable-dev-shm-usage --window-size=1400,1200 --remote-debugging-pipe";
 
-/// Waits until the page stands, or says that it cannot.
-const READY: &str = "new Promise(function look(done) {
-    document.querySelector('[data-ready], [role=alert]') || performance.now() > 60000 ? done() : setTimeout(look, 10, done) })";
+/// Waits until the page is ready or shows an error, for at most a minute.
+const READY: &str = "new Promise(function poll(done) {
+    document.querySelector('[data-ready], [role=alert]') || performance.now() > 60000 ? done() : setTimeout(poll, 10, done) })";
 
 pub(crate) struct Browser {
     process: Child,
@@ -25,13 +25,14 @@ pub(crate) struct Browser {
     session: Value,
     calls: u64,
     is_loaded: bool,
-    /// Exceptions, and all that came to the console.
-    pub(crate) complaints: Vec<Value>,
+    /// Exceptions, console messages and log entries.
+    pub(crate) console_messages: Vec<Value>,
     _profile: TempDir,
 }
 
 impl Browser {
-    /// The one that `CHROMIUM` names, or `chromium` on the path. Without one it says that the test is left out.
+    /// Starts the browser named by `CHROMIUM`, or `chromium` on the path.
+    /// If there is none, prints that the test is skipped.
     pub(crate) fn start() -> Option<Self> {
         let on_path = || {
             env::split_paths(&env::var_os("PATH")?)
@@ -39,29 +40,29 @@ impl Browser {
                 .find(|file| file.exists())
         };
         let Some(program) = env::var_os("CHROMIUM").map(Into::into).or_else(on_path) else {
-            // `eprintln!` would be captured.
+            // Write to stderr directly, because the test harness captures `eprintln!`.
             let test = std::thread::current().name().unwrap_or_default().to_owned();
             let _ =
                 writeln!(io::stderr(), "{test} is left out: install chromium, or name a browser in CHROMIUM");
             return None;
         };
-        let profile = tempfile::tempdir().expect("a folder for the profile");
-        // Chromium's sandbox does not start for root.
+        let profile = tempfile::tempdir().expect("the browser profile folder should be created");
+        // Chromium refuses to run as root with its sandbox enabled.
         let is_root = profile.path().metadata().is_ok_and(|folder| folder.uid() == 0);
         let mut command = Command::new("sh");
         command.args(["-c", r#"exec "$0" "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1"#]).arg(program);
-        command.args(QUIET.split(' ')).args(is_root.then_some("--no-sandbox"));
+        command.args(CHROMIUM_FLAGS.split(' ')).args(is_root.then_some("--no-sandbox"));
         command.arg(format!("--user-data-dir={}", profile.path().display())).arg("about:blank");
         let mut process =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("a shell starts");
-        let answers = BufReader::new(process.stdout.take().expect("it is piped"));
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("`sh` should start");
+        let answers = BufReader::new(process.stdout.take().expect("the browser's stdout should be piped"));
         let mut browser = Self {
             process,
             answers,
             session: Value::Null,
             calls: 0,
             is_loaded: false,
-            complaints: Vec::new(),
+            console_messages: Vec::new(),
             _profile: profile,
         };
         let target = browser.call("Target.createTarget", json!({ "url": "about:blank" }));
@@ -75,14 +76,14 @@ impl Browser {
         Some(browser)
     }
 
-    fn hear(&mut self) -> Value {
+    fn read_message(&mut self) -> Value {
         let mut bytes = Vec::new();
-        self.answers.read_until(0, &mut bytes).expect("the pipe can be read");
-        assert_eq!(bytes.pop(), Some(0), "the browser has ended");
-        let message: Value = serde_json::from_slice(&bytes).expect("it speaks JSON");
+        self.answers.read_until(0, &mut bytes).expect("the browser's pipe should be readable");
+        assert_eq!(bytes.pop(), Some(0), "the browser exited unexpectedly");
+        let message: Value = serde_json::from_slice(&bytes).expect("the DevTools message should be JSON");
         match message["method"].as_str() {
             Some("Runtime.exceptionThrown" | "Runtime.consoleAPICalled" | "Log.entryAdded") => {
-                self.complaints.push(message.clone())
+                self.console_messages.push(message.clone())
             }
             Some("Page.frameNavigated") => {
                 self.is_loaded = message["params"]["frame"]["url"] != "about:blank"
@@ -98,9 +99,10 @@ impl Browser {
         if !self.session.is_null() {
             call["sessionId"] = self.session.clone();
         }
-        write!(self.process.stdin.as_mut().expect("it is piped"), "{call}\0").expect("the browser listens");
+        write!(self.process.stdin.as_mut().expect("the browser's stdin should be piped"), "{call}\0")
+            .expect("writing to the browser's pipe should succeed");
         loop {
-            let mut message = self.hear();
+            let mut message = self.read_message();
             if message["id"] == self.calls {
                 assert!(message["error"].is_null(), "{method}: {message}");
                 return message["result"].take();
@@ -112,7 +114,7 @@ impl Browser {
         self.is_loaded = false;
         self.call("Page.navigate", json!({ "url": format!("file://{}", page.display()) }));
         while !self.is_loaded {
-            self.hear();
+            self.read_message();
         }
         self.eval(READY);
     }
@@ -129,7 +131,7 @@ impl Browser {
             "Runtime.evaluate",
             json!({ "expression": expression, "awaitPromise": true, "returnByValue": true }),
         );
-        assert!(done["exceptionDetails"].is_null(), "{expression}: {done}\n{:#?}", self.complaints);
+        assert!(done["exceptionDetails"].is_null(), "{expression}: {done}\n{:#?}", self.console_messages);
         done["result"]["value"].take()
     }
 
@@ -139,7 +141,7 @@ impl Browser {
         let text = self.eval(&format!(
             "[document.querySelector({selector:?})].find((it) => it?.checkVisibility())?.innerText"
         ));
-        assert!(self.complaints.is_empty(), "{:#?}", self.complaints);
+        assert!(self.console_messages.is_empty(), "{:#?}", self.console_messages);
         assert!(text.as_str().is_some_and(|text| text.contains(words)), "{selector} lacks {words:?}: {text}");
     }
 
@@ -158,7 +160,7 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // Waiting closes the pipe, and the browser ends with it.
+        // `wait` closes the browser's command pipe, which makes the browser exit.
         let _ = self.process.wait();
     }
 }

@@ -21,25 +21,25 @@ const GOOD: &str = r#"{"history":1,"model":"queue","initial":[7]}
 {"client":2,"type":"ok","value":"a"}
 "#;
 
-/// A folder of its own for a test, with some histories in it.
-struct Place(PathBuf);
+/// A test's own working directory, which starts with two histories.
+struct HistoryDir(PathBuf);
 
-impl Place {
+impl HistoryDir {
     fn new(name: &str) -> Self {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
         let _ = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).expect("a folder that can be written to");
-        let place = Self(folder);
-        place.write("stale.log", STALE);
-        place.write("good.jsonl", GOOD);
-        place
+        fs::create_dir_all(&folder).expect("the test folder should be created");
+        let dir = Self(folder);
+        dir.write("stale.log", STALE);
+        dir.write("good.jsonl", GOOD);
+        dir
     }
 
     fn write(&self, file: &str, text: &str) {
-        fs::write(self.0.join(file), text).expect("a folder that can be written to");
+        fs::write(self.0.join(file), text).expect("the test file should be writable");
     }
 
-    /// Runs the command; its stdout and stderr.
+    /// Runs the command, asserts its exit code, and returns its stdout and stderr.
     #[track_caller]
     fn run(&self, args: &[&str], code: i32) -> (String, String) {
         self.run_with(Stdio::null(), args, code)
@@ -49,8 +49,8 @@ impl Place {
     fn run_with(&self, input: Stdio, args: &[&str], code: i32) -> (String, String) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
         let output = command.args(args).current_dir(&self.0).env("NO_COLOR", "1").stdin(input).output();
-        let output = output.expect("the command can be started");
-        let text = |bytes| String::from_utf8(bytes).expect("text");
+        let output = output.expect("seedbed should start");
+        let text = |bytes| String::from_utf8(bytes).expect("the output should be UTF-8");
         let (out, err) = (text(output.stdout), text(output.stderr));
         assert_eq!(output.status.code(), Some(code), "stdout:\n{out}\nstderr:\n{err}");
         (out, err)
@@ -58,9 +58,9 @@ impl Place {
 }
 
 #[test]
-fn several_histories_are_judged_and_counted() {
-    let place = Place::new("check");
-    let (out, err) = place.run(&["check", "good.jsonl", "stale.log"], 1);
+fn check_prints_each_verdict_and_the_totals() {
+    let dir = HistoryDir::new("check");
+    let (out, err) = dir.run(&["check", "good.jsonl", "stale.log"], 1);
     assert_eq!(err, "");
     assert!(
         out.starts_with("good.jsonl: ok (queue, 3 operations, 2 answered)\nstale.log: violation"),
@@ -69,34 +69,37 @@ fn several_histories_are_judged_and_counted() {
     assert!(out.contains("\n  invoked in  stale.log:5\n  signature   linearizable/read/"), "{out}");
     assert!(out.contains("\n    > 0.005s to 0.006s c0 op2 read: nothing\n"), "{out}");
     assert!(out.contains("\n2 histories: 1 ok, 1 violation, 0 unknown, 0 unreadable, in "), "{out}");
-    place.run(&["check", "good.jsonl"], 0);
+    dir.run(&["check", "good.jsonl"], 0);
 
-    let (out, err) = place.run(&["check", "stale.log", "--json"], 1);
-    let document: Value = serde_json::from_str(&out).expect("stdout is one document");
+    let (out, err) = dir.run(&["check", "stale.log", "--json"], 1);
+    let document: Value = serde_json::from_str(&out).expect("stdout should be one JSON document");
     assert_eq!(document["histories"][0]["line"], 5);
-    assert!(err.starts_with("stale.log: violation"), "text for people goes to stderr: {err}");
+    assert!(
+        err.starts_with("stale.log: violation"),
+        "with --json, the text report should go to stderr: {err}"
+    );
 }
 
 #[test]
-fn what_cannot_be_decided_is_said() {
-    let place = Place::new("steps");
+fn exhausted_step_budget_gives_unknown_verdict() {
+    let dir = HistoryDir::new("steps");
     let events = r#"{"history":1,"model":"counter"}
 {"client":1,"type":"invoke","f":"add","value":1}
 {"client":2,"type":"invoke","f":"add-and-get","value":2}
 {"client":1,"type":"ok"}
 {"client":2,"type":"ok","value":3}
 "#;
-    place.write("counter.jsonl", events);
-    place.run(&["check", "counter.jsonl"], 0);
-    let (out, _) = place.run(&["check", "counter.jsonl", "--steps", "0"], 3);
+    dir.write("counter.jsonl", events);
+    dir.run(&["check", "counter.jsonl"], 0);
+    let (out, _) = dir.run(&["check", "counter.jsonl", "--steps", "0"], 3);
     assert!(out.starts_with("counter.jsonl: unknown: out of steps"), "{out}");
 }
 
 #[test]
-fn a_broken_history_is_shown_where_it_breaks() {
-    let place = Place::new("broken");
-    place.write("twice.jsonl", &format!("{GOOD}{{\"client\":2,\"type\":\"ok\",\"value\":8}}\n"));
-    let (out, err) = place.run(&["check", "twice.jsonl", "stale.log", "missing.log"], 2);
+fn invalid_history_reports_location_and_hint() {
+    let dir = HistoryDir::new("broken");
+    dir.write("twice.jsonl", &format!("{GOOD}{{\"client\":2,\"type\":\"ok\",\"value\":8}}\n"));
+    let (out, err) = dir.run(&["check", "twice.jsonl", "stale.log", "missing.log"], 2);
     let expected = "error: an operation of process 2 returns twice, first in line 6
  --> twice.jsonl:7:1
   |
@@ -105,36 +108,39 @@ fn a_broken_history_is_shown_where_it_breaks() {
 error: missing.log: No such file or directory (os error 2)
 ";
     assert_eq!(err, expected);
-    assert!(out.contains("1 violation, 0 unknown, 2 unreadable"), "the others are judged: {out}");
+    assert!(
+        out.contains("1 violation, 0 unknown, 2 unreadable"),
+        "the readable history should still be checked: {out}"
+    );
 
-    let (_, err) = place.run(&["check", "good.jsonl", "--model", "set"], 2);
+    let (_, err) = dir.run(&["check", "good.jsonl", "--model", "set"], 2);
     assert!(
         err.contains("expected one of the operations add, remove, contains, read, found enqueue"),
         "{err}"
     );
-    place.write("nameless.jsonl", "{\"client\":2,\"type\":\"invoke\",\"f\":\"read\"}");
-    let (_, err) = place.run(&["check", "nameless.jsonl"], 2);
+    dir.write("nameless.jsonl", "{\"client\":2,\"type\":\"invoke\",\"f\":\"read\"}");
+    let (_, err) = dir.run(&["check", "nameless.jsonl"], 2);
     assert!(err.contains("help: give one with --model"), "{err}");
-    place.write("misnamed.jsonl", "{\"history\":1,\"model\":\"quue\"}");
-    let (_, err) = place.run(&["check", "misnamed.jsonl"], 2);
+    dir.write("misnamed.jsonl", "{\"history\":1,\"model\":\"quue\"}");
+    let (_, err) = dir.run(&["check", "misnamed.jsonl"], 2);
     assert!(err.contains("there is no model `quue`") && err.contains("did you mean --model queue?"), "{err}");
-    let (_, err) = place.run(&["check", "goods.jsonl"], 2);
+    let (_, err) = dir.run(&["check", "goods.jsonl"], 2);
     assert!(err.contains("did you mean good.jsonl?"), "{err}");
 }
 
 #[test]
-fn a_converted_history_has_the_same_verdict() {
-    let place = Place::new("convert");
-    place.run(&["history", "convert", "stale.log", "--to", "jsonl", "-o", "stale.jsonl"], 0);
-    place.run(&["history", "convert", "stale.jsonl", "--to", "edn", "-o", "stale.edn"], 0);
-    let (first, _) = place.run(&["check", "stale.log"], 1);
-    let (second, _) = place.run(&["check", "stale.jsonl"], 1);
-    let (third, _) = place.run(&["check", "stale.edn", "--model", "cas-register"], 1);
-    // The head line moves the lines by one.
+fn converted_history_keeps_its_verdict() {
+    let dir = HistoryDir::new("convert");
+    dir.run(&["history", "convert", "stale.log", "--to", "jsonl", "-o", "stale.jsonl"], 0);
+    dir.run(&["history", "convert", "stale.jsonl", "--to", "edn", "-o", "stale.edn"], 0);
+    let (first, _) = dir.run(&["check", "stale.log"], 1);
+    let (second, _) = dir.run(&["check", "stale.jsonl"], 1);
+    let (third, _) = dir.run(&["check", "stale.edn", "--model", "cas-register"], 1);
+    // The JSONL header shifts line numbers by one.
     assert_eq!(second.replace("stale.jsonl:6", "stale.log:5").replace("jsonl", "log"), first);
     assert_eq!(third.replace("edn", "log"), first);
-    let (text, _) = place.run(&["history", "convert", "good.jsonl", "--to", "porcupine"], 0);
-    let document: Value = serde_json::from_str(&text).expect("one document");
+    let (text, _) = dir.run(&["history", "convert", "good.jsonl", "--to", "porcupine"], 0);
+    let document: Value = serde_json::from_str(&text).expect("stdout should be one JSON document");
     assert_eq!(document["Partitions"][0]["History"].as_array().map(Vec::len), Some(3));
 }
 
@@ -151,10 +157,10 @@ const BACK: &str = r#"{"history":1,"model":"register"}
 "#;
 
 #[test]
-fn a_promise_can_be_chosen() {
-    let place = Place::new("promise");
-    place.write("back.jsonl", BACK);
-    let (out, _) = place.run(&["check", "back.jsonl", "--consistency", "monotonic-reads"], 1);
+fn consistency_flag_selects_the_checked_guarantee() {
+    let dir = HistoryDir::new("promise");
+    dir.write("back.jsonl", BACK);
+    let (out, _) = dir.run(&["check", "back.jsonl", "--consistency", "monotonic-reads"], 1);
     let expected = "back.jsonl: violation (register, monotonic-reads, 4 operations, 4 answered)
   read by c2 returned 1 at 8.000s, but read by c2 had returned 2 at 6.000s, which is newer: c1 invoked \
 write(1) before write(2)
@@ -162,25 +168,25 @@ write(1) before write(2)
   signature   monotonic-reads/read/went-back
 ";
     assert!(out.starts_with(expected), "{out}");
-    place.run(&["check", "back.jsonl", "--consistency", "read-your-writes"], 0);
-    place.run(&["check", "back.jsonl", "--consistency", "sequential"], 1);
-    place.run(&["check", "back.jsonl", "--consistency", "stale-bounded=2s"], 1);
-    let (out, _) = place.run(&["check", "back.jsonl", "--consistency", "stale-bounded=3500ms", "--json"], 0);
-    let document: Value = serde_json::from_str(&out).expect("stdout is one document");
+    dir.run(&["check", "back.jsonl", "--consistency", "read-your-writes"], 0);
+    dir.run(&["check", "back.jsonl", "--consistency", "sequential"], 1);
+    dir.run(&["check", "back.jsonl", "--consistency", "stale-bounded=2s"], 1);
+    let (out, _) = dir.run(&["check", "back.jsonl", "--consistency", "stale-bounded=3500ms", "--json"], 0);
+    let document: Value = serde_json::from_str(&out).expect("stdout should be one JSON document");
     assert_eq!(document["histories"][0]["consistency"], "stale-bounded=3.500s");
 
-    let (_, err) = place.run(&["check", "good.jsonl", "--consistency", "monotonic-reads"], 2);
+    let (_, err) = dir.run(&["check", "good.jsonl", "--consistency", "monotonic-reads"], 2);
     assert!(err.contains("monotonic-reads is about reads and writes of registers"), "{err}");
     assert!(err.contains("help: give --consistency linearizable, sequential or"), "{err}");
-    let (_, err) = place.run(&["check", "back.jsonl", "--consistency", "stale-bounded"], 2);
+    let (_, err) = dir.run(&["check", "back.jsonl", "--consistency", "stale-bounded"], 2);
     assert!(err.contains("say how stale a read may be: stale-bounded=500ms"), "{err}");
-    let (_, err) = place.run(&["check", "back.jsonl", "--consistency", "monotonic-read"], 2);
+    let (_, err) = dir.run(&["check", "back.jsonl", "--consistency", "monotonic-read"], 2);
     assert!(err.contains("did you mean monotonic-reads? one of linearizable, sequential,"), "{err}");
-    let (_, err) = place.run(&["check", "back.jsonl", "--consistency", "stale-bounded=5"], 2);
+    let (_, err) = dir.run(&["check", "back.jsonl", "--consistency", "stale-bounded=5"], 2);
     assert!(err.contains("unit"), "{err}");
 }
 
-/// Two withdraw from what both read, one after an old read, and one finds what the others did.
+/// Write skew: T0 and T1 each read the key that the other appends to. T2 sees both appends, and T3 aborts.
 const SKEW: &str = "\
 {:type :invoke, :process 0, :f :txn, :value [[:r 1 nil] [:append 2 10]], :time 10}
 {:type :invoke, :process 1, :f :txn, :value [[:r 2 nil] [:append 1 20]], :time 11}
@@ -193,10 +199,10 @@ const SKEW: &str = "\
 ";
 
 #[test]
-fn transactions_are_judged_by_levels() {
-    let place = Place::new("transactions");
-    place.write("skew.edn", SKEW);
-    let (out, err) = place.run(&["check", "skew.edn", "--model", "list-append"], 1);
+fn transactions_are_checked_against_isolation_levels() {
+    let dir = HistoryDir::new("transactions");
+    dir.write("skew.edn", SKEW);
+    let (out, err) = dir.run(&["check", "skew.edn", "--model", "list-append"], 1);
     let expected = "\
 skew.edn: violation (list-append, strict-serializable, 4 transactions, 3 committed, 1 aborted)
   holds       strong-snapshot-isolation
@@ -207,13 +213,15 @@ skew.edn: violation (list-append, strict-serializable, 4 transactions, 3 committ
 ";
     assert_eq!((&out[..], &err[..]), (expected, ""));
     let weaker = ["check", "skew.edn", "--model", "list-append", "--consistency", "snapshot-isolation"];
-    let (out, _) = place.run(&weaker, 0);
-    let (head, rest) = expected.split_once("  signature   isolation/G2-item\n").expect("it has one");
+    let (out, _) = dir.run(&weaker, 0);
+    let (head, rest) = expected
+        .split_once("  signature   isolation/G2-item\n")
+        .expect("the expected output should have a signature line");
     let head = head.replace("violation", "ok").replace("strict-serializable", "snapshot-isolation");
     assert_eq!(out, head + &rest.replace("forbidden", "allowed"));
 
-    let (out, _) = place.run(&["check", "skew.edn", "--model", "list-append", "--json"], 1);
-    let document: Value = serde_json::from_str(&out).expect("stdout is one document");
+    let (out, _) = dir.run(&["check", "skew.edn", "--model", "list-append", "--json"], 1);
+    let document: Value = serde_json::from_str(&out).expect("stdout should be one JSON document");
     let history = &document["histories"][0];
     assert_eq!(history["consistency"], "strict-serializable");
     assert_eq!(history["verdict"]["Violation"]["kind"], "g2-item");
@@ -221,25 +229,25 @@ skew.edn: violation (list-append, strict-serializable, 4 transactions, 3 committ
     assert_eq!(history["anomalies"][0]["lines"], serde_json::json!([1, 2]));
     assert_eq!([&history["line"], &history["operations"], &history["answered"]], [1, 4, 3]);
 
-    // Its own format tells the model, so that histories of all kinds can be judged at once.
+    // JSONL files name their model, so one command can check histories of different models.
     let convert =
         ["history", "convert", "skew.edn", "--model", "list-append", "--to", "jsonl", "-o", "skew.jsonl"];
-    place.run(&convert, 0);
-    let (out, _) = place.run(&["check", "good.jsonl", "skew.jsonl", "stale.log"], 1);
+    dir.run(&convert, 0);
+    let (out, _) = dir.run(&["check", "good.jsonl", "skew.jsonl", "stale.log"], 1);
     assert!(out.contains("good.jsonl: ok (queue, "), "{out}");
     assert!(
         out.contains("skew.jsonl: violation (list-append, ") && out.contains("lines: T0 2, T1 3\n"),
         "{out}"
     );
     assert!(out.contains("3 histories: 1 ok, 2 violations, 0 unknown, 0 unreadable"), "{out}");
-    let (out, _) = place.run(&["history", "convert", "skew.jsonl", "--to", "edn"], 0);
+    let (out, _) = dir.run(&["history", "convert", "skew.jsonl", "--to", "edn"], 0);
     let value = ":f :txn, :value [[:r 2 nil] [:append 1 20]], :time 11";
     assert!(out.contains(&format!("{{:index 1, :type :invoke, :process 1, {value}}}\n")), "{out}");
-    let (_, err) = place.run(&["history", "convert", "skew.jsonl", "--to", "porcupine"], 2);
+    let (_, err) = dir.run(&["history", "convert", "skew.jsonl", "--to", "porcupine"], 2);
     assert!(err.contains("`list-append` is a model of transactions"), "{err}");
 }
 
-/// Two clients wrote, and two see that in opposite orders.
+/// A long fork: two readers see two independent writes in opposite orders.
 const FORK: &str = "{:type :invoke, :f :txn, :value [[:w 0 1]], :process 0, :time 1}
 {:type :invoke, :f :txn, :value [[:w 1 1]], :process 1, :time 2}
 {:type :invoke, :f :txn, :value [[:r 0 nil] [:r 1 nil]], :process 2, :time 3}
@@ -251,57 +259,58 @@ const FORK: &str = "{:type :invoke, :f :txn, :value [[:w 0 1]], :process 0, :tim
 ";
 
 #[test]
-fn a_long_fork_is_a_violation_and_an_old_snapshot_is_none() {
-    let place = Place::new("long-fork");
-    place.write("fork.edn", FORK);
-    let (out, _) = place.run(&["check", "fork.edn", "--model", "long-fork"], 1);
+fn long_fork_model_rejects_forks_but_allows_stale_snapshots() {
+    let dir = HistoryDir::new("long-fork");
+    dir.write("fork.edn", FORK);
+    let (out, _) = dir.run(&["check", "fork.edn", "--model", "long-fork"], 1);
     assert!(out.starts_with("fork.edn: violation (long-fork, snapshot-isolation, 4 transactions,"), "{out}");
     let later = "{:type :invoke, :f :txn, :value [[:r 0 nil] [:r 1 nil]], :process 4, :time 9}
 {:type :ok, :f :txn, :value [[:r 0 1] [:r 1 nil]], :process 4, :time 10}\n";
-    place.write("old.edn", &(FORK.replace("[:r 1 1] [:r 0 nil]", "[:r 1 nil] [:r 0 1]") + later));
-    place.run(&["check", "old.edn", "--model", "long-fork"], 0);
-    place.run(&["check", "old.edn", "--model", "rw-register"], 1);
+    dir.write("old.edn", &(FORK.replace("[:r 1 1] [:r 0 nil]", "[:r 1 nil] [:r 0 1]") + later));
+    dir.run(&["check", "old.edn", "--model", "long-fork"], 0);
+    dir.run(&["check", "old.edn", "--model", "rw-register"], 1);
 }
 
 #[test]
-fn many_anomalies_are_told_shortest_first() {
-    let place = Place::new("anomalies");
-    // Twelve reads that nobody can have made, and a lost update.
+fn anomalies_are_listed_shortest_first() {
+    let dir = HistoryDir::new("anomalies");
+    // Build one lost update, and twelve reads of values that were never written.
     let mut text = String::new();
-    let mut add = |process: usize, asked: &str, told: &str| {
+    let mut add = |process: usize, invoked: &str, returned: &str| {
         let event = |kind: &str, value: &str| {
             format!("{{\"client\":{process},\"type\":\"{kind}\",\"f\":\"txn\",\"value\":[{value}]}}\n")
         };
-        text += &(event("invoke", asked) + &event("ok", told));
+        text += &(event("invoke", invoked) + &event("ok", returned));
     };
     add(0, r#"["r",1,null],["w",1,1]"#, r#"["r",1,null],["w",1,1]"#);
     add(1, r#"["r",1,null],["w",1,2]"#, r#"["r",1,null],["w",1,2]"#);
     for number in 2..14 {
         add(number, r#"["r",2,null]"#, &format!(r#"["r",2,{number}]"#));
     }
-    place.write("many.jsonl", &text);
+    dir.write("many.jsonl", &text);
     let args = ["check", "many.jsonl", "--model", "rw-register", "--consistency", "read-committed"];
-    let (out, _) = place.run(&args, 1);
+    let (out, _) = dir.run(&args, 1);
     assert!(
         out.contains("  holds       no level\n  signature   isolation/garbage read\n  forbidden\n"),
         "{out}"
     );
     assert!(out.contains("    garbage read: T11 read 11 of 2, which nobody wrote\n      invoked in lines: T11 23\n    … and 2 more; --json has all of them\n  allowed\n    lost update: T0 and T1 both"), "{out}");
-    let (out, _) = place.run(&[&args[..], &["--json"]].concat(), 1);
-    let document: Value = serde_json::from_str(&out).expect("stdout is one document");
-    let anomalies = document["histories"][0]["anomalies"].as_array().expect("a list").clone();
+    let (out, _) = dir.run(&[&args[..], &["--json"]].concat(), 1);
+    let document: Value = serde_json::from_str(&out).expect("stdout should be one JSON document");
+    let anomalies =
+        document["histories"][0]["anomalies"].as_array().expect("`anomalies` should be an array").clone();
     let lengths: Vec<usize> = anomalies.iter().map(|a| a["lines"].as_array().map_or(0, Vec::len)).collect();
     assert!(lengths.is_sorted() && lengths.len() > 12, "{lengths:?}");
     assert_eq!([&anomalies[0]["forbidden"], &anomalies[12]["forbidden"]], [true, false]);
 }
 
 #[test]
-fn what_is_no_history_of_transactions_is_said() {
-    let place = Place::new("no-transactions");
-    place.write("skew.edn", SKEW);
+fn invalid_transactions_and_mismatched_levels_are_rejected() {
+    let dir = HistoryDir::new("no-transactions");
+    dir.write("skew.edn", SKEW);
     let last = "{:type :invoke, :process 0, :f :txn, :value [[:append 3 nil]]}";
-    place.write("bad.edn", &format!("{SKEW}{last}\n"));
-    let (out, err) = place.run(&["check", "bad.edn", "skew.edn", "--model", "list-append"], 2);
+    dir.write("bad.edn", &format!("{SKEW}{last}\n"));
+    let (out, err) = dir.run(&["check", "bad.edn", "skew.edn", "--model", "list-append"], 2);
     let expected = "error: expected an element, a whole number, found null
  --> bad.edn:9:1
   |
@@ -310,53 +319,52 @@ fn what_is_no_history_of_transactions_is_said() {
 ";
     assert_eq!(err, expected);
     assert!(out.contains("2 histories: 0 ok, 1 violation, 0 unknown, 1 unreadable"), "{out}");
-    let (_, err) = place.run(&["check", "skew.edn", "--model", "rw-register"], 2);
+    let (_, err) = dir.run(&["check", "skew.edn", "--model", "rw-register"], 2);
     assert!(err.contains("expected one of the actions w, r, found append"), "{err}");
 
     let args = ["check", "skew.edn", "--model", "list-append", "--consistency", "linearizable"];
-    let (_, err) = place.run(&args, 2);
+    let (_, err) = dir.run(&args, 2);
     assert!(err.contains("linearizable is no promise about transactions, and `list-append` is"), "{err}");
     assert!(err.contains("help: give --consistency one of read-uncommitted, read-committed,"), "{err}");
-    let (_, err) = place.run(&["check", "good.jsonl", "--consistency", "serializable"], 2);
+    let (_, err) = dir.run(&["check", "good.jsonl", "--consistency", "serializable"], 2);
     assert!(err.contains("serializable is a promise about transactions, and `queue` is no model"), "{err}");
-    let (_, err) = place.run(&["check", "good.jsonl", "--consistency", "serialisable"], 2);
+    let (_, err) = dir.run(&["check", "good.jsonl", "--consistency", "serialisable"], 2);
     assert!(err.contains("did you mean serializable?"), "{err}");
-    let (out, _) = place.run(&["list", "models"], 0);
+    let (out, _) = dir.run(&["list", "models"], 0);
     assert!(out.contains("\nlist-append ") && out.contains("\nrw-register "), "{out}");
 }
 
 #[test]
-fn what_was_not_read_is_no_history() {
-    let place = Place::new("nothing");
-    place.write("empty.jsonl", "");
-    place.write("head.jsonl", "{\"history\":1,\"model\":\"register\"}\n");
-    place.write("other.log", "Everything looks good!\n");
-    let (out, err) =
-        place.run(&["check", "empty.jsonl", "head.jsonl", "other.log", "--model", "register"], 2);
+fn history_without_operations_is_rejected() {
+    let dir = HistoryDir::new("nothing");
+    dir.write("empty.jsonl", "");
+    dir.write("head.jsonl", "{\"history\":1,\"model\":\"register\"}\n");
+    dir.write("other.log", "Everything looks good!\n");
+    let (out, err) = dir.run(&["check", "empty.jsonl", "head.jsonl", "other.log", "--model", "register"], 2);
     assert!(err.contains("error: empty.jsonl:1: expected an operation, found an empty file"), "{err}");
     assert!(err.contains("found none: nothing was recorded\n --> head.jsonl:1:1"), "{err}");
     assert!(err.contains("found another line\n --> other.log:1:1"), "{err}");
     assert!(out.contains("0 ok, 0 violations, 0 unknown, 3 unreadable"), "{out}");
     let convert = ["history", "convert", "head.jsonl", "--to", "edn"];
-    assert!(place.run(&convert, 2).1.contains("nothing was recorded"));
+    assert!(dir.run(&convert, 2).1.contains("nothing was recorded"));
 }
 
 #[test]
-fn what_was_skipped_is_said() {
-    let place = Place::new("skipped");
-    place.write("noisy.log", &format!("a\nb\n{STALE}"));
-    let (out, _) = place.run(&["check", "noisy.log"], 1);
+fn skipped_log_lines_are_reported() {
+    let dir = HistoryDir::new("skipped");
+    dir.write("noisy.log", &format!("a\nb\n{STALE}"));
+    let (out, _) = dir.run(&["check", "noisy.log"], 1);
     assert!(
         out.ends_with("\n  skipped     2 that are not client operations, the first in line 1\n"),
         "{out}"
     );
-    let (out, _) = place.run(&["check", "noisy.log", "stale.log", "--json"], 1);
-    let document: Value = serde_json::from_str(&out).expect("stdout is one document");
+    let (out, _) = dir.run(&["check", "noisy.log", "stale.log", "--json"], 1);
+    let document: Value = serde_json::from_str(&out).expect("stdout should be one JSON document");
     let [noisy, quiet] = [&document["histories"][0], &document["histories"][1]];
     assert_eq!((&noisy["skipped"], &noisy["first_skipped"]), (&2.into(), &1.into()));
     assert_eq!((&quiet["skipped"], &quiet["first_skipped"]), (&0.into(), &Value::Null));
-    place.write("damaged.log", &STALE.replacen(":ok\t:write\t1", ":ok\t:wri", 1));
-    let (_, err) = place.run(&["check", "damaged.log"], 2);
+    dir.write("damaged.log", &STALE.replacen(":ok\t:write\t1", ":ok\t:wri", 1));
+    let (_, err) = dir.run(&["check", "damaged.log"], 2);
     assert!(err.contains("found a part of them\n --> damaged.log:2:1"), "{err}");
 }
 
@@ -369,74 +377,74 @@ const FROM_0: &str = "\
 ";
 
 #[test]
-fn the_initial_state_can_be_given() {
-    let place = Place::new("initial");
-    place.write("from-0.edn", FROM_0);
+fn initial_flag_sets_the_initial_state() {
+    let dir = HistoryDir::new("initial");
+    dir.write("from-0.edn", FROM_0);
     let args = ["check", "from-0.edn", "--model", "cas-register"];
-    let (out, _) = place.run(&args, 1);
+    let (out, _) = dir.run(&args, 1);
     let note = "\n  note        0 was never written: if it is the initial value, give --initial 0\n";
     assert!(out.ends_with(note), "{out}");
-    place.run(&[&args[..], &["--initial", "0"]].concat(), 0);
-    let (out, _) = place.run(&[&args[..], &["--initial", "-1"]].concat(), 1);
-    assert!(!out.contains("--initial"), "it was given: {out}");
-    let (_, err) = place.run(&[&args[..], &["--initial", "x"]].concat(), 2);
+    dir.run(&[&args[..], &["--initial", "0"]].concat(), 0);
+    let (out, _) = dir.run(&[&args[..], &["--initial", "-1"]].concat(), 1);
+    assert!(!out.contains("--initial"), "the hint should be omitted when --initial is given: {out}");
+    let (_, err) = dir.run(&[&args[..], &["--initial", "x"]].concat(), 2);
     assert_eq!(err, "error: from-0.edn: --initial: expected a whole number, found \"x\"\n");
-    // A format that can tell it is told.
+    // Conversion to JSONL stores the initial value, so the check needs no `--initial`.
     let convert =
         ["history", "convert", "from-0.edn", "--model", "cas-register", "--initial", "0", "--to", "jsonl"];
-    place.run(&[&convert[..], &["-o", "from-0.jsonl"]].concat(), 0);
-    place.run(&["check", "from-0.jsonl"], 0);
+    dir.run(&[&convert[..], &["-o", "from-0.jsonl"]].concat(), 0);
+    dir.run(&["check", "from-0.jsonl"], 0);
 }
 
 #[test]
-fn a_history_may_come_from_anywhere() {
-    let place = Place::new("anywhere");
-    let input = || File::open(place.0.join("stale.log")).expect("it was written").into();
-    let (out, _) = place.run_with(input(), &["check", "-"], 1);
+fn check_reads_stdin_and_utf16_and_explains_wrong_inputs() {
+    let dir = HistoryDir::new("anywhere");
+    let input = || File::open(dir.0.join("stale.log")).expect("stale.log should open").into();
+    let (out, _) = dir.run_with(input(), &["check", "-"], 1);
     assert!(out.starts_with("-: violation (cas-register, "), "{out}");
     let utf16: Vec<u8> = format!("\u{feff}{GOOD}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    fs::write(place.0.join("powershell.jsonl"), utf16).expect("a folder that can be written to");
-    place.run(&["check", "powershell.jsonl"], 0);
-    place.write("misnamed.edn", STALE);
-    let (_, err) = place.run(&["check", "misnamed.edn", "--model", "register"], 2);
+    fs::write(dir.0.join("powershell.jsonl"), utf16).expect("the test file should be writable");
+    dir.run(&["check", "powershell.jsonl"], 0);
+    dir.write("misnamed.edn", STALE);
+    let (_, err) = dir.run(&["check", "misnamed.edn", "--model", "register"], 2);
     assert!(err.contains("help: it looks like jepsen-log: give --format jepsen-log"), "{err}");
-    fs::write(place.0.join("latin.jsonl"), b"{\"client\":\xe9}").expect("a folder that can be written to");
-    let (_, err) = place.run(&["check", "latin.jsonl"], 2);
+    fs::write(dir.0.join("latin.jsonl"), b"{\"client\":\xe9}").expect("the test file should be writable");
+    let (_, err) = dir.run(&["check", "latin.jsonl"], 2);
     assert!(
         err.contains("found the byte 0xe9: save the file as UTF-8") && !err.contains("did you mean"),
         "{err}"
     );
-    fs::create_dir(place.0.join("latest")).expect("a folder that can be written to");
-    place.write("latest/history.edn", FROM_0);
-    let (_, err) = place.run(&["check", "latest"], 2);
+    fs::create_dir(dir.0.join("latest")).expect("the subfolder should be created");
+    dir.write("latest/history.edn", FROM_0);
+    let (_, err) = dir.run(&["check", "latest"], 2);
     assert!(err.contains("help: give latest/history.edn"), "{err}");
 }
 
 #[test]
-fn an_unknown_workload_is_told_the_models() {
-    let place = Place::new("workloads");
+fn missing_or_wrong_model_suggests_matching_models() {
+    let dir = HistoryDir::new("workloads");
     let one = |f: &str| {
         let event = |kind: &str| format!("{{:process 0, :type :{kind}, :f :{f}, :value 1}}\n");
         event("invoke") + &event("ok")
     };
-    place.write("queue.edn", &one("enqueue"));
-    let (_, err) = place.run(&["check", "queue.edn"], 2);
+    dir.write("queue.edn", &one("enqueue"));
+    let (_, err) = dir.run(&["check", "queue.edn"], 2);
     assert!(err.contains("help: give one with --model: queue or unordered-queue; "), "{err}");
     assert!(err.contains("all models: kv, register, "), "{err}");
-    let (_, err) = place.run(&["check", "queue.edn", "--model", "set"], 2);
+    let (_, err) = dir.run(&["check", "queue.edn", "--model", "set"], 2);
     assert!(err.contains("help: give --model queue or unordered-queue"), "{err}");
-    place.write("other.edn", &one("juggle"));
-    let (_, err) = place.run(&["check", "other.edn", "--model", "set"], 2);
+    dir.write("other.edn", &one("juggle"));
+    let (_, err) = dir.run(&["check", "other.edn", "--model", "set"], 2);
     assert!(
         err.contains("no --model has all operations of this history; the models are kv, register, "),
         "{err}"
     );
-    place.write("skew.edn", SKEW);
-    let (_, err) = place.run(&["check", "skew.edn"], 2);
+    dir.write("skew.edn", SKEW);
+    let (_, err) = dir.run(&["check", "skew.edn"], 2);
     assert!(err.contains("--model: list-append; "), "{err}");
 }
 
-/// A history that takes some hundred megabytes.
+/// A history that needs a few hundred megabytes to check.
 fn large() -> String {
     let operation =
         "{\"client\":1,\"type\":\"invoke\",\"f\":\"add\",\"value\":1}\n{\"client\":1,\"type\":\"ok\"}\n";
@@ -445,27 +453,27 @@ fn large() -> String {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn memory_has_a_bound() {
-    let place = Place::new("memory");
-    place.write("large.jsonl", &large());
-    let (out, err) = place.run(&["check", "large.jsonl", "stale.log", "--memory", "40MiB", "--json"], 1);
+fn exceeding_memory_limit_gives_unknown_verdict() {
+    let dir = HistoryDir::new("memory");
+    dir.write("large.jsonl", &large());
+    let (out, err) = dir.run(&["check", "large.jsonl", "stale.log", "--memory", "40MiB", "--json"], 1);
     assert!(err.contains("large.jsonl: unknown: out of memory\n"), "{err}");
     assert!(err.contains("more than 40.0 MiB were needed: give --memory"), "{err}");
-    let document: Value = serde_json::from_str(&out).expect("stdout is one document");
+    let document: Value = serde_json::from_str(&out).expect("stdout should be one JSON document");
     assert_eq!(document["histories"][0]["verdict"]["Unknown"]["what"], "memory");
-    assert_eq!(document["histories"][1]["line"], 5, "the others are judged");
-    place.run(&["check", "large.jsonl", "--memory", "40MiB"], 3);
-    place.run(&["check", "large.jsonl", "--memory", "4GiB"], 0);
+    assert_eq!(document["histories"][1]["line"], 5, "the small history should still be checked");
+    dir.run(&["check", "large.jsonl", "--memory", "40MiB"], 3);
+    dir.run(&["check", "large.jsonl", "--memory", "4GiB"], 0);
 }
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_system_that_gives_no_memory_is_no_crash() {
-    let place = Place::new("no-memory");
-    place.write("large.jsonl", &large());
+fn allocation_failure_exits_as_inconclusive() {
+    let dir = HistoryDir::new("no-memory");
+    dir.write("large.jsonl", &large());
     let limited = format!("ulimit -v 150000; exec '{}' check large.jsonl", env!("CARGO_BIN_EXE_seedbed"));
-    let output = Command::new("sh").args(["-c", &limited]).current_dir(&place.0).output();
-    let output = output.expect("a shell can be started");
+    let output = Command::new("sh").args(["-c", &limited]).current_dir(&dir.0).output();
+    let output = output.expect("`sh` should start");
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(text.starts_with("error: out of memory"), "{text}");
     assert_eq!(output.status.code(), Some(3), "{text}");

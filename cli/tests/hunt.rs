@@ -5,100 +5,94 @@ use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::command::{IMPOSSIBLE, Place, Ran, SCENARIO};
+use crate::command::{CommandOutput, IMPOSSIBLE, SCENARIO, TestDir};
 
 const HUNT: &str = "hunt abd/swarm --runs 300 --json";
 
-fn result(ran: &Ran) -> [Value; 4] {
+fn result(ran: &CommandOutput) -> [Value; 4] {
     ["runs", "states", "digest", "findings"].map(|field| ran.json()[field].clone())
 }
 
 #[test]
-fn a_hunt_finds_the_same_on_any_number_of_threads_and_its_replay_reproduces() {
-    let place = Place::new("hunt-threads");
+fn hunt_is_reproducible_across_thread_counts() {
+    let dir = TestDir::new("hunt-threads");
     let hunt = |more: &str| {
-        place.line(&format!("hunt abd/swarm --bug tag-not-durable --runs 3000 --json {more}")).exits(1)
+        dir.line(&format!("hunt abd/swarm --bug tag-not-durable --runs 3000 --json {more}")).exits(1)
     };
     let alone = result(&hunt("--jobs 1"));
     assert_eq!(alone, result(&hunt("--jobs 5")));
-    let replay = place.only("runs");
+    let replay = dir.only_file("runs");
     assert_eq!(alone[3][0]["replay"], *replay);
-    assert!(place.line(&format!("replay {replay}")).exits(1).row("branch").contains("with seed"));
-    place.write("edited.json", place.read(&replay).replace("branch#", "branch#x"));
-    assert!(place.line("replay edited.json").exits(2).err.contains("branch#x"));
+    assert!(dir.line(&format!("replay {replay}")).exits(1).field("branch").contains("with seed"));
+    dir.write("edited.json", dir.read(&replay).replace("branch#", "branch#x"));
+    assert!(dir.line("replay edited.json").exits(2).err.contains("branch#x"));
     assert_ne!(alone, result(&hunt("--seed 1")));
 }
 
 #[test]
-fn workers_that_share_a_folder_get_the_result_of_one_alone() {
-    let place = Place::new("hunt-share");
-    let (alone, shared) = (result(&place.line(HUNT).exits(0)), format!("{HUNT} --share"));
+fn shared_hunt_matches_single_worker_result() {
+    let dir = TestDir::new("hunt-share");
+    let (alone, shared) = (result(&dir.line(HUNT).exits(0)), format!("{HUNT} --share"));
     let start = |_| {
-        place
-            .command(&Vec::from_iter(shared.split(' ')))
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
+        dir.command(&Vec::from_iter(shared.split(' '))).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
     };
     for worker in [1, 2, 3].map(start) {
-        let output = worker.and_then(|worker| worker.wait_with_output()).expect("it runs");
-        assert_eq!(result(&Ran::from(output).exits(0)), alone);
+        let output = worker
+            .and_then(|worker| worker.wait_with_output())
+            .expect("the hunt worker should start and finish");
+        assert_eq!(result(&CommandOutput::from(output).exits(0)), alone);
     }
-    let part = format!("{}/16/16.json", place.only("runs/hunts"));
-    place.write(&part, "[{");
-    assert!(place.line(&shared).exits(2).err.contains("16.json: the file is damaged"));
-    // Its claim stays, as if its worker had died.
-    fs::remove_file(place.0.join(part)).expect("it is there");
-    assert_eq!(result(&place.line(&shared).exits(0)), alone);
+    let part = format!("{}/16/16.json", dir.only_file("runs/hunts"));
+    dir.write(&part, "[{");
+    assert!(dir.line(&shared).exits(2).err.contains("16.json: the file is damaged"));
+    // Delete the part but keep its claim file, as if its worker had died.
+    fs::remove_file(dir.0.join(part)).expect("the part file should exist");
+    assert_eq!(result(&dir.line(&shared).exits(0)), alone);
 }
 
 #[test]
-fn a_hunt_that_proves_nothing_does_not_pass() {
-    let place = Place::new("hunt-open");
-    place.line("hunt small.toml --runs 40").exits(0);
+fn hunt_fails_on_inconclusive_runs_or_unreachable_bug() {
+    let dir = TestDir::new("hunt-open");
+    dir.line("hunt small.toml --runs 40").exits(0);
     assert!(
-        place
-            .line("hunt small.toml --runs 20 --set budget.events=10")
-            .exits(3)
-            .out
-            .contains("20 inconclusive")
+        dir.line("hunt small.toml --runs 20 --set budget.events=10").exits(3).out.contains("20 inconclusive")
     );
-    assert!(place.line("hunt small.toml --bug promise-forgotten").exits(2).err.contains("cannot reach"));
+    assert!(dir.line("hunt small.toml --bug promise-forgotten").exits(2).err.contains("cannot reach"));
 }
 
 #[test]
-fn a_finding_of_liveness_shows_terms_and_members() {
-    let place = Place::new("hunt-liveness");
+fn liveness_finding_shows_terms_and_members() {
+    let dir = TestDir::new("hunt-liveness");
     for command in ["sweep --seeds 0..3", "hunt"] {
-        let out = place.line(&format!("{command} small.toml --set {IMPOSSIBLE}")).exits(1).out;
+        let out = dir.line(&format!("{command} small.toml --set {IMPOSSIBLE}")).exits(1).out;
         assert!(out.contains("is leader of term") && out.contains("n1,n2,n3"), "{out}");
     }
 }
 
 #[test]
-fn an_explanation_fits_the_terminal_and_does_not_depend_on_threads() {
-    let place = Place::new("explain");
+fn explain_output_fits_terminal_and_ignores_thread_count() {
+    let dir = TestDir::new("explain");
     let explain =
-        |jobs| place.line(&format!("explain @replays/ack-before-fsync.json --jobs {jobs}")).exits(1).out;
+        |jobs| dir.line(&format!("explain @replays/ack-before-fsync.json --jobs {jobs}")).exits(1).out;
     let out = explain(1);
     assert!(out.contains("at 0.1610s") && out.lines().all(|line| line.chars().count() <= 60), "{out}");
     assert_eq!(out, explain(3));
-    place.line("explain small.toml").exits(2);
+    dir.line("explain small.toml").exits(2);
 }
 
 #[test]
-fn learnt_budgets_spare_other_seeds_and_find_waste() {
-    let place = Place::new("budget");
-    let learnt = place.line("budget small.toml --seeds 0..20").exits(0);
-    let scenario = SCENARIO.replace("[check]", &format!("[check]\ncost {}", learnt.row("cost")));
-    place.write("small.toml", &scenario);
-    place.line("sweep small.toml --seeds 20..40").exits(0);
-    place.write(
+fn learnt_cost_budgets_pass_new_seeds_and_catch_excess_messages() {
+    let dir = TestDir::new("budget");
+    let learnt = dir.line("budget small.toml --seeds 0..20").exits(0);
+    let scenario = SCENARIO.replace("[check]", &format!("[check]\ncost {}", learnt.field("cost")));
+    dir.write("small.toml", &scenario);
+    dir.line("sweep small.toml --seeds 20..40").exits(0);
+    dir.write(
         "chatty.toml",
         scenario.replace("[cluster]", "[cluster]\noptions = { heartbeat-interval = \"500us\" }"),
     );
-    let ran = place.line("run chatty.toml").exits(1);
-    assert_eq!((ran.row("verdict"), ran.row("signature")), ("Violation of cost", "cost/messages"));
-    place.line("budget chatty.toml --seeds 0..2").exits(0);
-    place.line("budget small.toml --seeds 0..").exits(2);
+    let ran = dir.line("run chatty.toml").exits(1);
+    assert_eq!((ran.field("verdict"), ran.field("signature")), ("Violation of cost", "cost/messages"));
+    dir.line("budget chatty.toml --seeds 0..2").exits(0);
+    dir.line("budget small.toml --seeds 0..").exits(2);
 }

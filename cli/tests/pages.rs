@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use crate::browser::Browser;
-use crate::command::{IMPOSSIBLE, Place, SCENARIO};
+use crate::command::{IMPOSSIBLE, SCENARIO, TestDir};
 use crate::views::EXPLORE;
 
 const MARKUP: &str = "</script><img src=x onerror=console.log(1)>";
@@ -13,16 +13,16 @@ const PIXELS: &str = "document.querySelector('canvas').toDataURL()";
 
 /// Runs a command that ends with `code`, and opens its page.
 #[track_caller]
-fn open(browser: &mut Browser, place: &Place, line: &str, code: i32) {
-    place.line(&format!("{line} --report page.html")).exits(code);
-    browser.open(&place.0.join("page.html"));
+fn open(browser: &mut Browser, dir: &TestDir, line: &str, code: i32) {
+    dir.line(&format!("{line} --report page.html")).exits(code);
+    browser.open(&dir.0.join("page.html"));
 }
 
 #[test]
-fn a_page_begins_at_the_failure_steps_and_highlights() {
+fn report_opens_at_failure_and_supports_stepping_and_highlighting() {
     let Some(mut browser) = Browser::start() else { return };
-    let place = Place::new("page-steps");
-    open(&mut browser, &place, "replay @replays/read-without-quorum.json", 1);
+    let dir = TestDir::new("page-steps");
+    open(&mut browser, &dir, "replay @replays/read-without-quorum.json", 1);
     browser.shows("#verdict", "Violation of linearizable");
     browser.shows("#reproduce", "seedbed replay ");
     browser.shows("#suspects", "n1 answers c3 as leader of e1, but n3 was elected in e2");
@@ -38,7 +38,7 @@ fn a_page_begins_at_the_failure_steps_and_highlights() {
     assert_eq!(
         browser.eval("document.querySelectorAll('#nodes td .uncommitted').length"),
         1,
-        "the new leader's entry"
+        "only the new leader's entry should be uncommitted"
     );
 
     let middle = browser.eval(
@@ -50,18 +50,18 @@ fn a_page_begins_at_the_failure_steps_and_highlights() {
     browser.mouse("mousePressed", &middle);
     browser.mouse("mouseReleased", &middle);
     browser.shows("#status", "Its causal past has");
-    // The stale answer knows n1 up to now, the other nodes only from before the partition, and nothing of c1's write.
+    // The stale answer's causal past includes n2 and n3 only before the partition, and excludes c1's write.
     let known = browser.eval("[...player.past].map((event) => event < 0 ? 'never' : player.run.at[event] < 545e6 ? 'before' : 'after')");
     assert_eq!(known, json!(["after", "before", "before", "never", "never", "after"]));
     let highlighted = browser.eval(PIXELS);
     browser.press("Escape");
-    assert!(browser.eval(PIXELS) != highlighted, "the highlight was drawn");
+    assert!(browser.eval(PIXELS) != highlighted, "Escape should remove the highlight from the canvas");
 }
 
 #[test]
-fn every_command_has_a_page() {
+fn html_report_renders_for_every_command() {
     let Some(mut browser) = Browser::start() else { return };
-    let place = Place::new("page-commands");
+    let dir = TestDir::new("page-commands");
     let skew =
         "run percolator/write-skew --row snapshot --set check.history=serializable --history skew.jsonl";
     let pages = [
@@ -108,19 +108,19 @@ fn every_command_has_a_page() {
         "Emulation.setDeviceMetricsOverride",
         json!({ "width": 360, "height": 800, "deviceScaleFactor": 1, "mobile": false }),
     );
-    for (line, code, verdict, told) in pages {
+    for (line, code, verdict, expected_text) in pages {
         println!("{line}");
-        open(&mut browser, &place, line, code);
+        open(&mut browser, &dir, line, code);
         ["ArrowLeft", "c", ",", "+", "[", "t", "0", "]", "ArrowRight", "f"]
             .into_iter()
             .for_each(|key| browser.press(key));
         browser.shows("#verdict", verdict);
-        browser.shows("main", told);
+        browser.shows("main", expected_text);
         assert_eq!(browser.eval("/undefined|NaN/.exec(main.innerHTML)"), json!(null));
         assert_eq!(
             browser.eval("document.documentElement.scrollWidth <= innerWidth"),
             true,
-            "it fits a phone"
+            "the page should fit a 360 px screen"
         );
     }
     browser.follow("td a");
@@ -129,20 +129,21 @@ fn every_command_has_a_page() {
 }
 
 #[test]
-fn text_of_users_stays_text() {
+fn user_text_is_escaped_in_html_report() {
     let Some(mut browser) = Browser::start() else { return };
-    let place = Place::new("page-text");
+    let dir = TestDir::new("page-text");
     let scenario = SCENARIO.replace("small", MARKUP);
-    fs::write(place.0.join("named.toml"), scenario).expect("it can be written");
+    fs::write(dir.0.join("named.toml"), scenario).expect("the test file should be writable");
     let read =
         |kind| format!("{{:process 0, :type :{kind}, :f :get, :key \"{MARKUP}\", :value \"{MARKUP}\"}}\n");
-    fs::write(place.0.join("named.edn"), read("invoke") + &read("ok")).expect("it can be written");
+    fs::write(dir.0.join("named.edn"), read("invoke") + &read("ok"))
+        .expect("the test file should be writable");
     for (line, code, part) in [("run named.toml", 0, "#title"), ("check named.edn --model kv", 1, "#story")] {
-        open(&mut browser, &place, line, code);
+        open(&mut browser, &dir, line, code);
         browser.shows(part, MARKUP);
         assert_eq!(browser.eval("document.images.length"), 0);
     }
-    // Had it become markup, the policy would refuse it, and these tests would hear of that.
+    // Inject the markup directly: the content security policy must block it, and the test must see the error.
     let refused = browser.eval(&format!(
         "new Promise((done) => {{
             const refused = new Set();
@@ -153,26 +154,26 @@ fn text_of_users_stays_text() {
         }})"
     ));
     assert_eq!(refused, json!(["img-src", "script-src-attr"]));
-    assert!(!browser.complaints.is_empty());
+    assert!(!browser.console_messages.is_empty());
 }
 
 #[test]
-fn a_page_that_would_be_too_large_has_a_window_around_the_failure() {
+fn oversized_report_keeps_only_events_near_the_failure() {
     let Some(mut browser) = Browser::start() else { return };
-    let place = Place::new("page-window");
-    place.line("sweep kv/one-partition --bug read-without-quorum --seeds 16").exits(1);
-    let replays = vec![place.only("runs"); 20].join(" ");
-    open(&mut browser, &place, &format!("replay {replays}"), 1);
-    assert!((4_000_000..8_000_000).contains(&place.read("page.html").len()));
+    let dir = TestDir::new("page-window");
+    dir.line("sweep kv/one-partition --bug read-without-quorum --seeds 16").exits(1);
+    let replays = vec![dir.only_file("runs"); 20].join(" ");
+    open(&mut browser, &dir, &format!("replay {replays}"), 1);
+    assert!((4_000_000..8_000_000).contains(&dir.read("page.html").len()));
     browser.shows("#window", "It leaves out");
     browser.shows("#story [aria-current=step]", "c3 gets \"c5.293 .\" for get(k01)");
     browser.shows("#nodes", "leader");
 }
 
 #[test]
-fn an_explanation_has_its_curve_and_its_jumps() {
+fn explain_report_shows_failure_curve_and_jumps() {
     let Some(mut browser) = Browser::start() else { return };
-    open(&mut browser, &Place::new("page-explain"), "explain @replays/ack-before-fsync.json", 1);
+    open(&mut browser, &TestDir::new("page-explain"), "explain @replays/ack-before-fsync.json", 1);
     browser.shows("main", "chance of failure, %");
     browser.shows("main", "n2 loses power");
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::command::{IMPOSSIBLE, Place, Ran, SCENARIO};
+use crate::command::{CommandOutput, IMPOSSIBLE, SCENARIO, TestDir};
 
 /// About a third of its seeds fail, at line 8.
 pub(crate) const FLAKY: &str = r#"name = "flaky"
@@ -19,8 +19,8 @@ that = "peer-messages > 0"
 "#;
 
 /// Three scenarios in a folder, with their settings.
-fn repository(name: &str) -> Place {
-    let place = Place::new(name);
+fn repository(name: &str) -> TestDir {
+    let place = TestDir::new(name);
     place.write(
         "scenarios/seedbed.toml",
         "\u{feff}seeds = '0..12'\r\nout = '../runs'\r\njunit = '../junit.xml'\r\n",
@@ -49,17 +49,17 @@ fn sweep_writes_junit_annotations_and_replays() {
     let place = repository("pipeline");
     let mut command = place.command(&["sweep"]);
     command.env("GITHUB_ACTIONS", "true").env("GITHUB_WORKSPACE", place.0.join(".."));
-    let ran = Ran::from(command.output().expect("seedbed should start")).exits(1);
+    let ran = CommandOutput::from(command.output().expect("seedbed should start")).exits(1);
     let annotation =
-        ran.row("::error file=pipeline/scenarios/flaky.toml,line=8,title=expect/replicated in flaky::");
-    let (replay, junit) = (ran.row("    replay:"), place.read("junit.xml"));
+        ran.field("::error file=pipeline/scenarios/flaky.toml,line=8,title=expect/replicated in flaky::");
+    let (replay, junit) = (ran.field("    replay:"), place.read("junit.xml"));
     assert!(annotation.contains(replay) && junit.contains(replay), "{annotation}\n{junit}");
     assert!(junit.contains(r#"<testsuites name="seedbed" tests="3" failures="1" errors="0""#), "{junit}");
-    place.line(replay.trim_start_matches("seedbed")).exits(1).row("reproduced");
+    place.line(replay.trim_start_matches("seedbed")).exits(1).field("reproduced");
 
     let again = place.line("sweep").exits(1);
-    assert_eq!(again.row("  skipped"), "36 known runs; --fresh repeats them");
-    assert_eq!((again.row("  digest"), again.row("    replay:")), (ran.row("  digest"), replay));
+    assert_eq!(again.field("  skipped"), "36 known runs; --fresh repeats them");
+    assert_eq!((again.field("  digest"), again.field("    replay:")), (ran.field("  digest"), replay));
     assert!(!again.out.contains("::error"), "{}", again.out);
     place.line("sweep --fresh --timeout 1us").exits(3);
     assert!(
@@ -68,9 +68,9 @@ fn sweep_writes_junit_annotations_and_replays() {
     );
 
     place.write("scenarios/flaky.toml", FLAKY.replace("clients", "client"));
-    Ran::from(command.output().expect("seedbed should start"))
+    CommandOutput::from(command.output().expect("seedbed should start"))
         .exits(2)
-        .row("::error file=pipeline/scenarios/flaky.toml,line=6,");
+        .field("::error file=pipeline/scenarios/flaky.toml,line=6,");
     assert!(
         place.read("junit.xml").contains("refused or killed"),
         "a refused sweep should overwrite the earlier report"
@@ -105,11 +105,11 @@ fn resume_skips_only_runs_with_unchanged_inputs() {
 
 #[test]
 fn resume_reruns_torn_record_and_restores_deleted_replay() {
-    let place = Place::new("torn-row");
+    let place = TestDir::new("torn-row");
     let sweep =
         || place.line(&format!("sweep small.toml --seeds 0..3 --resume --json --set {IMPOSSIBLE}")).json();
     let first = sweep();
-    let (file, replay) = (place.only("runs/known"), &first["scenarios"][0]["replays"]["liveness"]["0"]);
+    let (file, replay) = (place.only_file("runs/known"), &first["scenarios"][0]["replays"]["liveness"]["0"]);
     let (records, replay) =
         (place.read(&file), place.0.join(replay.as_str().expect("a replay path should be a JSON string")));
     place.write(&file, &records[..records.len() - 9]);
@@ -123,7 +123,7 @@ fn resume_reruns_torn_record_and_restores_deleted_replay() {
 
 #[test]
 fn tally_of_run_records_equals_tally_of_reports() {
-    let place = Place::new("rows-and-reports");
+    let place = TestDir::new("rows-and-reports");
     for text in [FLAKY, "name = 't'\nbudget.time = '1s'\n[transactions]\n[[workload]]\nkind = 'bank'\n"] {
         let (scenario, mut tally) = (
             testbed::scenario::Scenario::parse("", text, &[]).expect(text),
@@ -172,7 +172,7 @@ fn filters_select_scenarios_and_reject_typos() {
 
 #[test]
 fn settings_errors_show_line_and_remedy() {
-    let place = Place::new("bad-settings");
+    let place = TestDir::new("bad-settings");
     for (line, remedy) in [
         ("max_failures = 1", "`max-failures`"),
         ("seeds = 100", "seeds = \"0..1000\""),
@@ -189,7 +189,7 @@ fn settings_errors_show_line_and_remedy() {
 
 #[test]
 fn sweep_summary_and_help_limit_their_length() {
-    let place = Place::new("screen");
+    let place = TestDir::new("screen");
     let rows: String = (0..28).map(|row| format!("[[row]]\nname = 'r{row}'\n")).collect();
     place.write("rows.toml", format!("check.sometimes = ['crash']\n{FLAKY}{rows}"));
     let sweep = "sweep rows.toml --seeds 0 --set cluster.nodes=1 --max-failures 99";
@@ -207,13 +207,13 @@ fn sweep_summary_and_help_limit_their_length() {
 
 #[test]
 fn escape_codes_in_names_never_reach_the_terminal() {
-    let place = Place::new("escapes");
+    let place = TestDir::new("escapes");
     let name = r"a\u001b[2J\u009b\u0007\n::error::<&";
     place.write("named.toml", FLAKY.replace("flaky", name).replace("3, 3", "1"));
     place.write("bad.toml", format!("name = 'x'\n\"{name}\u{9b}\" = 1\n"));
     let sweep = "sweep named.toml small.toml --seeds 0 --junit junit.xml";
     for line in [sweep, "run named.toml", "run bad.toml", "compare named.toml --vary net.loss=0 --seeds 0"] {
-        let Ran { out, err, .. } = place.line(line);
+        let CommandOutput { out, err, .. } = place.line(line);
         let text = out + &err;
         assert!(text.contains("[2J") && !text.contains(['\x1b', '\u{9b}', '\x07']), "{text:?}");
         assert!(line != sweep || !text.contains("\n::error"), "{text}");
@@ -223,7 +223,7 @@ fn escape_codes_in_names_never_reach_the_terminal() {
 
 #[test]
 fn compare_parses_quoted_commas_and_escapes_csv_formulas() {
-    let place = Place::new("cells");
+    let place = TestDir::new("cells");
     let vary = ["--vary", r#"about==1,+a,-a,@a,"x,\"y""#, "--vary", "net.loss={ min = 0, max = 0.01 }"];
     let ran = place
         .run(&[&["compare", "small.toml", "--seeds", "0", "--csv", "c.csv"][..], &vary].concat())

@@ -6,30 +6,30 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::command::{Place, Ran};
+use crate::command::{CommandOutput, TestDir};
 use crate::pipeline::{FLAKY, results};
 
 const WORK: &str = "flaky.toml small.toml --seeds 14@salt";
 
 /// A plan of five shards in the folder `r`.
-fn planned(name: &str) -> Place {
-    let place = Place::new(name);
+fn planned(name: &str) -> TestDir {
+    let place = TestDir::new(name);
     place.write("flaky.toml", FLAKY);
     place.line(&format!("sweep plan {WORK} --shard-seeds 3 --out r")).exits(0);
     place
 }
 
-fn shard(place: &Place, index: u64) -> Ran {
+fn shard(place: &TestDir, index: u64) -> CommandOutput {
     place.line(&format!("sweep shard r --index {index}")).exits(0)
 }
 
-fn start(place: &Place, line: &str) -> Child {
+fn start(place: &TestDir, line: &str) -> Child {
     let mut command = place.command(&Vec::from_iter(line.split(' ')));
     command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("seedbed should start")
 }
 
 /// Signals the child once `folder` holds more than `lines` lines. So the timing depends on progress, not on a clock.
-fn signal_after(child: &mut Child, place: &Place, folder: &str, lines: usize, signal: &str) {
+fn signal_after(child: &mut Child, place: &TestDir, folder: &str, lines: usize, signal: &str) {
     while lines_in(place, folder) <= lines {
         assert_eq!(
             child.try_wait().expect("polling the child should succeed"),
@@ -47,7 +47,7 @@ fn signal_after(child: &mut Child, place: &Place, folder: &str, lines: usize, si
     );
 }
 
-fn lines_in(place: &Place, folder: &str) -> usize {
+fn lines_in(place: &TestDir, folder: &str) -> usize {
     let files = fs::read_dir(place.0.join(folder)).into_iter().flatten().flatten();
     files.map(|file| fs::read_to_string(file.path()).unwrap_or_default().lines().count()).sum()
 }
@@ -66,7 +66,7 @@ fn merged_shards_equal_a_single_machine_sweep() {
     for (variable, index) in [("SLURM_ARRAY_TASK_ID", "2"), ("JOB_COMPLETION_INDEX", "1")] {
         let mut command = place.command(&["sweep", "shard", "r", "--index", "auto", "--offset", "2"]);
         command.env_remove("SLURM_ARRAY_TASK_ID").env(variable, index);
-        Ran::from(command.output().expect("seedbed should start")).exits(0);
+        CommandOutput::from(command.output().expect("seedbed should start")).exits(0);
     }
     for mut racing in [0, 0, 2, 2].map(|index| start(&place, &format!("sweep shard r --index {index}"))) {
         assert!(racing.wait().expect("waiting for the child should succeed").success());
@@ -76,7 +76,7 @@ fn merged_shards_equal_a_single_machine_sweep() {
     assert_eq!(place.line("sweep submit r --to slurm --print").exits(0).out, "");
     assert_eq!(place.line("sweep status r --json").exits(0).json()["runs"], 28);
     assert_eq!(results(&place.line("sweep merge r --json").exits(1).json()), results(&alone));
-    place.line(place.line("sweep merge r").row("    replay:    seedbed")).exits(1).row("reproduced");
+    place.line(place.line("sweep merge r").field("    replay:    seedbed")).exits(1).field("reproduced");
 }
 
 #[test]
@@ -132,13 +132,13 @@ fn mismatched_plans_and_programs_are_rejected() {
     assert!(shell(&place, "r/bin/seedbed sweep shard r --index 0").exits(2).err.contains("another build"));
 }
 
-fn shell(place: &Place, script: &str) -> Ran {
+fn shell(place: &TestDir, script: &str) -> CommandOutput {
     Command::new("sh").args(["-c", script]).current_dir(&place.0).output().expect("`sh` should start").into()
 }
 
 #[test]
 fn submit_schedules_the_missing_shards() {
-    let place = Place::new("it's submitted");
+    let place = TestDir::new("it's submitted");
     place.line("sweep plan small.toml --seeds 0..1003 --shard-seeds 1 --out r").exits(0);
     shard(&place, 1001);
     let printed = place.line("sweep submit r --to slurm --print -- --time=5").exits(0).out;
@@ -157,8 +157,11 @@ fn submit_schedules_the_missing_shards() {
     );
 
     let mut parallel = place.command(&["sweep", "submit", "r", "--to", "parallel"]);
-    let mut error =
-        || Ran::from(parallel.env("PATH", &place.0).output().expect("seedbed should start")).exits(2).err;
+    let mut error = || {
+        CommandOutput::from(parallel.env("PATH", &place.0).output().expect("seedbed should start"))
+            .exits(2)
+            .err
+    };
     assert!(error().contains("install it"));
     shell(&place, "printf '#!/bin/sh\\nexit 7' > parallel; chmod +x parallel").exits(0);
     assert!(error().contains("exit status: 7"));
@@ -166,7 +169,7 @@ fn submit_schedules_the_missing_shards() {
 
 #[test]
 fn killed_shard_publishes_no_file() {
-    let place = Place::new("killed-shard");
+    let place = TestDir::new("killed-shard");
     place.line("sweep plan small.toml --seeds 0..200 --out r").exits(0);
     for (signal, code) in [("-TERM", Some(75)), ("-KILL", None)] {
         let mut child = start(&place, "sweep shard r --index 0 --jobs 1");
@@ -180,7 +183,7 @@ fn killed_shard_publishes_no_file() {
 
 #[test]
 fn sweep_resumed_twenty_times_equals_uninterrupted_sweep() {
-    let place = Place::new("twenty");
+    let place = TestDir::new("twenty");
     place.write("flaky.toml", FLAKY);
     for round in 0..20_u8 {
         // The seed range is open, so the sweep cannot finish before the signal arrives.
@@ -200,7 +203,7 @@ fn sweep_resumed_twenty_times_equals_uninterrupted_sweep() {
 
 #[test]
 fn json_events_stream_while_the_sweep_runs() {
-    let place = Place::new("events");
+    let place = TestDir::new("events");
     place.write("flaky.toml", FLAKY);
     let mut child = start(&place, "sweep flaky.toml --seeds 0.. --jobs 1 --resume --json=lines");
     let lines = BufReader::new(child.stdout.take().expect("the child's stdout should be piped")).lines();

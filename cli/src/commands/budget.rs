@@ -12,7 +12,7 @@ use testbed::{RunContext, Seed, Verdict};
 
 use super::reproduce;
 use super::sweep::progress::{Counts, Progress};
-use crate::args::{Changes, JOBS_MAX};
+use crate::args::{JOBS_MAX, ScenarioChanges};
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::scenarios;
@@ -55,23 +55,23 @@ pub(crate) fn run(args: &BudgetArgs, term: &Term) -> Result<Exit, Problem> {
     let runs: Vec<_> = (0..args.seeds.len()).map(|_| OnceLock::new()).collect();
     let (progress, watch) =
         (Mutex::new(Progress::start(Some(args.seeds.len()), None, None, term)), Stopwatch::start());
-    ThreadPool::of(args.jobs).until(runs.len(), &|place| {
+    ThreadPool::of(args.jobs).until(runs.len(), &|index| {
         progress
             .lock()
-            .expect("no worker has panicked")
-            .tick(watch.elapsed(), || Counts { runs: place as u64, violations: 0 });
-        runs[place].get_or_init(|| costs(&scenario, args.seeds.get(place as u64))).is_err()
+            .expect("a worker panicked while holding the progress lock")
+            .tick(watch.elapsed(), || Counts { runs: index as u64, violations: 0 });
+        runs[index].get_or_init(|| costs(&scenario, args.seeds.get(index as u64))).is_err()
     });
     drop(progress);
     let mut runs = runs.into_iter().map_while(OnceLock::into_inner).collect::<Result<Vec<_>, _>>()?;
-    let mut rows = vec![["per operation", "median", "p99", "highest"].map(str::to_owned).to_vec()];
+    let mut table_lines = vec![["per operation", "median", "p99", "highest"].map(str::to_owned).to_vec()];
     let (mut budgets, mut document) = (Vec::new(), Map::new());
-    for (place, cost) in COSTS.iter().enumerate() {
-        runs.sort_by(|one, other| one[place].total_cmp(&other[place]));
+    for (index, cost) in COSTS.iter().enumerate() {
+        runs.sort_by(|one, other| one[index].total_cmp(&other[index]));
         let [median, p99, highest] =
-            [50, 99, 100].map(|rank| runs[(runs.len() * rank).div_ceil(100) - 1][place]);
+            [50, 99, 100].map(|rank| runs[(runs.len() * rank).div_ceil(100) - 1][index]);
         let budget = (MARGIN * highest).ceil() as u64;
-        rows.push(vec![cost.name.to_owned(), short(median), short(p99), short(highest)]);
+        table_lines.push(vec![cost.name.to_owned(), short(median), short(p99), short(highest)]);
         budgets.push(format!("{} = {budget}", cost.name));
         document.insert(
             cost.name.to_owned(),
@@ -83,8 +83,10 @@ pub(crate) fn run(args: &BudgetArgs, term: &Term) -> Result<Exit, Problem> {
     }
     let (name, runs, budgets) =
         (one_line(&scenario.name()), counted(args.seeds.len(), "run"), budgets.join(", "));
-    let text =
-        format!("{name}: {runs}\n{}add this line under [check]:\ncost = {{ {budgets} }}\n", table(2, &rows));
+    let text = format!(
+        "{name}: {runs}\n{}add this line under [check]:\ncost = {{ {budgets} }}\n",
+        table(2, &table_lines)
+    );
     term.write(Term::people(args.json), &text);
     Ok(Exit::Holds)
 }
@@ -93,12 +95,12 @@ fn costs(scenario: &Scenario, seed: Seed) -> Result<[f64; COSTS.len()], Problem>
     let report = testbed::run_spec(&scenario.spec(seed, None)?, RunContext::default()).report;
     match &report.verdict {
         Verdict::Ok => {}
-        // An old budget does not stand in the way of a new one.
+        // Ignore violations of the existing cost budget: this command computes its replacement.
         Verdict::Violation(finding) if finding.check == CHECK => {}
         other => {
             let help = format!(
                 "budgets are learnt from runs that pass; see {}",
-                reproduce(scenario.source(), &Changes::default(), seed)
+                reproduce(scenario.source(), &ScenarioChanges::default(), seed)
             );
             return Err(Problem::refused(format!("seed {seed}: {other}"), help));
         }

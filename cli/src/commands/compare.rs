@@ -19,15 +19,15 @@ use testbed::timeline::Keep;
 use testbed::view::measures;
 use testbed::{RunContext, Seed};
 
-use super::{refuse_in_vain, reproduce};
-use crate::args::{Changes, CompareArgs};
+use super::{reject_unreachable_bug, reproduce};
+use crate::args::{CompareArgs, ScenarioChanges};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::stopwatch::Stopwatch;
 use crate::term::{Out, Style, Term};
-use crate::text::{count, counted, inert, short, span, table};
+use crate::text::{count, counted, sanitize, short, span, table};
 use crate::thread_pool::ThreadPool;
 use crate::views;
 
@@ -35,11 +35,11 @@ use crate::views;
 const LINE_EVERY: Duration = Duration::from_secs(30);
 
 /// The results of all cells, each in the same seed order.
-struct Compared {
+struct Comparison {
     cells: Vec<Cell>,
-    /// Per cell.
+    /// The outcomes of each cell.
     outcomes: Vec<Vec<Outcome>>,
-    /// Per cell, if a page is wanted.
+    /// The curves of each cell; empty unless a report was requested.
     curves: Vec<Curves>,
     interrupted: bool,
     took: Duration,
@@ -52,37 +52,37 @@ pub(crate) fn run(args: &CompareArgs, term: &Term) -> Result<Exit, Problem> {
         scenarios::load_row(&args.scenario, &set, args.changes.row.as_deref())
     };
     let cells = Cell::matrix(&args.vary, load)?;
-    refuse_in_vain(args.changes.bug, cells.iter().map(|cell| &cell.scenario))?;
+    reject_unreachable_bug(args.changes.bug, cells.iter().map(|cell| &cell.scenario))?;
     args.csv.as_deref().map_or(Ok(()), views::prepare)?;
     args.page.prepare()?;
-    let compared = compare(args, cells, term)?;
+    let comparison = compare(args, cells, term)?;
     if args.json {
-        term.json(&document(args, &compared));
+        term.json(&document(args, &comparison));
     }
     if let Some(path) = &args.csv {
-        write_csv(path, &compared).map_err(|error| Problem::Write(path.clone(), error.into()))?;
+        write_csv(path, &comparison).map_err(|error| Problem::Write(path.clone(), error.into()))?;
     }
     let out = Term::people(args.json);
-    term.write(out, &text(args, &compared, out, term));
-    args.page.write(term, || vec![page::chapter(args, &compared).pack(None, 1)])?;
-    let wrong = compared.outcomes.iter().flatten().any(|outcome| outcome.wrong.is_some());
-    Ok(match (compared.interrupted, wrong) {
+    term.write(out, &text(args, &comparison, out, term));
+    args.page.write(term, || vec![page::chapter(args, &comparison).pack(None, 1)])?;
+    let wrong = comparison.outcomes.iter().flatten().any(|outcome| outcome.wrong.is_some());
+    Ok(match (comparison.interrupted, wrong) {
         (true, _) => Exit::Interrupted,
         (false, true) => Exit::Violation,
         (false, false) => Exit::Holds,
     })
 }
 
-fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Compared, Problem> {
+fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Comparison, Problem> {
     let watch = Stopwatch::start();
     let stop = stop_on_interrupt();
     let pool = ThreadPool::of(args.jobs);
-    let places = args.seeds.len() * cells.len() as u64;
+    let total_runs = args.seeds.len() * cells.len() as u64;
     let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
-    let bar = ProgressBar::with_draw_target(Some(places), target);
+    let bar = ProgressBar::with_draw_target(Some(total_runs), target);
     let style =
         ProgressStyle::with_template("{elapsed_precise} {bar:30} {human_pos}/{human_len} runs  {eta} left");
-    bar.set_style(style.expect("the template is well-formed"));
+    bar.set_style(style.expect("the progress bar template should parse"));
     let (done, last_line) = (AtomicU64::new(0), Mutex::new(Duration::ZERO));
     let results: Mutex<Vec<(usize, Result<Outcome, ScenarioError>)>> = Mutex::default();
     let mut curves = Vec::new();
@@ -91,46 +91,49 @@ fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Compared
         curves.resize_with(cells.len(), || Mutex::new(Curves::new(interval)));
     }
     // Run all cells of a seed before the next seed, so that an interrupted comparison is still usable.
-    pool.until(usize::try_from(places).unwrap_or(usize::MAX), &|place| {
-        let (cell, seed) = (place % cells.len(), args.seeds.get((place / cells.len()) as u64));
+    pool.until(usize::try_from(total_runs).unwrap_or(usize::MAX), &|index| {
+        let (cell, seed) = (index % cells.len(), args.seeds.get((index / cells.len()) as u64));
         let outcome =
-            cells[cell].scenario.spec(seed, args.changes.bug).map(|spec| one(&spec, curves.get(cell)));
+            cells[cell].scenario.spec(seed, args.changes.bug).map(|spec| run_cell(&spec, curves.get(cell)));
         let failed = outcome.is_err();
-        results.lock().expect("no worker panics").push((place, outcome));
+        results.lock().expect("a comparison worker panicked while holding the lock").push((index, outcome));
         let done = done.fetch_add(1, Ordering::Relaxed) + 1;
         bar.set_position(done);
-        let mut last = last_line.lock().expect("no worker panics");
+        let mut last = last_line.lock().expect("a comparison worker panicked while holding the lock");
         if !term.watched && watch.elapsed() >= *last + LINE_EVERY {
             *last = watch.elapsed();
-            let line = format!("{} {} of {} runs\n", span(*last), count(done), count(places));
+            let line = format!("{} {} of {} runs\n", span(*last), count(done), count(total_runs));
             term.write(Out::Stderr, &line);
         }
         failed || stop.load(Ordering::Relaxed)
     });
     bar.finish_and_clear();
-    let mut results = results.into_inner().expect("no worker panics");
-    results.sort_by_key(|(place, _)| *place);
-    let whole = results.len() / cells.len();
-    let interrupted = results.len() < usize::try_from(places).unwrap_or(usize::MAX);
-    let mut outcomes = vec![Vec::with_capacity(whole); cells.len()];
-    for (place, outcome) in results {
+    let mut results = results.into_inner().expect("a comparison worker panicked while holding the lock");
+    results.sort_by_key(|(index, _)| *index);
+    let complete_seeds = results.len() / cells.len();
+    let interrupted = results.len() < usize::try_from(total_runs).unwrap_or(usize::MAX);
+    let mut outcomes = vec![Vec::with_capacity(complete_seeds); cells.len()];
+    for (index, outcome) in results {
         let outcome = outcome?;
-        // Drop seeds that not every cell has run.
-        if place / cells.len() < whole {
-            outcomes[place % cells.len()].push(outcome);
+        // Paired differences need every cell's result, so drop a seed that was only partly run.
+        if index / cells.len() < complete_seeds {
+            outcomes[index % cells.len()].push(outcome);
         }
     }
-    let curves = curves.into_iter().map(|curves| curves.into_inner().expect("no worker panics")).collect();
-    Ok(Compared { cells, outcomes, curves, interrupted, took: watch.elapsed() })
+    let curves = curves
+        .into_iter()
+        .map(|curves| curves.into_inner().expect("a comparison worker panicked while holding the lock"))
+        .collect();
+    Ok(Comparison { cells, outcomes, curves, interrupted, took: watch.elapsed() })
 }
 
-/// Runs a plan, and adds it to its cell's curves if there are any.
-fn one(spec: &RunSpec, curves: Option<&Mutex<Curves>>) -> Outcome {
+/// Runs a spec. If `curves` is given, adds the run's timeline to them.
+fn run_cell(spec: &RunSpec, curves: Option<&Mutex<Curves>>) -> Outcome {
     let Some(curves) = curves else {
         return Outcome::of(&testbed::run_spec(spec, RunContext::default()).report);
     };
     let (run, timeline) = show::record(spec, Keep::OPERATIONS, None);
-    curves.lock().expect("no worker panics").add(&timeline);
+    curves.lock().expect("a comparison worker panicked while holding the lock").add(&timeline);
     Outcome::of(&run.report)
 }
 
@@ -148,14 +151,14 @@ fn signed(number: f64) -> String {
     format!("{sign}{}", short(number.abs()))
 }
 
-/// The line that runs a cell with a seed.
+/// The command line that reproduces one seed of a cell.
 fn run_line(args: &CompareArgs, cell: &Cell, seed: Seed) -> String {
     let set = [args.changes.set.as_slice(), &cell.set].concat();
-    reproduce(cell.scenario.source(), &Changes { set, ..args.changes.clone() }, seed)
+    reproduce(cell.scenario.source(), &ScenarioChanges { set, ..args.changes.clone() }, seed)
 }
 
-fn text(args: &CompareArgs, compared: &Compared, out: Out, term: &Term) -> String {
-    let Compared { cells, outcomes, took, .. } = compared;
+fn text(args: &CompareArgs, comparison: &Comparison, out: Out, term: &Term) -> String {
+    let Comparison { cells, outcomes, took, .. } = comparison;
     let seeds = outcomes[0].len();
     let mut text = format!(
         "{}: {} of {} in {}; each value is a mean over the seeds ± half its 95 % confidence interval\n\n",
@@ -164,48 +167,49 @@ fn text(args: &CompareArgs, compared: &Compared, out: Out, term: &Term) -> Strin
         counted(cells.len() as u64, "cell"),
         span(*took),
     );
-    let mut rows = vec![[String::new()].into_iter().chain(cells.iter().map(Cell::name)).collect::<Vec<_>>()];
+    let mut table_lines =
+        vec![[String::new()].into_iter().chain(cells.iter().map(Cell::name)).collect::<Vec<_>>()];
     // Omit figures that no cell has, such as aborts without transactions.
-    let is_known = |(place, _): &(usize, &Figure)| {
-        outcomes.iter().any(|outcomes| estimate(*place, outcomes).mean.is_finite())
+    let is_known = |(index, _): &(usize, &Figure)| {
+        outcomes.iter().any(|outcomes| estimate(*index, outcomes).mean.is_finite())
     };
-    for (place, figure) in FIGURES.iter().enumerate().filter(is_known) {
-        let values = outcomes.iter().map(|outcomes| with_interval(estimate(place, outcomes), short));
-        rows.push([label(figure)].into_iter().chain(values).collect());
+    for (index, figure) in FIGURES.iter().enumerate().filter(is_known) {
+        let values = outcomes.iter().map(|outcomes| with_interval(estimate(index, outcomes), short));
+        table_lines.push([label(figure)].into_iter().chain(values).collect());
     }
-    text += &table(2, &rows);
+    text += &table(2, &table_lines);
     if cells.len() > 1 {
         let _ = write!(
             text,
             "\npaired differences from {}; * where 0 lies outside of the interval\n",
             cells[0].name()
         );
-        let mut rows =
+        let mut table_lines =
             vec![[String::new()].into_iter().chain(cells[1..].iter().map(Cell::name)).collect::<Vec<_>>()];
-        for (place, figure) in FIGURES.iter().enumerate().filter(is_known) {
+        for (index, figure) in FIGURES.iter().enumerate().filter(is_known) {
             let values = outcomes[1..].iter().map(|these| {
-                let paired = Difference::of(place, these, &outcomes[0]).paired;
+                let paired = Difference::of(index, these, &outcomes[0]).paired;
                 let sure = if paired.is_significant() { " *" } else { "  " };
                 with_interval(paired, signed) + sure
             });
-            rows.push([figure.name.to_owned()].into_iter().chain(values).collect());
+            table_lines.push([figure.name.to_owned()].into_iter().chain(values).collect());
         }
-        text += &table(2, &rows);
+        text += &table(2, &table_lines);
         for (cell, these) in cells.iter().zip(outcomes).skip(1) {
-            // Use the first figure that differs, starting with throughput.
-            let apart = (0..FIGURES.len()).find_map(|place| {
-                let (seed, by) = Difference::of(place, these, &outcomes[0]).furthest?;
-                (by != 0.0).then_some((place, seed, by))
+            // Pick the example seed by the first figure in which the cells differ. Throughput comes first.
+            let apart = (0..FIGURES.len()).find_map(|index| {
+                let (seed, by) = Difference::of(index, these, &outcomes[0]).furthest?;
+                (by != 0.0).then_some((index, seed, by))
             });
-            let Some((place, seed, by)) = apart else { continue };
+            let Some((index, seed, by)) = apart else { continue };
             let _ = write!(
                 text,
                 "\nseed {seed} separates {} from {} most ({} {} {}):\n  {}\n  {}\n",
                 cell.name(),
                 cells[0].name(),
-                FIGURES[place].name,
+                FIGURES[index].name,
                 signed(by),
-                FIGURES[place].unit,
+                FIGURES[index].unit,
                 run_line(args, cell, seed),
                 run_line(args, &cells[0], seed),
             );
@@ -224,7 +228,7 @@ fn text(args: &CompareArgs, compared: &Compared, out: Out, term: &Term) -> Strin
             );
         }
     }
-    if compared.interrupted {
+    if comparison.interrupted {
         text += &format!(
             "\ninterrupted after {}; resume with the remaining seeds\n",
             counted(seeds as u64, "seed")
@@ -233,36 +237,36 @@ fn text(args: &CompareArgs, compared: &Compared, out: Out, term: &Term) -> Strin
     text
 }
 
-fn document(args: &CompareArgs, compared: &Compared) -> serde_json::Value {
-    let Compared { cells, outcomes, .. } = compared;
-    let cell = |(place, cell): (usize, &Cell)| {
+fn document(args: &CompareArgs, comparison: &Comparison) -> serde_json::Value {
+    let Comparison { cells, outcomes, .. } = comparison;
+    let cell = |(index, cell): (usize, &Cell)| {
         let figures: serde_json::Map<_, _> = (0..FIGURES.len())
             .map(|figure| {
-                let difference = (place > 0).then(|| Difference::of(figure, &outcomes[place], &outcomes[0]));
+                let difference = (index > 0).then(|| Difference::of(figure, &outcomes[index], &outcomes[0]));
                 let value = json!({
-                    "unit": FIGURES[figure].unit, "value": estimate(figure, &outcomes[place]), "difference": difference,
+                    "unit": FIGURES[figure].unit, "value": estimate(figure, &outcomes[index]), "difference": difference,
                 });
                 (FIGURES[figure].name.to_owned(), value)
             })
             .collect();
-        json!({ "set": cell.set, "figures": figures, "seeds": outcomes[place] })
+        json!({ "set": cell.set, "figures": figures, "seeds": outcomes[index] })
     };
     json!({
-        "scenario": args.scenario, "interrupted": compared.interrupted,
+        "scenario": args.scenario, "interrupted": comparison.interrupted,
         "cells": cells.iter().enumerate().map(cell).collect::<Vec<_>>(),
     })
 }
 
 /// One line per cell and seed.
-fn write_csv(path: &Path, compared: &Compared) -> csv::Result<()> {
+fn write_csv(path: &Path, comparison: &Comparison) -> csv::Result<()> {
     let mut file = csv::Writer::from_path(path)?;
     let names = FIGURES.map(|figure| figure.name.replace(' ', "_"));
     file.write_record(["cell", "seed"].into_iter().chain(names.iter().map(String::as_str)).chain(["wrong"]))?;
-    for (cell, outcomes) in compared.cells.iter().zip(&compared.outcomes) {
+    for (cell, outcomes) in comparison.cells.iter().zip(&comparison.outcomes) {
         for outcome in outcomes {
-            let mut record = vec![as_text(&cell.name()), outcome.seed.to_string()];
+            let mut record = vec![escape_formula(&cell.name()), outcome.seed.to_string()];
             record.extend(outcome.figures.iter().map(f64::to_string));
-            record.push(as_text(outcome.wrong.as_deref().unwrap_or_default()));
+            record.push(escape_formula(outcome.wrong.as_deref().unwrap_or_default()));
             file.write_record(record)?;
         }
     }
@@ -270,9 +274,9 @@ fn write_csv(path: &Path, compared: &Compared) -> csv::Result<()> {
 }
 
 /// An apostrophe keeps a spreadsheet from reading the text as a formula (OWASP, "CSV Injection").
-fn as_text(text: &str) -> String {
+fn escape_formula(text: &str) -> String {
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']);
-    format!("{}{}", if is_formula { "'" } else { "" }, inert(text))
+    format!("{}{}", if is_formula { "'" } else { "" }, sanitize(text))
 }
 
 /// Splits at the commas outside TOML's brackets and strings.
@@ -307,7 +311,7 @@ fn with_interval(estimate: Estimate, mean: fn(f64) -> String) -> String {
     }
 }
 
-/// `cluster.protocol=raft,zab`.
+/// Parses an axis such as `cluster.protocol=raft,zab`.
 pub(crate) fn axis(text: &str) -> Result<Axis, String> {
     let Some((path, values)) = text.split_once('=') else {
         return Err("write it as cluster.protocol=raft,zab".to_owned());

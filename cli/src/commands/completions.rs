@@ -13,6 +13,6 @@ pub(crate) fn run(args: &CompletionsArgs, term: &Term) -> Exit {
     // Buffer the script, because the generator panics on a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut command, name, &mut script);
-    term.data(&String::from_utf8(script).expect("a script is text"));
+    term.data(&String::from_utf8(script).expect("the completion script should be UTF-8"));
     Exit::Holds
 }

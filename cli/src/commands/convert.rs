@@ -5,8 +5,8 @@ use std::fs;
 use testbed::checker::Budget;
 use testbed::checker::formats::{edn, jsonl};
 
-use super::check::{Text, inhabited, read};
-use crate::args::{ConvertArgs, Target};
+use super::check::{HistoryText, read, require_events};
+use crate::args::{ConvertArgs, OutputFormat};
 use crate::exit::Exit;
 use crate::problem::{BadHistory, Problem};
 use crate::term::Term;
@@ -14,20 +14,20 @@ use crate::term::Term;
 /// Reads, converts and writes a history.
 pub(crate) fn run(args: &ConvertArgs, term: &Term) -> Result<Exit, Problem> {
     let (mut recording, model, text) = read(&args.file, &args.reading).map_err(Problem::History)?;
-    let bad = |text: Text, error| {
-        let text = text.again();
+    let bad = |text: HistoryText, error| {
+        let text = text.into_string();
         Problem::History(Box::new(BadHistory { path: args.file.clone(), text, error, help: None }))
     };
-    if let Err(error) = inhabited(&recording) {
+    if let Err(error) = require_events(&recording) {
         return Err(bad(text, error));
     }
     if let Some(model) = model {
         recording.model = Some(model.name().to_owned());
     }
     let converted = match args.to {
-        Target::Jsonl => jsonl::write(&recording),
-        Target::Edn => edn::write(&recording),
-        Target::Porcupine => {
+        OutputFormat::Jsonl => jsonl::write(&recording),
+        OutputFormat::Edn => edn::write(&recording),
+        OutputFormat::Porcupine => {
             let document =
                 recording.model(None).and_then(|model| model.porcupine(&recording, Budget::default()));
             format!("{}\n", document.map_err(|error| bad(text, error))?)

@@ -23,7 +23,7 @@ use crate::views::PageArgs;
 use crate::wrap::{width, wrapped};
 
 /// The height of the curve in a terminal, in lines.
-const ROWS: usize = 5;
+const CURVE_HEIGHT: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct ExplainArgs {
@@ -60,25 +60,26 @@ pub(crate) fn run(args: &ExplainArgs, term: &Term) -> Result<Exit, Problem> {
     let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
     let bar = ProgressBar::with_draw_target(Some(args.moments.into()), target);
     let resolution = Resolution { moments: args.moments, futures: args.futures };
-    let told = explain_spec(&scenario, &replay.spec, resolution, &ThreadPool::of(args.jobs), || bar.inc(1));
+    let explanation =
+        explain_spec(&scenario, &replay.spec, resolution, &ThreadPool::of(args.jobs), || bar.inc(1));
     bar.finish_and_clear();
-    let told = told.map_err(|passes| {
+    let explanation = explanation.map_err(|passes| {
         Problem::refused(
             format!("{}: {passes}", args.replay.display()),
             "name a replay that a sweep or a hunt saved",
         )
     })?;
     if args.json {
-        term.json(&json!({ "verdict": replay.verdict, "futures": args.futures, "explanation": told }));
+        term.json(&json!({ "verdict": replay.verdict, "futures": args.futures, "explanation": explanation }));
     }
-    let title = format!("{} at {}", one_line(&replay.verdict.to_string()), seconds(told.failure.0));
+    let title = format!("{} at {}", one_line(&replay.verdict.to_string()), seconds(explanation.failure.0));
     let mut lines = vec![
         term.paint(out, Style::Red, title).to_string(),
-        format!("Chance of failure, {}:", method(args, &told)),
+        format!("Chance of failure, {}:", method(args, &explanation)),
     ];
-    lines.extend(curve(&told));
-    lines.extend(gradual(&told).map(|text| wrapped("", &text)));
-    for jump in &told.jumps {
+    lines.extend(curve(&explanation));
+    lines.extend(no_jump_note(&explanation).map(|text| wrapped("", &text)));
+    for jump in &explanation.jumps {
         lines.push(term.paint(out, Style::Bold, wrapped("", &sentence(jump))).to_string());
         let steps = jump.steps.iter();
         lines.extend(
@@ -86,7 +87,7 @@ pub(crate) fn run(args: &ExplainArgs, term: &Term) -> Result<Exit, Problem> {
         );
     }
     term.write(out, &(lines.join("\n") + "\n"));
-    args.page.write(term, || chapters(args, &replay, &told))?;
+    args.page.write(term, || chapters(args, &replay, &explanation))?;
     Ok(Exit::Violation)
 }
 
@@ -98,17 +99,20 @@ fn percent(chance: Chance) -> String {
     format!("{:.0} %", 100.0 * chance.share)
 }
 
-fn method(args: &ExplainArgs, told: &Explanation) -> String {
+fn method(args: &ExplainArgs, explanation: &Explanation) -> String {
     format!(
         "from {} at {}",
         counted(args.futures.into(), "future"),
-        counted(told.curve.len() as u64, "moment")
+        counted(explanation.curve.len() as u64, "moment")
     )
 }
 
-fn gradual(told: &Explanation) -> Option<String> {
-    let first = percent(told.curve[0]);
-    told.jumps.is_empty().then(|| format!("No single moment decides it. The chance is {first} at the start."))
+fn no_jump_note(explanation: &Explanation) -> Option<String> {
+    let first = percent(explanation.curve[0]);
+    explanation
+        .jumps
+        .is_empty()
+        .then(|| format!("No single moment decides it. The chance is {first} at the start."))
 }
 
 fn sentence(&Jump { before, after, .. }: &Jump) -> String {
@@ -119,37 +123,39 @@ fn sentence(&Jump { before, after, .. }: &Jump) -> String {
     format!("The chance goes from {} to {} {when}.", percent(before), percent(after))
 }
 
-fn curve(told: &Explanation) -> Vec<String> {
+fn curve(explanation: &Explanation) -> Vec<String> {
     const BLOCKS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let columns = width().min(60) - 7;
-    let row = |row: usize| {
-        let eighths = |chance: Chance| (chance.share * (8 * ROWS) as f64).round() as usize;
-        let blocks: String = told
+    let draw_line = |line: usize| {
+        let eighths = |chance: Chance| (chance.share * (8 * CURVE_HEIGHT) as f64).round() as usize;
+        let blocks: String = explanation
             .evenly(columns as u64)
-            .map(|it| BLOCKS[eighths(it).saturating_sub(8 * row).min(8)])
+            .map(|it| BLOCKS[eighths(it).saturating_sub(8 * line).min(8)])
             .collect();
-        format!("{:>5} │{}", if row + 1 == ROWS { "100 %" } else { "" }, blocks.trim_end())
+        format!("{:>5} │{}", if line + 1 == CURVE_HEIGHT { "100 %" } else { "" }, blocks.trim_end())
     };
     let axis = [
         format!("  0 % └{}", "─".repeat(columns)),
-        format!("       0s{:>1$}", seconds(told.failure.0), columns - 2),
+        format!("       0s{:>1$}", seconds(explanation.failure.0), columns - 2),
     ];
-    (0..ROWS).rev().map(row).chain(axis).collect()
+    (0..CURVE_HEIGHT).rev().map(draw_line).chain(axis).collect()
 }
 
-/// The curve, and then the run itself.
-fn chapters(args: &ExplainArgs, replay: &SavedRun, told: &Explanation) -> Vec<Packed> {
+/// Two chapters: the curve of the chance of failure, and the failing run.
+fn chapters(args: &ExplainArgs, replay: &SavedRun, explanation: &Explanation) -> Vec<Packed> {
     let mut chapter = Chapter::new("When it became inevitable", Tone::Bad, replay.verdict.to_string());
-    (chapter.reason, chapter.reproduce) =
-        (Vec::from_iter(told.jumps.iter().map(sentence).chain(gradual(told))).join(" "), as_called());
+    (chapter.reason, chapter.reproduce) = (
+        Vec::from_iter(explanation.jumps.iter().map(sentence).chain(no_jump_note(explanation))).join(" "),
+        as_called(),
+    );
     chapter.facts.extend(show::planted(replay.spec.bugs.0));
     let (points, values) =
-        told.evenly(201).map(|it| (format!("{:.3}", it.at.0 as f64 / 1e9), 100.0 * it.share)).unzip();
+        explanation.evenly(201).map(|it| (format!("{:.3}", it.at.0 as f64 / 1e9), 100.0 * it.share)).unzip();
     let series = vec![Series { name: "futures that fail".to_owned(), colour: 0, values }];
     let (title, across) = ("chance of failure, %".to_owned(), "time of the branch, s".to_owned());
     let plot = Plot::Lines { title, across, points, logarithmic: false, series };
-    chapter.plots("Chance of failure", &format!("Estimated {}.", method(args, told)), vec![plot]);
-    let steps = told
+    chapter.plots("Chance of failure", &format!("Estimated {}.", method(args, explanation)), vec![plot]);
+    let steps = explanation
         .jumps
         .iter()
         .flat_map(|jump| &jump.steps)

@@ -17,20 +17,20 @@ use testbed::{Bugs, registry};
 use crate::args::{ExploreArgs, SearchOrder};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
-use crate::memory::Memory;
+use crate::memory::MemoryUsage;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 use crate::term::{Out, Term};
 use crate::version::VERSION;
-use progress::Line;
+use progress::ProgressLine;
 
 /// The polling interval for time, memory and interrupts.
 const TICK: Duration = Duration::from_millis(100);
 
 /// Why an exploration ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
-    /// All states were visited, or a law was violated.
+enum StopReason {
+    /// All states were visited, or an invariant was violated.
     Done,
     /// The time limit was reached.
     Time,
@@ -40,14 +40,14 @@ enum End {
     Interrupted,
 }
 
-/// An exploration that ended.
-struct Explored {
+/// The result of an exploration, with its resource use.
+struct ExplorationResult {
     outcome: Outcome,
-    end: End,
+    end: StopReason,
     /// The depth up to which all states were visited, if known.
     depth: Option<u64>,
     took: Duration,
-    /// In bytes.
+    /// Peak memory use, in bytes.
     memory: Option<u64>,
     /// Where the counterexample was saved.
     saved: Option<PathBuf>,
@@ -58,7 +58,7 @@ pub(crate) fn run(args: &ExploreArgs, term: &Term) -> Result<Exit, Problem> {
     let exploration = exploration(args)?;
     if let Some(why) = args.bug.and_then(|bug| spared_by(&exploration, bug)) {
         let what = format!("an exploration of {} cannot reach it", args.protocol);
-        return Err(Problem::InVain { what, why });
+        return Err(Problem::UnreachableBug { what, why });
     }
     if let Some(address) = &args.serve {
         return serve(&exploration, address, term);
@@ -108,7 +108,7 @@ fn exploration(args: &ExploreArgs) -> Result<Exploration, Problem> {
     Ok(Exploration { protocol, options: args.options.clone(), bugs: Bugs(args.bug), bounds })
 }
 
-fn explore(args: &ExploreArgs, exploration: &Exploration, term: &Term) -> Result<Explored, Problem> {
+fn explore(args: &ExploreArgs, exploration: &Exploration, term: &Term) -> Result<ExplorationResult, Problem> {
     let order = match args.order {
         SearchOrder::Breadth => Order::Breadth,
         SearchOrder::Depth => Order::Depth,
@@ -118,24 +118,24 @@ fn explore(args: &ExploreArgs, exploration: &Exploration, term: &Term) -> Result
     let watch = Stopwatch::start();
     let interrupted = stop_on_interrupt();
     let running = ready.search(search);
-    let line = Line::start(args.time, term);
-    let (mut end, mut depth) = (End::Done, None);
+    let line = ProgressLine::start(args.time, term);
+    let (mut end, mut depth) = (StopReason::Done, None);
     // Nothing is sent on this channel. It serves as a timer.
     let (_never, tick) = mpsc::channel::<()>();
     while !running.is_done() {
         assert_eq!(tick.recv_timeout(TICK), Err(RecvTimeoutError::Timeout));
-        let (progress, memory) = (running.progress(), Memory::read());
+        let (progress, memory) = (running.progress(), MemoryUsage::read());
         line.tick(progress, watch.elapsed(), memory);
         let why = if interrupted.load(Ordering::Relaxed) {
-            End::Interrupted
+            StopReason::Interrupted
         } else if args.time.is_some_and(|time| watch.elapsed() >= time) {
-            End::Time
+            StopReason::Time
         } else if memory.is_some_and(|memory| memory.now >= args.memory) {
-            End::Memory
+            StopReason::Memory
         } else {
             continue;
         };
-        if end == End::Done {
+        if end == StopReason::Done {
             (end, depth) = (why, Some(progress.depth));
             running.stop();
         }
@@ -144,8 +144,8 @@ fn explore(args: &ExploreArgs, exploration: &Exploration, term: &Term) -> Result
     let outcome = running.finish();
     // Only a single-threaded breadth-first search completes one depth before the next.
     let depth = depth.filter(|_| search == Search { order: Order::Breadth, threads: 1 });
-    let memory = Memory::read().map(|memory| memory.peak);
-    Ok(Explored { outcome, end, depth, took: watch.elapsed(), memory, saved: None })
+    let memory = MemoryUsage::read().map(|memory| memory.peak);
+    Ok(ExplorationResult { outcome, end, depth, took: watch.elapsed(), memory, saved: None })
 }
 
 fn save(args: &ExploreArgs, exploration: &Exploration, found: &Found) -> Result<PathBuf, Problem> {
@@ -163,7 +163,7 @@ fn serve(exploration: &Exploration, address: &str, term: &Term) -> Result<Exit, 
     let ready = registry::explore(exploration).map_err(Problem::Exploration)?;
     let refuse = |error| Problem::Exploration(format!("--serve {address}: {error}"));
     let addresses: Vec<SocketAddr> = address.to_socket_addrs().map_err(refuse)?.collect();
-    // The Explorer returns no errors, so test the address first.
+    // Stateright's Explorer does not report bind errors, so try to bind the address first.
     drop(TcpListener::bind(&addresses[..]).map_err(refuse)?);
     term.write(Out::Stdout, &format!("the Explorer listens at http://{address}\n"));
     ready.serve(&addresses);

@@ -19,7 +19,7 @@ use testbed::{RunContext, Seed, Verdict};
 
 use super::sweep::args::WorkArgs;
 use super::sweep::progress::{Counts, Progress};
-use crate::args::{Changes, JOBS_MAX, LimitArgs};
+use crate::args::{JOBS_MAX, LimitArgs, ScenarioChanges};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::limits::Limits;
@@ -29,7 +29,7 @@ use crate::term::Term;
 use crate::thread_pool::{ThreadPool, threads};
 use crate::values::duration;
 use crate::version::VERSION;
-use share::Share;
+use share::SharedFolder;
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
@@ -55,7 +55,7 @@ pub(crate) struct HuntArgs {
     #[arg(long)]
     share: bool,
     #[command(flatten)]
-    changes: Changes,
+    changes: ScenarioChanges,
     #[command(flatten)]
     limits: LimitArgs,
     /// Parallel runs [default: one per core]
@@ -66,19 +66,19 @@ pub(crate) struct HuntArgs {
     json: bool,
 }
 
-/// What a search has come to.
+/// The results of a hunt so far.
 #[derive(Default)]
-struct Bag {
+struct HuntResults {
     runs: u64,
-    found: Vec<Found>,
+    found: Vec<HuntFinding>,
     /// How many runs had no verdict, and why the first had none.
     inconclusive: Option<(u64, String)>,
     met_bug: bool,
     difference: Option<Difference>,
 }
 
-/// The first failure of a scenario with some signature.
-struct Found {
+/// The first failure with a given signature in one scenario.
+struct HuntFinding {
     scenario: String,
     finding: Finding,
     /// The number of its run, from 1.
@@ -88,12 +88,12 @@ struct Found {
     kept: SavedReplays,
 }
 
-/// The means to run rounds.
-struct Party<'a> {
+/// Runs the rounds of a hunt on a thread pool, within the time and run limits.
+struct HuntDriver<'a> {
     args: &'a HuntArgs,
     pool: ThreadPool,
     limits: Limits,
-    share: Option<Share>,
+    share: Option<SharedFolder>,
     time: Option<Duration>,
     watch: Stopwatch,
     interrupted: Arc<AtomicBool>,
@@ -105,11 +105,11 @@ pub(crate) fn run(args: &HuntArgs, term: &Term) -> Result<Exit, Problem> {
     let work = WorkArgs { scenarios, changes, ..WorkArgs::default() }.load()?;
     let folder = ReplayFolder::open(&args.out, VERSION)?;
     let time = args.time.or(args.runs.is_none().then_some(Duration::from_secs(60)));
-    let party = Party {
+    let driver = HuntDriver {
         args,
         pool: ThreadPool::of(args.jobs),
         limits: Limits::new(args.limits, threads(args.jobs))?,
-        share: args.share.then(|| Share::open(args)).transpose()?,
+        share: args.share.then(|| SharedFolder::open(args)).transpose()?,
         time,
         watch: Stopwatch::start(),
         interrupted: stop_on_interrupt(),
@@ -120,77 +120,87 @@ pub(crate) fn run(args: &HuntArgs, term: &Term) -> Result<Exit, Problem> {
     };
     let mut hunts: Vec<_> =
         work.scenarios.iter().map(|it| Hunt::new(it, args.changes.bug, Seed(args.seed))).collect();
-    let mut bag = Bag::default();
-    let ended = party.search(&mut hunts, &mut bag, &folder);
-    let took = party.watch.elapsed();
-    drop(party);
-    let exit = summary::show(args, &hunts, &bag, (*ended.as_ref().unwrap_or(&End::Refused), took), term);
+    let mut results = HuntResults::default();
+    let ended = driver.search(&mut hunts, &mut results, &folder);
+    let took = driver.watch.elapsed();
+    drop(driver);
+    let exit = summary::show(args, &hunts, &results, (*ended.as_ref().unwrap_or(&End::Refused), took), term);
     ended.map(|_| exit)
 }
 
-impl Party<'_> {
-    fn search(&self, hunts: &mut [Hunt<'_>], bag: &mut Bag, folder: &ReplayFolder) -> Result<End, Problem> {
+impl HuntDriver<'_> {
+    fn search(
+        &self,
+        hunts: &mut [Hunt<'_>],
+        results: &mut HuntResults,
+        folder: &ReplayFolder,
+    ) -> Result<End, Problem> {
         loop {
-            if let Some(end) = bag.end(self.args).or_else(|| self.cut_short()) {
+            if let Some(end) = results.end(self.args).or_else(|| self.stop_reason()) {
                 return Ok(end);
             }
-            // Each scenario gets the same number of events.
-            let hunt = hunts.iter_mut().min_by_key(|hunt| hunt.events()).expect("there is a scenario");
+            // Pick the scenario with the fewest simulated events, so that all scenarios get equal work.
+            let hunt =
+                hunts.iter_mut().min_by_key(|hunt| hunt.events()).expect("a hunt has at least one scenario");
             let mut taken = Vec::new();
-            for (number, trial) in hunt.round().zip(self.round(hunt, bag)?) {
-                if bag.end(self.args).is_none() {
-                    bag.add(hunt, number, &trial, folder)?;
+            for (number, trial) in hunt.round().zip(self.round(hunt, results)?) {
+                if results.end(self.args).is_none() {
+                    results.add(hunt, number, &trial, folder)?;
                     taken.push(trial);
                 }
             }
             hunt.learn(taken);
-            self.progress.lock().expect("no worker has panicked").1 =
-                Counts { runs: bag.runs, violations: bag.found.len() as u64 };
+            self.progress.lock().expect("a worker panicked while holding the progress lock").1 =
+                Counts { runs: results.runs, violations: results.found.len() as u64 };
         }
     }
 
-    fn cut_short(&self) -> Option<End> {
+    fn stop_reason(&self) -> Option<End> {
         let is_late = self.time.is_some_and(|time| self.watch.elapsed() >= time);
         self.interrupted.load(Ordering::Relaxed).then_some(End::Interrupted).or(is_late.then_some(End::Time))
     }
 
     /// The trials of a round, in order. The last ones are missing if the search ends.
-    fn round(&self, hunt: &Hunt<'_>, bag: &Bag) -> Result<Vec<Trial>, Problem> {
+    fn round(&self, hunt: &Hunt<'_>, results: &HuntResults) -> Result<Vec<Trial>, Problem> {
         let run = |number| {
             let trial = hunt.run(number, &mut self.limits.watch())?;
-            let (progress, counts) = &mut *self.progress.lock().expect("no worker has panicked");
+            let (progress, counts) =
+                &mut *self.progress.lock().expect("a worker panicked while holding the progress lock");
             counts.runs = (counts.runs + 1).min(self.args.runs.unwrap_or(u64::MAX));
             progress.tick(self.watch.elapsed(), || *counts);
             Ok(trial)
         };
-        let (round, stops) = (hunt.round(), || self.cut_short().is_some());
-        let wanted = (round.end - round.start).min(self.args.runs.map_or(u64::MAX, |runs| runs - bag.runs));
+        let (round, should_stop) = (hunt.round(), || self.stop_reason().is_some());
+        let wanted =
+            (round.end - round.start).min(self.args.runs.map_or(u64::MAX, |runs| runs - results.runs));
         if let Some(share) = &self.share {
-            return share.round(hunt, wanted, &self.pool, &run, &stops);
+            return share.round(hunt, wanted, &self.pool, &run, &should_stop);
         }
         let trials: Vec<OnceLock<Result<Trial, Problem>>> = (0..wanted).map(|_| OnceLock::new()).collect();
         let is_last = |trial: &Trial| {
-            bag.found.len() + 1 == self.args.max_failures as usize && bag.news(hunt, trial).is_some()
+            results.found.len() + 1 == self.args.max_failures as usize
+                && results.new_finding(hunt, trial).is_some()
         };
-        self.pool.until(trials.len(), &|place| {
-            trials[place].get_or_init(|| run(round.start + place as u64)).as_ref().map_or(true, is_last)
-                || stops()
+        self.pool.until(trials.len(), &|index| {
+            trials[index].get_or_init(|| run(round.start + index as u64)).as_ref().map_or(true, is_last)
+                || should_stop()
         });
         trials.into_iter().map_while(OnceLock::into_inner).collect()
     }
 }
 
-impl Bag {
+impl HuntResults {
     fn end(&self, args: &HuntArgs) -> Option<End> {
         let is_full = self.found.len() >= args.max_failures as usize || self.difference.is_some();
         is_full.then_some(End::Failures).or((args.runs == Some(self.runs)).then_some(End::Done))
     }
 
-    /// A trial's finding, unless it is known.
-    fn news<'a>(&self, hunt: &Hunt<'_>, trial: &'a Trial) -> Option<&'a Finding> {
+    /// A trial's finding, unless the scenario already has one with the same signature.
+    fn new_finding<'a>(&self, hunt: &Hunt<'_>, trial: &'a Trial) -> Option<&'a Finding> {
         let Verdict::Violation(finding) = &trial.verdict else { return None };
-        let is_same =
-            |it: &Found| it.finding.signature == finding.signature && it.scenario == hunt.scenario().name();
+        let is_same = |it: &HuntFinding| {
+            it.finding.signature == finding.signature && it.scenario == hunt.scenario().name()
+        };
         (!self.found.iter().any(is_same)).then_some(finding)
     }
 
@@ -206,8 +216,8 @@ impl Bag {
         if let Verdict::Inconclusive { what } = &trial.verdict {
             self.inconclusive.get_or_insert_with(|| (0, what.clone())).0 += 1;
         }
-        let finding = self.news(hunt, trial).cloned();
-        // The first trial is a whole run. It is repeated as a check of determinism, like each finding.
+        let finding = self.new_finding(hunt, trial).cloned();
+        // Check determinism by rerunning each new finding, and trial 0 if it passed.
         if finding.is_none() && (number > 0 || trial.verdict != Verdict::Ok) {
             return Ok(());
         }
@@ -217,9 +227,9 @@ impl Bag {
         }
         if let Some(finding) = finding {
             let (scenario, seed, branches) = (spec.scenario.clone(), spec.seed, spec.branches().count());
-            // A replay that cannot be saved stays in `kept`, and is printed.
+            // Ignore a save error: the unsaved replay stays in `kept`, and the summary prints it.
             let _ = folder.keep(&mut kept, hunt.scenario().source(), trial.digest, || spec);
-            self.found.push(Found { scenario, finding, run: self.runs, seed, branches, kept });
+            self.found.push(HuntFinding { scenario, finding, run: self.runs, seed, branches, kept });
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use testbed::registry::{self, Named};
 use testbed::report::SITUATIONS;
 use testbed::{Bug, measure, scenario};
 
-use crate::args::{ListArgs, Topic};
+use crate::args::{ListArgs, ListTopic};
 use crate::exit::Exit;
 use crate::scenarios::{BUILT_IN, about};
 use crate::term::{Out, Style, Term};
@@ -17,48 +17,48 @@ pub(crate) fn run(args: &ListArgs, term: &Term) -> Exit {
     let text = match args.what {
         Some(topic) => lines(&entries(topic), ""),
         None => {
-            let section = |topic: &Topic| {
-                let name = topic.to_possible_value().expect("every topic can be asked for");
+            let section = |topic: &ListTopic| {
+                let name = topic.to_possible_value().expect("every list topic has a command-line name");
                 let heading = term.paint(Out::Stdout, Style::Bold, name.get_name().to_owned());
                 format!("{heading}\n{}", lines(&entries(*topic), "  "))
             };
-            Topic::value_variants().iter().map(section).collect::<Vec<_>>().join("\n")
+            ListTopic::value_variants().iter().map(section).collect::<Vec<_>>().join("\n")
         }
     };
     term.write(Out::Stdout, &text);
     Exit::Holds
 }
 
-fn entries(topic: Topic) -> Vec<(String, String)> {
+fn entries(topic: ListTopic) -> Vec<(String, String)> {
     let named = |table: &[Named]| table.iter().map(|n| (n.name.to_owned(), n.about.to_owned())).collect();
     match topic {
-        Topic::Scenarios => {
+        ListTopic::Scenarios => {
             BUILT_IN.iter().map(|(name, text)| ((*name).to_owned(), about(text).to_owned())).collect()
         }
-        Topic::Protocols => named(&registry::protocols()),
-        Topic::Engines => named(registry::ENGINES),
-        Topic::Faults => {
+        ListTopic::Protocols => named(&registry::protocols()),
+        ListTopic::Engines => named(registry::ENGINES),
+        ListTopic::Faults => {
             let keys = |kind| scenario::keys(kind).join(", ");
             KINDS.iter().map(|k| (k.name.to_owned(), format!("{} ({})", k.about, keys(k)))).collect()
         }
-        Topic::Conditions => {
+        ListTopic::Conditions => {
             Event::ALL.iter().map(|(_, name, about)| ((*name).to_owned(), (*about).to_owned())).collect()
         }
-        Topic::Situations => SITUATIONS.iter().map(|s| (s.name.to_owned(), s.about.to_owned())).collect(),
-        Topic::Measures => {
+        ListTopic::Situations => SITUATIONS.iter().map(|s| (s.name.to_owned(), s.about.to_owned())).collect(),
+        ListTopic::Measures => {
             measure::described().map(|(name, about)| (name.to_owned(), about.to_owned())).collect()
         }
-        Topic::Workloads => named(registry::WORKLOADS),
-        Topic::Checks => named(registry::HISTORY_CHECKS),
-        Topic::Models => {
+        ListTopic::Workloads => named(registry::WORKLOADS),
+        ListTopic::Checks => named(registry::HISTORY_CHECKS),
+        ListTopic::Models => {
             AnyModel::all().map(|model| (model.name().to_owned(), model.about().to_owned())).collect()
         }
-        Topic::Monitors => named(registry::MONITORS),
-        Topic::Profiles => scenario::profiles()
+        ListTopic::Monitors => named(registry::MONITORS),
+        ListTopic::Profiles => scenario::profiles()
             .into_iter()
             .map(|(kind, name, about)| (format!("{kind} {name}"), about))
             .collect(),
-        Topic::Bugs => Bug::all().map(|bug| (bug.name().to_owned(), bug.about().to_owned())).collect(),
+        ListTopic::Bugs => Bug::all().map(|bug| (bug.name().to_owned(), bug.about().to_owned())).collect(),
     }
 }
 

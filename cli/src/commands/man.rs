@@ -15,7 +15,7 @@ use crate::term::Term;
 /// Prints one page, or writes all.
 pub(crate) fn run(args: &ManArgs, term: &Term) -> Result<Exit, Problem> {
     let mut command = Args::command().disable_help_subcommand(true);
-    // Gives each command its full name, such as `seedbed-sweep`, and the options that all have.
+    // Building gives each subcommand the global options and its full name, such as `seedbed-sweep`.
     command.build();
     if let Some(folder) = &args.out {
         fs::create_dir_all(folder).map_err(|error| Problem::Write(folder.clone(), error))?;
@@ -39,8 +39,8 @@ fn page(command: &Command) -> String {
     let mut text = Vec::new();
     let man =
         Man::new(command.clone()).source(concat!("seedbed ", env!("CARGO_PKG_VERSION"))).manual("Seedbed");
-    man.render(&mut text).expect("memory takes everything");
-    String::from_utf8(text).expect("a page is text")
+    man.render(&mut text).expect("writing to a Vec cannot fail");
+    String::from_utf8(text).expect("the man page should be UTF-8")
 }
 
 /// Writes one page for the command and one for each subcommand.

@@ -1,4 +1,4 @@
-//! One file for each command, and what several of them share.
+//! One file for each command, and the functions that several commands share.
 
 pub(crate) mod budget;
 pub(crate) mod check;
@@ -30,13 +30,13 @@ use testbed::replay::SavedRun;
 use testbed::scenario::{Scenario, Source};
 use testbed::{Bug, Seed};
 
-use crate::args::Changes;
+use crate::args::ScenarioChanges;
 use crate::problem::Problem;
 use crate::text::{command_line, myself};
 use crate::version::VERSION;
 
 /// The command that runs one seed again.
-pub(crate) fn reproduce(scenario: &Source, changes: &Changes, seed: Seed) -> String {
+pub(crate) fn reproduce(scenario: &Source, changes: &ScenarioChanges, seed: Seed) -> String {
     let mut words = vec![myself(), "run".to_owned(), scenario.file.clone()];
     words.extend(scenario.row.iter().flat_map(|row| ["--row".to_owned(), row.clone()]));
     words.extend(["--seed".to_owned(), seed.to_string()]);
@@ -49,7 +49,7 @@ pub(crate) fn replay_line(file: &Path) -> String {
     command_line(&[myself(), "replay".to_owned(), file.display().to_string()])
 }
 
-/// Runs a plan once more to make a replay of it.
+/// Runs a spec again to record its replay.
 pub(crate) fn record(scenario: Source, spec: RunSpec) -> SavedRun {
     let mut replay = SavedRun::record(scenario, spec);
     VERSION.clone_into(&mut replay.seedbed);
@@ -57,7 +57,7 @@ pub(crate) fn record(scenario: Source, spec: RunSpec) -> SavedRun {
 }
 
 /// Rejects a planted bug that no run can reach. Such runs would pass and prove nothing.
-pub(crate) fn refuse_in_vain<'a>(
+pub(crate) fn reject_unreachable_bug<'a>(
     bug: Option<Bug>,
     mut scenarios: impl Iterator<Item = &'a Scenario>,
 ) -> Result<(), Problem> {
@@ -68,13 +68,13 @@ pub(crate) fn refuse_in_vain<'a>(
         spared.is_some()
     }) && let Some((scenario, why)) = spared
     {
-        return Err(Problem::InVain { what: format!("{scenario} cannot reach it"), why });
+        return Err(Problem::UnreachableBug { what: format!("{scenario} cannot reach it"), why });
     }
     Ok(())
 }
 
 /// The arguments that change a scenario, as they were given.
-pub(crate) fn changed(changes: &Changes) -> Vec<String> {
+pub(crate) fn changed(changes: &ScenarioChanges) -> Vec<String> {
     let set = changes.set.iter().flat_map(|set| ["--set".to_owned(), set.clone()]);
     let bug = changes.bug.iter().flat_map(|bug| ["--bug".to_owned(), bug.to_string()]);
     set.chain(bug).collect()

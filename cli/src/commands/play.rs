@@ -15,7 +15,7 @@ use testbed::view::page::{Chapter, Tone};
 use testbed::view::story::{self, Length};
 
 use super::replay::chapter;
-use super::{refuse_in_vain, retrace};
+use super::{reject_unreachable_bug, retrace};
 use crate::args::PlayArgs;
 use crate::exit::Exit;
 use crate::problem::Problem;
@@ -26,7 +26,7 @@ use crate::text::as_called;
 pub(crate) fn run(args: &PlayArgs, term: &Term) -> Result<Exit, Problem> {
     let source = text::read(&args.file).map_err(|error| Problem::Read(args.file.clone(), error))?;
     let played = if source.trim_start().starts_with('{') {
-        vec![saved(args, term)?]
+        vec![play_replay(args, term)?]
     } else {
         scripted::play(args, &source)?
     };
@@ -55,7 +55,7 @@ pub(crate) fn run(args: &PlayArgs, term: &Term) -> Result<Exit, Problem> {
     Ok(exit)
 }
 
-fn saved(args: &PlayArgs, term: &Term) -> Result<(Chapter, Timeline), Problem> {
+fn play_replay(args: &PlayArgs, term: &Term) -> Result<(Chapter, Timeline), Problem> {
     if args.protocol.is_some() {
         let what = format!("{}: a replay names its own protocol", args.file.display());
         return Err(Problem::Refused { what, help: "leave out --protocol".to_owned() });
@@ -63,7 +63,7 @@ fn saved(args: &PlayArgs, term: &Term) -> Result<(Chapter, Timeline), Problem> {
     match ReplayFile::load(&args.file)? {
         ReplayFile::Run(mut replay) => {
             if args.bug.is_some() {
-                refuse_in_vain(args.bug, iter::once(&replay.scenario.parse()?))?;
+                reject_unreachable_bug(args.bug, iter::once(&replay.scenario.parse()?))?;
                 replay.spec.bugs = Bugs(args.bug);
             }
             let (run, timeline) = args.view.record(&replay.spec, term);
@@ -71,11 +71,14 @@ fn saved(args: &PlayArgs, term: &Term) -> Result<(Chapter, Timeline), Problem> {
         }
         ReplayFile::Exploration(mut trace) => {
             if let Some(why) = args.bug.and_then(|bug| spared_by(&trace.exploration, bug)) {
-                return Err(Problem::InVain { what: "this counterexample cannot reach it".to_owned(), why });
+                return Err(Problem::UnreachableBug {
+                    what: "this counterexample cannot reach it".to_owned(),
+                    why,
+                });
             }
             trace.exploration.bugs = Bugs(args.bug.or(trace.exploration.bugs.0));
-            retrace::shown(&args.file, &trace)
+            retrace::chapter_and_timeline(&args.file, &trace)
         }
-        _ => unreachable!("`ReplayFile::load` returned a kind of replay that this command lacks"),
+        _ => unreachable!("`ReplayFile::load` returned an unsupported kind of replay"),
     }
 }

@@ -16,15 +16,15 @@ use testbed::view::page::Chapter;
 use testbed::{Digest, Report, RunContext};
 
 use super::{replay_line, reproduce, retrace};
-use crate::args::{Changes, Expected, ReplayArgs};
+use crate::args::{ExpectedResult, ReplayArgs, ScenarioChanges};
 use crate::exit::Exit;
-use crate::lines::Lines;
+use crate::lines::LineWriter;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::show;
 use crate::term::{Out, Style, Term};
 use crate::version::VERSION;
-use crate::views::Views;
+use crate::views::ViewWriter;
 
 /// Runs all replays, even if one diverges.
 pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
@@ -39,9 +39,9 @@ pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
     let out = Term::people(args.json);
     for (file, saved) in args.files.iter().zip(&replays) {
         let (exit, document) = match saved {
-            ReplayFile::Run(replay) => one(args, (file, replay), &mut views, out, term)?,
-            ReplayFile::Exploration(trace) => retrace::one(args, (file, trace), &mut views, out, term)?,
-            _ => unreachable!("`ReplayFile::load` returned a kind of replay that this command lacks"),
+            ReplayFile::Run(replay) => replay_run(args, (file, replay), &mut views, out, term)?,
+            ReplayFile::Exploration(trace) => retrace::replay(args, (file, trace), &mut views, out, term)?,
+            _ => unreachable!("`ReplayFile::load` returned an unsupported kind of replay"),
         };
         documents.push(document);
         // A diverged replay proves nothing, so it outranks a violation.
@@ -58,23 +58,23 @@ pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
     Ok(worst)
 }
 
-fn one(
+fn replay_run(
     args: &ReplayArgs,
     (file, replay): (&Path, &SavedRun),
-    views: &mut Views<'_>,
+    views: &mut ViewWriter<'_>,
     out: Out,
     term: &Term,
 ) -> Result<(Exit, Value), Problem> {
-    let (run, timeline) = Lines::tracing(args.trace.as_deref(), |trace| {
+    let (run, timeline) = LineWriter::tracing(args.trace.as_deref(), |trace| {
         let context = RunContext::tracing(trace);
-        args.view.run(&replay.spec, context, &mut || None, term).expect("nothing limits it")
+        args.view.run(&replay.spec, context, &mut || None, term).expect("a run without limits should finish")
     })?;
     let report = run.report;
     let same = replay.is_reproduced_by(&report);
     let mut text = format!("{}\n", term.paint(out, Style::Bold, file.display()));
     text += &format!("scenario    {}, seed {}\n", report.scenario, report.seed);
     text += &notes(replay);
-    let exit = if args.expect == Expected::Pass {
+    let exit = if args.expect == ExpectedResult::Pass {
         text += &format!("now         {}\n", show::verdict(&report.verdict, out, term));
         text += &show::evidence(&report.verdict);
         text += &format!("then        {}\n", show::verdict(&replay.verdict, out, term));
@@ -87,7 +87,7 @@ fn one(
     } else {
         text += &format!("{}\n", term.paint(out, Style::Red, "diverged"));
         text += &divergence(replay, &report, out, term);
-        text += &where_it_parts(replay, report.digest, args.against.as_deref())?;
+        text += &locate_divergence(replay, report.digest, args.against.as_deref())?;
         Exit::Diverged
     };
     term.write(out, &(text + "\n"));
@@ -119,7 +119,8 @@ pub(super) fn chapter(file: &Path, replay: &SavedRun, report: &Report) -> Chapte
 /// The origin of the replay, and changes since it was saved.
 fn notes(replay: &SavedRun) -> String {
     let source = &replay.scenario;
-    let changes = Changes { set: source.set.clone(), bug: replay.spec.bugs.0, row: source.row.clone() };
+    let changes =
+        ScenarioChanges { set: source.set.clone(), bug: replay.spec.bugs.0, row: source.row.clone() };
     let mut text = format!("made from   {}\n", reproduce(source, &changes, replay.spec.seed));
     text.extend(replay.spec.branches().map(|it| format!("branch      at {} with seed {}\n", it.at, it.seed)));
     text += &saved_by(&replay.seedbed);
@@ -140,35 +141,35 @@ pub(super) fn saved_by(seedbed: &str) -> String {
 
 fn divergence(replay: &SavedRun, report: &Report, out: Out, term: &Term) -> String {
     let mut text = String::new();
-    let mut row = |what: &str, saved: String, now: String| {
+    let mut add_line = |what: &str, saved: String, now: String| {
         let mark = if saved == now { "same   " } else { "changed" };
         text += &format!("  {mark} {what:<8} saved {saved}\n{:19}now   {now}\n", "");
     };
-    row("verdict", show::verdict(&replay.verdict, out, term), show::verdict(&report.verdict, out, term));
-    row("digest", replay.digest.to_string(), report.digest.to_string());
+    add_line("verdict", show::verdict(&replay.verdict, out, term), show::verdict(&report.verdict, out, term));
+    add_line("digest", replay.digest.to_string(), report.digest.to_string());
     if let Some((saved, now)) = first_difference(&replay.fired, &report.fired) {
-        row("faults", saved, now);
+        add_line("faults", saved, now);
     }
     text
 }
 
 /// The first fault that differs from the saved run.
 fn first_difference(saved: &[Fired], now: &[Fired]) -> Option<(String, String)> {
-    let told = |fired: Option<&Fired>| fired.map_or("nothing more".to_owned(), ToString::to_string);
-    let place = (0..saved.len().max(now.len())).find(|place| saved.get(*place) != now.get(*place))?;
-    Some((told(saved.get(place)), told(now.get(place))))
+    let describe = |fired: Option<&Fired>| fired.map_or("nothing more".to_owned(), ToString::to_string);
+    let index = (0..saved.len().max(now.len())).find(|index| saved.get(*index) != now.get(*index))?;
+    Some((describe(saved.get(index)), describe(now.get(index))))
 }
 
-/// How many events that both runs share are shown before the first that differs.
-const BEFORE: usize = 10;
+/// The number of matching events shown before the first difference.
+const CONTEXT_EVENTS: usize = 10;
 
 /// Reports where the run diverged from the saved one. The position is exact if this binary is nondeterministic or the
 /// saved trace is available. Otherwise it is as precise as the replay's trail allows.
-fn where_it_parts(replay: &SavedRun, digest: Digest, against: Option<&Path>) -> Result<String, Problem> {
-    let (now, trail, again) = traced(replay);
-    let (later, _, later_digest) = traced(replay);
+fn locate_divergence(replay: &SavedRun, digest: Digest, against: Option<&Path>) -> Result<String, Problem> {
+    let (now, trail, again) = run_traced(replay);
+    let (later, _, later_digest) = run_traced(replay);
     if again != digest || later_digest != digest || now != later {
-        let sides = both_sides(&now, &later, ("one run", "another"));
+        let sides = render_first_difference(&now, &later, ("one run", "another"));
         return Ok(format!("not deterministic: two runs of this binary differ\n{sides}"));
     }
     let mut text =
@@ -177,7 +178,7 @@ fn where_it_parts(replay: &SavedRun, digest: Digest, against: Option<&Path>) -> 
     if let Some(path) = against {
         let saved = fs::read_to_string(path).map_err(|error| Problem::Read(path.to_owned(), error))?;
         let saved: Vec<String> = saved.lines().map(str::to_owned).collect();
-        return Ok(text + &both_sides(&saved, &now, ("saved", "now")));
+        return Ok(text + &render_first_difference(&saved, &now, ("saved", "now")));
     }
     match replay.trail.parting(&trail) {
         Some(parting) => {
@@ -185,9 +186,9 @@ fn where_it_parts(replay: &SavedRun, digest: Digest, against: Option<&Path>) -> 
                 "the first event that differs is after event {} and not after event {}; now\n",
                 parting.same, parting.differs_by
             );
-            let from = (parting.same as usize).saturating_sub(BEFORE);
-            // The trail of a long run is coarse, so show only the next few events.
-            let to = (parting.differs_by as usize).min(parting.same as usize + BEFORE).min(now.len());
+            let from = (parting.same as usize).saturating_sub(CONTEXT_EVENTS);
+            // In a long run the trail locates the divergence only roughly, so limit the events shown.
+            let to = (parting.differs_by as usize).min(parting.same as usize + CONTEXT_EVENTS).min(now.len());
             for (number, line) in (from + 1..).zip(&now[from.min(to)..to]) {
                 let mark = if number as u64 <= parting.same { ' ' } else { '?' };
                 text += &format!("  {mark} {number}: {line}\n");
@@ -201,24 +202,24 @@ fn where_it_parts(replay: &SavedRun, digest: Digest, against: Option<&Path>) -> 
 }
 
 /// The first event that differs, with those before it.
-fn both_sides(one: &[String], other: &[String], names: (&str, &str)) -> String {
+fn render_first_difference(one: &[String], other: &[String], names: (&str, &str)) -> String {
     let longer = one.len().max(other.len());
-    let Some(place) = (0..longer).find(|place| one.get(*place) != other.get(*place)) else {
+    let Some(index) = (0..longer).find(|index| one.get(*index) != other.get(*index)) else {
         return "  no event differs in its text, but the digests do\n".to_owned();
     };
     let mut text = String::new();
-    let from = place.saturating_sub(BEFORE);
-    for (number, line) in (from + 1..).zip(&one[from..place]) {
+    let from = index.saturating_sub(CONTEXT_EVENTS);
+    for (number, line) in (from + 1..).zip(&one[from..index]) {
         text += &format!("  both {number}: {line}\n");
     }
     for (name, lines) in [(names.0, one), (names.1, other)] {
-        let line = lines.get(place).map_or("the end of the run", String::as_str);
-        text += &format!("  {name} {}: {line}\n", place + 1);
+        let line = lines.get(index).map_or("the end of the run", String::as_str);
+        text += &format!("  {name} {}: {line}\n", index + 1);
     }
     text
 }
 
-fn traced(replay: &SavedRun) -> (Vec<String>, Trail, Digest) {
+fn run_traced(replay: &SavedRun) -> (Vec<String>, Trail, Digest) {
     let (sender, lines) = mpsc::channel();
     let recorder = Recorder::default();
     let mut record = recorder.sink();

@@ -12,21 +12,21 @@ use testbed::view::page::{Chapter, Tone};
 
 use super::replay::saved_by;
 use super::{numbered, replay_line};
-use crate::args::{Expected, ReplayArgs};
+use crate::args::{ExpectedResult, ReplayArgs};
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::term::{Out, Style, Term};
-use crate::views::Views;
+use crate::views::ViewWriter;
 
-/// Replays a counterexample and reports whether it violates the same law.
-pub(super) fn one(
+/// Replays a counterexample and reports whether it violates the same invariant.
+pub(super) fn replay(
     args: &ReplayArgs,
     (file, trace): (&Path, &Trace),
-    views: &mut Views<'_>,
+    views: &mut ViewWriter<'_>,
     out: Out,
     term: &Term,
 ) -> Result<(Exit, Value), Problem> {
-    let followed = ready(file, trace)?.follow(&trace.actions);
+    let followed = load_explorer(file, trace)?.follow(&trace.actions);
     let whole = followed.steps.len() == trace.actions.len();
     let same = whole && matches!(&followed.ending, Ending::Broken { law, .. } if *law == trace.law);
     let steps = numbered(&followed.steps);
@@ -48,7 +48,7 @@ pub(super) fn one(
             )
         }
     };
-    let exit = if args.expect == Expected::Pass {
+    let exit = if args.expect == ExpectedResult::Pass {
         let broken = matches!(followed.ending, Ending::Broken { .. });
         // Once the bug is fixed, some of the saved actions are usually impossible.
         let style = if broken { Style::Red } else { Style::Green };
@@ -65,22 +65,22 @@ pub(super) fn one(
     };
     term.write(out, &(text + "\n"));
     if args.view.is_wanted() {
-        let (chapter, timeline) = shown(file, trace)?;
+        let (chapter, timeline) = chapter_and_timeline(file, trace)?;
         views.add(&chapter, timeline)?;
     }
     let saved = json!({ "law": trace.law, "message": trace.message, "seedbed": trace.seedbed });
     Ok((exit, json!({ "file": file, "reproduced": same, "followed": followed, "saved": saved })))
 }
 
-fn ready(file: &Path, trace: &Trace) -> Result<Box<dyn Explored>, Problem> {
+fn load_explorer(file: &Path, trace: &Trace) -> Result<Box<dyn Explored>, Problem> {
     registry::explore(&trace.exploration)
         .map_err(|error| Problem::Exploration(format!("{}: {error}", file.display())))
 }
 
 /// The chapter and timeline of a counterexample.
-pub(super) fn shown(file: &Path, trace: &Trace) -> Result<(Chapter, Timeline), Problem> {
-    let ready = ready(file, trace)?;
-    let followed = ready.follow(&trace.actions);
+pub(super) fn chapter_and_timeline(file: &Path, trace: &Trace) -> Result<(Chapter, Timeline), Problem> {
+    let explorer = load_explorer(file, trace)?;
+    let followed = explorer.follow(&trace.actions);
     let (tone, verdict, reason) = match followed.ending {
         Ending::Broken { law, message } => (Tone::Bad, format!("Violation of {law}"), message),
         Ending::Holds => (Tone::Good, "All laws hold".to_owned(), String::new()),
@@ -93,5 +93,5 @@ pub(super) fn shown(file: &Path, trace: &Trace) -> Result<(Chapter, Timeline), P
     let mut chapter = Chapter::new(file.display().to_string(), tone, verdict);
     (chapter.reason, chapter.reproduce) = (reason, replay_line(file));
     chapter.facts.extend(planted(trace.exploration.bugs.0));
-    Ok((chapter, ready.timeline(&trace.actions)))
+    Ok((chapter, explorer.timeline(&trace.actions)))
 }

@@ -9,11 +9,11 @@ use testbed::show::run_chapter;
 use testbed::view::page::{Chapter, Tone};
 use testbed::{RunContext, RunSpec, Seed, Verdict};
 
-use super::{refuse_in_vain, reproduce};
+use super::{reject_unreachable_bug, reproduce};
 use crate::args::RunArgs;
 use crate::exit::Exit;
 use crate::limits::Limits;
-use crate::lines::Lines;
+use crate::lines::LineWriter;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::show;
@@ -23,19 +23,19 @@ use crate::term::{Style, Term};
 /// Runs the scenario and prints its report.
 pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
     let scenario = scenarios::load_row(&args.scenario, &args.changes.set, args.changes.row.as_deref())?;
-    refuse_in_vain(args.changes.bug, iter::once(&scenario))?;
+    reject_unreachable_bug(args.changes.bug, iter::once(&scenario))?;
     let spec = scenario.spec(Seed(args.seed), args.changes.bug)?;
     let limits = Limits::new(args.limits, 1)?;
     // Open outputs before the run, to report a bad path early.
     let mut views = args.view.prepare(&args.scenario, 1, term)?;
     let history = match args.history.as_deref() {
-        Some(path) => Some((spec.recorded().map_err(Problem::NotRecorded)?, Lines::create(path)?)),
+        Some(path) => Some((spec.recorded().map_err(Problem::NotRecorded)?, LineWriter::create(path)?)),
         None => None,
     };
 
     let watch = Stopwatch::start();
     let again = reproduce(scenario.source(), &args.changes, spec.seed);
-    let ran = Lines::tracing(args.trace.as_deref(), |trace| {
+    let ran = LineWriter::tracing(args.trace.as_deref(), |trace| {
         let mut context = RunContext::tracing(trace);
         context.keep_history = history.is_some();
         args.view.run(&spec, context, &mut limits.watch(), term)
@@ -44,8 +44,8 @@ pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
         Ok(run) => run,
         Err(why) => {
             if args.json {
-                let document =
-                    json!({ "not_finished": why.to_string(), "plan": released(&spec), "reproduce": &again });
+                let plan = released_plan(&spec);
+                let document = json!({ "not_finished": why.to_string(), "plan": plan, "reproduce": &again });
                 term.json(&document);
             }
             let out = Term::people(args.json);
@@ -67,7 +67,7 @@ pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
     }
     let report = run.report;
     if args.json {
-        let document = json!({ "report": &report, "plan": released(&spec), "reproduce": &again });
+        let document = json!({ "report": &report, "plan": released_plan(&spec), "reproduce": &again });
         term.json(&document);
     }
     let out = Term::people(args.json);
@@ -84,6 +84,6 @@ pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
 }
 
 /// The JSON field `plan` keeps the layout of version 0.2.0.
-fn released(spec: &RunSpec) -> Plan {
+fn released_plan(spec: &RunSpec) -> Plan {
     spec.clone().into()
 }

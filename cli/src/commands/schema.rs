@@ -7,7 +7,8 @@ use crate::term::Term;
 
 /// Prints the schema of scenario files.
 pub(crate) fn run(term: &Term) -> Exit {
-    let text = serde_json::to_string_pretty(&scenario::schema()).expect("a schema is plain data");
+    let text = serde_json::to_string_pretty(&scenario::schema())
+        .expect("the scenario schema should serialize to JSON");
     term.data(&(text + "\n"));
     Exit::Holds
 }

@@ -1,4 +1,4 @@
-//! `seedbed shrink`: the smallest plan that still fails in the same way.
+//! `seedbed shrink`: finds the smallest spec that still fails in the same way.
 
 use std::iter;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use testbed::scenario::Source;
 use testbed::show::run_chapter;
 use testbed::shrink::{Effort, Progress, ShrunkRun, Size, shrink_spec};
 
-use super::{record, refuse_in_vain, replay_line};
+use super::{record, reject_unreachable_bug, replay_line};
 use crate::args::ShrinkArgs;
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
@@ -29,7 +29,7 @@ use crate::thread_pool::ThreadPool;
 /// The interval between progress lines when stderr is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(30);
 
-/// Shrinks a failing plan and saves the result as a replay.
+/// Shrinks a failing spec and saves the result as a replay.
 pub(crate) fn run(args: &ShrinkArgs, term: &Term) -> Result<Exit, Problem> {
     let (source, spec) = load(args)?;
     let mut views = args.view.prepare(&args.target, 1, term)?;
@@ -67,7 +67,7 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Term) -> Result<Exit, Problem> {
             return Ok(Exit::of(&passes.verdict));
         }
     };
-    let path = args.out.clone().unwrap_or_else(|| beside(&args.target, &shrunk.spec));
+    let path = args.out.clone().unwrap_or_else(|| default_output_path(&args.target, &shrunk.spec));
     record(source, shrunk.spec.clone()).save(&path)?;
     if args.json {
         let document = json!({
@@ -87,13 +87,13 @@ fn load(args: &ShrinkArgs) -> Result<(Source, RunSpec), Problem> {
         return Ok((replay.scenario, replay.spec));
     }
     let scenario = scenarios::load_row(&args.target, &args.changes.set, args.changes.row.as_deref())?;
-    refuse_in_vain(args.changes.bug, iter::once(&scenario))?;
+    reject_unreachable_bug(args.changes.bug, iter::once(&scenario))?;
     let spec = scenario.spec(Seed(args.seed), args.changes.bug)?;
     Ok((scenario.source().clone(), spec))
 }
 
 /// The default output path: beside the original replay, or in `runs` for a scenario.
-fn beside(target: &Path, spec: &RunSpec) -> PathBuf {
+fn default_output_path(target: &Path, spec: &RunSpec) -> PathBuf {
     let name = target.file_stem().map_or("shrunk".into(), |stem| stem.to_string_lossy().into_owned());
     if target.extension().is_some_and(|extension| extension == "json") {
         return target.with_file_name(format!("{name}-small.json"));

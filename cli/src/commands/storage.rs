@@ -153,7 +153,7 @@ pub(crate) fn dump(args: &DumpArgs, term: &Term) -> Result<Exit, Problem> {
         let bytes = fs::read(path).map_err(|error| Problem::Read(path.clone(), error))?;
         let name = path.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
         let dump =
-            inspect::dump(&name, &bytes).map_err(|error| Problem::NoFileOfAStore(path.clone(), error))?;
+            inspect::dump(&name, &bytes).map_err(|error| Problem::NotAStoreFile(path.clone(), error))?;
         let holder = holder_of(path);
         match (&dump.flaw, &holder) {
             (None, _) => {}

@@ -204,7 +204,7 @@ fn peer_with_bad_handshake_or_frame_is_disconnected() {
 /// `--data` is a file. So no server would start even if the loopback check were missing.
 #[test]
 fn non_loopback_peer_address_is_refused_at_startup() {
-    let place = crate::command::Place::new("real-exposed");
+    let place = crate::command::TestDir::new("real-exposed");
     let ran =
         place.line("serve --data small.toml --listen 127.0.0.1:0 --id 1 --peers 127.0.0.1:1,192.0.2.1:1");
     assert!(ran.exits(2).err.contains("192.0.2.1:1 is not a loopback address"));

@@ -8,7 +8,7 @@ use contract::NodeId;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::{N1, RawClient, TestCluster, eventually, launch};
-use crate::command::{Place, ROOT};
+use crate::command::{ROOT, TestDir};
 
 #[test]
 fn lagging_node_installs_snapshot_during_writes() {
@@ -140,7 +140,7 @@ fn format_1_data_folders_open_with_all_keys() {
 
 #[test]
 fn cluster_command_prints_leader_and_stops_servers_on_exit() {
-    let place = Place::new("real-cluster");
+    let place = TestDir::new("real-cluster");
     for (signal, value) in [(Signal::INT, "$-1"), (Signal::KILL, "b")] {
         let mut cluster = place
             .command(&["cluster", "--port", "0"])

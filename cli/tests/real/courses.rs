@@ -3,10 +3,10 @@
 use std::thread;
 
 use super::{N1, TestCluster};
-use crate::command::Place;
+use crate::command::TestDir;
 
 /// `at` is `--data DIR` or `--addr ADDR`. Each command is a process, so a store is opened anew each time.
-fn commands_behave_as_in_kvs(place: &Place, at: &str) {
+fn commands_behave_as_in_kvs(place: &TestDir, at: &str) {
     let kv = |line: &str, code| place.line(&format!("kv {line} {at}")).exits(code).out;
     assert_eq!(kv("get key1", 0), "Key not found\n");
     assert_eq!(kv("rm key1", 1), "Key not found\n");
@@ -27,7 +27,7 @@ fn commands_behave_as_in_kvs(place: &Place, at: &str) {
 #[test]
 fn kv_on_local_store_matches_pingcap_kvs() {
     for (engine, _) in testbed::storage::any::NAMES {
-        let place = Place::new(&format!("kvs-{engine}"));
+        let place = TestDir::new(&format!("kvs-{engine}"));
         std::fs::create_dir(place.0.join("store")).expect("creating the store folder should succeed");
         commands_behave_as_in_kvs(&place, &format!("--data store --engine {engine}"));
         assert_eq!(
@@ -61,7 +61,7 @@ fn kv_on_server_matches_pingcap_kvs() {
 
 #[test]
 fn wrong_command_lines_fail_and_create_nothing() {
-    let place = Place::new("kvs-usage");
+    let place = TestDir::new("kvs-usage");
     let lines =
         "|get|get a b|set|set a|set a b c|rm|rm a b|unknown|get a --addr nowhere|get a --unknown|get a";
     for line in lines.split('|') {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use contract::NodeId;
 use rig::cluster::{Cluster, Launch};
 
-use crate::command::Place;
+use crate::command::TestDir;
 
 /// Far longer than any operation takes, even on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -51,7 +51,7 @@ fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
 
 struct TestCluster {
     cluster: Cluster,
-    place: Place,
+    place: TestDir,
 }
 
 impl TestCluster {
@@ -62,7 +62,7 @@ impl TestCluster {
     }
 
     fn unstarted(name: &str, nodes: u16) -> Self {
-        let place = Place::new(&format!("real-{name}"));
+        let place = TestDir::new(&format!("real-{name}"));
         Self {
             cluster: Cluster::new(&place.0, nodes, 0).expect("reserving ports and folders should succeed"),
             place,

@@ -1,11 +1,11 @@
 //! `torture` and `calibrate`, briefly.
 
 use super::redis;
-use crate::command::Place;
+use crate::command::TestDir;
 
 #[test]
 fn every_protocol_passes_torture_during_rolling_upgrade() {
-    let place = Place::new("real-torture");
+    let place = TestDir::new("real-torture");
     std::thread::scope(|scope| {
         for (protocol, engine) in [("raft", "btree"), ("multi-paxos", "lsm"), ("zab", "btree"), ("vr", "lsm")]
         {
@@ -32,21 +32,21 @@ fn every_protocol_passes_torture_during_rolling_upgrade() {
 #[test]
 fn torture_catches_redis_without_persistence() {
     let Some(program) = redis("redis-server") else { return };
-    let place = Place::new("real-torture-redis");
+    let place = TestDir::new("real-torture-redis");
     let torture = |more: &str| {
         let start = format!("{program} --bind 127.0.0.1 --port {{port}} --dir {{data}} {more}");
         place.run(&["torture", "--time", "4s", "--start", &start])
     };
-    assert_eq!(torture("--appendonly yes --appendfsync always").exits(0).row("verdict"), "ok");
+    assert_eq!(torture("--appendonly yes --appendfsync always").exits(0).field("verdict"), "ok");
     let found = torture("--save ''").exits(1);
-    assert_eq!(found.row("verdict"), "violation");
-    place.run(&["check", &format!("{}/history.jsonl", found.row("kept"))]).exits(1);
+    assert_eq!(found.field("verdict"), "violation");
+    place.run(&["check", &format!("{}/history.jsonl", found.field("kept"))]).exits(1);
     assert!(torture("--no-such-option").exits(2).err.contains("n1 ended by itself"));
 }
 
 #[test]
 fn torture_refuses_unusable_settings() {
-    let place = Place::new("real-torture-refused");
+    let place = TestDir::new("real-torture-refused");
     for (line, why) in [
         ("--start true", "write {port} there"),
         ("--protocol zab --bug read-without-quorum", "cannot reach it"),
@@ -60,9 +60,9 @@ fn torture_refuses_unusable_settings() {
 
 #[test]
 fn calibrate_writes_a_scenario_that_runs() {
-    let place = Place::new("real-calibrate");
-    assert!(place.line("calibrate --time 200ms --runs 1").exits(0).row("flush ").starts_with("p50 "));
-    assert_eq!(place.line("run machine.toml").exits(0).row("verdict"), "Ok");
+    let place = TestDir::new("real-calibrate");
+    assert!(place.line("calibrate --time 200ms --runs 1").exits(0).field("flush ").starts_with("p50 "));
+    assert_eq!(place.line("run machine.toml").exits(0).field("verdict"), "Ok");
     assert_eq!(
         std::fs::read_dir(&place.0).expect("the folder should be readable").count(),
         2,

@@ -10,7 +10,7 @@ use testbed::checker::models::AnyModel;
 const NAMES_MAX: usize = 8;
 
 /// Suggests models for a history that names none, or that has operations unknown to its model.
-pub(super) fn of_model(
+pub(super) fn model_hint(
     recording: &Recording,
     model: Option<AnyModel>,
     error: &FormatError,
@@ -20,7 +20,7 @@ pub(super) fn of_model(
     match error {
         FormatError::NoModel => {
             let names = operations(recording);
-            let fitting = fitting(recording, &names);
+            let fitting = matching_models(recording, &names);
             let names = names.join(", ");
             Some(if fitting.is_empty() {
                 format!("give one with --model; none of {} supports all of {names}", all())
@@ -33,7 +33,7 @@ pub(super) fn of_model(
             if has_operation(model?, &record.f) {
                 return None;
             }
-            let fitting = fitting(recording, &operations(recording));
+            let fitting = matching_models(recording, &operations(recording));
             Some(if fitting.is_empty() {
                 format!("no --model has all operations of this history; the models are {}", all())
             } else {
@@ -56,7 +56,7 @@ fn operations(recording: &Recording) -> Vec<&str> {
 }
 
 /// The models that support all the named operations.
-fn fitting(recording: &Recording, names: &[&str]) -> Vec<&'static str> {
+fn matching_models(recording: &Recording, names: &[&str]) -> Vec<&'static str> {
     let actions = recording.records().iter().flat_map(|record| record.value.as_array()).flatten();
     let action = actions.filter_map(|action| action.get(0)?.as_str()).find(|name| *name != "r");
     let fits = |model: &AnyModel| {
@@ -80,12 +80,12 @@ fn has_operation(model: AnyModel, name: &str) -> bool {
 }
 
 /// Suggests `--initial` if a register held exactly one value that was never written.
-pub(super) fn of_initial(recording: &Recording, model: AnyModel) -> Option<String> {
+pub(super) fn initial_hint(recording: &Recording, model: AnyModel) -> Option<String> {
     if !recording.initial.is_null() || !matches!(model.name(), "register" | "cas-register") {
         return None;
     }
     let (mut written, mut found) = (BTreeSet::new(), BTreeSet::new());
-    // Per process the value that its cas expects.
+    // The value that each process's pending cas expects.
     let mut expected = BTreeMap::new();
     for record in recording.records() {
         let value = &record.value;

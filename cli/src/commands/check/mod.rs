@@ -24,8 +24,8 @@ use testbed::checker::{Budget, Consistency, Exhausted, Resource, Verdict};
 use testbed::shrink::Workers;
 use testbed::view::page::Packed;
 
-use self::transactions::Came;
-use crate::args::{CheckArgs, Promise};
+use self::transactions::IsolationVerdict;
+use crate::args::{CheckArgs, Guarantee};
 use crate::exit::Exit;
 use crate::memory;
 use crate::problem::{BadHistory, Problem};
@@ -44,41 +44,41 @@ enum Judgement {
 }
 
 /// The result for one file, with notes on how it was read.
-struct Found {
+struct FileReport {
     judgement: Judgement,
     skipped: Option<Skipped>,
     notes: Vec<String>,
-    /// Its part of the page, if one is wanted.
+    /// The file's chapter of the HTML report, if a report was requested.
     chapter: Option<Packed>,
 }
 
-type Checked = Result<Found, Box<BadHistory>>;
+type CheckResult = Result<FileReport, Box<BadHistory>>;
 
-pub(super) use source::{Text, inhabited, read};
+pub(super) use source::{HistoryText, read, require_events};
 
 /// Checks all files and prints their verdicts. If memory runs out, the finished verdicts are still printed.
 pub(crate) fn run(args: &CheckArgs, term: &Term) -> Result<Exit, Problem> {
     args.page.prepare()?;
     let watch = Stopwatch::start();
     let memory = args.memory.unwrap_or_else(memory::to_spare);
-    let mut all: Vec<Option<Checked>> = args.files.iter().map(|_| None).collect();
+    let mut all: Vec<Option<CheckResult>> = args.files.iter().map(|_| None).collect();
     let owned = args.clone();
-    let judge_all = move |results: Sender<(usize, Checked)>| {
-        // Large files go last, because nothing is checked once memory runs out.
-        let size = |file: &PathBuf| fs::metadata(file).map_or(0, |known| known.len());
+    let judge_all = move |results: Sender<(usize, CheckResult)>| {
+        // Check large files last, because running out of memory stops all remaining checks.
+        let size = |file: &PathBuf| fs::metadata(file).map_or(0, |metadata| metadata.len());
         let is_large = |(_, file): &(usize, &PathBuf)| size(file) > memory / MEMORY_PER_BYTE;
         let (large, others): (Vec<_>, Vec<_>) = owned.files.iter().enumerate().partition(is_large);
         for files in [others, large] {
             ThreadPool::of(None).until(files.len(), &|job| {
-                let (place, file) = files[job];
+                let (index, file) = files[job];
                 // The send fails only if the receiver has stopped waiting.
-                let _ = results.send((place, check(file, &owned)));
+                let _ = results.send((index, check(file, &owned)));
                 false
             });
         }
     };
-    memory::within(memory, judge_all, |(place, checked)| all[place] = Some(checked));
-    let mut counts = Counts::default();
+    memory::within(memory, judge_all, |(index, checked)| all[index] = Some(checked));
+    let mut counts = VerdictCounts::default();
     let out = Term::people(args.json);
     let (mut documents, mut chapters) = (Vec::new(), Vec::new());
     for (file, checked) in args.files.iter().zip(all) {
@@ -86,7 +86,7 @@ pub(crate) fn run(args: &CheckArgs, term: &Term) -> Result<Exit, Problem> {
         documents.push(document(file, checked.as_ref()));
         chapters.extend(args.page.is_wanted().then(|| page::of_file(file, checked.as_ref())));
         match checked {
-            Some(Ok(found)) => term.write(out, &found.shown(file, out, term)),
+            Some(Ok(report)) => term.write(out, &report.render(file, out, term)),
             Some(Err(bad)) => Problem::History(bad).show(term),
             None => {
                 let verdict = term.paint(out, Style::Yellow, "unknown: out of memory");
@@ -108,11 +108,11 @@ pub(crate) fn run(args: &CheckArgs, term: &Term) -> Result<Exit, Problem> {
     Ok(counts.exit())
 }
 
-fn check(file: &Path, args: &CheckArgs) -> Checked {
+fn check(file: &Path, args: &CheckArgs) -> CheckResult {
     let budget = Budget { steps: args.steps };
     let (recording, model, text) = read(file, &args.reading)?;
     let judged = model.map_or_else(|| recording.any_model(None), Ok).and_then(|model| {
-        inhabited(&recording)?;
+        require_events(&recording)?;
         if args.reading.initial.is_some() {
             source::check_initial(file, &recording, model)?;
         }
@@ -122,14 +122,14 @@ fn check(file: &Path, args: &CheckArgs) -> Checked {
         Ok(judgement) => {
             let mut notes: Vec<String> = recording.notes().iter().map(|note| (*note).to_owned()).collect();
             let model = model.or_else(|| recording.any_model(None).ok()).filter(|_| judgement.is_violation());
-            notes.extend(model.and_then(|model| advice::of_initial(&recording, model)));
+            notes.extend(model.and_then(|model| advice::initial_hint(&recording, model)));
             let chapter =
-                args.page.is_wanted().then(|| page::judged(file, &recording, &judgement, &notes, args));
-            Ok(Found { judgement, skipped: recording.skipped(), notes, chapter })
+                args.page.is_wanted().then(|| page::of_history(file, &recording, &judgement, &notes, args));
+            Ok(FileReport { judgement, skipped: recording.skipped(), notes, chapter })
         }
         Err(error) => {
-            let help = advice::of_model(&recording, model, &error);
-            Err(Box::new(BadHistory { path: file.to_owned(), text: text.again(), error, help }))
+            let help = advice::model_hint(&recording, model, &error);
+            Err(Box::new(BadHistory { path: file.to_owned(), text: text.into_string(), error, help }))
         }
     }
 }
@@ -138,26 +138,26 @@ fn check(file: &Path, args: &CheckArgs) -> Checked {
 fn judge(
     recording: &Recording,
     model: AnyModel,
-    promise: Option<Promise>,
+    promise: Option<Guarantee>,
     budget: Budget,
 ) -> Result<Judgement, FormatError> {
     match (model, promise) {
         (AnyModel::Object(model), None) => {
             object::Judgement::of(recording, model, Consistency::default(), budget).map(Judgement::Object)
         }
-        (AnyModel::Object(model), Some(Promise::Consistency(promise))) => {
+        (AnyModel::Object(model), Some(Guarantee::Consistency(promise))) => {
             object::Judgement::of(recording, model, promise, budget).map(Judgement::Object)
         }
         (AnyModel::Transactions(model), None) => {
             transactions::Judgement::of(recording, model, model.level, budget).map(Judgement::Transactions)
         }
-        (AnyModel::Transactions(model), Some(Promise::Level(level))) => {
+        (AnyModel::Transactions(model), Some(Guarantee::Level(level))) => {
             transactions::Judgement::of(recording, model, level, budget).map(Judgement::Transactions)
         }
-        (AnyModel::Object(model), Some(Promise::Level(level))) => {
+        (AnyModel::Object(model), Some(Guarantee::Level(level))) => {
             Err(FormatError::NoPromise(level, model.name))
         }
-        (AnyModel::Transactions(model), Some(Promise::Consistency(promise))) => {
+        (AnyModel::Transactions(model), Some(Guarantee::Consistency(promise))) => {
             Err(FormatError::NoLevel(promise, model.name))
         }
     }
@@ -167,17 +167,17 @@ impl Judgement {
     fn is_violation(&self) -> bool {
         match self {
             Self::Object(judgement) => matches!(judgement.judged.verdict, Verdict::Violation(_)),
-            Self::Transactions(judgement) => matches!(judgement.came(), Came::Violation),
+            Self::Transactions(judgement) => matches!(judgement.verdict(), IsolationVerdict::Violation),
         }
     }
 }
 
-impl Found {
+impl FileReport {
     /// The result as text.
-    fn shown(&self, file: &Path, out: Out, term: &Term) -> String {
+    fn render(&self, file: &Path, out: Out, term: &Term) -> String {
         let mut text = match &self.judgement {
-            Judgement::Object(judgement) => judgement.shown(file, out, term),
-            Judgement::Transactions(judgement) => judgement.shown(file, out, term),
+            Judgement::Object(judgement) => judgement.render(file, out, term),
+            Judgement::Transactions(judgement) => judgement.render(file, out, term),
         };
         if let Some(Skipped { count, first }) = self.skipped {
             let what =
@@ -209,30 +209,30 @@ impl Found {
 
 /// The number of histories per verdict.
 #[derive(Default)]
-struct Counts {
+struct VerdictCounts {
     ok: u64,
     violations: u64,
     unknown: u64,
     unreadable: u64,
 }
 
-impl Counts {
+impl VerdictCounts {
     /// Counts a result. `None` means that memory ran out, and counts as unknown.
-    fn add(&mut self, checked: Option<&Checked>) {
+    fn add(&mut self, checked: Option<&CheckResult>) {
         let Some(checked) = checked else {
             self.unknown += 1;
             return;
         };
-        match checked.as_ref().map(|found| &found.judgement) {
+        match checked.as_ref().map(|report| &report.judgement) {
             Ok(Judgement::Object(judgement)) => match judgement.judged.verdict {
                 Verdict::Ok => self.ok += 1,
                 Verdict::Violation(_) => self.violations += 1,
                 Verdict::Unknown(_) => self.unknown += 1,
             },
-            Ok(Judgement::Transactions(judgement)) => match judgement.came() {
-                Came::Ok => self.ok += 1,
-                Came::Violation => self.violations += 1,
-                Came::Unknown => self.unknown += 1,
+            Ok(Judgement::Transactions(judgement)) => match judgement.verdict() {
+                IsolationVerdict::Ok => self.ok += 1,
+                IsolationVerdict::Violation => self.violations += 1,
+                IsolationVerdict::Unknown => self.unknown += 1,
             },
             Err(_) => self.unreadable += 1,
         }
@@ -248,7 +248,7 @@ impl Counts {
     }
 }
 
-impl std::fmt::Display for Counts {
+impl std::fmt::Display for VerdictCounts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { ok, violations, unknown, unreadable } = *self;
         let all = ok + violations + unknown + unreadable;
@@ -258,13 +258,13 @@ impl std::fmt::Display for Counts {
     }
 }
 
-fn document(file: &Path, checked: Option<&Checked>) -> Value {
+fn document(file: &Path, checked: Option<&CheckResult>) -> Value {
     match checked {
         None => {
             let exhausted = Exhausted { what: Resource::Memory, steps: 0, linearized: 0, operations: 0 };
             json!({ "file": file, "verdict": Verdict::Unknown(exhausted) })
         }
-        Some(Ok(found)) => found.document(file),
+        Some(Ok(report)) => report.document(file),
         Some(Err(bad)) => json!({ "file": file, "error": bad.message(), "line": bad.error.line() }),
     }
 }

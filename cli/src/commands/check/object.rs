@@ -30,7 +30,7 @@ impl Judgement {
     }
 
     /// The result as text.
-    pub(super) fn shown(&self, file: &Path, out: Out, term: &Term) -> String {
+    pub(super) fn render(&self, file: &Path, out: Out, term: &Term) -> String {
         let Self { model, promise, judged } = self;
         let (style, verdict) = match &judged.verdict {
             Verdict::Ok => (Style::Green, "ok".to_owned()),

@@ -7,12 +7,12 @@ use testbed::checker::formats::{Kind, Recording};
 use testbed::timeline::{Blame, Timeline};
 use testbed::view::page::{Chapter, Packed, Tone};
 
-use super::{Checked, Judgement};
+use super::{CheckResult, Judgement};
 use crate::args::CheckArgs;
 use crate::text::{called_without, count};
 
 /// The chapter for a checked history.
-pub(super) fn judged(
+pub(super) fn of_history(
     file: &Path,
     recording: &Recording,
     judgement: &Judgement,
@@ -48,7 +48,9 @@ pub(super) fn judged(
             let anomaly = it.judged.report.first_against(it.level);
             (
                 anomaly.map(|anomaly| {
-                    Blame::of_anomaly(level, anomaly, |number| place(recording, &it.judged.lines, number))
+                    Blame::of_anomaly(level, anomaly, |number| {
+                        invocation_index(recording, &it.judged.lines, number)
+                    })
                 }),
                 it.exhausted,
             )
@@ -67,18 +69,23 @@ pub(super) fn judged(
 }
 
 /// The index of a transaction among all invocations. `lines` gives each transaction's line, which several may share.
-fn place(recording: &Recording, lines: &[usize], number: u32) -> usize {
+fn invocation_index(recording: &Recording, lines: &[usize], number: u32) -> usize {
     let line = lines[number as usize];
     let earlier = lines[..number as usize].iter().filter(|other| **other == line).count();
     let invocations = recording.records().iter().filter(|record| record.kind == Kind::Invoke);
     let found = invocations.enumerate().filter(|(_, record)| record.line == line).nth(earlier);
-    found.expect("a transaction was invoked in its line").0
+    found.expect("a transaction's line should hold its invocation").0
 }
 
 /// The chapter for any file, checked or not.
-pub(super) fn of_file(file: &Path, checked: Option<&Checked>) -> Packed {
+pub(super) fn of_file(file: &Path, checked: Option<&CheckResult>) -> Packed {
     let (verdict, reason) = match checked {
-        Some(Ok(found)) => return found.chapter.clone().expect("a page is wanted"),
+        Some(Ok(found)) => {
+            return found
+                .chapter
+                .clone()
+                .expect("a checked file has a chapter whenever a report is requested");
+        }
         Some(Err(bad)) => (
             "Unreadable",
             bad.error.line().map_or(String::new(), |line| format!("line {line}: ")) + &bad.message(),

@@ -8,22 +8,22 @@ use testbed::checker::Budget;
 use testbed::checker::formats::{Format, FormatError, Recorder, Recording, text};
 use testbed::checker::models::{AnyModel, Expected};
 
-use crate::args::Reading;
+use crate::args::HistoryInputArgs;
 use crate::problem::BadHistory;
 
 /// The source of a history's text, for quoting a line. A file is read again, because its text may be as large as the
 /// parsed history.
-pub(in crate::commands) enum Text {
+pub(in crate::commands) enum HistoryText {
     InFile(PathBuf),
-    Kept(String),
+    InMemory(String),
 }
 
-impl Text {
+impl HistoryText {
     /// The text; empty if the file is gone.
-    pub(in crate::commands) fn again(self) -> String {
+    pub(in crate::commands) fn into_string(self) -> String {
         match self {
             Self::InFile(path) => text_of(&path).unwrap_or_default(),
-            Self::Kept(text) => text,
+            Self::InMemory(text) => text,
         }
     }
 }
@@ -39,11 +39,11 @@ fn is_standard_input(file: &Path) -> bool {
     file == "-"
 }
 
-/// A file's history, the model that was asked for, and where the text is.
+/// Reads a history. Also returns the model given by `--model`, and the source text for error messages.
 pub(in crate::commands) fn read(
     file: &Path,
-    reading: &Reading,
-) -> Result<(Recording, Option<AnyModel>, Text), Box<BadHistory>> {
+    reading: &HistoryInputArgs,
+) -> Result<(Recording, Option<AnyModel>, HistoryText), Box<BadHistory>> {
     let bad = |text, error, help| Box::new(BadHistory { path: file.to_owned(), text, error, help });
     let text = text_of(file).map_err(|error| bad(String::new(), error, None))?;
     let name = file.to_string_lossy();
@@ -55,7 +55,11 @@ pub(in crate::commands) fn read(
             if let Some(initial) = &reading.initial {
                 recording.initial.clone_from(initial);
             }
-            let text = if is_standard_input(file) { Text::Kept(text) } else { Text::InFile(file.to_owned()) };
+            let text = if is_standard_input(file) {
+                HistoryText::InMemory(text)
+            } else {
+                HistoryText::InFile(file.to_owned())
+            };
             Ok((recording, reading.model, text))
         }
         Err(error) => {
@@ -79,7 +83,7 @@ fn other_format(format: Format, text: &str) -> Option<String> {
 }
 
 /// Rejects a history without events, which indicates a failed recording.
-pub(in crate::commands) fn inhabited(recording: &Recording) -> Result<(), FormatError> {
+pub(in crate::commands) fn require_events(recording: &Recording) -> Result<(), FormatError> {
     if !recording.has_events() {
         let what = Expected("operations after the header line, found none: nothing was recorded".to_owned());
         return Err(FormatError::Line { line: 1, what });

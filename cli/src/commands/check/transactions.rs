@@ -26,7 +26,7 @@ pub(super) struct Judgement {
 }
 
 /// The verdict on a history.
-pub(super) enum Came {
+pub(super) enum IsolationVerdict {
     Ok,
     Violation,
     Unknown,
@@ -44,16 +44,16 @@ impl Judgement {
         Ok(Self { model, level, judged, undecided, exhausted })
     }
 
-    pub(super) fn came(&self) -> Came {
+    pub(super) fn verdict(&self) -> IsolationVerdict {
         match &self.exhausted {
-            Some(_) => Came::Unknown,
-            None if self.judged.report.holds(self.level) => Came::Ok,
-            None => Came::Violation,
+            Some(_) => IsolationVerdict::Unknown,
+            None if self.judged.report.holds(self.level) => IsolationVerdict::Ok,
+            None => IsolationVerdict::Violation,
         }
     }
 
     /// The result as text.
-    pub(super) fn shown(&self, file: &Path, out: Out, term: &Term) -> String {
+    pub(super) fn render(&self, file: &Path, out: Out, term: &Term) -> String {
         let Self { model, level, judged, undecided, exhausted } = self;
         let (style, verdict) = match exhausted {
             Some(exhausted) => (Style::Yellow, format!("unknown: {exhausted}")),
@@ -82,13 +82,13 @@ impl Judgement {
         if let Some(anomaly) = judged.report.first_against(*level) {
             let _ = writeln!(text, "  signature   {}", signature(anomaly));
         }
-        text += &self.listed("forbidden", &forbidden);
-        text += &self.listed("allowed", &allowed);
+        text += &self.render_anomalies("forbidden", &forbidden);
+        text += &self.render_anomalies("allowed", &allowed);
         text
     }
 
     /// Anomalies under a heading, each with the lines of its transactions.
-    fn listed(&self, heading: &str, anomalies: &[&Anomaly]) -> String {
+    fn render_anomalies(&self, heading: &str, anomalies: &[&Anomaly]) -> String {
         let mut text = String::new();
         if !anomalies.is_empty() {
             let _ = writeln!(text, "  {heading}");
@@ -157,7 +157,7 @@ impl Judgement {
         if names.is_empty() { "no level".to_owned() } else { names.join(", ") }
     }
 
-    /// Where a transaction was invoked.
+    /// The line of the file that holds a transaction's invocation.
     fn line(&self, transaction: u32) -> usize {
         self.judged.lines[transaction as usize]
     }

@@ -4,7 +4,7 @@ use testbed::compare::{Difference, Estimate, FIGURES};
 use testbed::show::planted;
 use testbed::view::page::{Chapter, Mark, Plot, Series, Tone};
 
-use super::{Compared, estimate, label, run_line};
+use super::{Comparison, estimate, label, run_line};
 use crate::args::CompareArgs;
 use crate::text::{as_called, count, counted, span};
 
@@ -12,8 +12,8 @@ use crate::text::{as_called, count, counted, span};
 const PERCENTILES: [f64; 13] =
     [0.0, 50.0, 80.0, 90.0, 95.0, 98.0, 99.0, 99.5, 99.8, 99.9, 99.95, 99.98, 99.99];
 
-pub(super) fn chapter(args: &CompareArgs, compared: &Compared) -> Chapter {
-    let Compared { cells, outcomes, interrupted, took, .. } = compared;
+pub(super) fn chapter(args: &CompareArgs, comparison: &Comparison) -> Chapter {
+    let Comparison { cells, outcomes, interrupted, took, .. } = comparison;
     let (tone, verdict) = match outcomes.iter().flatten().filter(|outcome| outcome.wrong.is_some()).count() {
         0 if *interrupted => (Tone::Open, "Interrupted".to_owned()),
         0 => (Tone::Good, "Ok".to_owned()),
@@ -36,34 +36,34 @@ pub(super) fn chapter(args: &CompareArgs, compared: &Compared) -> Chapter {
     });
     chapter.table("Findings", ["Cell", "First finding", "Reproduce"], wrong);
 
-    let means = figures(compared, 0, |figure, cell| estimate(figure, &outcomes[cell]));
+    let means = figures(comparison, 0, |figure, cell| estimate(figure, &outcomes[cell]));
     chapter.plots("Measures", "The mean over the seeds, with its 95 % confidence interval.", means);
     chapter.plots(
         &format!("Paired differences from {}", cells[0].name()),
         "Both cells meet the same faults in each seed. A hollow dot means that the interval includes 0.",
-        figures(compared, 1, |figure, cell| Difference::of(figure, &outcomes[cell], &outcomes[0]).paired),
+        figures(comparison, 1, |figure, cell| Difference::of(figure, &outcomes[cell], &outcomes[0]).paired),
     );
-    chapter.plots("Latency", "All answered operations of all seeds.", vec![latency(compared)]);
+    chapter.plots("Latency", "All answered operations of all seeds.", vec![latency(comparison)]);
     let about = "A cluster is unavailable in an interval if a client waits at its start and none gets an answer in it.";
-    chapter.plots("Availability over time", about, availability(compared));
+    chapter.plots("Availability over time", about, availability(comparison));
     chapter
 }
 
 /// A plot for each figure that some cell has, with the cells from `first` on.
-fn figures(compared: &Compared, first: usize, of: impl Fn(usize, usize) -> Estimate) -> Vec<Plot> {
+fn figures(comparison: &Comparison, first: usize, of: impl Fn(usize, usize) -> Estimate) -> Vec<Plot> {
     let plot = |figure: usize| {
         let mark = |cell: usize| {
             let Estimate { mean, half_width } = of(figure, cell);
-            Mark { name: compared.cells[cell].name(), colour: cell, value: mean, error: half_width }
+            Mark { name: comparison.cells[cell].name(), colour: cell, value: mean, error: half_width }
         };
         let marks: Vec<Mark> =
-            (first..compared.cells.len()).map(mark).filter(|mark| mark.value.is_finite()).collect();
+            (first..comparison.cells.len()).map(mark).filter(|mark| mark.value.is_finite()).collect();
         (!marks.is_empty()).then(|| Plot::Marks { title: label(&FIGURES[figure]), marks })
     };
     (0..FIGURES.len()).filter_map(plot).collect()
 }
 
-fn latency(Compared { cells, curves, .. }: &Compared) -> Plot {
+fn latency(Comparison { cells, curves, .. }: &Comparison) -> Plot {
     let series = |cell: usize| Series {
         name: cells[cell].name(),
         colour: cell,
@@ -78,7 +78,7 @@ fn latency(Compared { cells, curves, .. }: &Compared) -> Plot {
     }
 }
 
-fn availability(Compared { cells, curves, .. }: &Compared) -> Vec<Plot> {
+fn availability(Comparison { cells, curves, .. }: &Comparison) -> Vec<Plot> {
     let plot = |cell: usize| {
         let (points, values) = curves[cell]
             .availability()

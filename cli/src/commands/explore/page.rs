@@ -4,17 +4,18 @@ use testbed::explore::{Exploration, Trace};
 use testbed::show::planted;
 use testbed::view::page::{Chapter, Packed, Tone};
 
-use super::Explored;
-use super::summary::standing;
+use super::ExplorationResult;
+use super::summary::invariant_status;
 use crate::commands::retrace;
 use crate::text::{as_called, count, span};
 
-pub(super) fn chapter(exploration: &Exploration, explored: &Explored) -> Packed {
-    let Explored { outcome, saved, took, .. } = explored;
+pub(super) fn chapter(exploration: &Exploration, explored: &ExplorationResult) -> Packed {
+    let ExplorationResult { outcome, saved, took, .. } = explored;
     let (mut chapter, timeline) = match outcome.found.as_ref().zip(saved.as_ref()) {
         Some((found, file)) => {
             let (chapter, timeline) =
-                retrace::shown(file, &Trace::new(exploration.clone(), found)).expect("it was explored");
+                retrace::chapter_and_timeline(file, &Trace::new(exploration.clone(), found))
+                    .expect("an exploration that just ran should start again");
             (chapter, Some(timeline))
         }
         None => {
@@ -36,13 +37,13 @@ pub(super) fn chapter(exploration: &Exploration, explored: &Explored) -> Packed 
         ("Took", span(*took)),
     ];
     chapter.facts.splice(0..0, graph);
-    let laws = outcome.laws.iter().map(|law| [law, standing(outcome, law).1].map(str::to_owned));
+    let laws = outcome.laws.iter().map(|law| [law, invariant_status(outcome, law).1].map(str::to_owned));
     chapter.table("Laws", ["Law", "Verdict"], laws);
     let situations = outcome
         .reached
         .iter()
         .map(|name| [name, "yes"])
         .chain(outcome.missed.iter().map(|name| [name, "no"]));
-    chapter.table("Situations", ["Situation", "Reached"], situations.map(|row| row.map(str::to_owned)));
+    chapter.table("Situations", ["Situation", "Reached"], situations.map(|line| line.map(str::to_owned)));
     chapter.pack(timeline, 1)
 }

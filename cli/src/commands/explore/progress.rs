@@ -6,7 +6,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use testbed::explore::Progress;
 
-use crate::memory::Memory;
+use crate::memory::MemoryUsage;
 use crate::term::{Out, Term};
 use crate::text::{bytes, count, short, span};
 
@@ -14,25 +14,25 @@ use crate::text::{bytes, count, short, span};
 const LINE_EVERY: Duration = Duration::from_secs(30);
 
 /// The progress line.
-pub(super) struct Line {
+pub(super) struct ProgressLine {
     bar: ProgressBar,
     term: Term,
     time: Option<Duration>,
     last: Cell<Duration>,
 }
 
-impl Line {
+impl ProgressLine {
     /// Starts the line. `time` is the exploration's time limit.
     pub(super) fn start(time: Option<Duration>, term: &Term) -> Self {
         let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(None, target);
         let style = ProgressStyle::with_template("{elapsed_precise} {spinner} {msg}");
-        bar.set_style(style.expect("the template is well-formed"));
+        bar.set_style(style.expect("the progress bar template should parse"));
         Self { bar, term: *term, time, last: Cell::new(Duration::ZERO) }
     }
 
-    /// Shows how far the exploration is.
-    pub(super) fn tick(&self, progress: Progress, elapsed: Duration, memory: Option<Memory>) {
+    /// Updates the progress line.
+    pub(super) fn tick(&self, progress: Progress, elapsed: Duration, memory: Option<MemoryUsage>) {
         let rate = progress.unique as f64 / elapsed.as_secs_f64().max(1e-3);
         let mut text =
             format!("{} states, {} deep, {} states/s", count(progress.unique), progress.depth, short(rate));

@@ -5,22 +5,22 @@ use std::fmt::Write;
 use serde_json::json;
 use testbed::explore::{Exploration, Outcome};
 
-use super::{End, Explored};
+use super::{ExplorationResult, StopReason};
 use crate::args::ExploreArgs;
 use crate::commands::{numbered, replay_line};
 use crate::term::{Out, Style, Term};
 use crate::text::{bytes, count, short, span, table};
 
 /// Prints the summary.
-pub(super) fn show(args: &ExploreArgs, exploration: &Exploration, explored: &Explored, term: &Term) {
+pub(super) fn show(args: &ExploreArgs, exploration: &Exploration, explored: &ExplorationResult, term: &Term) {
     if args.json {
         term.json(&document(exploration, explored));
     }
     let out = Term::people(args.json);
-    let Explored { outcome, took, memory, .. } = explored;
+    let ExplorationResult { outcome, took, memory, .. } = explored;
     let mut text = format!("{}\n", term.paint(out, Style::Bold, &exploration.protocol));
     let unique = outcome.progress.unique;
-    let mut rows = vec![
+    let mut table_lines = vec![
         vec!["states".to_owned(), count(unique)],
         vec!["steps".to_owned(), count(outcome.progress.states)],
         vec!["depth".to_owned(), count(outcome.progress.depth)],
@@ -28,14 +28,14 @@ pub(super) fn show(args: &ExploreArgs, exploration: &Exploration, explored: &Exp
         vec!["states/s".to_owned(), short(unique as f64 / took.as_secs_f64().max(1e-3))],
     ];
     if let Some(memory) = memory {
-        rows.push(vec!["memory".to_owned(), bytes(*memory)]);
-        rows.push(vec!["memory/state".to_owned(), bytes(memory / unique.max(1))]);
+        table_lines.push(vec!["memory".to_owned(), bytes(*memory)]);
+        table_lines.push(vec!["memory/state".to_owned(), bytes(memory / unique.max(1))]);
     }
-    text += &table(2, &rows);
+    text += &table(2, &table_lines);
     let _ = writeln!(text, "  reached: {}", listed(&outcome.reached));
     let _ = writeln!(text, "  not reached: {}", listed(&outcome.missed));
     for law in &outcome.laws {
-        let (style, verdict) = standing(outcome, law);
+        let (style, verdict) = invariant_status(outcome, law);
         let verdict = term.paint(out, style, verdict);
         let _ = writeln!(text, "  {law:<22} {verdict}");
     }
@@ -43,8 +43,8 @@ pub(super) fn show(args: &ExploreArgs, exploration: &Exploration, explored: &Exp
     term.write(out, &text);
 }
 
-/// The status of a law.
-pub(super) fn standing(outcome: &Outcome, law: &str) -> (Style, &'static str) {
+/// The status of an invariant, with its style.
+pub(super) fn invariant_status(outcome: &Outcome, law: &str) -> (Style, &'static str) {
     match &outcome.found {
         Some(found) if found.law == law => (Style::Red, "violated"),
         Some(_) => (Style::Dim, "not broken before that"),
@@ -57,8 +57,8 @@ fn listed(names: &[&str]) -> String {
     if names.is_empty() { "nothing".to_owned() } else { names.join(", ") }
 }
 
-fn ending(exploration: &Exploration, explored: &Explored, out: Out, term: &Term) -> String {
-    let Explored { outcome, end, depth, saved, .. } = explored;
+fn ending(exploration: &Exploration, explored: &ExplorationResult, out: Out, term: &Term) -> String {
+    let ExplorationResult { outcome, end, depth, saved, .. } = explored;
     if let Some(found) = &outcome.found {
         let mut text = format!("{}: {}\n", term.paint(out, Style::Red, &found.law), found.message);
         text += &numbered(&found.steps);
@@ -73,23 +73,23 @@ fn ending(exploration: &Exploration, explored: &Explored, out: Out, term: &Term)
         return format!("{} within the bounds{deep}\n", term.paint(out, Style::Green, "complete"));
     }
     let why = match end {
-        End::Done => "the search ended before it was complete",
-        End::Time => "time limit reached",
-        End::Memory => "memory limit reached",
-        End::Interrupted => "interrupted",
+        StopReason::Done => "the search ended before it was complete",
+        StopReason::Time => "time limit reached",
+        StopReason::Memory => "memory limit reached",
+        StopReason::Interrupted => "interrupted",
     };
     let deep = depth.map_or(String::new(), |depth| format!("; complete up to {depth} actions deep"));
     format!("{}: {why}{deep}\n", term.paint(out, Style::Yellow, "incomplete"))
 }
 
-fn document(exploration: &Exploration, explored: &Explored) -> serde_json::Value {
-    let Explored { outcome, end, depth, took, memory, saved } = explored;
+fn document(exploration: &Exploration, explored: &ExplorationResult) -> serde_json::Value {
+    let ExplorationResult { outcome, end, depth, took, memory, saved } = explored;
     let end = match end {
         _ if outcome.found.is_some() => "violation",
-        End::Done => "done",
-        End::Time => "time",
-        End::Memory => "memory",
-        End::Interrupted => "interrupted",
+        StopReason::Done => "done",
+        StopReason::Time => "time",
+        StopReason::Memory => "memory",
+        StopReason::Interrupted => "interrupted",
     };
     json!({
         "exploration": exploration,

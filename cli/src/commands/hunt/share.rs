@@ -18,19 +18,19 @@ use super::HuntArgs;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 
-/// The trials in one file.
-const PART: u64 = 32;
+/// The number of trials in one part, which is one file.
+const TRIALS_PER_PART: u64 = 32;
 /// How long a worker waits for the parts of others, once it has nothing else to do.
-const PATIENCE: Duration = Duration::from_secs(2);
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(10);
 
-pub(super) struct Share {
+pub(super) struct SharedFolder {
     folder: PathBuf,
-    /// A hash of all that decides the trials, apart from the scenario.
+    /// A hash of every input that determines the trials, except the scenario.
     search: String,
 }
 
-impl Share {
+impl SharedFolder {
     pub(super) fn open(args: &HuntArgs) -> Result<Self, Problem> {
         let search = (
             fingerprint::of_program()?,
@@ -42,27 +42,28 @@ impl Share {
         Ok(Self { folder: args.out.join("hunts"), search: fingerprint::of(&search) })
     }
 
-    /// At least the first `wanted` trials of the round, unless the search `stops`.
+    /// Returns at least the first `wanted` trials of the round, or fewer if `should_stop` returns true.
     pub(super) fn round(
         &self,
         hunt: &Hunt<'_>,
         wanted: u64,
         workers: &dyn Workers,
         run: &(dyn Fn(u64) -> Result<Trial, Problem> + Sync),
-        stops: &(dyn Fn() -> bool + Sync),
+        should_stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<Vec<Trial>, Problem> {
         let (source, round) = (hunt.scenario().source(), hunt.round());
         let name = fingerprint::of(&(&self.search, &source.text, &source.set, &source.row));
         let folder = self.folder.join(&name[..16]).join(round.start.to_string());
         fs::create_dir_all(&folder).map_err(|error| Problem::Write(folder.clone(), error))?;
-        let parts: Vec<_> = (round.start..round.start + wanted).step_by(PART as usize).collect();
+        let parts: Vec<_> = (round.start..round.start + wanted).step_by(TRIALS_PER_PART as usize).collect();
         let path = |first: u64| folder.join(format!("{first}.json"));
         let failed = OnceLock::new();
         let run_missing = |is_mine: &(dyn Fn(&Path) -> bool + Sync)| {
             workers.until(parts.len(), &|part| {
                 let (first, path) = (parts[part], path(parts[part]));
-                if !stops() && failed.get().is_none() && !path.exists() && is_mine(&path) {
-                    let trials: Result<Vec<_>, _> = (first..round.end.min(first + PART)).map(run).collect();
+                if !should_stop() && failed.get().is_none() && !path.exists() && is_mine(&path) {
+                    let trials: Result<Vec<_>, _> =
+                        (first..round.end.min(first + TRIALS_PER_PART)).map(run).collect();
                     let published = trials
                         .and_then(|it| publish(&path, &it).map_err(|error| Problem::Write(path, error)));
                     let _ = published.map_err(|problem| failed.set(problem));
@@ -70,17 +71,22 @@ impl Share {
                 false
             });
         };
+        // Run the parts that no other worker has claimed.
         run_missing(&|path| File::create_new(path.with_extension("claim")).is_ok());
+        // Wait for the claimed parts. Run any that stay missing, because their worker may have died.
         let waited = Stopwatch::start();
         run_missing(&|path| {
-            while !path.exists() && waited.elapsed() < PATIENCE {
-                #[expect(clippy::disallowed_methods, reason = "other machines give no other sign")]
+            while !path.exists() && waited.elapsed() < CLAIM_TIMEOUT {
+                #[expect(
+                    clippy::disallowed_methods,
+                    reason = "workers on other machines can only be observed by polling"
+                )]
                 std::thread::sleep(POLL);
             }
             !path.exists()
         });
         failed.into_inner().map_or(Ok(()), Err)?;
-        let done = parts.into_iter().map(path).take_while(|path| !stops() || path.exists());
+        let done = parts.into_iter().map(path).take_while(|path| !should_stop() || path.exists());
         Ok(done.map(|path| read(&path)).collect::<Result<Vec<_>, _>>()?.concat())
     }
 }

@@ -7,10 +7,10 @@ use testbed::Digest;
 use testbed::hunt::Hunt;
 use testbed::sweep::{End, summary_evidence};
 
-use super::{Bag, Found, HuntArgs};
+use super::{HuntArgs, HuntFinding, HuntResults};
 use crate::commands::replay_line;
 use crate::exit::Exit;
-use crate::show::not_met;
+use crate::show::bug_not_reached;
 use crate::term::{Style, Term};
 use crate::text::{count, counted, one_line, span};
 use crate::wrap::wrapped;
@@ -18,44 +18,46 @@ use crate::wrap::wrapped;
 pub(super) fn show(
     args: &HuntArgs,
     hunts: &[Hunt<'_>],
-    bag: &Bag,
+    results: &HuntResults,
     (end, took): (End, Duration),
     term: &Term,
 ) -> Exit {
     let states: u64 = hunts.iter().map(|hunt| hunt.states() as u64).sum();
     let digest = Digest(hunts.iter().fold(0, |sum, hunt| hunt.digest().0.wrapping_add(sum)));
-    let unmet = args.changes.bug.filter(|_| !bag.met_bug);
+    let unmet = args.changes.bug.filter(|_| !results.met_bug);
     if args.json {
         term.json(&json!({
-            "seed": args.seed, "bug": args.changes.bug, "runs": bag.runs, "states": states, "digest": digest,
-            "end": end, "seconds": took.as_secs_f64(), "findings": Vec::from_iter(bag.found.iter().map(document)),
-            "inconclusive": bag.inconclusive.as_ref().map_or(0, |(runs, _)| *runs),
-            "deterministic": bag.difference.is_none(),
+            "seed": args.seed, "bug": args.changes.bug, "runs": results.runs, "states": states, "digest": digest,
+            "end": end, "seconds": took.as_secs_f64(), "findings": Vec::from_iter(results.found.iter().map(document)),
+            "inconclusive": results.inconclusive.as_ref().map_or(0, |(runs, _)| *runs),
+            "deterministic": results.difference.is_none(),
         }));
     }
     let out = Term::people(args.json);
     let title =
         if let [hunt] = hunts { hunt.scenario().name() } else { counted(hunts.len() as u64, "scenario") };
-    let style = if bag.found.is_empty() { Style::Green } else { Style::Red };
+    let style = if results.found.is_empty() { Style::Green } else { Style::Red };
     let mut lines = vec![
         format!(
             "{}: {} in {}",
             term.paint(out, Style::Bold, one_line(&title)),
-            counted(bag.runs, "run"),
+            counted(results.runs, "run"),
             span(took)
         ),
         format!(
             "  {}, {} reached",
-            term.paint(out, style, counted(bag.found.len() as u64, "finding")),
+            term.paint(out, style, counted(results.found.len() as u64, "finding")),
             counted(states, "state")
         ),
         format!("  digest {digest}"),
     ];
-    let open =
-        bag.inconclusive.iter().map(|(runs, why)| format!("{} inconclusive; the first: {why}", count(*runs)));
-    lines.extend(open.chain(unmet.map(not_met)).map(|note| wrapped("  ", &one_line(&note))));
-    lines.extend(bag.difference.iter().map(ToString::to_string));
-    for Found { scenario, finding, run, kept, .. } in &bag.found {
+    let open = results
+        .inconclusive
+        .iter()
+        .map(|(runs, why)| format!("{} inconclusive; the first: {why}", count(*runs)));
+    lines.extend(open.chain(unmet.map(bug_not_reached)).map(|note| wrapped("  ", &one_line(&note))));
+    lines.extend(results.difference.iter().map(ToString::to_string));
+    for HuntFinding { scenario, finding, run, kept, .. } in &results.found {
         let of = if hunts.len() > 1 { format!(" of {scenario}") } else { String::new() };
         let what = one_line(&format!("{}{of} in run {}", finding.signature, count(*run)));
         lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
@@ -82,14 +84,14 @@ pub(super) fn show(
     term.write(out, &(lines.join("\n") + "\n"));
     match end {
         End::Interrupted => Exit::Interrupted,
-        _ if bag.difference.is_some() => Exit::Diverged,
-        _ if !bag.found.is_empty() => Exit::Violation,
-        _ if bag.inconclusive.is_some() || unmet.is_some() || bag.runs == 0 => Exit::Inconclusive,
+        _ if results.difference.is_some() => Exit::Diverged,
+        _ if !results.found.is_empty() => Exit::Violation,
+        _ if results.inconclusive.is_some() || unmet.is_some() || results.runs == 0 => Exit::Inconclusive,
         _ => Exit::Holds,
     }
 }
 
-fn document(Found { scenario, finding, run, seed, branches, kept }: &Found) -> Value {
+fn document(HuntFinding { scenario, finding, run, seed, branches, kept }: &HuntFinding) -> Value {
     json!({
         "scenario": scenario, "finding": finding, "run": run, "seed": seed, "branches": branches,
         "replay": kept.first().map(|path| path.to_string_lossy()), "not_saved": kept.lost,

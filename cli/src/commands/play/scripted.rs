@@ -12,7 +12,7 @@ use crate::problem::Problem;
 pub(super) fn play(args: &PlayArgs, source: &str) -> Result<Vec<(Chapter, Timeline)>, Problem> {
     let monitors: Vec<String> = MONITORS.iter().map(|monitor| monitor.name.to_owned()).collect();
     let setting = Setting { protocol: protocol(args)?, bug: args.bug, monitors: &monitors };
-    // Normalise the whitespace that editors and web pages introduce.
+    // Normalise line endings and non-breaking spaces, which editors and web pages introduce.
     let source = source.replace("\r\n", "\n").replace('\u{a0}', " ");
     let source = source.split(['\n', '\r']).map(str::trim_end).collect::<Vec<_>>().join("\n");
     if source
@@ -22,12 +22,13 @@ pub(super) fn play(args: &PlayArgs, source: &str) -> Result<Vec<(Chapter, Timeli
     {
         return Err(refuse(args, "it has no commands", "a script begins with `cluster nodes=3`"));
     }
-    // A script with only commands expects no particular output.
+    // A script without a `---` line has no expected output to compare with.
     let is_golden = source.lines().any(|line| line == "---");
     let source = format!("{}\n{}", source.trim_end(), if is_golden { "" } else { "---\n" });
     let Played { text, timelines } = script::play(setting, &source);
     let differs = match text {
         Ok(now) => first_difference(&source, &now).filter(|_| is_golden),
+        // A violation stopped the script. The timeline reports it below.
         Err(_) if timelines.last().is_some_and(|last| last.blame.is_some()) => None,
         // The script is valid, and fails only because of the planted bug.
         Err(stopped)

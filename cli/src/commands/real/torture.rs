@@ -91,7 +91,9 @@ impl TortureArgs {
         }
         let spared = |bug| testbed::planting::spared_by_server(protocol.name, self.server.engine(), bug);
         match self.server.bug.and_then(spared) {
-            Some(why) => Err(Problem::InVain { what: "these servers cannot reach it".to_owned(), why }),
+            Some(why) => {
+                Err(Problem::UnreachableBug { what: "these servers cannot reach it".to_owned(), why })
+            }
             None => Ok(()),
         }
     }

@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum, ValueHint};
 use testbed::scenario::Seeds;
 use testbed::units::format_duration;
 
-use crate::args::{Changes, JOBS_MAX, LimitArgs};
+use crate::args::{JOBS_MAX, LimitArgs, ScenarioChanges};
 use crate::commands::changed;
 use crate::commands::shards::args::ShardCommand;
 use crate::text::myself;
@@ -69,7 +69,7 @@ pub(crate) struct WorkArgs {
     #[arg(long, value_name = "TAG", value_delimiter = ',')]
     pub(crate) skip_tag: Vec<String>,
     #[command(flatten)]
-    pub(crate) changes: Changes,
+    pub(crate) changes: ScenarioChanges,
     #[command(flatten)]
     pub(crate) limits: LimitArgs,
     /// Exit with 3 if a `check.sometimes` is not reached

@@ -2,13 +2,13 @@
 
 use testbed::sweep::SweepFinding;
 
-use crate::args::Changes;
+use crate::args::ScenarioChanges;
 use crate::commands::{replay_line, reproduce};
 
 /// The command that runs the finding's lowest seed.
 pub(super) fn command(finding: &SweepFinding<'_>) -> String {
     let source = finding.scenario.source();
-    let changes = Changes { set: source.set.clone(), bug: finding.work.bug, row: None };
+    let changes = ScenarioChanges { set: source.set.clone(), bug: finding.work.bug, row: None };
     reproduce(source, &changes, finding.group.first)
 }
 

@@ -4,7 +4,7 @@ use testbed::scenario::Scenario;
 use testbed::sweep::{Caveat, Conclusion, ScenarioTotals, Sweep};
 
 use crate::exit::Exit;
-use crate::show::not_met;
+use crate::show::bug_not_reached;
 use crate::text::counted;
 
 pub(super) struct Note<'a> {
@@ -37,7 +37,7 @@ fn note<'a>(scenario: Option<&'a Scenario>, caveat: &Caveat) -> Note<'a> {
         Caveat::SeedsMissing => ("incomplete", "some seeds have not run".to_owned()),
         Caveat::InvalidScenario => ("incomplete", "a scenario is invalid for one of the seeds".to_owned()),
         Caveat::NoRun => ("nothing shown", "no seed has run".to_owned()),
-        Caveat::BugNotReached(bug) => ("nothing shown", not_met(*bug)),
+        Caveat::BugNotReached(bug) => ("nothing shown", bug_not_reached(*bug)),
         Caveat::NoOperationAnswered => ("nothing shown", "no operation was answered in any seed".to_owned()),
         Caveat::ShardConflict(shard) => {
             ("not deterministic", format!("shard {shard} ran twice with different digests"))

@@ -8,7 +8,7 @@ use testbed::sweep::{Selection, Work};
 
 use super::args::WorkArgs;
 use super::config;
-use crate::commands::refuse_in_vain;
+use crate::commands::reject_unreachable_bug;
 use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::scenarios;
@@ -27,7 +27,7 @@ impl WorkArgs {
         (selection.names, selection.skipped_names) = (self.name.clone(), self.skip_name.clone());
         (selection.tags, selection.skipped_tags) = (self.tag.clone(), self.skip_tag.clone());
         let scenarios = selection.apply(all)?;
-        refuse_in_vain(changes.bug, scenarios.iter())?;
+        reject_unreachable_bug(changes.bug, scenarios.iter())?;
         // Refuse an unenforceable memory limit before any file is written.
         Limits::new(self.limits, 1)?;
         let mut work = Work::new(scenarios, self.seeds.clone().unwrap_or_else(|| Seeds::range(0, u64::MAX)));
