@@ -20,7 +20,7 @@ pub struct Arrivals {
     pace: f64,
     latest: Time,
     /// The branches to come, the next one last.
-    ahead: Vec<Branch>,
+    branches_left: Vec<Branch>,
 }
 
 fn draws(seed: Seed, me: ClientId) -> ChaCha8Rng {
@@ -32,22 +32,27 @@ impl Arrivals {
     pub fn new(spec: &RunSpec, me: ClientId) -> Self {
         let workload = me.slot() % spec.workloads.len();
         let mean_gap = spec.clients_of(workload) as f64 / spec.workloads[workload].rate;
-        let (mut ahead, quiet): (Vec<_>, Vec<_>) = spec.branches().partition(|it| it.at < spec.quiet_from);
-        // Liveness is judged at the full rate.
-        let slowed = ahead.last().filter(|last| last.pace < 1.0);
-        ahead.extend(slowed.map(|last| Branch { at: spec.quiet_from, seed: Seed(!last.seed.0), pace: 1.0 }));
-        ahead.extend(quiet.into_iter().map(|branch| Branch { pace: 1.0, ..branch }));
-        ahead.reverse();
-        Self { me, draws: draws(spec.seed, me), mean_gap, pace: 1.0, latest: Time::ZERO, ahead }
+        let (mut branches_left, quiet): (Vec<_>, Vec<_>) =
+            spec.branches().partition(|it| it.at < spec.quiet_from);
+        // Liveness is checked at the full rate, so a slowed pace ends with the faults.
+        let slowed = branches_left.last().filter(|last| last.pace < 1.0);
+        branches_left.extend(slowed.map(|last| Branch {
+            at: spec.quiet_from,
+            seed: Seed(!last.seed.0),
+            pace: 1.0,
+        }));
+        branches_left.extend(quiet.into_iter().map(|branch| Branch { pace: 1.0, ..branch }));
+        branches_left.reverse();
+        Self { me, draws: draws(spec.seed, me), mean_gap, pace: 1.0, latest: Time::ZERO, branches_left }
     }
 
     /// The time from the previous arrival to the next.
-    pub fn gap(&mut self) -> Duration {
+    pub fn next_gap(&mut self) -> Duration {
         let mut from = self.latest;
         loop {
-            let at = from + gap(self.mean_gap / self.pace, &mut self.draws);
+            let at = from + exponential_delay(self.mean_gap / self.pace, &mut self.draws);
             // The process has no memory, so a wait that crosses a branch can start again there.
-            let Some(branch) = self.ahead.pop_if(|branch| branch.at < at) else {
+            let Some(branch) = self.branches_left.pop_if(|branch| branch.at < at) else {
                 return at.since(std::mem::replace(&mut self.latest, at));
             };
             (from, self.pace, self.draws) = (from.max(branch.at), branch.pace, draws(branch.seed, self.me));
@@ -58,23 +63,24 @@ impl Arrivals {
 impl RunSpec {
     /// The arrivals of all clients after a moment, numbered as in [`RunSpec::only`].
     pub fn arrivals_after(&self, from: Time) -> Vec<(ClientId, u64)> {
-        let of_client = |me| {
+        let later_arrivals = |me| {
             let mut arrivals = Arrivals::new(self, me);
-            let times = std::iter::successors(Some(Time::ZERO), move |at| Some(*at + arrivals.gap())).skip(1);
+            let times =
+                std::iter::successors(Some(Time::ZERO), move |at| Some(*at + arrivals.next_gap())).skip(1);
             let later = times.take_while(|at| *at < self.until).zip(0..).filter(move |(at, _)| *at > from);
             later.map(move |(_, number)| (me, number))
         };
-        (1..=self.world.clients).map(ClientId).flat_map(of_client).collect()
+        (1..=self.world.clients).map(ClientId).flat_map(later_arrivals).collect()
     }
 }
 
 /// Selects one client's arrivals.
-pub fn of_client(only: &[(ClientId, u64)], me: ClientId) -> BTreeSet<u64> {
+pub fn arrivals_of_client(only: &[(ClientId, u64)], me: ClientId) -> BTreeSet<u64> {
     only.iter().filter(|(client, _)| *client == me).map(|(_, arrival)| *arrival).collect()
 }
 
 /// Draws an exponentially distributed delay with a mean of `mean` seconds.
-pub fn gap(mean: f64, draws: &mut ChaCha8Rng) -> Duration {
+pub fn exponential_delay(mean: f64, draws: &mut ChaCha8Rng) -> Duration {
     let uniform: f64 = draws.random();
     Duration::from_secs_f64(-libm::log(1.0 - uniform) * mean)
 }

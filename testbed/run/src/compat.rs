@@ -489,7 +489,7 @@ impl<R: Replica> Watch<R> {
         world: Surroundings,
     ) -> Self {
         let RunContext { recorder, coverage, .. } = RunOptions::default().into();
-        Self::of_log((GroupId(0), R::LOG), monitors, nodes, awaited, records, world)
+        Self::with_log_shape((GroupId(0), R::LOG), monitors, nodes, awaited, records, world)
             .observed_by(&recorder, &coverage)
     }
 }

@@ -37,7 +37,9 @@ impl Cost {
 
     /// A budget for a run that ends at `until`.
     pub fn at_most(self, most: u64, until: Time) -> Expectation {
-        let that = format!("{} / invoked <= {most}", self.measure).parse().expect("it is a claim");
+        let that = format!("{} / invoked <= {most}", self.measure)
+            .parse()
+            .expect("a cost budget should parse as a claim");
         Expectation { name: self.signature(), that, from: Time::ZERO, until }
     }
 }

@@ -39,7 +39,7 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// An operator's request was carried out.
+    /// Counts a completed operator request.
     pub(crate) fn count_done(&mut self, control: &Control) {
         match control {
             Control::Reconfigure { .. } => self.reconfigurations += 1,
@@ -49,7 +49,7 @@ impl Seen {
     }
 
     /// Combines the counters of two groups.
-    pub fn and(self, other: Self) -> Self {
+    pub fn merge(self, other: Self) -> Self {
         Self {
             elections: self.elections + other.elections,
             leader_changes: self.leader_changes + other.leader_changes,
@@ -75,7 +75,7 @@ impl Seen {
 pub struct Operations {
     /// Sent by clients.
     pub invoked: u64,
-    /// Of these, answered.
+    /// Invoked and answered.
     pub answered: u64,
     /// Given up: they may have taken effect, or still may.
     pub unknown: u64,
@@ -100,13 +100,13 @@ pub struct TransactionCounts {
     pub locks_met: u64,
     /// Keys on which a client resolved another transaction's lock.
     pub locks_resolved: u64,
-    /// Requests that came to a shard which did not hold the region.
+    /// Requests that reached a data group which did not hold the region.
     pub misdirected: u64,
     /// Regions moved between groups.
     pub regions_moved: u64,
     /// Regions that were split because they had become large.
     pub regions_split: u64,
-    /// Garbage collections that reached every shard.
+    /// Garbage collections that reached every data group.
     pub collections: u64,
     /// Clients that went away in the middle of a commit.
     pub clients_gone: u64,
@@ -158,7 +158,7 @@ pub(crate) struct LockCounts {
 
 /// The results of compare-and-sets, as clients saw them.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Swaps {
+pub(crate) struct SwapCounts {
     /// How many succeeded.
     pub(crate) done: u64,
     /// How many found an unexpected value.

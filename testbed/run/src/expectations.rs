@@ -12,11 +12,11 @@ use crate::spec::RunSpec;
 
 /// The samples at the bounds of the expectations' windows.
 #[derive(Default)]
-pub(crate) struct Expectations {
+pub(crate) struct ExpectationSamples {
     samples: BTreeMap<Time, Sample>,
 }
 
-impl Expectations {
+impl ExpectationSamples {
     /// Schedules a wake-up at each bound, except the start and the end of the run.
     pub(crate) fn schedule(spec: &RunSpec, system: &impl FaultTarget) -> Self {
         let bounds = spec.expectations.iter().flat_map(|expected| [expected.from, expected.until]);

@@ -12,8 +12,8 @@ use timeline::{Blame, Recorder};
 use crate::context::{RunContext, RunResult};
 use crate::counts::Operations;
 use crate::coverage::Coverage;
-use crate::expectations::Expectations;
-use crate::judge::{Judge, liveness};
+use crate::expectations::ExpectationSamples;
+use crate::judge::{HistoryCheck, liveness};
 use crate::limit::{self, Ask, Exceeded, Unfinished};
 use crate::measure::Sample;
 use crate::nemesis::{Nemesis, SharedAlarms, Wake};
@@ -37,7 +37,7 @@ pub struct Harness<M> {
     pub alarms: SharedAlarms,
     pub(crate) recorder: Recorder,
     pub(crate) coverage: Coverage,
-    pub(crate) judge: Judge,
+    pub(crate) judge: HistoryCheck,
 }
 
 /// The reason why a run ended before its time.
@@ -69,7 +69,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         }
         observe::begin(&recorder, &world, running);
         let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, recorder.clone())));
-        let (judge, alarms) = (Judge::new(spec, keep_history), SharedAlarms::default());
+        let (judge, alarms) = (HistoryCheck::new(spec, keep_history), SharedAlarms::default());
         Self { spec: Rc::new(spec.clone()), world, records, alarms, recorder, coverage, judge }
     }
 
@@ -87,9 +87,15 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let callbacks = Surroundings { alarm, clock: Box::new(move || clock.now()) };
         let (spec, records) = (&self.spec, Rc::clone(&self.records));
         let nodes = usize::from(spec.world.nodes);
-        let watch =
-            Watch::of_log((group, log), &spec.checks.monitors, nodes, spec.conditions(), records, callbacks)
-                .observed_by(&self.recorder, &self.coverage);
+        let watch = Watch::with_log_shape(
+            (group, log),
+            &spec.checks.monitors,
+            nodes,
+            spec.conditions(),
+            records,
+            callbacks,
+        )
+        .observed_by(&self.recorder, &self.coverage);
         watch.cover(|replicas| replicas.founded_by(spec.founders()));
         watch
     }
@@ -97,7 +103,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     /// Whether the checker uses [`SystemUnderTest::operation_order`]. Otherwise the system should not collect the order,
     /// which grows with the run.
     pub fn uses_operation_order(&self) -> bool {
-        self.judge.takes_order()
+        self.judge.uses_order()
     }
 
     /// Runs the system to its verdict. A panic becomes a finding, because assertions state invariants.
@@ -117,14 +123,14 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let alarms = Rc::clone(&self.alarms);
         let mut nemesis =
             Nemesis::of_spec(&self.spec, model, drift_bound, alarms, self.recorder.clone(), &system);
-        let mut expectations = Expectations::schedule(&self.spec, &system);
+        let mut expectations = ExpectationSamples::schedule(&self.spec, &system);
         let clock = self.world.clone();
         self.coverage.set_clock(Some(Box::new(move || (clock.now(), clock.stats().events))));
         let end = panics::catch(|| self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded));
         self.coverage.set_clock(None);
         let last_line = match &end {
             Ok(None) => Some("The run ends"),
-            // The last event shows the reason.
+            // The timeline's last event already shows why the run ended early.
             Ok(Some(_)) => None,
             Err(_) => Some("An assertion fails"),
         };
@@ -142,8 +148,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 liveness(&self.spec, &self.records.borrow(), || system.describe_nodes())
             }
             None => {
-                // The final read of all keys needs progress too, so it may stay unanswered.
-                self.records.borrow_mut().audited = None;
+                // The system promises no progress, so the final read of all keys may stay unanswered.
+                self.records.borrow_mut().audit_finished = None;
                 None
             }
         };
@@ -154,7 +160,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         &mut self,
         system: &mut S,
         nemesis: &mut Nemesis,
-        expectations: &mut Expectations,
+        expectations: &mut ExpectationSamples,
         exceeded: &mut Ask<'_>,
     ) -> Option<EarlyEnd> {
         let Self { spec, world, records, recorder, coverage, judge, .. } = self;
@@ -171,7 +177,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                         let fault_counts = |nemesis: &Nemesis| (nemesis.fired().len(), world.stats().crashes);
                         let before = fault_counts(nemesis);
                         nemesis.on_wake(wake, system);
-                        // Most alarms fire no fault.
+                        // Most alarms fire no fault, so the system need not be notified of them.
                         if wake != Wake::Alarm || fault_counts(nemesis) != before {
                             system.on_faults_changed(nemesis);
                         }
@@ -179,7 +185,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 },
                 event => system.deliver(event),
             }
-            if let Some(finding) = system.finding().or_else(|| judge.listen(&mut records.borrow_mut())) {
+            if let Some(finding) =
+                system.finding().or_else(|| judge.check_new_events(&mut records.borrow_mut()))
+            {
                 return Some(EarlyEnd::Finding(finding));
             }
             if let Some((node, stop)) = nemesis.unexplained() {
@@ -215,7 +223,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         self,
         mut system: S,
         nemesis: Nemesis,
-        expectations: &Expectations,
+        expectations: &ExpectationSamples,
         verdict: Option<Verdict>,
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
@@ -231,7 +239,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         fired.extend(system.fired());
         fired.sort_by_key(|fired| fired.at);
         let lost_writes = system.lost_writes();
-        // The checker needs the memory that nodes and disks hold.
+        // Free the memory of nodes and disks before the history check, which may need it.
         drop((system, nemesis, world));
         let checked = judge.finish(verdict, records, &order, exceeded);
         let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;
@@ -282,7 +290,7 @@ fn sample<S: SystemUnderTest>(
         availability: records.availability(world.now()),
         leader: system.leader().map_or(0, |leader| leader.0.into()),
         swaps: records.swaps,
-        locks: records.visitors.counts,
+        locks: records.lock_holders.counts,
         disk_bytes: disks.max().unwrap_or(0),
         ..Sample::default()
     };

@@ -1,4 +1,4 @@
-//! A quick 64-bit hash that is the same on every machine, so that things are compared without being kept.
+//! A quick 64-bit hash that is the same on every machine, for comparing values without storing them.
 
 /// Odd, with well-spread bits: the golden ratio's. Every bit of a word reaches every bit of the hash.
 const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -21,55 +21,55 @@ use crate::report::{Finding, Verdict};
 use crate::spec::RunSpec;
 
 /// Checks the history of one run.
-pub(crate) enum Judge {
+pub(crate) enum HistoryCheck {
     /// Checks operations during the run.
-    AtOnce(OnTheFly),
+    Streaming(StreamingCheck),
     /// Checks operations after the run.
     Whole(Budget),
     /// Checks transactions against an isolation level after the run.
     Transactions(Level),
     /// Checks operations against a program's own model after the run.
-    Model(OfModel, Budget),
+    Model(ModelCheck, Budget),
 }
 
-/// Judges a history that it holds.
-pub(crate) type OfModel = Box<dyn FnOnce(Budget, &Recorder, &mut Ask<'_>) -> Result<Verdict, Exceeded>>;
+/// Checks a history that the closure owns.
+pub(crate) type ModelCheck = Box<dyn FnOnce(Budget, &Recorder, &mut Ask<'_>) -> Result<Verdict, Exceeded>>;
 
-/// The judge of a history of operations on an object that is in state `initial` at first.
-pub(crate) fn of_model<S: Spec + 'static>(
+/// Creates the check for a history of operations on an object whose first state is `initial`.
+pub(crate) fn model_check<S: Spec + 'static>(
     history: Rc<RefCell<History<S::Op, S::Ret>>>,
     initial: S,
-) -> OfModel {
+) -> ModelCheck {
     Box::new(move |budget, recorder, exceeded| {
         linearizable(&history.borrow(), &initial, budget, &[], recorder, exceeded)
     })
 }
 
-impl Judge {
-    /// The judge that a spec asks for. `keep`: whether the history is wanted afterwards.
+impl HistoryCheck {
+    /// Creates the check that a spec names. `keep`: whether the history is wanted afterwards.
     pub(crate) fn new(spec: &RunSpec, keep: bool) -> Self {
         let budget = Budget { steps: spec.checks.steps };
         if spec.transactions.is_some() {
             let name = spec.checks.history.as_str();
             let level = Level::named(name);
-            Self::Transactions(level.unwrap_or_else(|| panic!("no transactions are judged by {name}")))
+            Self::Transactions(level.unwrap_or_else(|| panic!("unknown isolation level {name}")))
         } else if spec.checks.stop_at_first {
-            Self::AtOnce(OnTheFly::new(spec, budget, keep))
+            Self::Streaming(StreamingCheck::new(spec, budget, keep))
         } else {
             Self::Whole(budget)
         }
     }
 
-    /// Whether the judge uses the order in which operations took effect.
-    pub(crate) fn takes_order(&self) -> bool {
+    /// Whether the check uses the order in which operations took effect.
+    pub(crate) fn uses_order(&self) -> bool {
         matches!(self, Self::Whole(_))
     }
 
     /// Consumes the newly recorded events. Returns a finding if they show a violation.
     #[inline]
-    pub(crate) fn listen(&mut self, records: &mut Records) -> Option<Finding> {
+    pub(crate) fn check_new_events(&mut self, records: &mut Records) -> Option<Finding> {
         match self {
-            Self::AtOnce(judge) => judge.listen(records),
+            Self::Streaming(judge) => judge.check_new_events(records),
             Self::Whole(_) | Self::Model(..) => None,
             Self::Transactions(_) => records.finding.take(),
         }
@@ -84,15 +84,15 @@ impl Judge {
         order: &[OpId],
         exceeded: &mut Ask<'_>,
     ) -> Result<Verdict, Exceeded> {
-        let ended = ended.or_else(|| self.listen(records).map(Verdict::Violation));
-        if let Self::AtOnce(judge) = &mut self
+        let ended = ended.or_else(|| self.check_new_events(records).map(Verdict::Violation));
+        if let Self::Streaming(judge) = &mut self
             && let Some(kept) = judge.kept.take()
         {
             records.history.put_back(kept);
         }
         match (ended, self) {
             (Some(verdict), _) => Ok(verdict),
-            (None, Self::AtOnce(judge)) => Ok(verdict(judge.stream.finish(), &records.recorder)),
+            (None, Self::Streaming(judge)) => Ok(verdict(judge.stream.finish(), &records.recorder)),
             (None, Self::Whole(budget)) => {
                 linearizable(&records.history, &Kv::default(), budget, order, &records.recorder, exceeded)
             }
@@ -116,10 +116,10 @@ fn linearizable<S: Spec>(
         limit = exceeded();
         limit.is_none()
     });
-    let judged = judged.expect("clients record well-formed histories");
+    let judged = judged.expect("the recorded history should be well-formed");
     judged
         .map(|judged| verdict(judged, recorder))
-        .ok_or_else(|| limit.expect("only a limit ends a judgement"))
+        .ok_or_else(|| limit.expect("the checker stopped early, but no limit was exceeded"))
 }
 
 /// Returns a violation if too few operations were answered in the quiet tail.
@@ -144,12 +144,14 @@ pub(crate) fn liveness(
 fn verdict(verdict: checker::Verdict, recorder: &Recorder) -> Verdict {
     match verdict {
         checker::Verdict::Ok => Verdict::Ok,
-        checker::Verdict::Violation(violation) => Verdict::Violation(out_of_place(&violation, recorder)),
+        checker::Verdict::Violation(violation) => {
+            Verdict::Violation(linearizability_finding(&violation, recorder))
+        }
         checker::Verdict::Unknown(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },
     }
 }
 
-fn out_of_place(violation: &Violation, recorder: &Recorder) -> Finding {
+fn linearizability_finding(violation: &Violation, recorder: &Recorder) -> Finding {
     recorder.with(|timeline| timeline.blame(Blame::of_violation(violation)));
     Finding {
         check: "linearizable".to_owned(),
@@ -159,31 +161,31 @@ fn out_of_place(violation: &Violation, recorder: &Recorder) -> Finding {
     }
 }
 
-/// Judges while the run goes on.
-pub(crate) struct OnTheFly {
+/// Checks operations during the run.
+pub(crate) struct StreamingCheck {
     stream: Stream<Kv>,
     /// The checked events, if the history is wanted afterwards.
     kept: Option<Vec<contract::Event<Op, Ret>>>,
 }
 
-impl OnTheFly {
+impl StreamingCheck {
     fn new(spec: &RunSpec, budget: Budget, keep: bool) -> Self {
         let scans = spec.workloads.iter().any(|workload| workload.mix.scan > 0.0);
-        // A scan joins the keys that it reads.
+        // A scan reads several keys at once, so keys cannot be checked separately.
         let stream =
             if scans { Stream::whole(Kv::default(), budget) } else { Stream::by_key(Kv::default(), budget) };
         Self { stream, kept: keep.then(Vec::new) }
     }
 
-    fn listen(&mut self, records: &mut Records) -> Option<Finding> {
+    fn check_new_events(&mut self, records: &mut Records) -> Option<Finding> {
         if records.history.events().is_empty() {
             return None;
         }
         let events = records.history.take_events();
         let mut found = None;
         for event in &events {
-            let judged = self.stream.event(event).expect("clients record well-formed histories");
-            found = found.or(judged.map(|violation| out_of_place(&violation, &records.recorder)));
+            let judged = self.stream.event(event).expect("the recorded history should be well-formed");
+            found = found.or(judged.map(|violation| linearizability_finding(&violation, &records.recorder)));
             if found.is_some() {
                 break;
             }
@@ -197,23 +199,25 @@ impl OnTheFly {
 
 /// Checks that the transactions satisfy an isolation level, and that no lock is held for ever.
 fn transactions(records: &mut Records, level: Level) -> Verdict {
-    if records.audited == Some(false) {
+    if records.audit_finished == Some(false) {
         let message = "a read of all keys, begun when all faults had long ended, never did";
         return Verdict::Violation(Finding::of_run("locks", message.to_owned(), Vec::new()));
     }
     let TransactionHistory { lists: over_lists, registers: over_registers } = &records.transactions;
     let budget = Budget::default();
-    let lists = lists::decide(over_lists, budget).expect("clients record well-formed transactions");
+    let lists = lists::decide(over_lists, budget).expect("the recorded transactions should be well-formed");
     let registers =
-        registers::decide(over_registers, budget).expect("clients record well-formed transactions");
+        registers::decide(over_registers, budget).expect("the recorded transactions should be well-formed");
     let anomalies = lists.report.anomalies.iter().chain(&registers.report.anomalies);
     let skews = anomalies.filter(|anomaly| anomaly.kind == AnomalyKind::G2Item);
     records.counts.write_skews = skews.count() as u64;
     let undecided = [&lists, &registers].into_iter().find(|decision| decision.undecided.contains(&level));
     match (lists.report.first_against(level), registers.report.first_against(level)) {
-        (Some(anomaly), _) => Verdict::Violation(forbidden(anomaly, level, over_lists, &records.recorder)),
+        (Some(anomaly), _) => {
+            Verdict::Violation(isolation_finding(anomaly, level, over_lists, &records.recorder))
+        }
         (None, Some(anomaly)) => {
-            Verdict::Violation(forbidden(anomaly, level, over_registers, &records.recorder))
+            Verdict::Violation(isolation_finding(anomaly, level, over_registers, &records.recorder))
         }
         (None, None) => match undecided.and_then(|decision| decision.exhausted) {
             Some(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },
@@ -222,25 +226,25 @@ fn transactions(records: &mut Records, level: Level) -> Verdict {
     }
 }
 
-fn forbidden<A: Debug>(
+fn isolation_finding<A: Debug>(
     anomaly: &Anomaly,
     level: Level,
     transactions: &[Transaction<A>],
     recorder: &Recorder,
 ) -> Finding {
     recorder.with(|timeline| {
-        let place = |number: u32| {
+        let index = |number: u32| {
             let Transaction { process, invoked, .. } = transactions[number as usize];
-            let place = timeline
+            let index = timeline
                 .operations
                 .iter()
                 .rposition(|it| (it.process, it.invoked.0) == (process.into(), invoked));
-            place.expect("every transaction was recorded")
+            index.expect("the timeline should hold every transaction")
         };
-        let blame = Blame::of_anomaly(level.name(), anomaly, place);
+        let blame = Blame::of_anomaly(level.name(), anomaly, index);
         timeline.blame(blame);
     });
-    // A sentence each, and then who they are about.
+    // The evidence lists the anomaly's sentences, then the transactions that they mention.
     let sentences = anomaly.sentence.split("; ").map(str::to_owned);
     let lines = anomaly.transactions.iter().map(|number| line(*number, &transactions[*number as usize]));
     let (kind, among) = (anomaly.kind, anomaly.transactions.len());
@@ -265,24 +269,24 @@ mod tests {
     use contract::ClientId;
 
     use super::*;
-    use crate::records::Did;
+    use crate::records::TransactionActions;
 
     #[test]
-    fn what_is_under_way_at_the_end_may_have_been_read() {
-        let append = || Did::Lists(vec![lists::Action::Append { key: 1, value: 7 }]);
-        let read = Did::Lists(vec![lists::Action::Read { key: 1, values: vec![7] }]);
+    fn writes_of_open_transactions_may_be_read() {
+        let append = || TransactionActions::Lists(vec![lists::Action::Append { key: 1, value: 7 }]);
+        let read = TransactionActions::Lists(vec![lists::Action::Read { key: 1, values: vec![7] }]);
         let mut records = Records::new(Time::ZERO);
-        records.begin(Time(10), ClientId(1), 0, append());
-        records.begin(Time(20), ClientId(2), 0, Did::Lists(Vec::new()));
-        records.end(Time(30), ClientId(2), Outcome::Committed, read);
+        records.begin_transaction(Time(10), ClientId(1), 0, append());
+        records.begin_transaction(Time(20), ClientId(2), 0, TransactionActions::Lists(Vec::new()));
+        records.end_transaction(Time(30), ClientId(2), Outcome::Committed, read);
         let Verdict::Violation(finding) = transactions(&mut records, Level::StrongSnapshotIsolation) else {
-            panic!("nobody is known to have appended what was read");
+            panic!("reading a value without a recorded append should be a violation");
         };
         assert_eq!(finding.signature, "isolation/garbage read");
         records.close();
         assert_eq!(transactions(&mut records, Level::StrongSnapshotIsolation), Verdict::Ok);
         let lists = &records.transactions.lists;
         let clients: Vec<_> = lists.iter().map(|transaction| transaction.process).collect();
-        assert_eq!(clients, [1, 2], "in the order in which they began");
+        assert_eq!(clients, [1, 2], "transactions should be sorted by start time");
     }
 }

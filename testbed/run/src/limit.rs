@@ -71,14 +71,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_says_what_was_too_much_and_how_far_the_run_came() {
-        let told = |limit, is_over| Unfinished { limit, simulated: Time(1_500_000_000), is_over }.to_string();
+    fn error_names_limit_and_simulated_time() {
+        let message =
+            |limit, is_over| Unfinished { limit, simulated: Time(1_500_000_000), is_over }.to_string();
         assert_eq!(
-            told(Exceeded::Time(Duration::from_secs(10)), false),
+            message(Exceeded::Time(Duration::from_secs(10)), false),
             "the run took longer than 10s; simulated time had reached 1.5s"
         );
         assert_eq!(
-            told(Exceeded::Memory(512 << 20), true),
+            message(Exceeded::Memory(512 << 20), true),
             "the run took more than 512 MiB of memory; simulated time had reached 1.5s, and the run was being judged"
         );
         assert_eq!(Exceeded::Memory(1_000).to_string(), "the run took more than 1000 bytes of memory");

@@ -7,32 +7,32 @@ use std::collections::VecDeque;
 
 use contract::{Effect, Index, JournalRecord, LogShape, NodeId, Replica, Time, Token, View};
 
-/// What a node has promised to keep since it started.
-pub(crate) struct Promises<R: Replica> {
+/// Tracks the writes that a node must keep, since its start.
+pub(crate) struct LossDetector<R: Replica> {
     /// Whether the log is a chain. Only then does an index imply all entries up to it.
     is_chain: bool,
     /// Writes that are not durable yet, oldest first.
-    pending: VecDeque<Pending<R>>,
-    durable: Written<R>,
+    pending: VecDeque<PendingWrite<R>>,
+    durable: JournalContent<R>,
     down_since: Option<Time>,
 }
 
-struct Pending<R: Replica> {
+struct PendingWrite<R: Replica> {
     token: Token,
-    written: Written<R>,
+    written: JournalContent<R>,
     /// The first message that the replica sent after this write without waiting for it.
     early: Option<Box<(NodeId, R::Message)>>,
 }
 
-/// What one or more writes put into a journal.
-struct Written<R: Replica> {
+/// The journal content of one or more writes.
+struct JournalContent<R: Replica> {
     /// Their last entry that has not been replaced since.
     upto: Index,
     /// Their last record that must never be forgotten.
     state: Option<Box<R::Record>>,
 }
 
-impl<R: Replica> Written<R> {
+impl<R: Replica> JournalContent<R> {
     /// Describes the part that a replica lacks after recovering from these records.
     fn missing(&self, view: &View, recovered: &[R::Record]) -> Option<String> {
         let (first, last) = (view.last.index.next(), self.upto);
@@ -45,16 +45,16 @@ impl<R: Replica> Written<R> {
     }
 }
 
-impl<R: Replica> Promises<R> {
+impl<R: Replica> LossDetector<R> {
     pub(crate) fn new(log: LogShape) -> Self {
-        let durable = Written { upto: Index::ZERO, state: None };
+        let durable = JournalContent { upto: Index::ZERO, state: None };
         Self { is_chain: log == LogShape::Chain, pending: VecDeque::new(), durable, down_since: None }
     }
 
-    /// The replica took a step that left it as `after`.
+    /// Records the effects of an event that left the replica with the view `after`.
     pub(crate) fn stepped(&mut self, after: &View, effects: &[Effect<R>]) {
         let earlier = self.pending.len();
-        self.cut(after.last.index);
+        self.truncate(after.last.index);
         for effect in effects {
             if let Effect::Persist { token, records } = effect {
                 self.persist(*token, records);
@@ -70,15 +70,15 @@ impl<R: Replica> Promises<R> {
         let mut entries = records.iter().filter_map(JournalRecord::entry).map(|entry| entry.mark.index);
         let mut upto = Index::ZERO;
         if let Some(first) = entries.next().filter(|_| self.is_chain) {
-            self.cut(first.prev());
+            self.truncate(first.prev());
             upto = entries.next_back().unwrap_or(first);
         }
         let state = records.iter().rfind(|record| record.is_hard_state()).cloned().map(Box::new);
-        self.pending.push_back(Pending { token, written: Written { upto, state }, early: None });
+        self.pending.push_back(PendingWrite { token, written: JournalContent { upto, state }, early: None });
     }
 
     /// Discards the entries after `last`. The replica truncated them, so no crash can lose them.
-    fn cut(&mut self, last: Index) {
+    fn truncate(&mut self, last: Index) {
         self.durable.upto = self.durable.upto.min(last);
         let appends = self.pending.iter_mut().rev().map(|write| &mut write.written.upto);
         appends
@@ -90,7 +90,7 @@ impl<R: Replica> Promises<R> {
     /// Marks a write as durable. The journal reports writes in order, so any other token belongs to a snapshot
     /// installation.
     pub(crate) fn durable(&mut self, token: Token) {
-        if let Some(Pending { written, .. }) = self.pending.pop_front_if(|write| write.token == token) {
+        if let Some(PendingWrite { written, .. }) = self.pending.pop_front_if(|write| write.token == token) {
             self.durable.upto = self.durable.upto.max(written.upto);
             self.durable.state = written.state.or(self.durable.state.take());
         }
@@ -103,7 +103,7 @@ impl<R: Replica> Promises<R> {
     /// Handles a node's start. Returns a sentence about any write that it lost.
     pub(crate) fn started(&mut self, node: NodeId, view: &View, recovered: &[R::Record]) -> Option<String> {
         let pending = std::mem::take(&mut self.pending);
-        let kept = Written { upto: self.durable.upto.min(view.last.index), state: None };
+        let kept = JournalContent { upto: self.durable.upto.min(view.last.index), state: None };
         let durable = std::mem::replace(&mut self.durable, kept);
         let at = self.down_since.take()?;
         if let Some(what) = durable.missing(view, recovered) {

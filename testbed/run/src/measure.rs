@@ -13,7 +13,7 @@ use sim::WorldStats;
 
 pub use crate::compat::{Measure, Moment};
 pub use crate::counts::MinorityCounts;
-use crate::counts::{Availability, LockCounts, Operations, Seen, Storage, Swaps, TransactionCounts};
+use crate::counts::{Availability, LockCounts, Operations, Seen, Storage, SwapCounts, TransactionCounts};
 use crate::words::{Compare, NoPredicate, words};
 
 /// The state of the live nodes at one moment.
@@ -58,7 +58,7 @@ pub struct Sample {
     /// The number of the first group's leader, or 0 if it has none.
     pub(crate) leader: u64,
     /// The results of compare-and-sets.
-    pub(crate) swaps: Swaps,
+    pub(crate) swaps: SwapCounts,
     /// How often locks were taken.
     pub(crate) locks: LockCounts,
     /// The total file size on the fullest disk.
@@ -145,8 +145,7 @@ pub fn described() -> impl Iterator<Item = (&'static str, &'static str)> + Clone
 /// Returns a measure's value between two samples.
 pub(crate) fn between(name: &str, from: &Sample, until: &Sample) -> u64 {
     let measure = SAMPLE_MEASURES.iter().find(|measure| measure.name == name);
-    let SampleMeasure { is_gauge, of, .. } =
-        measure.expect("measure names are checked when a claim is parsed");
+    let SampleMeasure { is_gauge, of, .. } = measure.expect("a parsed claim should name only known measures");
     of(until) - if *is_gauge { 0 } else { of(from) }
 }
 
@@ -249,19 +248,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn claims_are_read_and_written() {
+    fn claims_round_trip_and_report_parse_errors() {
         for text in ["answered == 0", "peer-messages / answered <= 12.5", "leaders > 0"] {
             let claim: Claim = text.parse().expect(text);
             assert_eq!(claim.to_string(), text);
         }
-        let told = |text: &str| text.parse::<Claim>().expect_err(text).to_string();
-        assert_eq!(told("anwsered == 0"), "unknown measure `anwsered`");
-        assert_eq!(told("answered"), "expected a measure, a comparison and a number");
-        assert_eq!(told("answered == many"), "found `many` where a number was expected");
+        let error = |text: &str| text.parse::<Claim>().expect_err(text).to_string();
+        assert_eq!(error("anwsered == 0"), "unknown measure `anwsered`");
+        assert_eq!(error("answered"), "expected a measure, a comparison and a number");
+        assert_eq!(error("answered == many"), "found `many` where a number was expected");
     }
 
     #[test]
-    fn counters_are_measured_over_a_window_and_gauges_at_its_end() {
+    fn counters_span_window_and_gauges_use_its_end() {
         let at = |answered, leaders| Moment {
             operations: Operations { answered, ..Operations::default() },
             gauges: Gauges { leaders, ..Gauges::default() },

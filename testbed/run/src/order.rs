@@ -15,18 +15,18 @@ pub type RequestOf = fn(&[u8]) -> (ClientId, u64);
 
 /// Collects the order.
 #[derive(Debug)]
-pub(crate) struct Order {
+pub(crate) struct OperationOrder {
     request_of: RequestOf,
     /// The position of each request: the log index, then the order of recording.
-    places: Vec<(Index, u32, ClientId, u64)>,
+    positions: Vec<(Index, u32, ClientId, u64)>,
     applied: Index,
     /// The latest write of each client. The service ignores an older or repeated one.
     written: Vec<u64>,
 }
 
-impl Order {
+impl OperationOrder {
     pub(crate) fn new(request_of: RequestOf) -> Self {
-        Self { request_of, places: Vec::new(), applied: Index::ZERO, written: Vec::new() }
+        Self { request_of, positions: Vec::new(), applied: Index::ZERO, written: Vec::new() }
     }
 
     /// Records an applied entry, unless another node applied it first.
@@ -54,15 +54,16 @@ impl Order {
     }
 
     fn note(&mut self, at: Index, client: ClientId, seq: u64) {
-        let number = u32::try_from(self.places.len()).expect("a run has below 2^32 operations");
-        self.places.push((at, number, client, seq));
+        let number =
+            u32::try_from(self.positions.len()).expect("a run should have fewer than 2^32 operations");
+        self.positions.push((at, number, client, seq));
     }
 
     /// Returns the operations in order.
     pub(crate) fn operations(&self, records: &Records) -> Vec<OpId> {
-        let mut places = self.places.clone();
-        places.sort_unstable();
-        let known = places.iter().filter_map(|(_, _, client, seq)| records.operation(*client, *seq));
+        let mut positions = self.positions.clone();
+        positions.sort_unstable();
+        let known = positions.iter().filter_map(|(_, _, client, seq)| records.operation(*client, *seq));
         let (mut order, mut times) = (Vec::from_iter(known), vec![0_u32; records.history.operations()]);
         order.iter().for_each(|operation| times[operation.0 as usize] += 1);
         if times.iter().any(|times| *times > 1) {
@@ -72,8 +73,8 @@ impl Order {
     }
 }
 
-/// A retried read may be served several times, and its client gets any of the answers. Keeps the first place at which
-/// that answer is right, or else the last.
+/// A retried read may be served several times, and its client gets any of the answers. Keeps the first position at
+/// which that answer is right, or else the last.
 fn choose_among_repeats(order: &mut Vec<OpId>, mut left: Vec<u32>, records: &Records) {
     let mut calls = Vec::with_capacity(left.len());
     for event in records.history.events() {
@@ -89,7 +90,7 @@ fn choose_among_repeats(order: &mut Vec<OpId>, mut left: Vec<u32>, records: &Rec
         let is_kept = *left == 1 || *left > 1 && state.step(op, ret).is_some();
         *left = if is_kept { 0 } else { left.saturating_sub(1) };
         if is_kept && !op.is_read() {
-            state = state.step(op, None).expect("any write can take effect");
+            state = state.step(op, None).expect("the model should accept any write with an unknown result");
         }
         is_kept
     });

@@ -1,5 +1,5 @@
 //! Catches panics inside a run, silently and with their location. They are findings about the code under test, whose
-//! assertions state laws. Other panics behave as usual.
+//! assertions state invariants. Other panics behave as usual.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
@@ -87,7 +87,7 @@ pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Caught> {
     let done = catch_unwind(AssertUnwindSafe(work));
     CATCHING.set(false);
     done.map_err(|_| {
-        // None is there if the code under test unwinds without a panic.
+        // `resume_unwind` skips the panic hook, so no panic may have been recorded.
         let last = PANICS.with_borrow(|[last, _]| last.clone());
         let unknown = || ("an unknown place".to_owned(), "no message".to_owned());
         let (place, message) = last.unwrap_or_else(unknown);
@@ -100,13 +100,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_assertion_is_known_by_its_words() {
-        let failed =
-            |index: u64| catch(|| assert!(index > 90, "entry {index} is gone")).expect_err("it fails");
+    fn panic_signature_has_file_and_masked_message() {
+        let failed = |index: u64| {
+            catch(|| assert!(index > 90, "entry {index} is gone")).expect_err("the assertion should panic")
+        };
         let (one, other) = (failed(7), failed(89));
         assert_eq!(one.signature(), "assertion/testbed/run/src/panics.rs: entry # is gone");
-        assert_eq!(one.signature(), other.signature(), "numbers differ");
-        let elsewhere = catch(|| assert_eq!(1, 2, "one is two")).expect_err("it fails");
+        assert_eq!(one.signature(), other.signature(), "numbers should not affect the signature");
+        let elsewhere = catch(|| assert_eq!(1, 2, "one is two")).expect_err("the assertion should panic");
         assert!(
             elsewhere.signature().ends_with(": assertion `left == right` failed: one is two"),
             "{}",

@@ -56,5 +56,5 @@ pub(crate) fn recording(
         Recorded::Lists => Recording::of_transactions(&transactions.lists),
         Recorded::Registers => Recording::of_transactions(&transactions.registers),
     };
-    recording.expect("the transactions of one client never overlap")
+    recording.expect("one client's transactions should not overlap")
 }

@@ -12,10 +12,10 @@ use contract::{ClientId, GroupId, History, OpId, Outcome, Time};
 use hdrhistogram::Histogram;
 use timeline::{Blame, Recorder};
 
-use crate::counts::{Availability, Operations, Swaps, TransactionCounts};
+use crate::counts::{Availability, Operations, SwapCounts, TransactionCounts};
+use crate::lock_holders::LockHolders;
 use crate::observe;
 use crate::report::{Finding, Latency};
-use crate::visitors::Visitors;
 
 /// A longer wait without any answer counts as an outage.
 const UNAVAILABLE: Duration = Duration::from_millis(100);
@@ -31,7 +31,7 @@ pub struct Records {
     /// Transactions that have ended.
     pub(crate) transactions: TransactionHistory,
     /// The start time and the possible writes of each open transaction.
-    open: BTreeMap<ClientId, (Time, Did)>,
+    open: BTreeMap<ClientId, (Time, TransactionActions)>,
     /// Microseconds from invocation to return of operations that were answered.
     pub latency: Histogram<u64>,
     /// Operations answered.
@@ -41,19 +41,19 @@ pub struct Records {
     /// Operations given up.
     pub unknown: u64,
     /// The results of compare-and-sets.
-    pub(crate) swaps: Swaps,
+    pub(crate) swaps: SwapCounts,
     /// The holders of each lock.
-    pub(crate) visitors: Visitors,
+    pub(crate) lock_holders: LockHolders,
     /// Counters of transactions.
     pub counts: TransactionCounts,
     /// Writes that clients wait for, over all groups.
     pub writes_in_flight: u64,
-    /// The same by group.
+    /// Writes that clients wait for, by group.
     writes_by_group: Vec<u64>,
     /// The time at which the faults end.
     pub quiet_from: Time,
     /// Operations in flight.
-    pub(crate) under_way: u64,
+    pub(crate) in_flight: u64,
     /// The start of the current wait in which no client got an answer.
     waiting_since: Time,
     waited: Availability,
@@ -62,17 +62,17 @@ pub struct Records {
     /// Each client's operations by sequence number, from 1.
     by_client: Vec<Vec<OpId>>,
     /// Whether a read of all keys that began in the quiet tail has ended; `None` if none has begun.
-    pub audited: Option<bool>,
+    pub audit_finished: Option<bool>,
     /// The first violation that a client observed.
     pub(crate) finding: Option<Finding>,
     /// Gets the operations too, for the timeline.
     pub(crate) recorder: Recorder,
 }
 
-/// What a transaction did, as its client saw it.
+/// The actions of a transaction, as its client saw them.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Did {
+pub enum TransactionActions {
     /// Actions on lists.
     Lists(Vec<lists::Action>),
     /// Actions on registers.
@@ -81,7 +81,7 @@ pub enum Did {
     Other,
 }
 
-impl fmt::Display for Did {
+impl fmt::Display for TransactionActions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let of_list = |action: &lists::Action| match action {
             lists::Action::Append { key, value } => format!("append {value} to key {key}"),
@@ -121,39 +121,39 @@ impl Records {
             history: History::default(),
             transactions: TransactionHistory::default(),
             open: BTreeMap::new(),
-            latency: Histogram::new(3).expect("three digits are within the histogram's bounds"),
+            latency: Histogram::new(3).expect("a histogram should support three significant digits"),
             answered: 0,
             answered_in_quiet: 0,
             unknown: 0,
-            swaps: Swaps::default(),
-            visitors: Visitors::default(),
+            swaps: SwapCounts::default(),
+            lock_holders: LockHolders::default(),
             counts: TransactionCounts::default(),
             writes_in_flight: 0,
             writes_by_group: Vec::new(),
             quiet_from,
-            under_way: 0,
+            in_flight: 0,
             waiting_since: Time::ZERO,
             waited: Availability::default(),
             invoked: Vec::new(),
             by_client: Vec::new(),
-            audited: None,
+            audit_finished: None,
             finding: None,
             recorder,
         }
     }
 
     /// Counts the start of an operation or a transaction.
-    pub(crate) fn began(&mut self, now: Time, client: ClientId, arrival: u64) {
+    pub(crate) fn count_invocation(&mut self, now: Time, client: ClientId, arrival: u64) {
         self.invoked.push((client, arrival));
-        if self.under_way == 0 {
+        if self.in_flight == 0 {
             self.waiting_since = now;
         }
-        self.under_way += 1;
+        self.in_flight += 1;
     }
 
-    /// A client sends an operation.
+    /// Records the invocation of an operation.
     pub fn invoke(&mut self, now: Time, client: ClientId, arrival: u64, op: Op) -> OpId {
-        self.began(now, client, arrival);
+        self.count_invocation(now, client, arrival);
         self.recorder.with(|timeline| timeline.invoke(now, client, Rc::new(op.clone())));
         let id = self.history.invoke(now, client, op);
         if self.by_client.len() <= client.slot() {
@@ -163,7 +163,7 @@ impl Records {
         id
     }
 
-    /// The operation that a client sent at `since` was answered or given up.
+    /// Records the outcome of an operation that was invoked at `since`.
     pub fn complete(
         &mut self,
         now: Time,
@@ -175,31 +175,43 @@ impl Records {
             self.swaps.done += u64::from(*ret == Ret::Swapped(true));
             self.swaps.refused += u64::from(*ret == Ret::Swapped(false));
         }
-        self.ended(now, since, &outcome);
+        self.count_outcome(now, since, &outcome);
         observe::complete(&self.recorder, now, client, &outcome, |ret| Rc::new(ret.clone()));
         self.history.complete(now, client, id, outcome);
     }
 
     /// Counts the end of an operation without adding it to the history.
-    pub(crate) fn ended<R>(&mut self, now: Time, since: Time, outcome: &Outcome<R>) {
+    pub(crate) fn count_outcome<R>(&mut self, now: Time, since: Time, outcome: &Outcome<R>) {
         match outcome {
             Outcome::Ok(_) => self.answered(now, since),
-            Outcome::Fail => self.heard(now),
-            Outcome::Unknown => self.gave_up(),
+            Outcome::Fail => self.count_response(now),
+            Outcome::Unknown => self.count_unknown(),
         }
     }
 
     /// Records the start of a transaction, with its possible writes.
-    pub fn begin(&mut self, now: Time, client: ClientId, arrival: u64, may_do: Did) {
-        self.began(now, client, arrival);
+    pub fn begin_transaction(
+        &mut self,
+        now: Time,
+        client: ClientId,
+        arrival: u64,
+        possible_writes: TransactionActions,
+    ) {
+        self.count_invocation(now, client, arrival);
         self.recorder.with(|timeline| timeline.invoke(now, client, Rc::new("transaction")));
-        let before = self.open.insert(client, (now, may_do));
-        assert!(before.is_none(), "{client} runs one transaction after the other");
+        let before = self.open.insert(client, (now, possible_writes));
+        assert!(before.is_none(), "{client} already has an open transaction");
     }
 
-    /// A client's transaction has ended.
-    pub fn end(&mut self, now: Time, client: ClientId, outcome: isolation::Outcome, did: Did) {
-        let (began, _) = self.open.remove(&client).expect("what ends has begun");
+    /// Records the outcome of a client's open transaction.
+    pub fn end_transaction(
+        &mut self,
+        now: Time,
+        client: ClientId,
+        outcome: isolation::Outcome,
+        actions: TransactionActions,
+    ) {
+        let (began, _) = self.open.remove(&client).expect("the client should have an open transaction");
         match outcome {
             isolation::Outcome::Committed => {
                 self.counts.committed += 1;
@@ -207,42 +219,44 @@ impl Records {
             }
             isolation::Outcome::Aborted => {
                 self.counts.aborted += 1;
-                self.heard(now);
+                self.count_response(now);
             }
-            isolation::Outcome::Unknown => self.gave_up(),
+            isolation::Outcome::Unknown => self.count_unknown(),
         }
         let ended = match outcome {
-            isolation::Outcome::Committed => Outcome::Ok(&did),
+            isolation::Outcome::Committed => Outcome::Ok(&actions),
             isolation::Outcome::Aborted => Outcome::Fail,
             isolation::Outcome::Unknown => Outcome::Unknown,
         };
-        observe::complete(&self.recorder, now, client, &ended, |did| Rc::new(Did::clone(did)));
-        self.transactions.add(client, (began, now), outcome, did);
+        observe::complete(&self.recorder, now, client, &ended, |actions| {
+            Rc::new(TransactionActions::clone(actions))
+        });
+        self.transactions.add(client, (began, now), outcome, actions);
     }
 
     fn answered(&mut self, now: Time, since: Time) {
         self.answered += 1;
         self.answered_in_quiet += u64::from(since >= self.quiet_from);
         let micros = u64::try_from(now.since(since).as_micros()).unwrap_or(u64::MAX);
-        self.latency.record(micros).expect("the histogram grows as needed");
-        self.heard(now);
+        self.latency.record(micros).expect("an auto-resizing histogram should accept any latency");
+        self.count_response(now);
     }
 
-    fn gave_up(&mut self) {
+    fn count_unknown(&mut self) {
         self.unknown += 1;
-        self.under_way -= 1;
+        self.in_flight -= 1;
     }
 
     /// Records that a client learnt a definite outcome.
-    fn heard(&mut self, now: Time) {
-        self.under_way -= 1;
+    fn count_response(&mut self, now: Time) {
+        self.in_flight -= 1;
         self.waited = self.waited_until(now);
         self.waiting_since = now;
     }
 
     /// The outages up to now.
     pub(crate) fn availability(&self, now: Time) -> Availability {
-        if self.under_way == 0 { self.waited } else { self.waited_until(now) }
+        if self.in_flight == 0 { self.waited } else { self.waited_until(now) }
     }
 
     fn waited_until(&self, now: Time) -> Availability {
@@ -256,26 +270,26 @@ impl Records {
 
     /// A client's operation by its number, from 1.
     pub fn operation(&self, client: ClientId, seq: u64) -> Option<OpId> {
-        let place = usize::try_from(seq).ok()?.checked_sub(1)?;
-        self.by_client.get(client.slot())?.get(place).copied()
+        let index = usize::try_from(seq).ok()?.checked_sub(1)?;
+        self.by_client.get(client.slot())?.get(index).copied()
     }
 
-    /// A client begins to wait for a group to answer a request.
+    /// Records that a client has sent a request to a group.
     #[inline]
-    pub fn asks(&mut self, group: GroupId, writes: bool) {
+    pub fn request_started(&mut self, group: GroupId, is_write: bool) {
         let group = group.0 as usize;
         if self.writes_by_group.len() <= group {
             self.writes_by_group.resize(group + 1, 0);
         }
-        self.writes_by_group[group] += u64::from(writes);
-        self.writes_in_flight += u64::from(writes);
+        self.writes_by_group[group] += u64::from(is_write);
+        self.writes_in_flight += u64::from(is_write);
     }
 
-    /// A client stops waiting, with or without an answer.
+    /// Records that a request to a group was answered or timed out.
     #[inline]
-    pub fn asks_no_more(&mut self, group: GroupId, writes: bool) {
-        self.writes_by_group[group.0 as usize] -= u64::from(writes);
-        self.writes_in_flight -= u64::from(writes);
+    pub fn request_ended(&mut self, group: GroupId, is_write: bool) {
+        self.writes_by_group[group.0 as usize] -= u64::from(is_write);
+        self.writes_in_flight -= u64::from(is_write);
     }
 
     /// Whether a client waits for a write of a group.
@@ -284,15 +298,15 @@ impl Records {
     }
 
     /// Records a violation that a client observed.
-    pub fn found(&mut self, finding: Finding) {
+    pub fn report_finding(&mut self, finding: Finding) {
         self.recorder.with(|timeline| timeline.blame(Blame::of_law(&finding.check, &finding.message)));
         self.finding.get_or_insert(finding);
     }
 
     /// Records open transactions as unknown at the end of the run, since others may have read their writes.
     pub(crate) fn close(&mut self) {
-        for (client, (began, may_do)) in std::mem::take(&mut self.open) {
-            self.transactions.add(client, (began, began), isolation::Outcome::Unknown, may_do);
+        for (client, (began, possible_writes)) in std::mem::take(&mut self.open) {
+            self.transactions.add(client, (began, began), isolation::Outcome::Unknown, possible_writes);
         }
         self.transactions.lists.sort_by_key(|transaction| transaction.invoked);
         self.transactions.registers.sort_by_key(|transaction| transaction.invoked);
@@ -300,11 +314,21 @@ impl Records {
 }
 
 impl TransactionHistory {
-    fn add(&mut self, client: ClientId, times: (Time, Time), outcome: isolation::Outcome, did: Did) {
-        match did {
-            Did::Lists(actions) => self.lists.push(transaction(client, times, outcome, actions)),
-            Did::Registers(actions) => self.registers.push(transaction(client, times, outcome, actions)),
-            Did::Other => {}
+    fn add(
+        &mut self,
+        client: ClientId,
+        times: (Time, Time),
+        outcome: isolation::Outcome,
+        actions: TransactionActions,
+    ) {
+        match actions {
+            TransactionActions::Lists(actions) => {
+                self.lists.push(transaction(client, times, outcome, actions))
+            }
+            TransactionActions::Registers(actions) => {
+                self.registers.push(transaction(client, times, outcome, actions))
+            }
+            TransactionActions::Other => {}
         }
     }
 }
@@ -332,7 +356,7 @@ impl Operations {
             invoked: records.invoked.len() as u64,
             answered: records.answered,
             unknown: records.unknown,
-            open: records.under_way,
+            open: records.in_flight,
             answered_in_quiet: records.answered_in_quiet,
         }
     }

@@ -127,9 +127,9 @@ pub fn lasting(name: &str) -> &'static str {
 /// How far the nemesis went.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Extent {
-    /// The fault budget.
+    /// The fault limit.
     pub limits: Limits,
-    /// How many faults were withheld because they exceeded the budget.
+    /// How many faults were withheld because they exceeded the fault limit.
     pub withheld: u64,
     /// Nodes whose disk may have lost durable data.
     pub damaged: Vec<NodeId>,
@@ -198,7 +198,7 @@ pub struct Report {
     pub transactions: Option<TransactionCounts>,
     /// The faults that fired, in order.
     pub fired: Vec<Fired>,
-    /// How the faults compare with the fault budget.
+    /// How the faults compare with the fault limit.
     pub extent: Extent,
 }
 

@@ -59,7 +59,7 @@ pub enum ReplayError {
         /// The version that wrote the file.
         seedbed: String,
     },
-    /// The protocol rejects the plan's options. Either the file was edited or the protocol changed.
+    /// The protocol rejects the replay's options. Either the file was edited or the protocol changed.
     #[error("{path}: the options of {protocol} cannot be used: {cause}")]
     Options {
         /// The file.
@@ -91,7 +91,7 @@ pub enum ReplayError {
     },
 }
 
-/// What a file holds.
+/// The content of a replay file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
@@ -124,7 +124,7 @@ pub fn save(path: &Path, text: &str) -> Result<(), ReplayError> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let write = || {
         fs::create_dir_all(folder)?;
-        let mut file = beside().tempfile_in(folder)?;
+        let mut file = temp_file_builder().tempfile_in(folder)?;
         file.write_all(text.as_bytes())?;
         file.as_file().sync_all()?;
         file.persist(path).map_err(|error| error.error)
@@ -133,7 +133,7 @@ pub fn save(path: &Path, text: &str) -> Result<(), ReplayError> {
 }
 
 /// Builds a temporary file with the permissions of an ordinary new file.
-fn beside() -> Builder<'static, 'static> {
+fn temp_file_builder() -> Builder<'static, 'static> {
     let mut builder = Builder::new();
     builder.prefix(".seedbed-");
     #[cfg(unix)]

@@ -12,15 +12,15 @@ use contract::{
 use timeline::{Blame, Recorder, Timeline};
 
 pub use crate::counts::Seen;
-use crate::coverage::{Coverage, Replicas};
-use crate::losses::Promises;
+use crate::coverage::{Coverage, GroupCoverage};
+use crate::losses::LossDetector;
 use crate::monitor::{self, Monitor};
 use crate::observe;
-use crate::order::{Order, RequestOf};
+use crate::order::{OperationOrder, RequestOf};
 use crate::plan::{Event, Predicate};
 use crate::records::Records;
 use crate::report::Finding;
-use crate::stability::{self, Phase, Stability};
+use crate::stability::{self, Connectivity, StabilityMonitor};
 
 /// How many lost writes a finding names.
 const LOSSES_MAX: usize = 5;
@@ -34,10 +34,10 @@ const UNSEEN: View = View {
     broken: None,
 };
 
-struct State<R: Replica> {
+struct WatchState<R: Replica> {
     /// By name.
     monitors: Vec<(String, Box<dyn Monitor<R>>)>,
-    stability: Stability,
+    stability: StabilityMonitor,
     finding: Option<Finding>,
     seen: Seen,
     last_leader: Option<NodeId>,
@@ -50,24 +50,24 @@ struct State<R: Replica> {
     /// Each node's latest view. It is kept only if a condition is awaited.
     views: Vec<View>,
     /// Per node.
-    promises: Vec<Promises<R>>,
+    loss_detectors: Vec<LossDetector<R>>,
     /// The latest [`LOSSES_MAX`] acknowledged writes that crashes took, oldest first.
     losses: Vec<String>,
     /// `None` if the order is not collected.
-    order: Option<Order>,
+    order: Option<OperationOrder>,
 }
 
 /// Watches all replicas of a run.
 pub struct Watch<R: Replica> {
     group: GroupId,
     log: LogShape,
-    state: RefCell<State<R>>,
+    state: RefCell<WatchState<R>>,
     /// The conditions that faults wait for.
     awaited: Vec<Predicate>,
     records: Rc<RefCell<Records>>,
     world: RefCell<Option<Surroundings>>,
     recorder: Option<Recorder>,
-    coverage: Option<RefCell<Replicas>>,
+    coverage: Option<RefCell<GroupCoverage>>,
 }
 
 /// An event that the nemesis must handle at once.
@@ -89,7 +89,7 @@ pub struct Surroundings {
 
 impl<R: Replica> Watch<R> {
     /// Creates the watch of a group whose log has this shape, with the named monitors from the registry.
-    pub(crate) fn of_log(
+    pub(crate) fn with_log_shape(
         (group, log): (GroupId, LogShape),
         monitors: &[String],
         nodes: usize,
@@ -97,13 +97,14 @@ impl<R: Replica> Watch<R> {
         records: Rc<RefCell<Records>>,
         world: Surroundings,
     ) -> Self {
-        // A law that is none of the protocol's is not watched.
+        // Skip monitors whose invariant does not apply to this shape of log.
         let names: BTreeSet<&String> = monitors.iter().collect();
-        let monitors =
-            names.into_iter().filter_map(|name| Some((name.clone(), monitor::of_log(log, name, nodes)?)));
-        let state = State {
+        let monitors = names
+            .into_iter()
+            .filter_map(|name| Some((name.clone(), monitor::with_log_shape(log, name, nodes)?)));
+        let state = WatchState {
             monitors: monitors.collect(),
-            stability: Stability::default(),
+            stability: StabilityMonitor::default(),
             finding: None,
             seen: Seen::default(),
             last_leader: None,
@@ -111,7 +112,7 @@ impl<R: Replica> Watch<R> {
             leaderless_since: Some(Time::ZERO),
             logs: vec![(Index::ZERO, Index::ZERO); nodes],
             views: vec![UNSEEN; nodes],
-            promises: (0..nodes).map(|_| Promises::new(log)).collect(),
+            loss_detectors: (0..nodes).map(|_| LossDetector::new(log)).collect(),
             losses: Vec::new(),
             order: None,
         };
@@ -130,7 +131,7 @@ impl<R: Replica> Watch<R> {
     /// Makes the watch feed the timeline and the coverage of a run.
     pub(crate) fn observed_by(self, recorder: &Recorder, coverage: &Coverage) -> Self {
         let nodes = self.state.borrow().views.len();
-        let coverage = coverage.is_on().then(|| Replicas::new(coverage.clone(), nodes, self.log).into());
+        let coverage = coverage.is_on().then(|| GroupCoverage::new(coverage.clone(), nodes, self.log).into());
         Self { recorder: observe::of_events(recorder), coverage, ..self }
     }
 
@@ -139,8 +140,14 @@ impl<R: Replica> Watch<R> {
         let steps = recorder.clone();
         let clock = Box::new(move || steps.with(|timeline| timeline.end).unwrap_or_default());
         let (records, around) = (Records::new(Time::ZERO), Surroundings { alarm: Box::new(drop), clock });
-        let watch =
-            Self::of_log((GroupId(0), log), monitors, nodes, Vec::new(), Rc::new(records.into()), around);
+        let watch = Self::with_log_shape(
+            (GroupId(0), log),
+            monitors,
+            nodes,
+            Vec::new(),
+            Rc::new(records.into()),
+            around,
+        );
         Self { recorder: Some(recorder.clone()), ..watch }
     }
 
@@ -153,20 +160,20 @@ impl<R: Replica> Watch<R> {
     }
 
     #[inline]
-    pub(crate) fn cover(&self, tell: impl FnOnce(&mut Replicas)) {
+    pub(crate) fn cover(&self, update: impl FnOnce(&mut GroupCoverage)) {
         if let Some(replicas) = &self.coverage {
-            tell(&mut replicas.borrow_mut());
+            update(&mut replicas.borrow_mut());
         }
     }
 
     /// Checks stability under these faults from now on.
-    pub fn enter(&self, phase: Phase) {
-        self.state.borrow_mut().stability.enter(phase);
+    pub fn set_connectivity(&self, connectivity: Connectivity) {
+        self.state.borrow_mut().stability.set_connectivity(connectivity);
     }
 
     /// Starts to collect the order in which operations take effect.
     pub fn collect_order(&self, request_of: RequestOf) {
-        self.state.borrow_mut().order = Some(Order::new(request_of));
+        self.state.borrow_mut().order = Some(OperationOrder::new(request_of));
     }
 
     /// Takes the collected order. It is empty without [`Watch::collect_order`].
@@ -175,23 +182,23 @@ impl<R: Replica> Watch<R> {
     }
 
     fn now(&self) -> Time {
-        (self.world.borrow().as_ref().expect("nothing happens once the watch is closed").clock)()
+        (self.world.borrow().as_ref().expect("the watch was used after close").clock)()
     }
 
-    /// A node went down.
+    /// Records that a node went down.
     pub fn went_down(&self, node: NodeId) {
-        self.state.borrow_mut().promises[node.slot()].went_down(self.now());
+        self.state.borrow_mut().loss_detectors[node.slot()].went_down(self.now());
         self.state.borrow_mut().views[node.slot()] = UNSEEN;
         self.cover(|replicas| replicas.went_down(node));
-        self.leads_no_more(node);
+        self.end_leadership(node);
     }
 
     /// Which acknowledged writes were lost in which crash, a sentence each.
-    pub fn losses(&self) -> Vec<String> {
+    pub fn lost_writes(&self) -> Vec<String> {
         self.state.borrow().losses.clone()
     }
 
-    fn leads_no_more(&self, node: NodeId) {
+    fn end_leadership(&self, node: NodeId) {
         let state = &mut *self.state.borrow_mut();
         if state.leading.remove(&node) && state.leading.is_empty() {
             state.leaderless_since = Some(self.now());
@@ -199,7 +206,7 @@ impl<R: Replica> Watch<R> {
     }
 
     /// Returns a node's applied index, and the length of its log if that ends at `last`.
-    pub fn log_of(&self, node: NodeId, last: Index) -> (Index, u64) {
+    pub fn applied_and_log_length(&self, node: NodeId, last: Index) -> (Index, u64) {
         let (applied, below) = self.state.borrow().logs[node.slot()];
         (applied, (last.0 + 1).saturating_sub(below.0.max(1)))
     }
@@ -226,26 +233,30 @@ impl<R: Replica> Watch<R> {
         }
     }
 
-    /// Raises an alert for each awaited condition that a step reached.
+    /// Raises an alert for each awaited condition that a change of view reached.
     fn reach(&self, node: NodeId, before: &View, after: &View, events: &[Event]) {
-        for (place, condition) in self.awaited.iter().enumerate() {
+        for (index, condition) in self.awaited.iter().enumerate() {
             if condition.is_reached(node, before, after, events) {
-                self.raise(Alert::Reached(place, node));
+                self.raise(Alert::Reached(index, node));
             }
         }
     }
 
-    /// The awaited conditions that an event between two steps reaches.
-    pub fn reached_by(&self, node: NodeId, event: Event) -> impl Iterator<Item = usize> + use<'_, R> {
+    /// The awaited conditions that an event reaches without a change of the node's view.
+    pub fn conditions_reached_by(
+        &self,
+        node: NodeId,
+        event: Event,
+    ) -> impl Iterator<Item = usize> + use<'_, R> {
         let view = self.state.borrow().views[node.slot()];
         (0..self.awaited.len())
-            .filter(move |place| self.awaited[*place].is_reached(node, &view, &view, &[event]))
+            .filter(move |index| self.awaited[*index].is_reached(node, &view, &view, &[event]))
     }
 
     /// Updates the leadership counters.
-    fn count(&self, node: NodeId, after: &View, elected: bool) {
+    fn count_leadership(&self, node: NodeId, after: &View, elected: bool) {
         if after.role != Role::Leader {
-            self.leads_no_more(node);
+            self.end_leadership(node);
         }
         let state = &mut *self.state.borrow_mut();
         let seen = &mut state.seen;
@@ -269,11 +280,11 @@ impl<R: Replica> Watch<R> {
         }
     }
 
-    /// Counts a step's effects. Returns whether it does more than send messages and arm timers.
-    fn tally(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]) -> bool {
+    /// Counts the effects of an event. Returns whether they do more than send messages and arm timers.
+    fn count_effects(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]) -> bool {
         let state = &mut *self.state.borrow_mut();
         let mut acts = false;
-        // In a chain an entry replaces what stood at its index and beyond; or the end is all that changes.
+        // A chain is truncated if its end moves back, or if a new entry overwrites an existing index.
         let mut cuts = after.last.index < before.last.index;
         for effect in effects {
             match effect {
@@ -300,20 +311,20 @@ impl<R: Replica> Watch<R> {
         acts
     }
 
-    fn ask(&self, question: impl Fn(&mut dyn Monitor<R>) -> Result<(), monitor::Broken>) {
+    fn check_monitors(&self, check: impl Fn(&mut dyn Monitor<R>) -> Result<(), monitor::Broken>) {
         let state = &mut *self.state.borrow_mut();
         for (name, monitor) in &mut state.monitors {
-            if let Err(message) = question(monitor.as_mut()) {
-                self.find(&mut state.finding, name, message);
+            if let Err(message) = check(monitor.as_mut()) {
+                self.report_violation(&mut state.finding, name, message);
             }
         }
     }
 
     #[cold]
-    fn find(&self, first: &mut Option<Finding>, law: &str, message: String) {
-        // The run ends only with its next event, which may be anybody's.
-        self.record(|timeline, _| timeline.blame(Blame::of_law(law, &message)));
-        first.get_or_insert_with(|| Finding::of_monitor(law, message));
+    fn report_violation(&self, first: &mut Option<Finding>, invariant: &str, message: String) {
+        // Mark the timeline at once: the run stops only after the next event, which may be at another node.
+        self.record(|timeline, _| timeline.blame(Blame::of_law(invariant, &message)));
+        first.get_or_insert_with(|| Finding::of_monitor(invariant, message));
     }
 }
 
@@ -324,32 +335,32 @@ impl<R: Replica> Observer<R> for Watch<R> {
             let state = &mut *self.state.borrow_mut();
             state.logs[node.slot()].0 = applied.index;
             state.views[node.slot()] = *view;
-            let loss = state.promises[node.slot()].started(node, view, recovered);
+            let loss = state.loss_detectors[node.slot()].started(node, view, recovered);
             self.cover(|replicas| replicas.started(node, view, loss.is_some()));
             state.losses.extend(loss);
             state.losses.drain(..state.losses.len().saturating_sub(LOSSES_MAX));
         }
-        self.ask(|monitor| monitor.started(node, view, recovered));
+        self.check_monitors(|monitor| monitor.started(node, view, recovered));
     }
 
     fn stepped(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]) {
         self.record(|timeline, at| timeline.stepped(at, (node, self.group), after, effects));
-        // Most steps answer a heartbeat. No law speaks of what only arms timers and sends messages.
-        if !self.tally(node, before, after, effects) && before == after {
+        // Fast path for heartbeats: an event that only sends messages and arms timers cannot break an invariant.
+        if !self.count_effects(node, before, after, effects) && before == after {
             return;
         }
-        self.state.borrow_mut().promises[node.slot()].stepped(after, effects);
-        self.ask(|monitor| monitor.stepped(node, before, after, effects));
+        self.state.borrow_mut().loss_detectors[node.slot()].stepped(after, effects);
+        self.check_monitors(|monitor| monitor.stepped(node, before, after, effects));
         self.cover(|replicas| replicas.stepped(node, before, after, effects));
         if (before.role, before.epoch) != (after.role, after.epoch) {
             let state = &mut *self.state.borrow_mut();
             if let Err(message) = state.stability.stepped(self.now(), node, before, after) {
-                self.find(&mut state.finding, stability::NAME, message);
+                self.report_violation(&mut state.finding, stability::NAME, message);
             }
         }
         let elected =
             after.role == Role::Leader && (before.role != Role::Leader || before.epoch != after.epoch);
-        self.count(node, after, elected);
+        self.count_leadership(node, after, elected);
         if self.awaited.is_empty() {
             return;
         }
@@ -374,7 +385,7 @@ impl<R: Replica> Observer<R> for Watch<R> {
     fn durable(&self, node: NodeId, token: Token) {
         self.record(|timeline, at| timeline.durable(at, (node, self.group), token));
         self.cover(|replicas| replicas.durable(node, token));
-        self.state.borrow_mut().promises[node.slot()].durable(token);
+        self.state.borrow_mut().loss_detectors[node.slot()].durable(token);
     }
 
     fn writes(&self, node: NodeId, index: Index, batch: &Batch) {
@@ -387,7 +398,7 @@ impl<R: Replica> Observer<R> for Watch<R> {
     }
 
     fn holds(&self, node: NodeId, index: Index, families: &[Vec<(Vec<u8>, Vec<u8>)>]) {
-        self.ask(|monitor| monitor.holds(node, index, families));
+        self.check_monitors(|monitor| monitor.holds(node, index, families));
     }
 
     fn applied(&self, node: NodeId, entry: &Entry) {
@@ -399,7 +410,7 @@ impl<R: Replica> Observer<R> for Watch<R> {
                 order.applied(entry);
             }
         }
-        self.ask(|monitor| monitor.applied(node, entry));
+        self.check_monitors(|monitor| monitor.applied(node, entry));
     }
 
     fn queried(&self, _node: NodeId, client: Address, seq: u64, at: Index) {
@@ -420,13 +431,13 @@ impl<R: Replica> Observer<R> for Watch<R> {
             state.seen.snapshots_installed += 1;
             state.logs[node.slot()].0 = snapshot.index;
         }
-        self.ask(|monitor| monitor.installed(node, snapshot));
+        self.check_monitors(|monitor| monitor.installed(node, snapshot));
     }
 
     fn stopped(&self, node: NodeId) {
-        let reached = self.reached_by(node, Event::NodeStopped);
+        let reached = self.conditions_reached_by(node, Event::NodeStopped);
         self.went_down(node);
         self.raise(Alert::Stopped(node));
-        reached.for_each(|place| self.raise(Alert::Reached(place, node)));
+        reached.for_each(|index| self.raise(Alert::Reached(index, node)));
     }
 }

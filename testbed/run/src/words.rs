@@ -13,7 +13,7 @@ pub struct Named {
 
 /// How numbers are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each is what it is called")]
+#[expect(missing_docs, reason = "the variants' names say it all")]
 pub enum Compare {
     Equal,
     Unequal,
@@ -58,7 +58,7 @@ pub(crate) const COMPARES: [(&str, Compare); 6] = [
 ];
 
 pub(crate) fn name_of<T: PartialEq>(table: &[(&'static str, T)], value: &T) -> &'static str {
-    table.iter().find(|(_, known)| known == value).expect("every value is in its table").0
+    table.iter().find(|(_, known)| known == value).expect("the table should name every value").0
 }
 
 /// An error in the text of a predicate.

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use contract::{Address, ClientId, Env as _, GroupId, OpId, Outcome, Response, Time, TimerId};
 use run::RunSpec;
-use run::arrivals::{Arrivals, of_client};
+use run::arrivals::{Arrivals, arrivals_of_client};
 use run::plan::WorkloadPlan;
 use run::records::SharedRecords;
-use run::workload::Operations;
+use run::workload::OperationGenerator;
 
-use crate::service::{Answer, Ask};
-use crate::session::{ARRIVAL, Ended, Env, Session, Wire};
+use crate::service::{AnyAnswer, AnyRequest};
+use crate::session::{ARRIVAL, Env, FinishedRequest, Session, WireMessage};
 
 pub use run::records::Records;
 
@@ -25,7 +25,7 @@ pub(crate) struct Client<M> {
     session: Session<M>,
     arrivals: Arrivals,
     timeout: Duration,
-    ops: Operations,
+    ops: OperationGenerator,
     records: SharedRecords,
     /// The operation in flight, and its start time.
     under_way: Option<(OpId, Time)>,
@@ -37,7 +37,7 @@ pub(crate) struct Client<M> {
     queued: VecDeque<u64>,
 }
 
-impl<M: Wire> Client<M> {
+impl<M: WireMessage> Client<M> {
     /// Starts a client on a workload. `retries` says whether the protocol deduplicates
     /// retried requests.
     pub(crate) fn start(
@@ -47,18 +47,18 @@ impl<M: Wire> Client<M> {
         retries: bool,
         records: &SharedRecords,
     ) -> Self {
-        let ways = (workload.retry_after, retries);
+        let retry_policy = (workload.retry_after, retries);
         let mut client = Self {
             me,
             env: env.clone(),
-            session: Session::new((me, env), spec.world.nodes, ways, SharedRecords::clone(records)),
+            session: Session::new((me, env), spec.world.nodes, retry_policy, SharedRecords::clone(records)),
             arrivals: Arrivals::new(spec, me),
             timeout: workload.timeout,
-            ops: Operations::new(spec.seed, me, workload, spec.bugs),
+            ops: OperationGenerator::new(spec.seed, me, workload, spec.bugs),
             records: SharedRecords::clone(records),
             under_way: None,
             arrived: 0,
-            only: spec.only.as_ref().map(|only| of_client(only, me)),
+            only: spec.only.as_ref().map(|only| arrivals_of_client(only, me)),
             queued: VecDeque::new(),
         };
         client.await_arrival();
@@ -66,7 +66,7 @@ impl<M: Wire> Client<M> {
     }
 
     fn await_arrival(&mut self) {
-        let gap = self.arrivals.gap();
+        let gap = self.arrivals.next_gap();
         self.env.set_timer(ARRIVAL, gap..=gap);
     }
 
@@ -87,7 +87,7 @@ impl<M: Wire> Client<M> {
     }
 
     /// An answer arrived.
-    pub(crate) fn on_response(&mut self, from: Address, response: Response<Answer>) {
+    pub(crate) fn on_response(&mut self, from: Address, response: Response<AnyAnswer>) {
         let ended = self.session.on_response(from, response);
         self.ended(ended);
     }
@@ -98,18 +98,20 @@ impl<M: Wire> Client<M> {
         let now = self.env.now();
         let id = self.records.borrow_mut().invoke(now, self.me, arrival, op.clone());
         self.under_way = Some((id, now));
-        self.session.ask(GroupId(0), Ask::Kv(op), self.timeout);
+        self.session.ask(GroupId(0), AnyRequest::Kv(op), self.timeout);
     }
 
-    fn ended(&mut self, ended: Option<Ended>) {
-        let Some(Ended { ask, answer, .. }) = ended else { return };
-        let under_way = self.under_way.take().expect("an operation ends once");
+    fn ended(&mut self, ended: Option<FinishedRequest>) {
+        let Some(FinishedRequest { ask, answer, .. }) = ended else { return };
+        let under_way = self.under_way.take().expect("a request ended, but no operation is in flight");
         let outcome = match answer {
-            Some(Answer::Kv(ret)) => Outcome::Ok(ret),
-            Some(other) => unreachable!("a key-value service answered {other}"),
+            Some(AnyAnswer::Kv(ret)) => Outcome::Ok(ret),
+            Some(other) => unreachable!("unexpected answer to a key-value request: {other}"),
             None => Outcome::Unknown,
         };
-        let Ask::Kv(op) = ask else { unreachable!("a key-value service was asked {ask}") };
+        let AnyRequest::Kv(op) = ask else {
+            unreachable!("a key-value client sent the foreign request {ask}")
+        };
         self.ops.learn(&op, &outcome, &self.records);
         self.records.borrow_mut().complete(self.env.now(), self.me, under_way, outcome);
         self.invoke_next();

@@ -5,10 +5,10 @@ use run::RunSpec;
 use run::records::SharedRecords;
 
 use crate::client::Client;
-use crate::service::Answer;
-use crate::session::{Env, Wire};
-use crate::transaction::operator::chores;
-use crate::transaction::{self, Link, Store};
+use crate::service::AnyAnswer;
+use crate::session::{Env, WireMessage};
+use crate::transaction::operator::maintenance_tasks;
+use crate::transaction::{self, Link, StoreState};
 
 /// A client of either kind of store, or an operator.
 pub(crate) enum AnyClient<M> {
@@ -17,8 +17,8 @@ pub(crate) enum AnyClient<M> {
     Tasks(Link<M>),
 }
 
-impl<M: Wire> AnyClient<M> {
-    /// Starts a plan's clients and then its operators, each in its own environment. `retries` says whether the protocol
+impl<M: WireMessage> AnyClient<M> {
+    /// Starts a spec's clients and then its operators, each in its own environment. `retries` says whether the protocol
     /// deduplicates retried requests.
     pub(crate) fn start_all(
         spec: &RunSpec,
@@ -26,25 +26,25 @@ impl<M: Wire> AnyClient<M> {
         retries: bool,
         records: &SharedRecords,
     ) -> Vec<Self> {
-        let store = spec.transactions.clone().map(Store::new);
+        let store = spec.transactions.clone().map(StoreState::new);
         let client = |me: ClientId| {
-            let place = me.slot() % spec.workloads.len();
-            let (me, work) = ((me, env(me)), &spec.workloads[place]);
+            let index = me.slot() % spec.workloads.len();
+            let (me, work) = ((me, env(me)), &spec.workloads[index]);
             match &store {
                 None => Self::Operations(Box::new(Client::start(me, spec, work, retries, records))),
                 Some(store) => Self::Tasks(transaction::client::start(me, spec, store, work, records)),
             }
         };
         let mut clients: Vec<Self> = (1..=spec.world.clients).map(ClientId).map(client).collect();
-        let operators = (spec.world.clients + 1..).map(ClientId).zip(chores(spec));
-        clients.extend(operators.map(|(me, chore)| {
-            let store = store.as_ref().expect("only a database has chores");
-            Self::Tasks(chore.start((me, env(me)), spec, store, records))
+        let operators = (spec.world.clients + 1..).map(ClientId).zip(maintenance_tasks(spec));
+        clients.extend(operators.map(|(me, task)| {
+            let store = store.as_ref().expect("maintenance tasks require a transactional store");
+            Self::Tasks(task.start((me, env(me)), spec, store, records))
         }));
         clients
     }
 
-    pub(crate) fn on_response(&mut self, from: Address, response: Response<Answer>) {
+    pub(crate) fn on_response(&mut self, from: Address, response: Response<AnyAnswer>) {
         match self {
             Self::Operations(client) => client.on_response(from, response),
             Self::Tasks(link) => link.on_response(from, response),

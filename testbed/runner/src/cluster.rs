@@ -16,7 +16,7 @@ use run::panics::Caught;
 use run::plan::Event as NodeEvent;
 use run::records::{Records, SharedRecords};
 use run::report::{Finding, Storage, Verdict};
-use run::stability::{self, Phase};
+use run::stability::{self, Connectivity};
 use run::watch::{Seen, Watch};
 use run::{Harness, RunContext, RunResult, RunSpec, SystemUnderTest, inject, node_taken_down};
 use sim::fault::Fault;
@@ -25,9 +25,9 @@ use storage::journal::JournalOptions;
 
 use crate::clients::AnyClient;
 use crate::engine::{self, AnyEngine, AnyOptions};
-use crate::minority::Minority;
+use crate::minority::MinorityTracker;
 use crate::service::AnyService;
-use crate::transaction::operator::chores;
+use crate::transaction::operator::maintenance_tasks;
 
 /// A packet between a protocol's servers and clients.
 type PacketOf<R> = node::PacketOf<R, AnyService>;
@@ -56,14 +56,14 @@ struct ProtocolCluster<R: Replica> {
     /// One for each group.
     watches: Vec<Rc<Watch<R>>>,
     servers: Vec<Option<Server<R>>>,
-    minority: Minority,
+    minority: MinorityTracker,
     /// The statistics of hosts that have crashed.
     past: HostStats,
     clients: Vec<AnyClient<R::Message>>,
     /// Whether the protocol deduplicates retried requests.
     retries_are_safe: bool,
     must_be_stable: bool,
-    /// Whether a finding names the message that broke a law. That costs a copy of every message.
+    /// Whether a finding names the message that broke an invariant. That costs a copy of every message.
     names_input: bool,
     /// That message and its sender.
     input: Option<String>,
@@ -113,16 +113,20 @@ impl<R: Replica> ProtocolCluster<R> {
     #[cold]
     fn deliver_and_name(&mut self, node: NodeId, from: Address, message: PacketOf<R>) {
         let Some(server) = &self.servers[node.slot()] else { return };
-        let was_lawful = self.finding().is_none();
+        let had_no_finding = self.finding().is_none();
         server.on_packet(from, message.clone());
-        if was_lawful && self.finding().is_some_and(|finding| finding.check == LAWS) {
+        if had_no_finding && self.finding().is_some_and(|finding| finding.check == LAWS) {
             self.input = Some(format!("; {from} sent it: {message}"));
         }
     }
 
     /// The replica counters of all groups.
     fn seen(&self) -> Seen {
-        self.watches.iter().map(|watch| watch.seen()).reduce(Seen::and).expect("a run has a group")
+        self.watches
+            .iter()
+            .map(|watch| watch.seen())
+            .reduce(Seen::merge)
+            .expect("a run should have at least one group")
     }
 
     fn gauges(&self) -> Gauges {
@@ -133,13 +137,14 @@ impl<R: Replica> ProtocolCluster<R> {
         for (group, watch) in (0..).map(GroupId).zip(&self.watches) {
             let (mut least, mut most) = (u64::MAX, 0);
             for (node, view) in up.iter().filter_map(|(node, server)| Some((*node, server.view(group)?))) {
-                let (applied, entries) = watch.log_of(node, view.last.index);
+                let (applied, entries) = watch.applied_and_log_length(node, view.last.index);
                 (least, most) = (least.min(applied.0), most.max(applied.0));
                 gauges.leaders += u64::from(view.role == Role::Leader);
                 gauges.epoch = gauges.epoch.max(view.epoch.0);
                 gauges.log_entries = gauges.log_entries.max(entries);
             }
-            gauges.leaders_apart = gauges.leaders_apart.max(self.lead_of(group).unwrap_or(0) as u64);
+            gauges.leaders_apart =
+                gauges.leaders_apart.max(self.leadership_surplus(group).unwrap_or(0) as u64);
             gauges.lag = gauges.lag.max(most.saturating_sub(least));
         }
         gauges
@@ -147,7 +152,7 @@ impl<R: Replica> ProtocolCluster<R> {
 
     /// How many more groups a group's leader leads than the idlest node that could replace it. Groups may have different
     /// members, because a membership change can fail in some of them.
-    fn lead_of(&self, group: GroupId) -> Option<usize> {
+    fn leadership_surplus(&self, group: GroupId) -> Option<usize> {
         let server =
             |node: &NodeId| self.servers[node.slot()].as_ref().filter(|server| server.failure().is_none());
         let led = |server: &Server<R>| server.views().filter(|(_, view)| view.role == Role::Leader).count();
@@ -189,7 +194,7 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
         self.clients = AnyClient::start_all(&self.spec, env, self.retries_are_safe, &self.records);
     }
 
-    // An event is large: it is not to be moved once more.
+    // Inlining avoids another copy of the event, which is large.
     #[inline(always)]
     fn deliver(&mut self, event: Event<PacketOf<R>>) {
         match event {
@@ -205,7 +210,7 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
             }
             Event::Message { to: Address::Client(client), from, message } => {
                 let Packet::Response { response, .. } = message else {
-                    unreachable!("servers only answer clients")
+                    unreachable!("a client received a packet that is not a response")
                 };
                 if let (Address::Node(server), Ok(_)) = (from, &response.result) {
                     self.minority.answered(server, client, response.seq);
@@ -225,25 +230,29 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
                     server.on_disconnect(peer, stream);
                 }
             }
-            Event::Disconnect { .. } => unreachable!("only servers open streams, to each other"),
+            Event::Disconnect { .. } => unreachable!("streams exist only between servers"),
             Event::Control(_) | Event::DiskOp { .. } => {
-                unreachable!("it is no affair of servers and clients")
+                unreachable!("control and disk events never reach servers or clients")
             }
         }
     }
 
-    /// The nemesis may have cut links, or mended some.
+    /// Recomputes which servers reach a quorum.
     fn on_faults_changed(&mut self, nemesis: &Nemesis) {
         let members = FaultTarget::membership(self);
         let reaches = |from: NodeId, to: NodeId| !self.world.is_cut(from, to);
-        self.minority.look(self.spec.world.nodes, &members, reaches);
+        self.minority.update_links(self.spec.world.nodes, &members, reaches);
         if self.must_be_stable {
             let reaches = |from, to| self.is_up(from) && self.is_up(to) && (from == to || reaches(from, to));
             let nodes = || (1..=self.spec.world.nodes).map(NodeId);
             let links: Vec<bool> =
                 nodes().flat_map(|from| nodes().map(move |to| reaches(from, to))).collect();
             let reaches = |from: NodeId, to: NodeId| links[from.slot() * self.servers.len() + to.slot()];
-            self.watches[0].enter(Phase::of(nemesis, self.spec.world.nodes, reaches));
+            self.watches[0].set_connectivity(Connectivity::under_faults(
+                nemesis,
+                self.spec.world.nodes,
+                reaches,
+            ));
         }
     }
 
@@ -328,7 +337,7 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
     }
 
     fn lost_writes(&self) -> Vec<String> {
-        self.watches.iter().flat_map(|watch| watch.losses()).collect()
+        self.watches.iter().flat_map(|watch| watch.lost_writes()).collect()
     }
 
     fn operation_order(&self, records: &Records) -> Vec<OpId> {
@@ -395,7 +404,7 @@ impl<R: Replica> FaultTarget for ProtocolCluster<R> {
     }
 
     fn steps(&self, node: NodeId, to: &Membership) -> Vec<Membership> {
-        // An earlier change may have failed in some groups, so they may start from other members.
+        // An earlier change may have failed in some groups, so each group starts from its own membership.
         let others = (1..self.watches.len() as u32).map(GroupId);
         let others = others.filter_map(|group| self.servers[node.slot()].as_ref()?.membership(group));
         let starts = [FaultTarget::membership(self)].into_iter().chain(others);
@@ -403,8 +412,8 @@ impl<R: Replica> FaultTarget for ProtocolCluster<R> {
     }
 
     fn control(&mut self, node: NodeId, control: Control) {
-        // An election on request is no instability.
-        self.watches[0].enter(Phase::default());
+        // Reset the stability monitor: a requested election must not count as instability.
+        self.watches[0].set_connectivity(Connectivity::default());
         if let Some(server) = &self.servers[node.slot()] {
             server.control(&control);
         }
@@ -442,14 +451,14 @@ pub fn run<R: Replica>(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    // Naming the message behind a finding costs a copy of every message, and most runs have no such finding. So only a
-    // watched run copies messages. Any other run is repeated if it needs them.
+    // Naming the message that caused a finding costs a copy of every message, so only a watched run does it at once.
+    // An unwatched run with such a finding is repeated with copying on.
     let (is_watched, is_hunted) = (context.is_watched(), context.coverage.is_on());
     let mut repeat = RunContext::default();
     repeat.keep_history = context.keep_history;
     let result = run_once::<R>(spec, protocol.clone(), context, is_watched, exceeded)?;
-    let broke_law = matches!(&result.report.verdict, Verdict::Violation(finding) if finding.check == LAWS);
-    if !broke_law || is_watched || is_hunted {
+    let needs_input = matches!(&result.report.verdict, Verdict::Violation(finding) if finding.check == LAWS);
+    if !needs_input || is_watched || is_hunted {
         return Ok(result);
     }
     let named = run_once::<R>(spec, protocol, repeat, true, exceeded).ok();
@@ -463,7 +472,9 @@ fn watch_flushes<R: Replica>(world: &World<PacketOf<R>>, watch: Rc<Watch<R>>, al
             return None;
         }
         let reached = &mut alarms.borrow_mut().reached;
-        reached.extend(watch.reached_by(node, NodeEvent::EngineFlushPending).map(|place| (place, node)));
+        reached.extend(
+            watch.conditions_reached_by(node, NodeEvent::EngineFlushPending).map(|index| (index, node)),
+        );
         (!reached.is_empty()).then(|| Wake::Alarm.encode())
     });
 }
@@ -476,7 +487,8 @@ fn run_once<R: Replica>(
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
     let profile = R::profile(&protocol);
-    let operators = u16::try_from(chores(spec).len()).expect("the number of operators fits in 16 bits");
+    let operators =
+        u16::try_from(maintenance_tasks(spec).len()).expect("the number of operators should fit in 16 bits");
     let harness = Harness::new(spec, context, operators, || None);
     let groups = spec.transactions.as_ref().map_or(1, |transactions| 1 + transactions.groups());
     let watches: Vec<_> =
@@ -503,7 +515,7 @@ fn run_once<R: Replica>(
         world: harness.world.clone(),
         watches,
         servers: (0..spec.world.nodes).map(|_| None).collect(),
-        minority: Minority::default(),
+        minority: MinorityTracker::default(),
         past: HostStats::default(),
         clients: Vec::new(),
         retries_are_safe: profile.retries_are_safe,

@@ -8,10 +8,10 @@ use storage::any::{NAMES, Tuning};
 /// The storage engines.
 pub const ENGINES: &[Named] = &{
     let mut all = [Named { name: "", about: "" }; NAMES.len()];
-    let mut place = 0;
-    while place < all.len() {
-        all[place] = Named { name: NAMES[place].0, about: NAMES[place].1 };
-        place += 1;
+    let mut index = 0;
+    while index < all.len() {
+        all[index] = Named { name: NAMES[index].0, about: NAMES[index].1 };
+        index += 1;
     }
     all
 };

@@ -10,16 +10,16 @@ use run::measure::MinorityCounts;
 
 /// Tracks which servers are cut off, and the requests to them.
 #[derive(Debug, Default)]
-pub(crate) struct Minority {
+pub(crate) struct MinorityTracker {
     cut_off: BTreeSet<NodeId>,
     /// By server and client: the number of the latest request since the server was cut off.
     asked: BTreeMap<(NodeId, ClientId), u64>,
     pub(crate) counts: MinorityCounts,
 }
 
-impl Minority {
+impl MinorityTracker {
     /// Recomputes which servers reach a quorum in both directions, after links were cut or healed.
-    pub(crate) fn look(
+    pub(crate) fn update_links(
         &mut self,
         nodes: u16,
         members: &Membership,
@@ -53,31 +53,43 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_asked_and_answered_within_the_cut_counts() {
+    fn only_requests_within_a_partition_are_counted() {
         let members = Membership { voters: (1..=3).map(NodeId).collect(), ..Membership::default() };
         let (n1, n2, client) = (NodeId(1), NodeId(2), ClientId(1));
-        let mut minority = Minority::default();
+        let mut minority = MinorityTracker::default();
         minority.asked(n1, client, 1);
-        minority.look(3, &members, |from, to| from != n1 && to != n1);
+        minority.update_links(3, &members, |from, to| from != n1 && to != n1);
         minority.answered(n1, client, 1);
-        assert_eq!(minority.counts, MinorityCounts::default(), "it was asked before");
+        assert_eq!(
+            minority.counts,
+            MinorityCounts::default(),
+            "a request from before the partition should not count"
+        );
         minority.asked(n1, client, 2);
         minority.asked(n2, client, 2);
         minority.answered(n2, client, 2);
-        assert_eq!((minority.counts.asked, minority.counts.answered), (1, 0), "n2 has a majority");
+        assert_eq!(
+            (minority.counts.asked, minority.counts.answered),
+            (1, 0),
+            "requests to n2 should not count: it reaches a majority"
+        );
         minority.answered(n1, client, 2);
         assert_eq!((minority.counts.asked, minority.counts.answered), (1, 1));
         minority.asked(n1, client, 3);
-        minority.look(3, &members, |_, _| true);
+        minority.update_links(3, &members, |_, _| true);
         minority.answered(n1, client, 3);
-        assert_eq!((minority.counts.asked, minority.counts.answered), (2, 1), "the cut is over");
+        assert_eq!(
+            (minority.counts.asked, minority.counts.answered),
+            (2, 1),
+            "an answer after the partition should not count"
+        );
     }
 
     #[test]
-    fn a_link_that_leads_one_way_is_no_use() {
+    fn server_with_one_way_links_is_cut_off() {
         let members = Membership { voters: (1..=3).map(NodeId).collect(), ..Membership::default() };
-        let mut minority = Minority::default();
-        minority.look(3, &members, |from, _| from != NodeId(1));
+        let mut minority = MinorityTracker::default();
+        minority.update_links(3, &members, |from, _| from != NodeId(1));
         minority.asked(NodeId(1), ClientId(1), 1);
         minority.asked(NodeId(2), ClientId(1), 1);
         assert_eq!(minority.counts.asked, 1);

@@ -15,7 +15,7 @@ type OpOf<S> = <S as Service>::Op;
 
 /// Stores a request or an answer inline. Large ones are boxed instead, because every packet is as large as the largest
 /// variant.
-type Plain<T> = T;
+type InlineValue<T> = T;
 
 macro_rules! services {
     ($($name:ident $held:ident $service:ty: $of:expr;)*) => {
@@ -26,21 +26,21 @@ macro_rules! services {
 
         /// A request to any service.
         #[derive(Clone, Debug, PartialEq, Eq)]
-        pub(crate) enum Ask {
+        pub(crate) enum AnyRequest {
             $($name($held<OpOf<$service>>),)*
         }
 
         /// An answer from any service.
         #[derive(Clone, Debug, PartialEq, Eq)]
-        pub(crate) enum Answer {
+        pub(crate) enum AnyAnswer {
             $($name($held<<$service as Service>::Ret>),)*
         }
 
-        services!(@transparent Ask $($name)*);
-        services!(@transparent Answer $($name)*);
+        services!(@transparent AnyRequest $($name)*);
+        services!(@transparent AnyAnswer $($name)*);
 
         impl AnyService {
-            /// Creates the service of a group in a plan.
+            /// Creates the service of a group in a run.
             pub(crate) fn of(spec: &RunSpec, group: GroupId) -> Self {
                 $(
                     let of: fn(&RunSpec, GroupId) -> Option<$service> = $of;
@@ -48,39 +48,39 @@ macro_rules! services {
                         return Self::$name(service);
                     }
                 )*
-                unreachable!("the last service is there for every plan")
+                unreachable!("the last service in the table should accept every spec")
             }
         }
 
         impl Service for AnyService {
-            type Op = Ask;
-            type Ret = Answer;
+            type Op = AnyRequest;
+            type Ret = AnyAnswer;
 
             fn families(&self) -> u8 {
                 match self { $(Self::$name(service) => service.families(),)* }
             }
 
-            fn is_read(op: &Ask) -> bool {
-                match op { $(Ask::$name(op) => <$service>::is_read(op.borrow()),)* }
+            fn is_read(op: &AnyRequest) -> bool {
+                match op { $(AnyRequest::$name(op) => <$service>::is_read(op.borrow()),)* }
             }
 
-            fn encode(request: &Request<Ask>) -> Bytes {
+            fn encode(request: &Request<AnyRequest>) -> Bytes {
                 let (client, seq) = (request.client, request.seq);
                 match &request.op {
-                    $(Ask::$name(op) => {
+                    $(AnyRequest::$name(op) => {
                         let op: &OpOf<$service> = op.borrow();
                         <$service>::encode(&Request { client, seq, op: op.clone() })
                     })*
                 }
             }
 
-            fn encode_answer(answer: &Answer) -> Bytes {
-                match answer { $(Answer::$name(answer) => <$service>::encode_answer(answer.borrow()),)* }
+            fn encode_answer(answer: &AnyAnswer) -> Bytes {
+                match answer { $(AnyAnswer::$name(answer) => <$service>::encode_answer(answer.borrow()),)* }
             }
 
             /// Protocols that answer without a service give key-value answers.
-            fn decode_answer(answer: &[u8]) -> Answer {
-                Answer::Kv(KvService::decode_answer(answer))
+            fn decode_answer(answer: &[u8]) -> AnyAnswer {
+                AnyAnswer::Kv(KvService::decode_answer(answer))
             }
 
             async fn apply(
@@ -88,20 +88,20 @@ macro_rules! services {
                 entry: &Entry,
                 store: &impl ReadStore,
                 batch: &mut Batch,
-            ) -> Result<Result<Answer, Rejection>, EngineError> {
+            ) -> Result<Result<AnyAnswer, Rejection>, EngineError> {
                 Ok(match self {
                     $(Self::$name(service) => {
-                        service.apply(entry, store, batch).await?.map(|answer| Answer::$name(answer.into()))
+                        service.apply(entry, store, batch).await?.map(|answer| AnyAnswer::$name(answer.into()))
                     })*
                 })
             }
 
-            async fn query(&self, op: &Ask, store: &impl ReadStore) -> Result<Answer, EngineError> {
+            async fn query(&self, op: &AnyRequest, store: &impl ReadStore) -> Result<AnyAnswer, EngineError> {
                 Ok(match (self, op) {
-                    $((Self::$name(service), Ask::$name(op)) => {
-                        Answer::$name(service.query(op.borrow(), store).await?.into())
+                    $((Self::$name(service), AnyRequest::$name(op)) => {
+                        AnyAnswer::$name(service.query(op.borrow(), store).await?.into())
                     })*
-                    _ => unreachable!("{op} was sent to another service"),
+                    _ => unreachable!("{op} was sent to the wrong kind of service"),
                 })
             }
 
@@ -109,22 +109,22 @@ macro_rules! services {
                 &self,
                 standing: &Standing,
                 store: &impl ReadStore,
-            ) -> Result<Vec<(GroupId, Ask)>, EngineError> {
+            ) -> Result<Vec<(GroupId, AnyRequest)>, EngineError> {
                 Ok(match self {
                     $(Self::$name(service) => {
-                        let told = service.report(standing, store).await?;
-                        told.into_iter().map(|(group, op)| (group, Ask::$name(op.into()))).collect()
+                        let reports = service.report(standing, store).await?;
+                        reports.into_iter().map(|(group, op)| (group, AnyRequest::$name(op.into()))).collect()
                     })*
                 })
             }
 
-            fn advice(answer: &Answer) -> Option<(GroupId, Control)> {
-                match answer { $(Answer::$name(answer) => <$service>::advice(answer.borrow()),)* }
+            fn advice(answer: &AnyAnswer) -> Option<(GroupId, Control)> {
+                match answer { $(AnyAnswer::$name(answer) => <$service>::advice(answer.borrow()),)* }
             }
         }
     };
     (@transparent $any:ident $($name:ident)*) => {
-        // No run has clients of several services: which of them it is says nothing.
+        // The hash omits the variant, because all clients of a run use the same service.
         impl Hash for $any {
             fn hash<H: Hasher>(&self, state: &mut H) {
                 match self { $(Self::$name(it) => it.hash(state),)* }
@@ -145,12 +145,12 @@ macro_rules! services {
     };
 }
 
-// Each service, how its requests and answers are held, and what a plan makes of it: `None` where it asks for none.
-// The first that there is serves, so that the one for every plan stands last.
+// Each line has a variant, the wrapper of its requests and answers, the service's type and its constructor.
+// The first constructor that returns `Some` wins, so the default service comes last.
 services! {
     Percolator Box protocols::PercolatorService: |spec, group| {
         let regions = spec.transactions.as_ref()?.regions();
         Some(protocols::PercolatorService::new(spec.bugs, group, regions))
     };
-    Kv Plain KvService: |spec, _| Some(KvService { bugs: spec.bugs });
+    Kv InlineValue KvService: |spec, _| Some(KvService { bugs: spec.bugs });
 }

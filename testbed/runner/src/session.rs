@@ -16,7 +16,7 @@ use contract::{
 use run::records::SharedRecords;
 use sim::SimEnv;
 
-use crate::service::{Answer, AnyService, Ask};
+use crate::service::{AnyAnswer, AnyRequest, AnyService};
 
 /// How many redirects in a row are followed without a pause. Two servers may each name the other as leader.
 const MAX_REDIRECTS: u8 = 3;
@@ -28,11 +28,11 @@ const PAUSE: RangeInclusive<Duration> = Duration::from_millis(20)..=Duration::fr
 pub(crate) const ARRIVAL: TimerId = TimerId(0);
 
 /// The bounds that clients need on the replicas' message type.
-pub(crate) trait Wire: Clone + Hash + WireSize + 'static {}
-impl<M: Clone + Hash + WireSize + 'static> Wire for M {}
+pub(crate) trait WireMessage: Clone + Hash + WireSize + 'static {}
+impl<M: Clone + Hash + WireSize + 'static> WireMessage for M {}
 
 /// The world as a client sees it.
-pub(crate) type Env<M> = SimEnv<Packet<M, Ask, Answer>>;
+pub(crate) type Env<M> = SimEnv<Packet<M, AnyRequest, AnyAnswer>>;
 
 /// One client's session with all groups.
 pub(crate) struct Session<M> {
@@ -46,16 +46,16 @@ pub(crate) struct Session<M> {
     /// How many requests there were.
     asked: u64,
     /// The requests in flight. Each slot has its own timers.
-    calls: Vec<Option<Call>>,
+    calls: Vec<Option<PendingRequest>>,
     /// The presumed leader of each group.
     leaders: BTreeMap<GroupId, NodeId>,
 }
 
 /// A request in flight.
-struct Call {
+struct PendingRequest {
     seq: u64,
     group: GroupId,
-    ask: Ask,
+    ask: AnyRequest,
     /// The server that was tried last.
     server: NodeId,
     /// The number of redirects since the last pause.
@@ -63,25 +63,25 @@ struct Call {
 }
 
 /// A finished request.
-pub(crate) struct Ended {
+pub(crate) struct FinishedRequest {
     /// Its number, from 1.
     pub(crate) seq: u64,
-    pub(crate) ask: Ask,
-    /// `None`: it was given up. It may have taken effect, or may yet.
-    pub(crate) answer: Option<Answer>,
+    pub(crate) ask: AnyRequest,
+    /// `None` after a timeout. The request may still take effect.
+    pub(crate) answer: Option<AnyAnswer>,
 }
 
 /// The timer for a slot's next attempt, after no answer or after a pause.
-fn attempt(place: usize) -> TimerId {
-    TimerId(1 + 2 * place as u32)
+fn retry_timer(slot: usize) -> TimerId {
+    TimerId(1 + 2 * slot as u32)
 }
 
 /// The timer for a slot's timeout.
-fn deadline(place: usize) -> TimerId {
-    TimerId(2 + 2 * place as u32)
+fn timeout_timer(slot: usize) -> TimerId {
+    TimerId(2 + 2 * slot as u32)
 }
 
-impl<M: Wire> Session<M> {
+impl<M: WireMessage> Session<M> {
     /// Creates a client's session with `nodes` servers. It retries after `least..=most`, if `retries` says that the
     /// protocol deduplicates requests.
     pub(crate) fn new(
@@ -94,85 +94,92 @@ impl<M: Wire> Session<M> {
         Self { me, env, nodes, retry_after: least..=most, retries, records, asked: 0, calls, leaders }
     }
 
-    /// Sends a request to a group, with `patience` as its timeout. Returns the request's number.
-    pub(crate) fn ask(&mut self, group: GroupId, ask: Ask, patience: Duration) -> u64 {
+    /// Sends a request to a group, with `timeout` as its timeout. Returns the request's number.
+    pub(crate) fn ask(&mut self, group: GroupId, ask: AnyRequest, timeout: Duration) -> u64 {
         self.asked += 1;
-        self.records.borrow_mut().asks(group, !AnyService::is_read(&ask));
+        self.records.borrow_mut().request_started(group, !AnyService::is_read(&ask));
         let guess = NodeId::new(self.me.0 % self.nodes + 1);
         let server = *self.leaders.entry(group).or_insert(guess);
-        let place = self.calls.iter().position(Option::is_none).unwrap_or(self.calls.len());
-        if place == self.calls.len() {
+        let slot = self.calls.iter().position(Option::is_none).unwrap_or(self.calls.len());
+        if slot == self.calls.len() {
             self.calls.push(None);
         }
-        self.calls[place] = Some(Call { seq: self.asked, group, ask, server, redirects: 0 });
-        self.env.set_timer(deadline(place), patience..=patience);
-        self.send(place);
+        self.calls[slot] = Some(PendingRequest { seq: self.asked, group, ask, server, redirects: 0 });
+        self.env.set_timer(timeout_timer(slot), timeout..=timeout);
+        self.send(slot);
         self.asked
     }
 
     /// Handles a timer. Returns the request that it ended, if any.
-    pub(crate) fn on_timer(&mut self, timer: TimerId) -> Option<Ended> {
-        let place = (timer.0 as usize - 1) / 2;
-        let is_over = timer == deadline(place);
+    pub(crate) fn on_timer(&mut self, timer: TimerId) -> Option<FinishedRequest> {
+        let slot = (timer.0 as usize - 1) / 2;
+        let is_over = timer == timeout_timer(slot);
         if !is_over || !self.retries {
-            self.turn_to_next(place);
+            self.try_next_server(slot);
         }
         if is_over {
-            return Some(self.end(place, None));
+            return Some(self.end(slot, None));
         }
-        self.send(place);
+        self.send(slot);
         None
     }
 
     /// Handles a response. Returns the request that it ended, if any.
-    pub(crate) fn on_response(&mut self, from: Address, response: Response<Answer>) -> Option<Ended> {
-        // An answer to an earlier attempt or request may come late, or twice.
-        let is_meant = |call: &Option<Call>| call.as_ref().is_some_and(|call| call.seq == response.seq);
-        let place = self.calls.iter().position(is_meant)?;
-        let call = self.calls[place].as_mut()?;
+    pub(crate) fn on_response(
+        &mut self,
+        from: Address,
+        response: Response<AnyAnswer>,
+    ) -> Option<FinishedRequest> {
+        // Ignore a late or duplicate response to a request that has ended.
+        let is_meant =
+            |call: &Option<PendingRequest>| call.as_ref().is_some_and(|call| call.seq == response.seq);
+        let slot = self.calls.iter().position(is_meant)?;
+        let call = self.calls[slot].as_mut()?;
         match response.result {
-            Ok(answer) => return Some(self.end(place, Some(answer))),
+            Ok(answer) => return Some(self.end(slot, Some(answer))),
             Err(_) if from != Address::Node(call.server) => {}
             Err(Rejection::NotLeader { leader: Some(leader) }) if call.redirects < MAX_REDIRECTS => {
                 call.redirects += 1;
                 self.leaders.insert(call.group, leader);
-                self.send(place);
+                self.send(slot);
             }
-            // It may have taken effect, or may yet.
+            // The request may still take effect, and a retry could apply it twice. Wait for the timeout.
             Err(Rejection::Lost | Rejection::Stopped) if !self.retries => {}
             Err(_) => {
                 call.redirects = 0;
-                self.env.set_timer(attempt(place), PAUSE);
+                self.env.set_timer(retry_timer(slot), PAUSE);
             }
         }
         None
     }
 
-    fn send(&mut self, place: usize) {
-        let call = self.calls[place].as_mut().expect("only a request under way is sent");
+    fn send(&mut self, slot: usize) {
+        let call = self.calls[slot].as_mut().expect("send called for an empty request slot");
         call.server = self.leaders[&call.group];
         let request = Request { client: self.me, seq: call.seq, op: call.ask.clone() };
         self.records.borrow_mut().counts.requests += 1;
         self.env.send(call.server.into(), Packet::Request { group: call.group, request });
         if self.retries {
-            self.env.set_timer(attempt(place), self.retry_after.clone());
+            self.env.set_timer(retry_timer(slot), self.retry_after.clone());
         }
     }
 
     /// Moves on from an unresponsive server, unless another request has already done so.
-    fn turn_to_next(&mut self, place: usize) {
-        let call = self.calls[place].as_ref().expect("a request has timers until it is over");
-        let leader = self.leaders.get_mut(&call.group).expect("somebody was asked");
+    fn try_next_server(&mut self, slot: usize) {
+        let call = self.calls[slot].as_ref().expect("a timer fired for an empty request slot");
+        let leader =
+            self.leaders.get_mut(&call.group).expect("a group with a request should have a presumed leader");
         if *leader == call.server {
             *leader = NodeId::new(leader.0 % self.nodes + 1);
         }
     }
 
-    fn end(&mut self, place: usize, answer: Option<Answer>) -> Ended {
-        let Call { seq, group, ask, .. } = self.calls[place].take().expect("a request ends once");
-        self.env.cancel_timer(attempt(place));
-        self.env.cancel_timer(deadline(place));
-        self.records.borrow_mut().asks_no_more(group, !AnyService::is_read(&ask));
-        Ended { seq, ask, answer }
+    fn end(&mut self, slot: usize, answer: Option<AnyAnswer>) -> FinishedRequest {
+        let PendingRequest { seq, group, ask, .. } =
+            self.calls[slot].take().expect("end called for an empty request slot");
+        self.env.cancel_timer(retry_timer(slot));
+        self.env.cancel_timer(timeout_timer(slot));
+        self.records.borrow_mut().request_ended(group, !AnyService::is_read(&ask));
+        FinishedRequest { seq, ask, answer }
     }
 }

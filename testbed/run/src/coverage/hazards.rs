@@ -1,13 +1,13 @@
 //! Hazards: the near misses of a replica group.
 //!
 //! Most failures of consensus need two or three hazards at once, such as a deposed leader that still acts and a
-//! follower that forgot its promise. A hazard breaks no law. Correct protocols reach most of them, and a few only
+//! follower that forgot its promise. A hazard breaks no invariant. Correct protocols reach most of them, and a few only
 //! rarely. There are few hazards, so a search can give each pair of them many trials.
 
 use contract::{Epoch, Mark, Role, View};
 
 use super::Nearness;
-use super::replicas::{Node, Replicas};
+use super::replicas::{GroupCoverage, NodeState};
 
 /// How many hazards a correct protocol with stable storage hardly ever reaches. They have the lowest bits.
 const ALARMING: usize = 6;
@@ -18,11 +18,11 @@ pub(super) fn nearness(hazards: u32) -> Nearness {
 }
 
 /// One bit for each hazard that is present.
-pub(super) fn of(group: &Replicas) -> u32 {
+pub(super) fn of(group: &GroupCoverage) -> u32 {
     let all = || group.nodes.iter().filter_map(|node| Some((node, node.view.as_ref()?)));
     let up = || all().filter(|(node, _)| !node.is_down);
     let with = |role| up().filter(move |(_, view)| view.role == role);
-    // During a change of the membership, nobody knows which majority counts.
+    // During a membership change, it is unknown which voters form a majority.
     let is_settled = group.nodes.iter().all(|node| node.reconfigured.index <= group.committed.index);
     let is_majority = |counts: &dyn Fn(&View) -> bool| {
         let views = group.voters.iter().filter_map(|voter| group.nodes.get(voter.slot())?.view.as_ref());
@@ -31,32 +31,32 @@ pub(super) fn of(group: &Replicas) -> u32 {
                 > group.voters.len()
     };
     let committed = group.committed;
-    let led = group.nodes.iter().map(|node| node.led).max().unwrap_or_default();
+    let led_epoch = group.nodes.iter().map(|node| node.led_epoch).max().unwrap_or_default();
     let lacks = |view: &View| {
         let forks = view.last.epoch > committed.epoch && group.start_of(view.last.epoch) <= committed.index;
         view.last.index < committed.index || group.is_chain && (view.last.epoch < committed.epoch || forks)
     };
     let could_win = |view: &View| is_majority(&|other| other.last <= view.last);
-    let is_rival = |(_, view): &(&Node, &View)| view.epoch > group.written;
-    let is_reconfiguring = |(node, _): &(&Node, &View)| node.reconfigured.index > committed.index;
+    let is_rival = |(_, view): &(&NodeState, &View)| view.epoch > group.written;
+    let is_reconfiguring = |(node, _): &(&NodeState, &View)| node.reconfigured.index > committed.index;
     let tails = || all().map(|(_, view)| view.last).filter(|last| last.index > committed.index);
     let alarming: [bool; ALARMING] = [
-        // A promise is forgotten.
+        // A node has forgotten an epoch or a durable write.
         up().any(|(node, view)| view.role != Role::Recovering && view.epoch < node.before.durable_epoch),
-        up().any(|(node, view)| view.role != Role::Recovering && view.epoch < node.led),
+        up().any(|(node, view)| view.role != Role::Recovering && view.epoch < node.led_epoch),
         up().any(|(node, _)| node.has_lost),
-        is_majority(&|view| view.epoch < led),
+        is_majority(&|view| view.epoch < led_epoch),
         // A committed entry is at risk.
         group.is_chain && is_majority(&lacks),
         group.is_chain && all().any(|(_, view)| lacks(view) && could_win(view)),
     ];
     let ordinary = [
-        // What a new leader does before it has committed an entry of its own.
+        // A new leader commits or reconfigures before it has committed an entry of its own epoch.
         with(Role::Leader).any(|(node, view)| node.committed_old && committed.epoch < view.epoch),
         with(Role::Leader)
             .filter(is_reconfiguring)
             .any(|(node, _)| node.reconfigured.epoch > committed.epoch),
-        // Who leads.
+        // Leadership is missing, contested or stale.
         with(Role::Leader).count() == 0,
         with(Role::Leader).count() > 1,
         with(Role::Leader).any(|(_, view)| view.epoch < group.epoch),
@@ -65,14 +65,14 @@ pub(super) fn of(group: &Replicas) -> u32 {
         with(Role::Candidate).filter(is_rival).count() > 1,
         with(Role::Candidate).filter(is_rival).any(|(_, view)| view.epoch < group.epoch),
         with(Role::Candidate).any(|(_, view)| lacks(view)),
-        // What a restart has undone.
+        // A restart has rolled back a node's state.
         with(Role::Recovering).count() > 0,
         up().any(|(node, view)| view.epoch < node.before.epoch),
         up().any(|(node, view)| view.role != Role::Recovering && view.last < node.before.last && lacks(view)),
         up().any(|(node, view)| {
-            node.reborn == Some(view.epoch) && view.leader.is_some() && view.epoch < group.epoch
+            node.restart_epoch == Some(view.epoch) && view.leader.is_some() && view.epoch < group.epoch
         }),
-        // How the logs differ.
+        // The nodes' logs diverge.
         all().any(|(_, view)| view.last.index > committed.index && view.last.epoch < committed.epoch),
         distinct(tails().map(|last| last.epoch)) > 1,
         distinct(tails().map(|last| last.epoch)) > 2,
@@ -95,9 +95,9 @@ fn distinct(epochs: impl Iterator<Item = Epoch>) -> usize {
     seen.iter().flatten().count()
 }
 
-/// What a node had before its crashes.
+/// A node's state before its crashes.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Before {
+pub(super) struct PreCrashState {
     /// Its highest epoch.
     pub(super) epoch: Epoch,
     /// The highest epoch that it had with no promise still being written.

@@ -14,7 +14,7 @@ use std::rc::Rc;
 use contract::{NodeId, Time};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::replicas::Replicas;
+pub(crate) use self::replicas::GroupCoverage;
 pub use crate::compat::collect;
 use crate::hash;
 use crate::measure::{MEASURES, SAMPLE_MEASURES, Sample};
@@ -30,7 +30,7 @@ pub struct Visit {
     pub at: Time,
     /// The events until then, a measure of the cost to get there again.
     pub events: u64,
-    /// The node whose step led there, if there is one.
+    /// The node whose event led to the state, if there is one.
     pub node: Option<NodeId>,
     /// How near the state is to a failure.
     pub nearness: Nearness,
@@ -62,7 +62,7 @@ const ANSWERS: u64 = 5;
 impl Interest {
     pub(crate) fn is_over(&self, now: Time, spec: &RunSpec, records: &Records) -> bool {
         let answers = || spec.checks.liveness.map_or(0, |liveness| liveness.operations.min(ANSWERS));
-        now >= self.enough && records.answered_in_quiet >= answers() && records.audited != Some(false)
+        now >= self.enough && records.answered_in_quiet >= answers() && records.audit_finished != Some(false)
     }
 }
 

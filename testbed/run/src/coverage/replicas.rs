@@ -1,8 +1,9 @@
 //! The abstract states of a replica group.
 //!
 //! A replica's *shape* holds no term, index or node id, only how it stands to the others. Its facts are those on which
-//! the monitors' laws turn, so a near miss is a rare shape. Examples are a leader of an old term, or a candidate that
-//! lacks committed entries. The states are single steps, pairs of shapes, and the outline of the whole group.
+//! the monitors' invariants depend, so a near miss is a rare shape. Examples are a leader of an old term, or a
+//! candidate that lacks committed entries. The states are single events, pairs of shapes, and the outline of the whole
+//! group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,13 +13,13 @@ use contract::{
 };
 
 use super::Coverage;
-use super::hazards::{self, Before};
+use super::hazards::{self, PreCrashState};
 use crate::hash;
 
 #[derive(Default)]
-pub(crate) struct Replicas {
+pub(crate) struct GroupCoverage {
     coverage: Coverage,
-    pub(super) nodes: Vec<Node>,
+    pub(super) nodes: Vec<NodeState>,
     pub(super) is_chain: bool,
     /// The highest epoch, the highest epoch of an entry, and the highest commit index that any node has had.
     pub(super) epoch: Epoch,
@@ -37,21 +38,21 @@ pub(crate) struct Replicas {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Node {
+pub(super) struct NodeState {
     /// Its latest view. It stays while the node is down.
     pub(super) view: Option<View>,
     pub(super) is_down: bool,
     /// The epoch in which it last restarted.
-    pub(super) reborn: Option<Epoch>,
+    pub(super) restart_epoch: Option<Epoch>,
     /// Whether it came back with a lower epoch or a shorter log.
     forgot: bool,
     promising: Option<Token>,
     pub(super) installing: Option<Token>,
     /// Its latest membership entry.
     pub(super) reconfigured: Mark,
-    pub(super) before: Before,
+    pub(super) before: PreCrashState,
     /// The highest epoch that it has led. A crash does not erase it.
-    pub(super) led: Epoch,
+    pub(super) led_epoch: Epoch,
     /// Whether it came back without a write that others rely on, and has reached no new epoch since.
     pub(super) has_lost: bool,
     /// Whether another log had a later epoch when it was last elected.
@@ -67,11 +68,11 @@ const OUTLINE: u64 = 0xff;
 /// The bits of a shape that do not flip with each entry.
 const LASTING: u64 = 0x3fff;
 
-impl Replicas {
+impl GroupCoverage {
     pub(crate) fn new(coverage: Coverage, nodes: usize, log: LogShape) -> Self {
         Self {
             coverage,
-            nodes: vec![Node::default(); nodes],
+            nodes: vec![NodeState::default(); nodes],
             is_chain: log == LogShape::Chain,
             ..Self::default()
         }
@@ -92,15 +93,15 @@ impl Replicas {
         let new = now & !std::mem::replace(&mut self.hazards, now);
         let each = |bits: u32| (0..u32::BITS).map(|bit| 1 << bit).filter(move |bit| bits & bit != 0);
         for pair in each(new).flat_map(|one| each(now).map(move |other| one | other)) {
-            // A failure takes fewer steps in a small group, so large ones must not stand in for it.
+            // Small groups fail after fewer events, so their states count separately from those of large groups.
             let state = hash::of([5, pair.into(), u64::from(self.voters.len() > 3)]);
             self.coverage.visit_near(state, Some(id), hazards::nearness(pair));
         }
     }
 
-    fn shape(&self, node: &Node) -> u64 {
+    fn shape(&self, node: &NodeState) -> u64 {
         let Some(view) = &node.view else { return 0 };
-        let is_reborn = node.reborn == Some(view.epoch);
+        let is_restarted = node.restart_epoch == Some(view.epoch);
         let is_settled = view.leader.is_some() && view.last.epoch == self.epoch;
         let facts = [
             view.epoch < self.epoch,
@@ -110,8 +111,8 @@ impl Replicas {
             node.reconfigured.index > view.commit,
             view.last.epoch < view.epoch,
             view.last.index > view.commit && !is_settled,
-            is_reborn,
-            is_reborn && node.forgot,
+            is_restarted,
+            is_restarted && node.forgot,
             node.promising.is_some(),
             node.installing.is_some(),
             view.last.index > view.commit,
@@ -127,11 +128,11 @@ impl Replicas {
         (3..).zip(facts).fold(standing, |shape, (bit, fact)| shape | u64::from(fact) << bit)
     }
 
-    /// Records that a node has changed. `how` holds the kinds of its effects.
-    fn moved(&mut self, id: NodeId, how: u64) {
+    /// Records that a node has changed. `effect_kinds` holds the kinds of its effects.
+    fn visit_change(&mut self, id: NodeId, effect_kinds: u64) {
         let shape = self.shape(&self.nodes[id.slot()]);
         let before = std::mem::replace(&mut self.nodes[id.slot()].combined, shape & LASTING);
-        self.coverage.visit(hash::of([1, before & 7, shape, how]), Some(id));
+        self.coverage.visit(hash::of([1, before & 7, shape, effect_kinds]), Some(id));
         if before == shape & LASTING {
             return;
         }
@@ -154,7 +155,7 @@ impl Replicas {
     /// `has_lost` tells whether the node lacks a write that others rely on.
     pub(crate) fn started(&mut self, id: NodeId, view: &View, has_lost: bool) {
         let node = &mut self.nodes[id.slot()];
-        let before = node.view.map_or(node.before, |old| Before {
+        let before = node.view.map_or(node.before, |old| PreCrashState {
             epoch: node.before.epoch.max(old.epoch),
             durable_epoch: node.before.durable_epoch.max(if node.promising.is_none() {
                 old.epoch
@@ -163,31 +164,31 @@ impl Replicas {
             }),
             last: old.last,
         });
-        *node = Node {
+        *node = NodeState {
             before,
-            led: node.led,
+            led_epoch: node.led_epoch,
             has_lost,
             reconfigured: Some(node.reconfigured)
                 .filter(|mark| mark.index <= view.last.index)
                 .unwrap_or_default(),
             view: Some(*view),
-            reborn: node.view.map(|_| view.epoch),
+            restart_epoch: node.view.map(|_| view.epoch),
             forgot: node.view.is_some_and(|old| view.epoch < old.epoch || view.last < old.last),
-            ..Node::default()
+            ..NodeState::default()
         };
-        self.moved(id, 0);
+        self.visit_change(id, 0);
     }
 
     pub(crate) fn went_down(&mut self, id: NodeId) {
         self.nodes[id.slot()].is_down = true;
-        self.moved(id, 0);
+        self.visit_change(id, 0);
     }
 
     pub(crate) fn durable(&mut self, id: NodeId, token: Token) {
         let node = &mut self.nodes[id.slot()];
         let done = |pending: &mut Option<Token>| pending.take_if(|pending| *pending == token);
         if done(&mut node.promising).or(done(&mut node.installing)).is_some() {
-            self.moved(id, 0);
+            self.visit_change(id, 0);
         }
     }
 
@@ -199,17 +200,18 @@ impl Replicas {
         effects: &[Effect<R>],
     ) {
         let is_elected = after.role == Role::Leader && before.role != Role::Leader;
-        let is_newer = |other: &Node| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
+        let is_newer =
+            |other: &NodeState| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
         let passes_over = is_elected && self.nodes.iter().any(is_newer);
         let node = &mut self.nodes[id.slot()];
         (node.view, node.is_down) = (Some(*after), false);
         if is_elected {
-            (node.led, node.passed_over_newer) = (node.led.max(after.epoch), passes_over);
+            (node.led_epoch, node.passed_over_newer) = (node.led_epoch.max(after.epoch), passes_over);
         }
         node.has_lost &= after.epoch <= node.before.epoch;
-        let mut how = u64::from(after.last.index < before.last.index);
+        let mut effect_kinds = u64::from(after.last.index < before.last.index);
         for effect in effects {
-            how |= 1
+            effect_kinds |= 1
                 << match effect {
                     Effect::Persist { token, records } => {
                         if records.iter().any(JournalRecord::is_hard_state) {
@@ -258,7 +260,7 @@ impl Replicas {
         self.epoch = self.epoch.max(after.epoch);
         self.written = self.written.max(after.last.epoch);
         self.commit = self.commit.max(after.commit);
-        self.moved(id, how);
+        self.visit_change(id, effect_kinds);
     }
 
     /// A service shows only through its changes. The kinds of changes in two successive entries form a state.

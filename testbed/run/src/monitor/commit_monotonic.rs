@@ -4,9 +4,9 @@ use contract::{Effect, NodeId, Replica, View};
 
 use super::{Broken, Monitor};
 
-pub(super) struct CommitMonotonic;
+pub(super) struct CommitMonotonicMonitor;
 
-impl<R: Replica> Monitor<R> for CommitMonotonic {
+impl<R: Replica> Monitor<R> for CommitMonotonicMonitor {
     fn stepped(
         &mut self,
         node: NodeId,

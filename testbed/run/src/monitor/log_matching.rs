@@ -6,58 +6,59 @@
 
 use contract::{Effect, Entry, Epoch, JournalRecord, NodeId, Replica, View};
 
-use super::by_index::ByIndex;
-use super::log::{Log, Misplaced};
+use super::by_index::IndexedValues;
+use super::log::{TermLog, WriteError};
 use super::{Broken, Monitor, fingerprint};
 
 /// One entry that some log holds or held.
 #[derive(Clone, Copy)]
-struct Known {
+struct EntrySummary {
     epoch: Epoch,
-    print: u64,
+    hash: u64,
     /// The term of the entry before it, where it is known.
     before: Option<Epoch>,
     first: NodeId,
 }
 
-pub(super) struct LogMatching {
+pub(super) struct LogMatchingMonitor {
     /// Per index, the few entries that were ever written there.
-    known: ByIndex<Vec<Known>>,
-    logs: Vec<Log>,
+    known: IndexedValues<Vec<EntrySummary>>,
+    logs: Vec<TermLog>,
 }
 
-impl LogMatching {
+impl LogMatchingMonitor {
     pub(super) fn new(nodes: usize) -> Self {
-        Self { known: ByIndex::new(nodes), logs: vec![Log::empty(); nodes] }
+        Self { known: IndexedValues::new(nodes), logs: vec![TermLog::empty(); nodes] }
     }
 
     fn write(&mut self, node: NodeId, record: &impl JournalRecord) -> Result<(), Broken> {
         let log = &mut self.logs[node.slot()];
         if let Some(mark) = record.log_start() {
-            log.begin_behind(mark);
-            self.known.begins(node, log.start());
+            log.start_after(mark);
+            self.known.set_start(node, log.start());
         }
         let Some(entry) = record.entry() else { return Ok(()) };
         match self.logs[node.slot()].write(entry) {
             Ok(before) => self.compare(node, entry, before),
-            Err(Misplaced::BelowStart) => {
+            Err(WriteError::BelowStart) => {
                 Err(format!("{node} wrote entry {} below the start of its log", entry.mark))
             }
-            Err(Misplaced::BehindHole) => {
+            Err(WriteError::AfterGap) => {
                 Err(format!("{node} wrote entry {} but holds none before it", entry.mark))
             }
         }
     }
 
     fn compare(&mut self, node: NodeId, entry: &Entry, before: Option<Epoch>) -> Result<(), Broken> {
-        // What is written again where all is forgotten was compared.
+        // A discarded index lies below every log's start. Its entry was compared when it was first written.
         let Some(known) = self.known.at(entry.mark.index) else { return Ok(()) };
-        let mine = Known { epoch: entry.mark.epoch, print: fingerprint(&entry.payload), before, first: node };
+        let mine =
+            EntrySummary { epoch: entry.mark.epoch, hash: fingerprint(&entry.payload), before, first: node };
         let Some(other) = known.iter().find(|known| known.epoch == mine.epoch) else {
             known.push(mine);
             return Ok(());
         };
-        if other.print != mine.print {
+        if other.hash != mine.hash {
             return Err(format!("{node} and {} hold different commands at {}", other.first, entry.mark));
         }
         match (mine.before, other.before) {
@@ -70,10 +71,10 @@ impl LogMatching {
     }
 }
 
-impl<R: Replica> Monitor<R> for LogMatching {
+impl<R: Replica> Monitor<R> for LogMatchingMonitor {
     fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
-        let log = Log::before(records);
-        self.known.begins(node, log.start());
+        let log = TermLog::before(records);
+        self.known.set_start(node, log.start());
         self.logs[node.slot()] = log;
         records.iter().try_for_each(|record| self.write(node, record))
     }

@@ -1,5 +1,5 @@
-//! Invariants that are checked during a run. Each monitor observes replicas from outside, and reports which law was
-//! broken, where and by which node.
+//! Invariants that are checked during a run. Each monitor observes replicas from outside, and reports which invariant
+//! was broken, where and by which node.
 //!
 //! To add one: a file here that implements [`Monitor`], a line in `testbed::registry::MONITORS` and
 //! its constructor in [`by_name`].
@@ -19,17 +19,17 @@ use contract::{Batch, Effect, Entry, Index, LogShape, Mark, NodeId, Payload, Rep
 
 use crate::hash::{mix, mix_bytes};
 
-/// A law that was broken, in plain words.
+/// Describes a broken invariant.
 pub type Broken = String;
 
 /// Watches the replicas of a run. All methods return `Ok` by default.
 pub trait Monitor<R: Replica> {
-    /// A replica started from what its disk held.
+    /// A replica started from the records on its disk.
     fn started(&mut self, _node: NodeId, _view: &View, _records: &[R::Record]) -> Result<(), Broken> {
         Ok(())
     }
-    /// Called after a replica's step, before its effects are executed. It is skipped for steps that change nothing
-    /// visible and only send messages or arm timers.
+    /// Called after a replica has handled an event, before the effects run. It is skipped for events that change
+    /// nothing visible and only send messages or arm timers.
     fn stepped(
         &mut self,
         _node: NodeId,
@@ -60,31 +60,35 @@ pub trait Monitor<R: Replica> {
     }
 }
 
-/// Creates a monitor named in `testbed::registry::MONITORS`, for a cluster of `nodes`. Returns `None` if its law does
-/// not apply to the protocol.
+/// Creates a monitor named in `testbed::registry::MONITORS`, for a cluster of `nodes`. Returns `None` if its invariant
+/// does not apply to the protocol.
 pub fn by_name<R: Replica>(name: &str, nodes: usize) -> Option<Box<dyn Monitor<R>>> {
-    of_log(R::LOG, name, nodes)
+    with_log_shape(R::LOG, name, nodes)
 }
 
-/// The same for a protocol with a log of this shape.
-pub(crate) fn of_log<R: Replica>(log: LogShape, name: &str, nodes: usize) -> Option<Box<dyn Monitor<R>>> {
+/// Like [`by_name`], for a protocol with a log of this shape.
+pub(crate) fn with_log_shape<R: Replica>(
+    log: LogShape,
+    name: &str,
+    nodes: usize,
+) -> Option<Box<dyn Monitor<R>>> {
     Some(match name {
-        "one-leader-per-term" => Box::new(one_leader::OneLeader::default()),
+        "one-leader-per-term" => Box::new(one_leader::OneLeaderMonitor::default()),
         "log-matching" if log != LogShape::Chain => return None,
-        "log-matching" => Box::new(log_matching::LogMatching::new(nodes)),
-        "state-machine-safety" => Box::new(state_machine_safety::StateMachineSafety::new(log, nodes)),
+        "log-matching" => Box::new(log_matching::LogMatchingMonitor::new(nodes)),
+        "state-machine-safety" => Box::new(state_machine_safety::StateMachineSafetyMonitor::new(log, nodes)),
         "promises-kept" if log != LogShape::Slots => return None,
-        "promises-kept" => Box::new(promises_kept::PromisesKept::new(nodes)),
+        "promises-kept" => Box::new(promises_kept::PromisesKeptMonitor::new(nodes)),
         "primary-integrity" if log != LogShape::Chain => return None,
-        "primary-integrity" => Box::new(primary_integrity::PrimaryIntegrity::new(nodes)),
-        "states-equal" => Box::new(states_equal::StatesEqual::new(nodes)),
-        "protocol-laws" => Box::new(protocol_laws::ProtocolLaws),
-        "commit-monotonic" => Box::new(commit_monotonic::CommitMonotonic),
+        "primary-integrity" => Box::new(primary_integrity::PrimaryIntegrityMonitor::new(nodes)),
+        "states-equal" => Box::new(states_equal::StatesEqualMonitor::new(nodes)),
+        "protocol-laws" => Box::new(protocol_laws::ProtocolLawsMonitor),
+        "commit-monotonic" => Box::new(commit_monotonic::CommitMonotonicMonitor),
         _ => return None,
     })
 }
 
-/// A 64-bit hash of what an entry holds, so that entries are compared without being kept.
+/// A 64-bit hash of an entry's payload, for comparing entries without storing them.
 fn fingerprint(payload: &Payload) -> u64 {
     match payload {
         Payload::Noop => 0,

@@ -7,11 +7,11 @@ use contract::{Effect, Epoch, NodeId, Replica, Role, View};
 use super::{Broken, Monitor};
 
 #[derive(Default)]
-pub(super) struct OneLeader {
+pub(super) struct OneLeaderMonitor {
     leaders: BTreeMap<Epoch, NodeId>,
 }
 
-impl<R: Replica> Monitor<R> for OneLeader {
+impl<R: Replica> Monitor<R> for OneLeaderMonitor {
     fn stepped(
         &mut self,
         node: NodeId,

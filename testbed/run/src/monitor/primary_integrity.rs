@@ -10,23 +10,23 @@ use std::collections::BTreeMap;
 
 use contract::{Effect, Entry, Epoch, JournalRecord, Mark, NodeId, Replica, Role, View};
 
-use super::log::Log;
+use super::log::TermLog;
 use super::{Broken, Monitor};
 
-pub(super) struct PrimaryIntegrity {
-    logs: Vec<Log>,
+pub(super) struct PrimaryIntegrityMonitor {
+    logs: Vec<TermLog>,
     /// The last entry reported as committed, by the term of the reporting node.
     committed: BTreeMap<Epoch, Mark>,
     /// The leaders that have written an entry of their term.
     leading: BTreeMap<NodeId, Epoch>,
 }
 
-impl PrimaryIntegrity {
+impl PrimaryIntegrityMonitor {
     pub(super) fn new(nodes: usize) -> Self {
-        Self { logs: vec![Log::empty(); nodes], committed: BTreeMap::new(), leading: BTreeMap::new() }
+        Self { logs: vec![TermLog::empty(); nodes], committed: BTreeMap::new(), leading: BTreeMap::new() }
     }
 
-    fn lacks(&self, leader: NodeId, epoch: Epoch, mark: Mark) -> Result<(), Broken> {
+    fn require_entry(&self, leader: NodeId, epoch: Epoch, mark: Mark) -> Result<(), Broken> {
         if self.logs[leader.slot()].may_hold(mark) {
             return Ok(());
         }
@@ -40,22 +40,23 @@ impl PrimaryIntegrity {
         leads: Option<Epoch>,
     ) -> Result<(), Broken> {
         if let Some(mark) = record.log_start() {
-            self.logs[node.slot()].begin_behind(mark);
+            self.logs[node.slot()].start_after(mark);
         }
         let Some(entry) = record.entry() else { return Ok(()) };
-        let begins = leads.filter(|epoch| *epoch == entry.mark.epoch && !self.leading.contains_key(&node));
-        if let Some(epoch) = begins {
+        let first_write_epoch =
+            leads.filter(|epoch| *epoch == entry.mark.epoch && !self.leading.contains_key(&node));
+        if let Some(epoch) = first_write_epoch {
             self.leading.insert(node, epoch);
             if let Some(mark) = self.committed.range(..epoch).map(|(_, mark)| mark).max() {
-                self.lacks(node, epoch, *mark)?;
+                self.require_entry(node, epoch, *mark)?;
             }
         }
-        // A misplaced entry is another law's affair.
+        // The log-matching monitor reports an entry at an invalid index.
         let _ = self.logs[node.slot()].write(entry);
         Ok(())
     }
 
-    /// A node that knows of the term `within` learnt that entries are committed.
+    /// Records entries that a node in the term `within` reported as committed.
     fn commit(&mut self, within: Epoch, entries: &[Entry]) -> Result<(), Broken> {
         let Some(mark) = entries.iter().map(|entry| entry.mark).max() else { return Ok(()) };
         let known = self.committed.entry(within).or_insert(Mark::ZERO);
@@ -64,14 +65,14 @@ impl PrimaryIntegrity {
         }
         *known = mark;
         let later = self.leading.iter().filter(|(_, epoch)| **epoch > within);
-        later.into_iter().try_for_each(|(leader, epoch)| self.lacks(*leader, *epoch, mark))
+        later.into_iter().try_for_each(|(leader, epoch)| self.require_entry(*leader, *epoch, mark))
     }
 }
 
-impl<R: Replica> Monitor<R> for PrimaryIntegrity {
+impl<R: Replica> Monitor<R> for PrimaryIntegrityMonitor {
     fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
         self.leading.remove(&node);
-        self.logs[node.slot()] = Log::before(records);
+        self.logs[node.slot()] = TermLog::before(records);
         records.iter().try_for_each(|record| self.wrote(node, record, None))
     }
 

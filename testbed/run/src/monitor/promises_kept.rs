@@ -1,5 +1,5 @@
-//! Two laws of Paxos (Paxos Made Simple, §2.2): an acceptor accepts no ballot below its promise, and a ballot proposes
-//! one value per slot.
+//! Two invariants of Paxos (Paxos Made Simple, §2.2): an acceptor accepts no ballot below its promise, and a ballot
+//! proposes one value per slot.
 //!
 //! The monitor checks both on the records that acceptors persist. After a restart only the promises in the journal are
 //! binding, because a promise is not sent until it is durable.
@@ -10,7 +10,7 @@ use contract::{Effect, Epoch, Index, JournalRecord, NodeId, Replica, View};
 
 use super::{Broken, Monitor, fingerprint};
 
-pub(super) struct PromisesKept {
+pub(super) struct PromisesKeptMonitor {
     promised: Vec<Epoch>,
     /// Each ballot's value in each slot, and the node that accepted it first.
     values: BTreeMap<(Index, Epoch), (u64, NodeId)>,
@@ -18,7 +18,7 @@ pub(super) struct PromisesKept {
     starts: Vec<Index>,
 }
 
-impl PromisesKept {
+impl PromisesKeptMonitor {
     pub(super) fn new(nodes: usize) -> Self {
         Self { promised: vec![Epoch::ZERO; nodes], values: BTreeMap::new(), starts: vec![Index::ZERO; nodes] }
     }
@@ -26,7 +26,7 @@ impl PromisesKept {
     fn wrote(&mut self, node: NodeId, record: &impl JournalRecord) -> Result<(), Broken> {
         if let Some(start) = record.log_start() {
             self.starts[node.slot()] = start.index;
-            self.forget();
+            self.discard_purged_slots();
         }
         let promised = &mut self.promised[node.slot()];
         if let Some(ballot) = record.promised() {
@@ -40,14 +40,14 @@ impl PromisesKept {
             return Err(format!("{node} accepted {mark}, below its promise of {promised}"));
         }
         *promised = mark.epoch;
-        let print = fingerprint(&entry.payload);
-        match *self.values.entry((mark.index, mark.epoch)).or_insert((print, node)) {
-            (other, _) if other == print => Ok(()),
+        let hash = fingerprint(&entry.payload);
+        match *self.values.entry((mark.index, mark.epoch)).or_insert((hash, node)) {
+            (other, _) if other == hash => Ok(()),
             (_, first) => Err(format!("{node} and {first} accepted different values at {mark}")),
         }
     }
 
-    fn forget(&mut self) {
+    fn discard_purged_slots(&mut self) {
         let lowest = self.starts.iter().min().copied().unwrap_or(Index::ZERO);
         while self.values.first_key_value().is_some_and(|((index, _), _)| *index <= lowest) {
             self.values.pop_first();
@@ -55,7 +55,7 @@ impl PromisesKept {
     }
 }
 
-impl<R: Replica> Monitor<R> for PromisesKept {
+impl<R: Replica> Monitor<R> for PromisesKeptMonitor {
     fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
         self.promised[node.slot()] = Epoch::ZERO;
         records.iter().try_for_each(|record| self.wrote(node, record))

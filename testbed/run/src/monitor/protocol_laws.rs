@@ -5,9 +5,9 @@ use contract::{Effect, NodeId, Replica, View};
 
 use super::{Broken, Monitor};
 
-pub(super) struct ProtocolLaws;
+pub(super) struct ProtocolLawsMonitor;
 
-impl<R: Replica> Monitor<R> for ProtocolLaws {
+impl<R: Replica> Monitor<R> for ProtocolLawsMonitor {
     fn stepped(
         &mut self,
         node: NodeId,

@@ -2,28 +2,28 @@
 
 use contract::{Effect, Entry, JournalRecord, LogShape, Mark, NodeId, Replica, View};
 
-use super::by_index::ByIndex;
+use super::by_index::IndexedValues;
 use super::{Broken, Monitor, fingerprint};
 
-pub(super) struct StateMachineSafety {
+pub(super) struct StateMachineSafetyMonitor {
     log: LogShape,
     /// The entry applied at each index, its fingerprint, and the node that applied it first.
-    applied: ByIndex<Option<(Mark, u64, NodeId)>>,
+    applied: IndexedValues<Option<(Mark, u64, NodeId)>>,
 }
 
-impl StateMachineSafety {
+impl StateMachineSafetyMonitor {
     pub(super) fn new(log: LogShape, nodes: usize) -> Self {
-        Self { log, applied: ByIndex::new(nodes) }
+        Self { log, applied: IndexedValues::new(nodes) }
     }
 
     fn written<'a, R: JournalRecord + 'a>(&mut self, node: NodeId, records: impl Iterator<Item = &'a R>) {
         if let Some(start) = records.filter_map(JournalRecord::log_start).last() {
-            self.applied.begins(node, start.index);
+            self.applied.set_start(node, start.index);
         }
     }
 }
 
-impl<R: Replica> Monitor<R> for StateMachineSafety {
+impl<R: Replica> Monitor<R> for StateMachineSafetyMonitor {
     fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
         self.written(node, records.iter());
         Ok(())
@@ -47,9 +47,9 @@ impl<R: Replica> Monitor<R> for StateMachineSafety {
     fn applied(&mut self, node: NodeId, entry: &Entry) -> Result<(), Broken> {
         let Some(applied) = self.applied.at(entry.mark.index) else { return Ok(()) };
         let own = fingerprint(&entry.payload);
-        let (mark, print, first) = *applied.get_or_insert((entry.mark, own, node));
-        // Who got a slot decided is not what was decided.
-        let same = print == own && (mark == entry.mark || self.log == LogShape::Slots);
+        let (mark, hash, first) = *applied.get_or_insert((entry.mark, own, node));
+        // In a log of slots, different ballots may decide the same value, so only the payloads must match.
+        let same = hash == own && (mark == entry.mark || self.log == LogShape::Slots);
         if same {
             return Ok(());
         }

@@ -14,18 +14,18 @@ use crate::hash::{self, mix, mix_bytes};
 /// How many of the latest indices are kept. A node that lags further is not compared.
 const KEPT: usize = 4096;
 
-pub(super) struct StatesEqual {
+pub(super) struct StatesEqualMonitor {
     /// The hash of each pair at the index `latest`, by family and key.
     pairs: Vec<BTreeMap<Vec<u8>, u64>>,
     latest: Index,
     /// The newest first.
-    firsts: VecDeque<First>,
+    firsts: VecDeque<FirstApplication>,
     /// The hash of the changes that each node is writing.
     writing: Vec<Option<u64>>,
 }
 
 /// The first application of an entry.
-struct First {
+struct FirstApplication {
     node: NodeId,
     changes: u64,
     /// The exclusive or of all pairs' hashes afterwards.
@@ -46,12 +46,12 @@ fn of_change(change: &Change) -> u64 {
     }
 }
 
-impl StatesEqual {
+impl StatesEqualMonitor {
     pub(super) fn new(nodes: usize) -> Self {
         Self { pairs: Vec::new(), latest: Index::ZERO, firsts: VecDeque::new(), writing: vec![None; nodes] }
     }
 
-    fn first(&self, index: Index) -> Option<&First> {
+    fn first(&self, index: Index) -> Option<&FirstApplication> {
         self.firsts.get(self.latest.0.checked_sub(index.0)?.try_into().ok()?)
     }
 
@@ -76,7 +76,7 @@ impl StatesEqual {
     }
 }
 
-impl<R: Replica> Monitor<R> for StatesEqual {
+impl<R: Replica> Monitor<R> for StatesEqualMonitor {
     fn writes(&mut self, node: NodeId, index: Index, batch: &Batch) {
         let changes = batch.changes.iter().map(of_change).fold(0, mix);
         self.writing[node.slot()] = Some(changes);
@@ -84,12 +84,12 @@ impl<R: Replica> Monitor<R> for StatesEqual {
             let before = self.firsts.front().map_or(0, |first| first.state);
             let state = batch.changes.iter().fold(before, |state, change| state ^ self.apply(change));
             self.firsts.truncate(KEPT - 1);
-            self.firsts.push_front(First { node, changes, state });
+            self.firsts.push_front(FirstApplication { node, changes, state });
             self.latest = index;
         }
     }
 
-    /// Compares only now, so that `state-machine-safety` speaks first if the entries differ.
+    /// Compares here and not in `writes`, so that `state-machine-safety` reports first if the entries differ.
     fn applied(&mut self, node: NodeId, entry: &Entry) -> Result<(), Broken> {
         match (self.writing[node.slot()].take(), self.first(entry.mark.index)) {
             (Some(changes), Some(first)) if changes != first.changes => Err(format!(
@@ -108,7 +108,7 @@ impl<R: Replica> Monitor<R> for StatesEqual {
     ) -> Result<(), Broken> {
         let mut state = 0;
         for (family, pairs) in (0..).map(Family).zip(families) {
-            // The host owns the keys that begin with a zero byte.
+            // Skip keys that begin with a zero byte: they belong to the host, not to the service.
             let own = pairs.iter().filter(|(key, _)| family != Family::DEFAULT || !key.starts_with(&[0]));
             state = own.fold(state, |state, (key, value)| state ^ of_pair(family, key, value));
         }

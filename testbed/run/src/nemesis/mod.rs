@@ -1,4 +1,4 @@
-//! The nemesis fires a plan's faults at their time or on their condition, and heals them. It also acts as the cluster's
+//! The nemesis fires a spec's faults at their time or on their condition, and heals them. It also acts as the cluster's
 //! operator, who requests elections and membership changes.
 //!
 //! # From a scenario to the world
@@ -8,9 +8,9 @@
 //! 1. `testbed/src/scenario/fault.rs` checks a fault's keys against its kind and builds an `Action` (`plan/fault.rs`).
 //!    `testbed/src/planning/schedule.rs` draws the open choices from the seed. A swarm becomes ordinary planned faults
 //!    too.
-//! 2. `plan/target.rs` resolves targets to nodes. Random targets of timed faults are drawn with the plan. Roles such as
+//! 2. `plan/target.rs` resolves targets to nodes. Random targets of timed faults are drawn with the spec. Roles such as
 //!    `@leader` are resolved when the fault strikes.
-//! 3. `budget.rs` withholds faults that exceed what the protocol declares to survive.
+//! 3. `fault_limit.rs` withholds faults that exceed what the protocol declares to survive.
 //! 4. `strike.rs` turns the action into faults of the world.
 //!
 //! The trace and the report record each fired fault with its time, targets and cause, so it can be planned again. Every
@@ -23,7 +23,7 @@
 //! corrupt data. The reboot drops the page cache, which may hold unwritten data after a failed fsync. A stop or a
 //! corruption that no disk fault explains is a finding.
 
-mod budget;
+mod fault_limit;
 mod requests;
 mod strike;
 mod target;
@@ -48,14 +48,14 @@ use crate::plan::{
 };
 use crate::report::{Extent, Fired};
 use crate::spec::{RunSpec, ScheduleEntry};
-use budget::{Budget, Withheld};
+use fault_limit::{FaultLimiter, WithholdReason};
 pub use target::{Alarms, FaultTarget, FaultTarget as Ground, SharedAlarms, Stop, Wake};
 
 /// How long an operator takes to reboot a node that stopped by itself.
 const REBOOT_AFTER: std::ops::RangeInclusive<u64> = 100..=1_500;
 
 /// An active fault of the world.
-struct InForce {
+struct ActiveFault {
     kind: Kind,
     fault: Fault,
     /// The affected node, if the fault targets one.
@@ -63,7 +63,7 @@ struct InForce {
     injected: Injected,
 }
 
-/// Fires a plan's faults.
+/// Fires a spec's faults.
 pub struct Nemesis {
     schedule: Vec<ScheduleEntry>,
     conditions: Vec<Predicate>,
@@ -75,7 +75,7 @@ pub struct Nemesis {
     quiet_from: Time,
     quiet: bool,
     core: Core,
-    in_force: BTreeMap<u32, Vec<InForce>>,
+    in_force: BTreeMap<u32, Vec<ActiveFault>>,
     begun: u32,
     alarms: SharedAlarms,
     /// Per fault: how many chances it had, and how often it fired.
@@ -83,7 +83,7 @@ pub struct Nemesis {
     /// Per condition and node: how often it was reached.
     reached: BTreeMap<(usize, NodeId), u32>,
     reboots: u64,
-    budget: Budget,
+    limiter: FaultLimiter,
     limits: Limits,
     fired: Vec<Fired>,
     unexplained: Option<(NodeId, Stop)>,
@@ -126,7 +126,7 @@ impl Nemesis {
             chances: BTreeMap::new(),
             reached: BTreeMap::new(),
             reboots: 0,
-            budget: Budget::new(spec.limits, model, spec.founders()).with_clocks(drift_bound),
+            limiter: FaultLimiter::new(spec.limits, model, spec.founders()).with_clocks(drift_bound),
             limits: spec.limits,
             fired: Vec::new(),
             unexplained: None,
@@ -146,15 +146,15 @@ impl Nemesis {
 
     /// Every membership that may be in force.
     pub(crate) fn memberships(&self) -> &[Membership] {
-        self.budget.memberships()
+        self.limiter.memberships()
     }
 
-    /// How the faults compare with the fault budget.
+    /// How the faults compare with the fault limit.
     pub fn extent(&self) -> Extent {
         Extent {
             limits: self.limits,
-            withheld: self.budget.withheld(),
-            damaged: self.budget.damaged(),
+            withheld: self.limiter.withheld(),
+            damaged: self.limiter.damaged(),
             reboots: self.reboots,
         }
     }
@@ -164,20 +164,19 @@ impl Nemesis {
         self.unexplained.as_ref()
     }
 
-    /// The world woke the nemesis.
+    /// Handles a wake-up from the world.
     pub fn on_wake(&mut self, wake: Wake, system: &mut impl FaultTarget) {
         match wake {
             Wake::Fault(id) => {
                 let entry = self.schedule.iter().find(|entry| entry.id() == id);
-                match entry.expect("the nemesis schedules wake-ups only for entries of its schedule").clone()
-                {
+                match entry.expect("a wake-up should name an entry of the schedule").clone() {
                     ScheduleEntry::Fault(fault) => self.fire(&fault, None, self.draws(&fault, 0), system),
                     ScheduleEntry::Branch { branch, .. } => self.branch(branch, system),
                 }
             }
             Wake::End(number) => {
-                for InForce { injected, .. } in self.in_force.remove(&number).unwrap_or_default() {
-                    self.take_back(injected, system);
+                for ActiveFault { injected, .. } in self.in_force.remove(&number).unwrap_or_default() {
+                    self.heal(injected, system);
                 }
             }
             Wake::Restart(node) => self.start(node, system),
@@ -186,11 +185,11 @@ impl Nemesis {
                 self.on_reached(system);
             }
             Wake::Quiet => self.end(system),
-            Wake::Measure => unreachable!("a run measures by itself"),
+            Wake::Measure => unreachable!("Wake::Measure is handled by the harness, not the nemesis"),
         }
     }
 
-    fn take_back(&self, injected: Injected, system: &mut impl FaultTarget) {
+    fn heal(&self, injected: Injected, system: &mut impl FaultTarget) {
         match injected {
             Injected::Nothing => {}
             Injected::Crash(node) => self.start(node, system),
@@ -199,7 +198,7 @@ impl Nemesis {
     }
 
     fn start(&self, node: NodeId, system: &mut impl FaultTarget) {
-        if !system.is_up(node) && !self.budget.is_written_off(node) {
+        if !system.is_up(node) && !self.limiter.is_written_off(node) {
             system.restart(node);
         }
     }
@@ -209,13 +208,13 @@ impl Nemesis {
         self.quiet = true;
         let core = self.draw_core();
         for faults in std::mem::take(&mut self.in_force).into_values() {
-            for InForce { fault, node, injected, .. } in faults {
-                // What stays is forgotten, so that it does not end by its own time.
+            for ActiveFault { fault, node, injected, .. } in faults {
+                // A fault outside the core stays for ever: dropping its record keeps `Wake::End` from healing it.
                 if node.is_some_and(|node| !core.contains(&node)) {
                     continue;
                 }
-                self.take_back(injected, system);
-                if let Some(rest) = outside(&fault, self.nodes, &core) {
+                self.heal(injected, system);
+                if let Some(rest) = cut_outside_core(&fault, self.nodes, &core) {
                     let _ = system.inject(&rest);
                 }
             }
@@ -228,14 +227,14 @@ impl Nemesis {
     /// Draws the nodes whose faults end.
     fn draw_core(&self) -> BTreeSet<NodeId> {
         let all = (1..=self.nodes).map(NodeId);
-        // Which majority counts is not known for sure once a membership was to change.
+        // After a membership change was requested, the current voters are unknown, so heal all nodes.
         if self.core == Core::All || self.memberships().len() > 1 {
             return all.collect();
         }
-        let mut whole: Vec<NodeId> = all.filter(|node| !self.budget.is_written_off(*node)).collect();
-        whole.shuffle(&mut self.keys.stream(Purpose::new("core"), 0));
-        whole.truncate(usize::from(self.nodes / 2 + 1));
-        whole.into_iter().collect()
+        let mut healthy: Vec<NodeId> = all.filter(|node| !self.limiter.is_written_off(*node)).collect();
+        healthy.shuffle(&mut self.keys.stream(Purpose::new("core"), 0));
+        healthy.truncate(usize::from(self.nodes / 2 + 1));
+        healthy.into_iter().collect()
     }
 
     /// Handles nodes that stopped by themselves. A stop that no disk fault explains is a finding.
@@ -246,11 +245,11 @@ impl Nemesis {
                 continue;
             }
             let Some(stop) = system.stop(node) else { continue };
-            if !self.budget.explains(node, stop.corrupt) {
+            if !self.limiter.explains(node, stop.corrupt) {
                 self.unexplained.get_or_insert((node, stop));
                 return;
             }
-            let written_off = self.budget.is_written_off(node);
+            let written_off = self.limiter.is_written_off(node);
             let then = if written_off || stop.corrupt { "it stays down" } else { "it is rebooted" };
             observe::prompt(&self.recorder, system.now(), node, || format!("stops by itself: {}", stop.why));
             system.note(&format!("{node} stopped by itself, {then}: {}", stop.why));
@@ -270,7 +269,7 @@ impl Nemesis {
             let nth = self.reached.entry((which, node)).or_default();
             *nth += 1;
             let cause = Cause { condition: self.conditions[which].clone(), node, nth: *nth };
-            // A node that stopped has been taken down by now.
+            // Ignore a node that is down, unless the condition awaits its stop: `on_stopped` has just crashed it.
             let is_gone = !system.is_up(node) && !cause.condition.mentions(Event::NodeStopped);
             if self.quiet || is_gone {
                 continue;
@@ -285,7 +284,7 @@ impl Nemesis {
             });
             for fault in Vec::from_iter(waiting.cloned()) {
                 match &fault.trigger {
-                    Trigger::At(_) => unreachable!("a timed fault waits for no condition"),
+                    Trigger::At(_) => unreachable!("timed faults were filtered out above"),
                     Trigger::Nth(_) => {
                         let draws = self.draws(&fault, 0);
                         self.fire(&fault, Some(&cause), draws, system);
@@ -306,7 +305,7 @@ impl Nemesis {
     }
 
     /// The nodes that lack their in-memory state, or may lose it at any moment.
-    fn forgetful(&self, system: &impl FaultTarget) -> BTreeSet<NodeId> {
+    fn stateless(&self, system: &impl FaultTarget) -> BTreeSet<NodeId> {
         let troubled = self.in_force.values().flatten().filter(|fault| fault.kind.troubles_disk());
         let nodes = (1..=self.nodes).map(NodeId).filter(|node| !system.remembers(*node));
         nodes.chain(troubled.filter_map(|fault| fault.node)).collect()
@@ -379,37 +378,37 @@ impl Nemesis {
     /// Executes a resolved action. Returns its effect as text and as data.
     fn strike(&mut self, mut action: Action, system: &mut impl FaultTarget) -> (String, Option<Action>) {
         let goes_down = action.kind.info().length == Length::Restart;
-        let mut forgetful = self.forgetful(system);
-        let (mut not, mut versions) = (None, Vec::new());
-        if !self.budget.admits_clock(&action) {
+        let mut stateless = self.stateless(system);
+        let (mut skip_reason, mut versions) = (None, Vec::new());
+        if !self.limiter.admits_clock(&action) {
             return ("withheld: promises rest on clocks".to_owned(), None);
         }
         if let Targets::Nodes(targets) = &mut action.aim {
             targets.retain(|target| {
                 let Target::Node(node) = *target else { return true };
                 if goes_down && !system.is_up(node) {
-                    not = Some(format!("nothing: {node} is down already"));
+                    skip_reason = Some(format!("nothing: {node} is down already"));
                     return false;
                 }
-                match self.budget.admits(action.kind, &action.settings, node, &forgetful) {
+                match self.limiter.admits(action.kind, &action.settings, node, &stateless) {
                     Ok(()) => {
                         if action.kind == Kind::Upgrade {
                             let Some(version) = system.upgrade(node) else {
-                                not = Some("nothing: there is no other version".to_owned());
+                                skip_reason = Some("nothing: there is no other version".to_owned());
                                 return false;
                             };
                             versions.push(format!("{node} comes back as {version}"));
                         }
                         if action.kind.may_stop(&action.settings) {
-                            forgetful.insert(node);
+                            stateless.insert(node);
                         }
                         return true;
                     }
-                    Err(Withheld::Disk) => {
-                        not = Some(format!("withheld: it would take the disk of {node} too"));
+                    Err(WithholdReason::Disk) => {
+                        skip_reason = Some(format!("withheld: it would take the disk of {node} too"));
                     }
-                    Err(Withheld::Memory) => {
-                        not = Some(format!("withheld: it could take the memory of {node} too"));
+                    Err(WithholdReason::Memory) => {
+                        skip_reason = Some(format!("withheld: it could take the memory of {node} too"));
                     }
                 }
                 false
@@ -420,14 +419,14 @@ impl Nemesis {
         }
         let faults = strike::faults(&action);
         if faults.is_empty() {
-            return (not.unwrap_or_else(|| "nothing: there is no such node now".to_owned()), None);
+            return (skip_reason.unwrap_or_else(|| "nothing: there is no such node now".to_owned()), None);
         }
         let mut texts = Vec::new();
         let mut in_force = Vec::new();
         for (fault, node) in faults {
             let (injected, more) = system.inject(&fault);
             texts.push(more.map_or_else(|| fault.to_string(), |more| format!("{fault}, {more}")));
-            in_force.push(InForce { kind: action.kind, fault, node, injected });
+            in_force.push(ActiveFault { kind: action.kind, fault, node, injected });
         }
         texts.extend(versions);
         let mut what = texts.join("; ");
@@ -448,7 +447,7 @@ impl Nemesis {
         else {
             return ("nothing: there is nobody to ask".to_owned(), None);
         };
-        let forgetful = self.forgetful(system);
+        let stateless = self.stateless(system);
         let requests = requests::requests(&action, leader, &system.membership());
         if requests.is_empty() {
             return ("nothing: there is no such node now".to_owned(), None);
@@ -456,7 +455,7 @@ impl Nemesis {
         let mut texts = Vec::new();
         for (node, control) in requests {
             if let Control::Reconfigure { to } = &control
-                && !self.budget.admits_memberships(&system.steps(node, to), &forgetful)
+                && !self.limiter.admits_memberships(&system.steps(node, to), &stateless)
             {
                 return (format!("withheld: too many of {to} may have lost something"), None);
             }
@@ -469,7 +468,7 @@ impl Nemesis {
 }
 
 /// Returns the part of a cut that remains after the links within a core are healed.
-fn outside(fault: &Fault, nodes: u16, core: &BTreeSet<NodeId>) -> Option<Fault> {
+fn cut_outside_core(fault: &Fault, nodes: u16, core: &BTreeSet<NodeId>) -> Option<Fault> {
     let (cut, blocking) = match fault {
         Fault::Partition(partition) => (Links::between_groups(&partition.groups), Blocking::Drop),
         Fault::Cut(cut) => (cut.links.clone(), cut.blocking),

@@ -9,7 +9,7 @@ use crate::plan::{Action, Kind, Setting, Targets, Word};
 
 /// Returns an action's requests with their recipients, given the cluster's `leader` and `membership`.
 pub(super) fn requests(action: &Action, leader: NodeId, membership: &Membership) -> Vec<(NodeId, Control)> {
-    let Targets::Nodes(targets) = &action.aim else { unreachable!("a request is about nodes") };
+    let Targets::Nodes(targets) = &action.aim else { unreachable!("an operator request must target nodes") };
     let named = nodes(targets);
     if named.is_empty() {
         return Vec::new();
@@ -23,7 +23,7 @@ pub(super) fn requests(action: &Action, leader: NodeId, membership: &Membership)
             let serves = to.voters.iter().any(|node| !to.is_witness(*node));
             serves.then_some((leader, Control::Reconfigure { to })).into_iter().collect()
         }
-        other => unreachable!("{other} is no request"),
+        other => unreachable!("{other} is not an operator request"),
     }
 }
 

@@ -11,9 +11,9 @@ use crate::plan::{Action, Kind, Scope, Setting, Shape, Target, Targets, Word};
 /// # Panics
 /// If the action is not fully resolved, or is an operator's request.
 pub(super) fn faults(action: &Action) -> Planned {
-    // Whoever upgrades a node ends its process, and what it wrote stays.
+    // An upgrade kills the node's process, which loses no written data.
     let kind = if action.kind == Kind::Upgrade { Kind::Kill } else { action.kind };
-    let row = kind.row().expect("it is a fault of the world");
+    let row = kind.row().expect("only faults of the world can be injected");
     let struck = match &action.aim {
         Targets::Groups(groups) => Struck::Groups(groups.iter().map(|group| nodes(group)).collect()),
         Targets::Shape(shape, order) => Struck::Shape(shape_links(*shape, &nodes(order))),

@@ -1,4 +1,4 @@
-//! What the nemesis needs from a run, and how the run wakes it.
+//! The interface through which the nemesis acts on a system, and its wake-ups.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -45,11 +45,13 @@ impl Wake {
         match number >> 32 {
             0 => Self::Fault(which),
             1 => Self::End(which),
-            2 => Self::Restart(NodeId(u16::try_from(which).expect("a node's number has 16 bits"))),
+            2 => {
+                Self::Restart(NodeId(u16::try_from(which).expect("an encoded node id should fit in 16 bits")))
+            }
             3 => Self::Alarm,
             4 => Self::Quiet,
             5 => Self::Measure,
-            other => unreachable!("{other} is no kind of wake-up"),
+            other => unreachable!("unknown wake-up kind {other}"),
         }
     }
 }
@@ -57,7 +59,7 @@ impl Wake {
 /// Alerts that are queued until the nemesis wakes.
 #[derive(Debug, Default)]
 pub struct Alarms {
-    /// Conditions that nodes have reached, by their index in the plan.
+    /// Conditions that nodes have reached, by their index among the spec's conditions.
     pub reached: VecDeque<(usize, NodeId)>,
     /// Nodes that stopped by themselves.
     pub stopped: VecDeque<NodeId>,

@@ -47,7 +47,7 @@ pub struct Logging {
 }
 
 impl Logging {
-    /// Logs the run that `work` carries out. This is no part of a [`RunContext`](crate::RunContext), because `tracing`
+    /// Logs the run that `work` carries out. This is not part of a [`RunContext`](crate::RunContext), because `tracing`
     /// finds its subscriber through the current thread.
     pub fn during<T>(self, work: impl FnOnce() -> T) -> T {
         struct SinkGuard;
@@ -58,10 +58,10 @@ impl Logging {
         }
         let _guard = SinkGuard;
         SINK.set(Some(self.echo));
-        // With a single subscriber, the thread that reaches a call site first decides for all whether it is on
-        // (`Rebuilder::JustOne` in tracing-core's `callsite.rs`). Tests run on several threads.
+        // Register a second subscriber. With only one, the first thread to reach a call site enables or disables it
+        // for all threads (`Rebuilder::JustOne` in tracing-core's `callsite.rs`).
         let _second = Dispatch::new(NoSubscriber::new());
-        tracing::subscriber::with_default(Lines(self.filter.0), work)
+        tracing::subscriber::with_default(LineSubscriber(self.filter.0), work)
     }
 }
 
@@ -89,9 +89,9 @@ pub(super) fn end() {
     drop(SINK.take());
 }
 
-struct Lines(Targets);
+struct LineSubscriber(Targets);
 
-impl Subscriber for Lines {
+impl Subscriber for LineSubscriber {
     fn register_callsite(&self, _: &'static Metadata<'static>) -> Interest {
         Interest::sometimes()
     }
@@ -108,7 +108,7 @@ impl Subscriber for Lines {
                 name => write!(text, " {name}={value:?}"),
             };
         });
-        // A trace has one event a line, and a terminal obeys control characters.
+        // Control characters would split the trace line or be interpreted by the terminal.
         let text = text.replace(char::is_control, " ");
         SINK.with_borrow_mut(|sink| sink.as_mut().map(|sink| sink(&text)));
     }

@@ -1,7 +1,7 @@
 //! Records the timeline and the log lines of a run. Nothing flows back from the recorder into the run.
 
 mod logs;
-mod sights;
+mod world_events;
 
 use std::fmt::Display;
 use std::rc::Rc;
@@ -45,7 +45,7 @@ pub(crate) fn begin<M: Clone + Display + 'static>(
     running: fn() -> Option<Address>,
 ) {
     if let Some(recorder) = of_events(recorder) {
-        world.set_tap(sights::tap(recorder));
+        world.set_tap(world_events::tap(recorder));
     }
     logs::begin(recorder, world, running);
 }

@@ -71,7 +71,7 @@ impl<T: Drawable> Draw<T> {
             Self::Fixed(value) => *value,
             Self::Range { min, max } => better(*min, *max),
             Self::OneOf(choices) => {
-                choices.iter().copied().reduce(better).expect("a draw has something to choose from")
+                choices.iter().copied().reduce(better).expect("Draw::OneOf must not be empty")
             }
         }
     }
@@ -97,7 +97,7 @@ impl Drawable for u16 {
 
 impl Drawable for f64 {
     fn between(min: Self, max: Self, rng: &mut impl Rng) -> Self {
-        // The top 53 bits: every value a multiple of 2^-53, the same on every machine.
+        // Use the top 53 bits: an f64 holds them exactly, so every machine gets the same value.
         let unit = (rng.next_u64() >> 11) as f64 / (1_u64 << 53) as f64;
         nano(min + unit * (max - min)).clamp(min, max)
     }
@@ -105,12 +105,14 @@ impl Drawable for f64 {
 
 impl Drawable for Duration {
     fn between(min: Self, max: Self, rng: &mut impl Rng) -> Self {
-        let nanos = |duration: Self| u64::try_from(duration.as_nanos()).expect("durations fit 64 bits");
+        let nanos = |duration: Self| {
+            u64::try_from(duration.as_nanos()).expect("a duration should fit in 64 bits of nanoseconds")
+        };
         Self::from_nanos(u64::between(nanos(min), nanos(max), rng))
     }
 }
 
-/// Rounds to nine decimals. Plans are stored as JSON, and a short decimal round-trips exactly through any parser.
+/// Rounds to nine decimals. Specs are stored as JSON, and a short decimal round-trips exactly through any parser.
 pub fn nano(value: f64) -> f64 {
     (value * 1e9).round() / 1e9
 }

@@ -94,7 +94,9 @@ impl Action {
     pub fn measure(&self, measure: Measure) -> f64 {
         match self.measures.get(&measure) {
             Some(Draw::Fixed(value)) => *value,
-            other => panic!("{} is {other:?} in a {} that strikes", measure.name(), self.kind),
+            other => {
+                panic!("measure {} of a {} fault must be fixed, but is {other:?}", measure.name(), self.kind)
+            }
         }
     }
 
@@ -105,12 +107,14 @@ impl Action {
     pub fn setting(&self, setting: Setting) -> Word {
         let default = || {
             let known = self.kind.info().settings.iter().find(|(known, _)| *known == setting);
-            known.expect("a kind is asked for its own settings").1[0]
+            known.expect("this kind of fault has no such setting").1[0]
         };
         match self.settings.get(&setting) {
             None => default(),
             Some(Draw::Fixed(word)) => *word,
-            Some(other) => panic!("{} is {other:?} in a {} that strikes", setting.name(), self.kind),
+            Some(other) => {
+                panic!("setting {} of a {} fault must be fixed, but is {other:?}", setting.name(), self.kind)
+            }
         }
     }
 
@@ -145,7 +149,7 @@ impl Parameters for Action {
     fn lasts(&self) -> Duration {
         match &self.lasts {
             Some(Draw::Fixed(lasts)) => *lasts,
-            other => panic!("a {} that strikes lasts {other:?}", self.kind),
+            other => panic!("the duration of a {} fault must be fixed, but is {other:?}", self.kind),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The kinds of faults: the [table](sim::faults) of the world's faults, operator requests, and faults within programs.
 //!
 //! These rows define the keys of scenarios with their errors and schema, the choices of a swarm, the harm that the
-//! fault budget counts, and the output of `seedbed list faults`.
+//! fault limit counts, and the output of `seedbed list faults`.
 //!
 //! `cargo xtask matrix` shows that each fault of the world has an effect. Each has a scenario in `scenarios/faults/`
 //! that fails with the fault and a planted bug together, and passes without either one.
@@ -44,7 +44,7 @@ macro_rules! kinds {
         /// A kind of fault.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
-        #[expect(missing_docs, reason = "`KINDS` tells what each of them is")]
+        #[expect(missing_docs, reason = "`KINDS` describes each variant")]
         pub enum Kind {
             $($fault,)*
             $($request,)*
@@ -77,7 +77,7 @@ macro_rules! kinds {
         ];
 
         /// Further properties of operator requests, in the same order.
-        const REQUESTS: &[Request] = &[$(Request { target: Target::$target, in_swarm: $in_swarm },)*];
+        const REQUESTS: &[OperatorRequest] = &[$(OperatorRequest { target: Target::$target, in_swarm: $in_swarm },)*];
 
         /// The default targets of faults within programs, in the same order.
         const OF_PROGRAMS: &[Target] = &[$(Target::$own_target,)*];
@@ -109,7 +109,7 @@ const BRANCH: KindInfo = KindInfo {
     settings: &[],
 };
 
-struct Request {
+struct OperatorRequest {
     target: Target,
     in_swarm: fn(&mut Action, &mut ChaCha8Rng),
 }
@@ -143,7 +143,7 @@ impl Kind {
         FAULTS.get(self as usize)
     }
 
-    fn request(self) -> Option<&'static Request> {
+    fn request(self) -> Option<&'static OperatorRequest> {
         REQUESTS.get((self as usize).checked_sub(FAULTS.len())?)
     }
 
@@ -232,9 +232,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_has_the_name_that_plans_write() {
+    fn kind_names_match_their_serialised_form() {
         for info in KINDS {
-            assert_eq!(serde_json::to_value(info.kind).expect("plain"), info.name);
+            assert_eq!(serde_json::to_value(info.kind).expect("a kind should serialise to JSON"), info.name);
             assert_eq!(info.kind.info().name, info.name);
         }
     }

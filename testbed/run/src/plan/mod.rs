@@ -161,6 +161,6 @@ pub enum Core {
 }
 
 /// The first hundred keys sort by their number: `k00`, `k01` …
-pub(crate) fn key_name(place: u32) -> Bytes {
-    format!("k{place:02}").into_bytes().into()
+pub(crate) fn key_name(index: u32) -> Bytes {
+    format!("k{index:02}").into_bytes().into()
 }

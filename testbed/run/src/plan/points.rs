@@ -8,7 +8,7 @@ use super::{Action, Draw, Kind, PlannedFault, Settings, Target, Targets, Trigger
 const ALL: &str = "*";
 
 impl PlannedFault {
-    /// A fault for all points of a program, up to `until`. A plan does not know their names, so whether a point is
+    /// A fault for all points of a program, up to `until`. A spec does not know their names, so whether a point is
     /// active is drawn when the program reaches it.
     pub fn all_points(until: Time) -> Self {
         let action = Action {

@@ -1,8 +1,8 @@
 //! States of a node that a fault can wait for: `leader-elected`, or `term >= 3 && leader == n1`.
 //!
-//! An *event* holds only in the step in which it happens. All other terms test the node's view. A predicate is
-//! *reached* in the step that makes it true. It must hold for the new view with the step's events, and not for the old
-//! view without them.
+//! An *event* holds only at the moment when it happens. All other terms test the node's view. A predicate is
+//! *reached* by the change that makes it true. It must hold for the new view with the change's events, and not for the
+//! old view without them.
 //!
 //! ```text
 //! either = both { "||" both }        both = one { "&&" one }
@@ -42,7 +42,7 @@ pub enum Predicate {
     Or(Box<Self>, Box<Self>),
 }
 
-/// An event in a node's step.
+/// An event at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Event {
     /// It has just become leader.
@@ -83,7 +83,7 @@ impl Event {
     ];
 
     fn name(self) -> &'static str {
-        Self::ALL.iter().find(|(event, ..)| *event == self).expect("every event is in the table").1
+        Self::ALL.iter().find(|(event, ..)| *event == self).expect("Event::ALL should list every event").1
     }
 }
 
@@ -103,7 +103,7 @@ const ROLES: [(&str, Role); 3] =
     [("leader", Role::Leader), ("candidate", Role::Candidate), ("follower", Role::Follower)];
 
 impl Predicate {
-    /// Whether a step has made it true.
+    /// Whether a change of a node's view, with these events, has made the predicate true.
     pub fn is_reached(&self, node: NodeId, before: &View, after: &View, events: &[Event]) -> bool {
         self.holds(node, after, events) && !self.holds(node, before, &[])
     }
@@ -128,8 +128,8 @@ impl Predicate {
         }
     }
 
-    fn write(&self, f: &mut fmt::Formatter<'_>, apart: bool) -> fmt::Result {
-        if apart { write!(f, "({self})") } else { write!(f, "{self}") }
+    fn write(&self, f: &mut fmt::Formatter<'_>, in_parentheses: bool) -> fmt::Result {
+        if in_parentheses { write!(f, "({self})") } else { write!(f, "{self}") }
     }
 
     /// Whether it names this event.
@@ -197,7 +197,7 @@ impl FromStr for Predicate {
     type Err = NoPredicate;
 
     fn from_str(text: &str) -> Result<Self, NoPredicate> {
-        let mut words = Words { words: words(text)?, next: 0 };
+        let mut words = PredicateParser { words: words(text)?, next: 0 };
         let predicate = words.either()?;
         match words.take() {
             None => Ok(predicate),
@@ -210,12 +210,12 @@ fn unexpected(word: &str, wanted: &str) -> NoPredicate {
     refuse(format!("found `{word}` where {wanted} was expected"), None)
 }
 
-struct Words {
+struct PredicateParser {
     words: Vec<String>,
     next: usize,
 }
 
-impl Words {
+impl PredicateParser {
     fn peek(&self) -> Option<&str> {
         self.words.get(self.next).map(String::as_str)
     }
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn predicates_are_read_and_written() {
+    fn predicates_round_trip_and_report_parse_errors() {
         for text in [
             "leader-elected",
             "term >= 3 && leader == n1",
@@ -327,29 +327,35 @@ mod tests {
             assert_eq!(predicate.to_string(), text);
             assert_eq!(predicate.to_string().parse(), Ok(predicate));
         }
-        let told = |text: &str| text.parse::<Predicate>().expect_err(text).to_string();
-        assert_eq!(told("leader-elcted"), "unknown condition `leader-elcted`");
-        assert_eq!(told("term >="), "the condition ends where a number was expected");
-        assert_eq!(told("term = 3"), "`=` is not valid in a condition");
-        assert_eq!(told("leader == 1"), "found `1` where a node such as n1 was expected");
-        assert_eq!(told("(term > 1"), "the condition ends where `)` was expected");
+        let error = |text: &str| text.parse::<Predicate>().expect_err(text).to_string();
+        assert_eq!(error("leader-elcted"), "unknown condition `leader-elcted`");
+        assert_eq!(error("term >="), "the condition ends where a number was expected");
+        assert_eq!(error("term = 3"), "`=` is not valid in a condition");
+        assert_eq!(error("leader == 1"), "found `1` where a node such as n1 was expected");
+        assert_eq!(error("(term > 1"), "the condition ends where `)` was expected");
         assert_eq!(
-            told("term > 1 leader-elected"),
+            error("term > 1 leader-elected"),
             "found `leader-elected` where `&&`, `||` or the end was expected"
         );
     }
 
     #[test]
-    fn a_state_is_reached_once_and_an_event_each_time() {
+    fn state_is_reached_once_and_event_every_time() {
         let reached = |text: &str, before: &View, after: &View, events: &[Event]| {
             text.parse::<Predicate>().expect(text).is_reached(NodeId(2), before, after, events)
         };
         let (old, new) = (view(2, Role::Follower, None), view(3, Role::Leader, Some(2)));
         assert!(reached("term >= 3 && leader == n2", &old, &new, &[]));
-        assert!(!reached("term >= 3 && leader == n2", &new, &new, &[]), "it was so before");
+        assert!(
+            !reached("term >= 3 && leader == n2", &new, &new, &[]),
+            "a state that already held is not reached again"
+        );
         assert!(!reached("term >= 3 && leader == n1", &old, &new, &[]));
         let elected = [Event::LeaderElected];
-        assert!(reached("leader-elected", &new, &new, &elected), "it happens again");
+        assert!(
+            reached("leader-elected", &new, &new, &elected),
+            "an event is reached even if the view is unchanged"
+        );
         assert!(!reached("leader-elected && node == n1", &old, &new, &elected));
         assert!(reached("leader-elected && !(term < 3)", &old, &new, &elected));
     }

@@ -37,34 +37,35 @@ impl Targets {
     /// vacant role resolves to no node.
     #[must_use]
     pub fn resolved(&self, cast: Cast<'_>, rng: &mut ChaCha8Rng) -> Self {
-        let mut lots = Lots::new(cast, rng);
+        let mut resolver = TargetResolver::new(cast, rng);
         match self {
-            Self::Nodes(targets) => Self::Nodes(lots.one_group(targets)),
+            Self::Nodes(targets) => Self::Nodes(resolver.one_group(targets)),
             Self::Groups(groups) if groups.is_empty() => {
-                let mut one = lots.mixed(lots.free(&[]));
+                let mut one = resolver.shuffled(resolver.free(&[]));
                 let mut other = one.split_off(usize::from(cast.nodes / 2));
                 one.sort_unstable();
                 other.sort_unstable();
                 Self::Groups(vec![named(one), named(other)])
             }
             Self::Groups(groups) => {
-                let mut groups = lots.groups(groups);
+                let mut groups = resolver.groups(groups);
                 if cast.now.is_some() {
                     groups.iter_mut().for_each(|group| group.sort_unstable_by_key(|target| target.node()));
                 }
                 Self::Groups(groups)
             }
-            // The order counts: the first is in the middle, the others as they are drawn.
+            // A shape depends on the order: the centre node comes first, and the others follow in random order.
             Self::Shape(shape, targets) if targets.contains(&Target::Rest) => {
-                let middle = lots.one_group(&targets[..1]);
+                let middle = resolver.one_group(&targets[..1]);
                 let Some(taken) = middle.iter().map(|target| target.node()).collect::<Option<Vec<_>>>()
                 else {
                     return self.clone();
                 };
-                let others = if taken.is_empty() { Vec::new() } else { lots.mixed(lots.free(&taken)) };
+                let others =
+                    if taken.is_empty() { Vec::new() } else { resolver.shuffled(resolver.free(&taken)) };
                 Self::Shape(*shape, [middle, named(others)].concat())
             }
-            Self::Shape(shape, targets) => Self::Shape(*shape, lots.one_group(targets)),
+            Self::Shape(shape, targets) => Self::Shape(*shape, resolver.one_group(targets)),
         }
     }
 }
@@ -102,7 +103,7 @@ impl Shape {
     ];
 }
 
-/// A target of a fault. Roles are resolved when it strikes. Random targets of a timed fault are drawn with the plan.
+/// A target of a fault. Roles are resolved when it strikes. Random targets of a timed fault are drawn with the spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Target {
@@ -166,7 +167,7 @@ impl Target {
     }
 
     /// The order of resolution: named nodes and roles, then draws among the remaining nodes, then the rest.
-    fn turn(self) -> u8 {
+    fn priority(self) -> u8 {
         match self {
             Self::Node(_) | Self::Leader | Self::Subject => 0,
             Self::Rest => 2,
@@ -190,7 +191,7 @@ impl fmt::Display for Target {
             Self::Node(node) => node.fmt(f),
             role => {
                 let named = Self::ROLES.iter().find(|(_, known)| known == role);
-                f.write_str(named.expect("every role has a name").0)
+                f.write_str(named.expect("Target::ROLES should list every role").0)
             }
         }
     }
@@ -219,13 +220,13 @@ pub struct Roles {
 }
 
 /// Draws one fault's targets. Planning takes nodes from one shuffled deck. A strike reshuffles for each target.
-struct Lots<'a> {
+struct TargetResolver<'a> {
     cast: Cast<'a>,
     rng: &'a mut ChaCha8Rng,
     deck: Vec<NodeId>,
 }
 
-impl<'a> Lots<'a> {
+impl<'a> TargetResolver<'a> {
     fn new(cast: Cast<'a>, rng: &'a mut ChaCha8Rng) -> Self {
         let mut deck = Vec::new();
         if cast.now.is_none() {
@@ -239,8 +240,8 @@ impl<'a> Lots<'a> {
         (1..=self.cast.nodes).map(NodeId).filter(|node| !taken.contains(node)).collect()
     }
 
-    /// In random order.
-    fn mixed(&mut self, mut nodes: Vec<NodeId>) -> Vec<NodeId> {
+    /// Returns the nodes in random order.
+    fn shuffled(&mut self, mut nodes: Vec<NodeId>) -> Vec<NodeId> {
         if self.cast.now.is_none() {
             return self.deck.iter().copied().filter(|node| nodes.contains(node)).collect();
         }
@@ -249,7 +250,7 @@ impl<'a> Lots<'a> {
     }
 
     fn some(&mut self, of: Vec<NodeId>, number: u16) -> Vec<NodeId> {
-        let mut some = self.mixed(of);
+        let mut some = self.shuffled(of);
         some.truncate(usize::from(number));
         if self.cast.now.is_none() {
             some.sort_unstable();
@@ -265,31 +266,33 @@ impl<'a> Lots<'a> {
         let mut sides: Vec<Vec<(usize, Target)>> = vec![Vec::new(); groups.len()];
         let mut taken: Vec<NodeId> = Vec::new();
         let planned = self.cast.now.is_none();
-        for turn in 0..3 {
+        for priority in 0..3 {
             for (side, group) in sides.iter_mut().zip(groups) {
-                for (place, target) in group.iter().enumerate().filter(|(_, target)| target.turn() == turn) {
-                    let Some(nodes) = self.stands_for(*target, &taken) else {
-                        side.push((place, *target));
+                for (index, target) in
+                    group.iter().enumerate().filter(|(_, target)| target.priority() == priority)
+                {
+                    let Some(nodes) = self.nodes_of(*target, &taken) else {
+                        side.push((index, *target));
                         continue;
                     };
                     for node in nodes {
                         if planned || !taken.contains(&node) {
                             taken.push(node);
-                            side.push((place, Target::Node(node)));
+                            side.push((index, Target::Node(node)));
                         }
                     }
                 }
             }
         }
         if planned {
-            // As the scenario lists them.
-            sides.iter_mut().for_each(|side| side.sort_by_key(|(place, _)| *place));
+            // Restore the order in which the scenario lists the targets.
+            sides.iter_mut().for_each(|side| side.sort_by_key(|(index, _)| *index));
         }
         sides.into_iter().map(|side| side.into_iter().map(|(_, target)| target).collect()).collect()
     }
 
     /// The nodes that a target means; `None` if that is not known yet.
-    fn stands_for(&mut self, target: Target, taken: &[NodeId]) -> Option<Vec<NodeId>> {
+    fn nodes_of(&mut self, target: Target, taken: &[NodeId]) -> Option<Vec<NodeId>> {
         let number = target.least(self.cast.nodes);
         let mut free = self.free(taken);
         match (target, self.cast.now) {
@@ -330,7 +333,7 @@ mod tests {
 
     use super::*;
 
-    /// What a list of targets becomes with each of some seeds, before the run and as the fault strikes.
+    /// Resolves the targets with each of 50 seeds. Without `now`, it resolves them as before the run.
     fn resolved(targets: &[Target], now: Option<&Roles>) -> Vec<Vec<Target>> {
         let zones = [vec![NodeId(1), NodeId(2)], vec![NodeId(3)]];
         let cast = Cast { nodes: 5, zones: &zones, now };
@@ -338,17 +341,21 @@ mod tests {
             .resolved(cast, &mut ChaCha8Rng::seed_from_u64(seed))
         {
             Targets::Nodes(targets) => targets,
-            other => panic!("nodes became {other:?}"),
+            other => panic!("Targets::Nodes resolved to {other:?}"),
         };
         (0..50).map(one).collect()
     }
 
     #[test]
-    fn roles_wait_for_the_strike_and_nobody_is_drawn_twice() {
+    fn roles_resolve_at_strike_time_without_duplicates() {
         let targets = [Target::Random, Target::Zone, Target::Leader, Target::Node(NodeId(4)), Target::Random];
         for planned in resolved(&targets, None) {
             assert!(planned.contains(&Target::Leader), "{planned:?}");
-            assert_eq!(planned[planned.len() - 2], Target::Node(NodeId(4)), "they stand as they are listed");
+            assert_eq!(
+                planned[planned.len() - 2],
+                Target::Node(NodeId(4)),
+                "targets should keep their listed order"
+            );
             let last = planned[planned.len() - 1];
             assert!(!planned[..planned.len() - 1].contains(&last), "{planned:?}");
         }
@@ -359,7 +366,7 @@ mod tests {
             assert!(struck.len() == 3 && struck.iter().all(|target| target.node().is_some()), "{struck:?}");
         }
         for struck in resolved(&[Target::Follower], Some(&now)) {
-            assert_eq!(struck, [Target::Node(NodeId(2))], "the others are down, or lead");
+            assert_eq!(struck, [Target::Node(NodeId(2))], "n2 is the only live follower");
         }
         let nobody = Roles { leader: None, up: Vec::new(), subject: None };
         assert!(resolved(&[Target::Leader, Target::Follower], Some(&nobody)).concat().is_empty());

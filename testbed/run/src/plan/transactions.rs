@@ -60,7 +60,7 @@ impl CommitMode {
         ("one-phase", Self::OnePhase),
     ];
 
-    /// Whether the shards choose commit timestamps, so that reads must be noted.
+    /// Whether the data groups choose commit timestamps. They must then record the timestamps of reads.
     pub fn shards_choose(self) -> bool {
         matches!(self, Self::AsyncCommit | Self::OnePhase)
     }
@@ -112,36 +112,36 @@ impl TransactionPlan {
         self.isolation == Isolation::Serializable
     }
 
-    /// The group of a shard, numbered from 0: the scheduler's comes before them.
+    /// The id of a data group, given its number from 0. Group 0 is the scheduler.
     pub fn shard(&self, number: u32) -> GroupId {
-        assert!(number < self.groups(), "there is no shard {number}");
+        assert!(number < self.groups(), "data group {number} is out of range");
         GroupId(number + 1)
     }
 
-    /// The groups of all shards.
+    /// The ids of all data groups.
     pub fn all_shards(&self) -> impl Iterator<Item = GroupId> + use<'_> {
         (0..self.groups()).map(|number| self.shard(number))
     }
 
     /// The name of a key.
-    pub fn key(&self, place: u32) -> Bytes {
-        assert!(place < self.keys, "there is no key {place}");
-        key_name(place)
+    pub fn key(&self, index: u32) -> Bytes {
+        assert!(index < self.keys, "key {index} is out of range");
+        key_name(index)
     }
 
     /// The initial regions, which divide the keys evenly.
     pub fn regions(&self) -> Vec<Region> {
         let start = |number: u32| {
-            let place = u64::from(number) * u64::from(self.keys) / u64::from(self.shards);
-            let place = u32::try_from(place).expect("a place among the keys");
-            if number == 0 { Bytes::default() } else { key_name(place) }
+            let index = u64::from(number) * u64::from(self.keys) / u64::from(self.shards);
+            let index = u32::try_from(index).expect("a key index should fit in u32");
+            if number == 0 { Bytes::default() } else { key_name(index) }
         };
-        // Names of more than a hundred keys do not sort by their numbers.
+        // With over 100 keys, the order of names differs from the order of numbers.
         let mut starts: Vec<Bytes> = (0..self.shards).map(start).collect();
         starts.sort_unstable();
         let region = |number: u32| {
-            let place = number as usize;
-            let span = Span { start: starts[place].clone(), end: starts.get(place + 1).cloned() };
+            let index = number as usize;
+            let span = Span { start: starts[index].clone(), end: starts.get(index + 1).cloned() };
             Region { span, version: 1, group: self.shard(number), moving_from: None }
         };
         (0..self.shards).map(region).collect()

@@ -14,7 +14,7 @@ use program::Node;
 use program::time::{Elapsed, sleep};
 
 use super::ledger::LedgerOf;
-use crate::arrivals::of_client;
+use crate::arrivals::arrivals_of_client;
 
 /// How long a skipped operation takes.
 const SKIPPED: Duration = Duration::from_millis(1);
@@ -32,9 +32,9 @@ pub struct Client<S: Spec> {
 }
 
 /// Clears the waiting flag on drop, so that a timeout around [`Client::call`] clears it too.
-struct Waits<'a>(&'a Cell<bool>);
+struct InFlightGuard<'a>(&'a Cell<bool>);
 
-impl Drop for Waits<'_> {
+impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
         self.0.set(false);
     }
@@ -90,7 +90,7 @@ impl std::error::Error for Failure {}
 
 impl<S: Spec> Client<S> {
     pub(crate) fn new(node: Node, ledger: LedgerOf<S>, only: Option<&[(ClientId, u64)]>) -> Self {
-        let only = only.map(|only| of_client(only, ClientId(node.number())));
+        let only = only.map(|only| arrivals_of_client(only, ClientId(node.number())));
         Self {
             node,
             ledger,
@@ -119,7 +119,7 @@ impl<S: Spec> Client<S> {
     {
         let arrival = self.arrived.replace(self.arrived.get() + 1);
         if self.only.as_ref().is_some_and(|only| !only.contains(&arrival)) {
-            // Whoever only asks, again and again, would never come to an end.
+            // Let time pass: a client that calls in a loop would otherwise spin for ever.
             sleep(SKIPPED).await;
             return Err(Failure::no_effect("this run does without it"));
         }
@@ -136,8 +136,8 @@ impl<S: Spec> Client<S> {
     where
         S::Ret: Clone,
     {
-        assert!(!self.is_waiting.replace(true), "{} does one operation after the other", self.node);
-        let _waits = Waits(&self.is_waiting);
+        assert!(!self.is_waiting.replace(true), "{} already has an operation in flight", self.node);
+        let _guard = InFlightGuard(&self.is_waiting);
         let me = ClientId(self.node.number());
         let began = self.node.clock();
         if let Some(given_up) = self.open.take() {

@@ -11,7 +11,7 @@ use checker::models::Kv;
 use contract::kv::{Op, Ret};
 use contract::{ClientId, History, OpId, Outcome, Time};
 
-use crate::judge::{OfModel, of_model};
+use crate::judge::{ModelCheck, model_check};
 use crate::observe;
 use crate::records::SharedRecords;
 
@@ -34,20 +34,20 @@ impl Ledger<Op, Ret> for SharedRecords {
 }
 
 /// A separate history. The run's records only count its operations.
-struct Own<O, R> {
+struct ModelLedger<O, R> {
     records: SharedRecords,
     history: Rc<RefCell<History<O, R>>>,
 }
 
-impl<O: Display, R: Display> Ledger<O, R> for Own<O, R> {
+impl<O: Display, R: Display> Ledger<O, R> for ModelLedger<O, R> {
     fn invoke(&self, now: Time, client: ClientId, arrival: u64, op: O) -> OpId {
-        self.records.borrow_mut().began(now, client, arrival);
+        self.records.borrow_mut().count_invocation(now, client, arrival);
         self.records.borrow().recorder.with(|timeline| timeline.invoke(now, client, Rc::new(op.to_string())));
         self.history.borrow_mut().invoke(now, client, op)
     }
 
     fn complete(&self, now: Time, client: ClientId, (id, since): (OpId, Time), outcome: Outcome<R>) {
-        self.records.borrow_mut().ended(now, since, &outcome);
+        self.records.borrow_mut().count_outcome(now, since, &outcome);
         observe::complete(&self.records.borrow().recorder, now, client, &outcome, |ret| {
             Rc::new(ret.to_string())
         });
@@ -58,17 +58,17 @@ impl<O: Display, R: Display> Ledger<O, R> for Own<O, R> {
 /// The ledger for operations on an object.
 pub(crate) type LedgerOf<S> = Rc<dyn Ledger<<S as Spec>::Op, <S as Spec>::Ret>>;
 
-/// Returns the ledger and the judge for a model. `None` means that the plan's judge applies.
+/// Returns the ledger and the history check for a model. `None` means that the spec's check applies.
 pub(crate) fn ledger_of<S: Spec + 'static>(
     records: &SharedRecords,
     initial: S,
-) -> (LedgerOf<S>, Option<OfModel>) {
+) -> (LedgerOf<S>, Option<ModelCheck>) {
     let of_store: Rc<dyn Ledger<Op, Ret>> = Rc::new(SharedRecords::clone(records));
     let is_store = (&initial as &dyn Any).downcast_ref() == Some(&Kv::default());
     if let (true, Some(ledger)) = (is_store, (&of_store as &dyn Any).downcast_ref::<LedgerOf<S>>()) {
         return (Rc::clone(ledger), None);
     }
     let history = Rc::new(RefCell::new(History::default()));
-    let own = Own { records: SharedRecords::clone(records), history: Rc::clone(&history) };
-    (Rc::new(own), Some(of_model(history, initial)))
+    let own = ModelLedger { records: SharedRecords::clone(records), history: Rc::clone(&history) };
+    (Rc::new(own), Some(model_check(history, initial)))
 }

@@ -1,7 +1,7 @@
 //! Runs programs: any async function can be a server or a client.
 //!
 //! A *setup* declares the programs. It is called for each run with an empty [`Testbed`]. The spec, the nemesis, the
-//! records, the judge and the report are the same as for a protocol.
+//! records, the history check and the report are the same as for a protocol.
 
 mod client;
 mod ledger;
@@ -29,30 +29,30 @@ use serde::de::DeserializeOwned;
 
 pub use self::client::{Client, Failure};
 use self::ledger::ledger_of;
-use self::system::Programs;
+use self::system::ProgramCluster;
 pub use self::versions::{Named, count_versions};
 pub use crate::compat::{run_programs as run_within, versions};
 use crate::context::{RunContext, RunResult};
 use crate::harness::Harness;
-use crate::judge::Judge;
+use crate::judge::HistoryCheck;
 use crate::limit::{Ask, Unfinished};
 use crate::records::SharedRecords;
 use crate::spec::RunSpec;
 
 type Task<T> = Pin<Box<dyn Future<Output = T>>>;
-type Servers = Rc<dyn Fn(Node) -> Task<Result<(), String>>>;
-type Clients = Box<dyn Fn(Node) -> Task<()>>;
-/// Creates the clients of a run and their judge.
-type Join = Box<dyn FnOnce(&Rc<RunSpec>, &SharedRecords) -> (Clients, Judge)>;
+type ServerProgram = Rc<dyn Fn(Node) -> Task<Result<(), String>>>;
+type ClientProgram = Box<dyn Fn(Node) -> Task<()>>;
+/// Creates the clients of a run and their history check.
+type ClientFactory = Box<dyn FnOnce(&Rc<RunSpec>, &SharedRecords) -> (ClientProgram, HistoryCheck)>;
 
 /// The programs of one run.
 pub struct Testbed {
-    options: options::Options,
-    servers: Option<Servers>,
+    options: options::ProgramOptions,
+    servers: Option<ServerProgram>,
     /// The name of the servers' first version.
     first: String,
-    later: Vec<(String, Servers)>,
-    clients: Option<Join>,
+    later: Vec<(String, ServerProgram)>,
+    clients: Option<ClientFactory>,
     /// Whether clients run transactions.
     transacts: bool,
     on_tokio: bool,
@@ -76,7 +76,7 @@ impl<E: Display> Ended for Result<(), E> {
     }
 }
 
-fn boxed<T: Ended, F: Future<Output = T> + 'static>(program: impl Fn(Node) -> F + 'static) -> Servers {
+fn boxed<T: Ended, F: Future<Output = T> + 'static>(program: impl Fn(Node) -> F + 'static) -> ServerProgram {
     Rc::new(move |node| {
         let program = program(node);
         Box::pin(async move { program.await.error().map_or(Ok(()), Err) })
@@ -86,7 +86,7 @@ fn boxed<T: Ended, F: Future<Output = T> + 'static>(program: impl Fn(Node) -> F 
 impl Testbed {
     fn set_up(setup: &dyn Fn(&mut Self), options: &serde_json::Value) -> Self {
         let mut bed = Self {
-            options: options::Options::new(options),
+            options: options::ProgramOptions::new(options),
             servers: None,
             first: "the first version".to_owned(),
             later: Vec::new(),
@@ -159,7 +159,7 @@ impl Testbed {
             let clients = move |node| -> Task<()> {
                 Box::pin(transacting::run(node, Rc::clone(&of), Rc::clone(&shared), Rc::clone(&request)))
             };
-            (Box::new(clients), Judge::new(spec, true))
+            (Box::new(clients), HistoryCheck::new(spec, true))
         }));
     }
 }
@@ -175,10 +175,11 @@ fn join<S: Spec + 'static, F: Future<Output = ()> + 'static>(
     records: &SharedRecords,
     initial: S,
     program: impl Fn(Client<S>) -> F + 'static,
-) -> (Clients, Judge) {
+) -> (ClientProgram, HistoryCheck) {
     let (ledger, judge) = ledger_of(records, initial);
     let budget = Budget { steps: spec.checks.steps };
-    let judge = judge.map_or_else(|| Judge::new(spec, true), |judge| Judge::Model(judge, budget));
+    let judge =
+        judge.map_or_else(|| HistoryCheck::new(spec, true), |judge| HistoryCheck::Model(judge, budget));
     let only = spec.only.clone();
     let clients =
         move |node| -> Task<()> { Box::pin(program(Client::new(node, Rc::clone(&ledger), only.as_deref()))) };
@@ -212,6 +213,6 @@ pub fn run(
     let join = bed.clients.take().expect("a testbed needs clients: `bed.clients(…)` or `bed.requests(…)`");
     let (clients, judge) = join(&harness.spec, &harness.records);
     harness.judge = judge;
-    let programs = Programs::new(&harness, bed, clients, model);
+    let programs = ProgramCluster::new(&harness, bed, clients, model);
     harness.run(programs, exceeded)
 }

@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 /// The table of options, and the result of reading it.
-pub(super) struct Options {
+pub(super) struct ProgramOptions {
     given: Map<String, Value>,
     /// Whether the setup read the options.
     are_read: bool,
@@ -13,12 +13,13 @@ pub(super) struct Options {
     refused: Option<String>,
 }
 
-impl Options {
+impl ProgramOptions {
     pub(super) fn new(given: &Value) -> Self {
         Self { given: given.as_object().cloned().unwrap_or_default(), are_read: false, refused: None }
     }
 
-    /// Reads the options as a `T`. If they are invalid, returns the default, and [`Options::check`] reports the error.
+    /// Reads the options as a `T`. If they are invalid, returns the default, and [`ProgramOptions::check`] reports the
+    /// error.
     pub(super) fn read<T: Default + Serialize + DeserializeOwned>(&mut self) -> T {
         self.are_read = true;
         merged(&self.given).unwrap_or_else(|error| {
@@ -46,7 +47,7 @@ fn merged<T: Default + Serialize + DeserializeOwned>(given: &Map<String, Value>)
     for (name, value) in given {
         let Some(field) = all.get_mut(name) else {
             let known = all.keys().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
-            // As serde writes it.
+            // Use serde's wording, so that callers can find the field's name in the message.
             return Err(format!("unknown field `{name}`, expected one of {known}"));
         };
         *field = value.clone();

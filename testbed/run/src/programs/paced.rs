@@ -13,7 +13,7 @@ use super::{Client, Failure};
 use crate::arrivals::Arrivals;
 use crate::records::SharedRecords;
 use crate::spec::RunSpec;
-use crate::workload::Operations;
+use crate::workload::OperationGenerator;
 
 /// Operations arrive on the client's own schedule, and queue while another is in flight.
 pub(super) async fn run<F: Future<Output = Result<Ret, Failure>>>(
@@ -23,13 +23,13 @@ pub(super) async fn run<F: Future<Output = Result<Ret, Failure>>>(
     request: Rc<impl Fn(Node, Op) -> F>,
 ) {
     let me = ClientId(client.number());
-    let place = me.slot() % spec.workloads.len();
-    let workload = &spec.workloads[place];
+    let index = me.slot() % spec.workloads.len();
+    let workload = &spec.workloads[index];
     let mut arrivals = Arrivals::new(&spec, me);
-    let mut ops = Operations::new(spec.seed, me, workload, spec.bugs);
+    let mut ops = OperationGenerator::new(spec.seed, me, workload, spec.bugs);
     let mut arrives = Instant::default();
     for arrival in 0.. {
-        arrives += arrivals.gap();
+        arrives += arrivals.next_gap();
         sleep_until(arrives).await;
         if client.only().is_some_and(|only| !only.contains(&arrival)) {
             continue;

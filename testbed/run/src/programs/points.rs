@@ -1,6 +1,6 @@
 //! Fault points and situations in the code of programs, and their entries in the report.
 //!
-//! The plan has a fault for each point that may fire, or one for all points. These faults do not wake the nemesis. It
+//! The spec has a fault for each point that may fire, or one for all points. These faults do not wake the nemesis. It
 //! would act too late for code that reaches a point at the same instant, and it would change the runs of programs
 //! without points.
 
@@ -28,30 +28,30 @@ const ACTIVE: f64 = 0.25;
 const MILLISECOND: u64 = 1_000_000;
 
 /// The points of a run's programs.
-pub(super) struct Points {
+pub(super) struct FaultPoints {
     world: World<Packet>,
     recorder: Recorder,
     coverage: Coverage,
     keys: Keys,
     /// Changes the draws of visits after a branch. Points stay active or inactive.
     salt: Cell<u64>,
-    /// The plan's faults of the kind `chance`.
+    /// The spec's faults of the kind `chance`.
     faults: Vec<PlannedFault>,
-    visited: RefCell<BTreeMap<(&'static str, NodeId), Point>>,
+    visited: RefCell<BTreeMap<(&'static str, NodeId), PointState>>,
     /// When each situation was first reached, and how often.
     reached: RefCell<BTreeMap<&'static str, (Time, u64)>>,
 }
 
 /// A point on a node.
-struct Point {
+struct PointState {
     key: u64,
     /// The millisecond of the latest visit, and the number of earlier visits in that millisecond.
     latest: (u64, u64),
-    windows: Vec<Window>,
+    windows: Vec<ActiveWindow>,
 }
 
 /// A time in which a point is active.
-struct Window {
+struct ActiveWindow {
     /// The fault's name.
     name: String,
     when: Range<Time>,
@@ -62,13 +62,13 @@ struct Window {
     fired: Option<(Time, Time)>,
 }
 
-impl Points {
+impl FaultPoints {
     pub(super) fn new(harness: &Harness<Packet>) -> Self {
         let spec = &harness.spec;
         let keys = Keys::new(spec.world.seed);
         let of_points = spec.faults().filter(|fault| fault.action.kind == Kind::Chance);
         Self {
-            // By their names, points draw for purposes of their own.
+            // Points use their names as draw purposes. Separate keys avoid clashes with the world's purposes.
             keys: Keys::new(Seed(keys.key(Purpose::new("points"), 0))),
             salt: Cell::new(0),
             faults: of_points.cloned().collect(),
@@ -88,19 +88,19 @@ impl Points {
     pub(super) fn fired(&self) -> Vec<Fired> {
         let (visited, reached) = (self.visited.borrow(), self.reached.borrow());
         let windows = visited.iter().flat_map(|((_, node), point)| point.windows.iter().map(|w| (*node, w)));
-        let fired = windows.filter_map(|(node, window)| window.told(node));
+        let fired = windows.filter_map(|(node, window)| window.report_entry(node));
         let situations = reached.iter().map(|(name, (first, times))| Fired::situation(name, *first, *times));
         fired.chain(situations).collect()
     }
 
-    fn point(&self, name: &'static str, node: NodeId) -> Point {
+    fn point(&self, name: &'static str, node: NodeId) -> PointState {
         let is_aimed = |fault: &&PlannedFault| {
             let targets = fault.action.aim.targets();
             fault.is_of_point(name) && targets.iter().any(|at| *at == Target::Rest || at.node() == Some(node))
         };
         let window = |fault: &PlannedFault| {
             let Trigger::At(from) = fault.trigger else { return None };
-            // The same on all nodes.
+            // The stream ignores the node, so a point is active on all nodes or on none.
             let mut draws = self.keys.stream(Purpose::new(name), 0);
             let is_all = fault.is_all_points();
             if is_all && !draws.random_bool(ACTIVE) {
@@ -108,7 +108,7 @@ impl Points {
             }
             let action = fault.action.drawn(&mut draws);
             let lasts = action.lasts.as_ref().map_or(Duration::ZERO, Draw::max);
-            Some(Window {
+            Some(ActiveWindow {
                 name: if is_all { name.to_owned() } else { fault.name.clone() },
                 when: from..from + lasts,
                 share: action.measure(Measure::Share),
@@ -117,7 +117,7 @@ impl Points {
                 fired: None,
             })
         };
-        Point {
+        PointState {
             key: self.keys.key(Purpose::new(name), node.0.into()),
             latest: (0, 0),
             windows: self.faults.iter().filter(is_aimed).filter_map(window).collect(),
@@ -125,7 +125,7 @@ impl Points {
     }
 }
 
-impl program::Points for Points {
+impl program::Points for FaultPoints {
     /// A draw is keyed by the millisecond and the visit's ordinal in it. Removing a visit therefore does not change the
     /// draws of later milliseconds.
     fn fires(&self, point: &'static str, node: NodeId) -> bool {
@@ -169,11 +169,11 @@ impl program::Points for Points {
     }
 }
 
-impl Window {
+impl ActiveWindow {
     /// Returns the report entry, if the point fired. Its action makes the same visits fire again.
-    fn told(&self, node: NodeId) -> Option<Fired> {
+    fn report_entry(&self, node: NodeId) -> Option<Fired> {
         let (first, last) = self.fired?;
-        // In whole milliseconds, which are easier to read: whoever came in the rest of them did not make it fire.
+        // Round outwards to whole milliseconds, which are easier to read. The added visits did not fire.
         let from = Time(first.0 / MILLISECOND * MILLISECOND).max(self.when.start);
         let until = Time((last.0 / MILLISECOND + 1) * MILLISECOND).min(self.when.end);
         Some(Fired {

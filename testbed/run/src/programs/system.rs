@@ -11,10 +11,10 @@ use program::{Machine, Packet, Runtime, Shared};
 use sim::fault::Fault;
 use sim::{Event, Injected, World};
 
-use super::points::Points;
+use super::points::FaultPoints;
 use super::replica::NoReplica;
 use super::versions::Versions;
-use super::{Clients, Testbed};
+use super::{ClientProgram, Testbed};
 use crate::harness::Harness;
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Stop, Wake};
@@ -24,14 +24,14 @@ use crate::spec::RunSpec;
 use crate::system::{SystemUnderTest, inject, node_taken_down};
 use crate::watch::Watch;
 
-/// Machines and what runs on them.
-pub(super) struct Programs {
+/// The machines of a run and their programs.
+pub(super) struct ProgramCluster {
     spec: Rc<RunSpec>,
     failure_model: FailureModel,
     world: World<Packet>,
     shared: Rc<Shared>,
     versions: Versions,
-    program_of_clients: Clients,
+    program_of_clients: ClientProgram,
     /// The nodes that are up.
     nodes: Vec<Option<Machine>>,
     clients: Vec<Machine>,
@@ -39,16 +39,16 @@ pub(super) struct Programs {
     stopped: Rc<RefCell<BTreeMap<NodeId, String>>>,
     /// Receives the states that nodes report.
     watch: Rc<Watch<NoReplica>>,
-    points: Rc<Points>,
+    points: Rc<FaultPoints>,
     /// Runs the programs, if they are written for tokio.
     runtime: Option<Runtime>,
 }
 
-impl Programs {
+impl ProgramCluster {
     pub(super) fn new(
         harness: &Harness<Packet>,
         bed: Testbed,
-        program_of_clients: Clients,
+        program_of_clients: ClientProgram,
         failure_model: FailureModel,
     ) -> Self {
         let (spec, world) = (Rc::clone(&harness.spec), harness.world.clone());
@@ -66,8 +66,8 @@ impl Programs {
         let watch = Rc::new(watch);
         let listener = Rc::clone(&watch);
         shared.listen(Some(Rc::new(move |node, before, after| listener.stepped(node, before, after, &[]))));
-        let points = Rc::new(Points::new(harness));
-        shared.decide(Some(Rc::<Points>::clone(&points)));
+        let points = Rc::new(FaultPoints::new(harness));
+        shared.decide(Some(Rc::<FaultPoints>::clone(&points)));
         Self {
             shared,
             watch,
@@ -106,7 +106,7 @@ impl Programs {
     }
 }
 
-impl SystemUnderTest for Programs {
+impl SystemUnderTest for ProgramCluster {
     type Message = Packet;
 
     fn failure_model(&self) -> FailureModel {
@@ -137,7 +137,7 @@ impl SystemUnderTest for Programs {
                 }
             }
             Event::Timer { .. } | Event::Control(_) | Event::DiskOp { .. } => {
-                unreachable!("programs wait by sleeping")
+                unreachable!("timer, control and disk events never reach programs")
             }
         }
     }
@@ -172,14 +172,14 @@ impl SystemUnderTest for Programs {
     }
 
     fn close(&mut self) {
-        // The listener knows the watch, which knows the world.
+        // Break the reference cycles: the listener holds the watch, which holds the world.
         self.shared.listen(None);
         self.shared.decide(None);
         self.watch.close();
     }
 
     fn finding_of_panic(&self, panic: &Caught) -> Finding {
-        // Tokio ends a run with a panic of its own, once a task has panicked.
+        // After a task panics, tokio raises a second panic. Report the task's panic instead.
         let of_task =
             panics::before_the_last().filter(|_| panic.message.starts_with("a spawned task panicked"));
         let panic = of_task.as_ref().unwrap_or(panic);
@@ -196,7 +196,7 @@ impl SystemUnderTest for Programs {
     }
 }
 
-impl FaultTarget for Programs {
+impl FaultTarget for ProgramCluster {
     fn now(&self) -> Time {
         self.world.now()
     }

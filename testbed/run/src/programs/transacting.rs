@@ -10,10 +10,10 @@ use program::Node;
 use program::time::{Instant, sleep_until, timeout};
 
 use super::Failure;
-use crate::arrivals::{Arrivals, of_client};
-use crate::records::{Did, SharedRecords};
+use crate::arrivals::{Arrivals, arrivals_of_client};
+use crate::records::{SharedRecords, TransactionActions};
 use crate::spec::RunSpec;
-use crate::workload::transactions::{Body, Programs, Step};
+use crate::workload::transactions::{ProgramBody, TransactionGenerator, TransactionOp};
 
 /// Transactions arrive on the client's own schedule, and queue while another is in flight.
 pub(super) async fn run<F: Future<Output = Result<Vec<Action>, Failure>>>(
@@ -23,47 +23,53 @@ pub(super) async fn run<F: Future<Output = Result<Vec<Action>, Failure>>>(
     request: Rc<impl Fn(Node, Vec<Action>) -> F>,
 ) {
     let me = ClientId(node.number());
-    let place = me.slot() % spec.workloads.len();
-    let workload = &spec.workloads[place];
-    let transactions = spec.transactions.as_ref().expect("a scenario with such clients has transactions");
+    let index = me.slot() % spec.workloads.len();
+    let workload = &spec.workloads[index];
+    let transactions =
+        spec.transactions.as_ref().expect("a spec with transaction clients must have a transactions table");
     let mut arrivals = Arrivals::new(&spec, me);
-    let mut programs = Programs::new(spec.seed, me, workload, transactions);
-    let only = spec.only.as_ref().map(|only| of_client(only, me));
+    let mut programs = TransactionGenerator::new(spec.seed, me, workload, transactions);
+    let only = spec.only.as_ref().map(|only| arrivals_of_client(only, me));
     let mut arrives = Instant::default();
     for arrival in 0.. {
-        arrives += arrivals.gap();
-        // Every arrival takes the same draws, whatever comes of it.
+        arrives += arrivals.next_gap();
+        // Draw for skipped arrivals too, so that skipping one does not change later transactions.
         let program = programs.draw();
         sleep_until(arrives).await;
         if only.as_ref().is_some_and(|only| !only.contains(&arrival)) {
             continue;
         }
-        let Body::Lists(steps) = &program.0 else { unreachable!("a scenario's workloads are checked") };
-        let asked: Vec<Action> = steps.iter().map(action).collect();
-        records.borrow_mut().begin(node.clock(), me, arrival, program.may_do());
-        let ended = timeout(workload.timeout, request(node.clone(), asked.clone())).await;
-        let (outcome, did) = match ended.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-            Ok(did) => {
-                let is_done = did.len() == asked.len() && did.iter().zip(&asked).all(does);
-                assert!(is_done, "a transaction does what it was asked to: {asked:?}, and not {did:?}");
-                (Outcome::Committed, Did::Lists(did))
-            }
-            Err(Failure::NoEffect(_)) => (Outcome::Aborted, program.may_do()),
-            Err(Failure::Unknown(_)) => (Outcome::Unknown, program.may_do()),
+        let ProgramBody::Lists(ops) = &program.0 else {
+            unreachable!("programs support only list workloads")
         };
-        records.borrow_mut().end(node.clock(), me, outcome, did);
+        let asked: Vec<Action> = ops.iter().map(action).collect();
+        records.borrow_mut().begin_transaction(node.clock(), me, arrival, program.possible_writes());
+        let ended = timeout(workload.timeout, request(node.clone(), asked.clone())).await;
+        let (outcome, actions) = match ended.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            Ok(actions) => {
+                let is_done = actions.len() == asked.len() && actions.iter().zip(&asked).all(matches_request);
+                assert!(
+                    is_done,
+                    "the transaction should perform the actions {asked:?}, but returned {actions:?}"
+                );
+                (Outcome::Committed, TransactionActions::Lists(actions))
+            }
+            Err(Failure::NoEffect(_)) => (Outcome::Aborted, program.possible_writes()),
+            Err(Failure::Unknown(_)) => (Outcome::Unknown, program.possible_writes()),
+        };
+        records.borrow_mut().end_transaction(node.clock(), me, outcome, actions);
     }
 }
 
-fn action(step: &Step) -> Action {
-    match *step {
-        Step::Read(key) => Action::Read { key: key.into(), values: Vec::new() },
-        Step::Write(key, value) => Action::Append { key: key.into(), value },
+fn action(op: &TransactionOp) -> Action {
+    match *op {
+        TransactionOp::Read(key) => Action::Read { key: key.into(), values: Vec::new() },
+        TransactionOp::Write(key, value) => Action::Append { key: key.into(), value },
     }
 }
 
 /// Whether a performed action matches the requested one.
-fn does((done, asked): (&Action, &Action)) -> bool {
+fn matches_request((done, asked): (&Action, &Action)) -> bool {
     match (done, asked) {
         (Action::Read { key, .. }, Action::Read { key: asked, .. }) => key == asked,
         _ => done == asked,

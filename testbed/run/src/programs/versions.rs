@@ -6,14 +6,14 @@ use std::future::Future;
 use contract::NodeId;
 use program::Node;
 
-use super::{Ended, Servers, Testbed, boxed};
+use super::{Ended, ServerProgram, Testbed, boxed};
 
 /// A version's name and setup.
 pub type Named<'a> = (&'a str, &'a dyn Fn(&mut Testbed));
 
 /// The versions, and which one each node runs.
 pub(super) struct Versions {
-    all: Vec<(String, Servers)>,
+    all: Vec<(String, ServerProgram)>,
     /// The index of each node's version.
     of: Vec<usize>,
 }
@@ -37,12 +37,15 @@ impl Testbed {
     /// Versions of one program, each with a setup of its own. The clients are those of the first.
     pub fn versions(&mut self, setups: &[Named<'_>]) {
         let mut all = Vec::new();
-        // What the first one says of clients is said last, and counts.
+        // Run the setups in reverse, so that the first version's clients overwrite the others'.
         for (name, setup) in setups.iter().rev() {
             setup(self);
-            all.push(((*name).to_owned(), self.servers.take().expect("a version has servers")));
+            all.push((
+                (*name).to_owned(),
+                self.servers.take().expect("each version's setup must call `bed.servers(…)`"),
+            ));
         }
-        let (name, servers) = all.pop().expect("there is a version");
+        let (name, servers) = all.pop().expect("`bed.versions(…)` needs at least one version");
         (self.first, self.servers) = (name, Some(servers));
         all.reverse();
         self.later = all;
@@ -50,12 +53,16 @@ impl Testbed {
 }
 
 impl Versions {
-    pub(super) fn new(first: (String, Servers), later: Vec<(String, Servers)>, nodes: u16) -> Self {
+    pub(super) fn new(
+        first: (String, ServerProgram),
+        later: Vec<(String, ServerProgram)>,
+        nodes: u16,
+    ) -> Self {
         let all = [first].into_iter().chain(later).collect();
         Self { all, of: vec![0; usize::from(nodes)] }
     }
 
-    pub(super) fn program(&self, node: NodeId) -> &Servers {
+    pub(super) fn program(&self, node: NodeId) -> &ServerProgram {
         &self.all[self.of[node.slot()]].1
     }
 

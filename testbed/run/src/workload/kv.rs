@@ -24,7 +24,7 @@ pub struct KvClient {
 }
 
 impl KvClient {
-    /// The operations of one client under a plan's workload.
+    /// The operations of one client under a workload.
     pub fn new(seed: Seed, client: ClientId, plan: &WorkloadPlan) -> Self {
         Self {
             client,
@@ -40,7 +40,7 @@ impl KvClient {
     /// Returns the operation of an arrival, numbered from 0. Calls must be in ascending order. Skipped arrivals still
     /// consume their draws.
     pub fn op(&mut self, arrival: u64) -> Op {
-        assert!(arrival >= self.made, "arrivals are asked for in their order");
+        assert!(arrival >= self.made, "arrivals must be requested in ascending order");
         while self.made < arrival {
             self.draw();
         }
@@ -60,8 +60,9 @@ impl KvClient {
             sum += share;
             kind < sum
         });
-        // The shares sum to one but for rounding.
-        let last = || shares.iter().rposition(|share| *share > 0.0).expect("a mix has an operation in it");
+        // Rounding may leave the sum of shares below 1. The last used operation then takes the rest.
+        let last =
+            || shares.iter().rposition(|share| *share > 0.0).expect("a mix must have a positive share");
         match Op::NAMES[choice.unwrap_or_else(last)] {
             "get" => Op::Get { key },
             "put" => Op::Put { key, value: self.value() },
@@ -70,7 +71,7 @@ impl KvClient {
             "delete" => Op::Delete { key },
             "scan" => Op::Scan { from: key_name(first.min(second)), to: key_name(first.max(second) + 1) },
             "decide" => Op::Decide { key, value: self.value() },
-            other => unreachable!("no workload knows {other}"),
+            other => unreachable!("unknown operation {other}"),
         }
     }
 
@@ -89,8 +90,9 @@ impl KvClient {
     }
 
     fn remember(&mut self, key: &Bytes, value: Option<Bytes>) {
-        let place = place_of(key).filter(|place| *place < self.keys).expect("a workload knows its keys");
-        self.seen[place as usize] = value;
+        let index =
+            key_index(key).filter(|index| *index < self.keys).expect("the key should belong to the workload");
+        self.seen[index as usize] = value;
     }
 
     fn value(&self) -> Bytes {
@@ -98,7 +100,7 @@ impl KvClient {
     }
 }
 
-/// A value that nobody else writes: the client and the operation's number, padded with dots.
+/// A value that is unique in the run: the client and the operation's number, padded with dots.
 pub(super) fn unique_value(prefix: &str, client: ClientId, made: u64, size: usize) -> Bytes {
     let mut value = format!("{prefix}{client}.{made} ").into_bytes();
     value.resize(value.len().max(size), b'.');
@@ -106,6 +108,6 @@ pub(super) fn unique_value(prefix: &str, client: ClientId, made: u64, size: usiz
 }
 
 /// The number of a key.
-fn place_of(key: &Bytes) -> Option<u32> {
+fn key_index(key: &Bytes) -> Option<u32> {
     std::str::from_utf8(key.strip_prefix(b"k")?).ok()?.parse().ok()
 }

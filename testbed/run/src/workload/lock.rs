@@ -40,17 +40,17 @@ const FREE: &str = "free ";
 
 /// A client's progress with its lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Stage {
+enum LockState {
     /// It has not chosen a lock.
-    Outside,
+    Idle,
     /// It wants the lock, and does not know its value.
-    Looks,
+    Polling,
     /// It wants the lock, and saw it free with this value, or missing.
-    Tries(Option<Bytes>),
+    Acquiring(Option<Bytes>),
     /// It holds the lock with this value.
-    Inside(Bytes),
+    Holding(Bytes),
     /// It has sent a release. `Some` means that its value is still stored.
-    Leaves(Option<Bytes>),
+    Releasing(Option<Bytes>),
 }
 
 /// One client's operations.
@@ -62,12 +62,12 @@ pub struct LockClient {
     made: u64,
     /// The current lock.
     lock: u32,
-    stage: Stage,
+    state: LockState,
     bugs: Bugs,
 }
 
 impl LockClient {
-    /// The operations of one client under a plan's workload.
+    /// The operations of one client under a workload.
     pub fn new(seed: Seed, client: ClientId, plan: &WorkloadPlan, bugs: Bugs) -> Self {
         Self {
             client,
@@ -76,7 +76,7 @@ impl LockClient {
             value_size: plan.value_size,
             made: 0,
             lock: 0,
-            stage: Stage::Outside,
+            state: LockState::Idle,
             bugs,
         }
     }
@@ -84,65 +84,65 @@ impl LockClient {
     /// Returns the operation of an arrival, numbered from 0. Calls must be in ascending order. Skipped arrivals only
     /// postpone the client's next step.
     pub fn op(&mut self, arrival: u64) -> Op {
-        assert!(arrival >= self.made, "arrivals are asked for in their order");
+        assert!(arrival >= self.made, "arrivals must be requested in ascending order");
         let (mut lock, mut stays) = (0, false);
         while self.made <= arrival {
             lock = self.draws.random_range(0..self.locks);
             stays = self.draws.random();
             self.made += 1;
         }
-        match std::mem::replace(&mut self.stage, Stage::Looks) {
-            Stage::Outside => {
+        match std::mem::replace(&mut self.state, LockState::Polling) {
+            LockState::Idle => {
                 self.lock = lock;
-                self.look()
+                self.read_lock()
             }
-            Stage::Looks => self.look(),
-            Stage::Tries(free) => self.set(free, ""),
-            Stage::Inside(mine) if stays => {
-                self.stage = Stage::Inside(mine);
-                self.look()
+            LockState::Polling => self.read_lock(),
+            LockState::Acquiring(free) => self.set(free, ""),
+            LockState::Holding(mine) if stays => {
+                self.state = LockState::Holding(mine);
+                self.read_lock()
             }
-            Stage::Inside(_) | Stage::Leaves(_) if self.bugs.has(Bug::LockDeletedBlindly) => {
-                self.stage = Stage::Leaves(None);
+            LockState::Holding(_) | LockState::Releasing(_) if self.bugs.has(Bug::LockDeletedBlindly) => {
+                self.state = LockState::Releasing(None);
                 Op::Delete { key: lock_name(self.lock) }
             }
-            Stage::Inside(mine) | Stage::Leaves(Some(mine)) => {
-                self.stage = Stage::Leaves(None);
+            LockState::Holding(mine) | LockState::Releasing(Some(mine)) => {
+                self.state = LockState::Releasing(None);
                 self.set(Some(mine), FREE)
             }
-            Stage::Leaves(None) => {
-                self.stage = Stage::Leaves(None);
-                self.look()
+            LockState::Releasing(None) => {
+                self.state = LockState::Releasing(None);
+                self.read_lock()
             }
         }
     }
 
     /// Handles the outcome of an operation.
     pub fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>) {
-        let leaves = matches!(self.stage, Stage::Leaves(_));
-        self.stage = match (op, outcome) {
+        let is_releasing = matches!(self.state, LockState::Releasing(_));
+        self.state = match (op, outcome) {
             (Op::Get { .. }, Outcome::Ok(Ret::Value(value))) => match value {
-                Some(value) if self.wrote(value) && leaves => Stage::Leaves(Some(value.clone())),
-                Some(value) if self.wrote(value) => Stage::Inside(value.clone()),
-                // It has left, or the store has put it out.
-                _ if leaves || self.inside().is_some() => Stage::Outside,
-                Some(value) if !value.starts_with(FREE.as_bytes()) => Stage::Looks,
-                free => Stage::Tries(free.clone()),
+                Some(value) if self.wrote(value) && is_releasing => LockState::Releasing(Some(value.clone())),
+                Some(value) if self.wrote(value) => LockState::Holding(value.clone()),
+                // The client's value is gone: its release took effect, or the store lost the lock.
+                _ if is_releasing || self.inside().is_some() => LockState::Idle,
+                Some(value) if !value.starts_with(FREE.as_bytes()) => LockState::Polling,
+                free => LockState::Acquiring(free.clone()),
             },
-            (Op::Cas { .. }, Outcome::Ok(Ret::Swapped(true))) if leaves => Stage::Outside,
-            (Op::Delete { .. }, Outcome::Ok(_)) => Stage::Outside,
-            (Op::Cas { value, .. }, Outcome::Ok(Ret::Swapped(true))) => Stage::Inside(value.clone()),
-            // Whose value stands has to be read.
+            (Op::Cas { .. }, Outcome::Ok(Ret::Swapped(true))) if is_releasing => LockState::Idle,
+            (Op::Delete { .. }, Outcome::Ok(_)) => LockState::Idle,
+            (Op::Cas { value, .. }, Outcome::Ok(Ret::Swapped(true))) => LockState::Holding(value.clone()),
+            // The outcome does not show the holder. Keep the state, so that the next read finds out.
             _ => return,
         };
     }
 
     /// The lock that the client holds, if any.
     pub fn inside(&self) -> Option<u32> {
-        matches!(self.stage, Stage::Inside(_)).then_some(self.lock)
+        matches!(self.state, LockState::Holding(_)).then_some(self.lock)
     }
 
-    fn look(&self) -> Op {
+    fn read_lock(&self) -> Op {
         Op::Get { key: lock_name(self.lock) }
     }
 
@@ -157,9 +157,9 @@ impl LockClient {
     }
 }
 
-/// Locks are keys of their own, which no other workload knows: `l00`, `l01` …
-fn lock_name(place: u32) -> Bytes {
-    format!("l{place:02}").into_bytes().into()
+/// The key of a lock. No other workload uses these keys: `l00`, `l01` …
+fn lock_name(index: u32) -> Bytes {
+    format!("l{index:02}").into_bytes().into()
 }
 
 #[cfg(test)]
@@ -171,13 +171,13 @@ mod tests {
 
     use super::*;
     use crate::counts::LockCounts;
+    use crate::lock_holders::LockHolders;
     use crate::plan::KvMix;
-    use crate::visitors::Visitors;
 
     const CLIENTS: u16 = 4;
     const LOCKS: u32 = 2;
 
-    /// A store of one moment after the other. Whether it compares before it sets is up to the test.
+    /// A sequential store. If `compares` is false, every compare-and-set succeeds.
     struct Store {
         values: BTreeMap<Bytes, Bytes>,
         compares: bool,
@@ -198,17 +198,17 @@ mod tests {
                     self.values.remove(key);
                     Ret::Done
                 }
-                other => panic!("a lock has no use for {other}"),
+                other => panic!("unexpected operation in the lock workload: {other}"),
             }
         }
     }
 
-    /// What a client has asked for, and the answer once the store has one.
-    type UnderWay = Option<(Op, Option<Ret>)>;
+    /// A client's operation in flight, and its answer once the store has applied it.
+    type PendingOperation = Option<(Op, Option<Ret>)>;
 
     /// Clients step in any order. Each operation takes effect somewhere between its beginning and its end. Some are given up,
     /// with or without an effect, and these take effect at any later time, even again. Some arrivals are left out.
-    fn visits(seed: u64, bugs: Bugs, compares: bool) -> LockCounts {
+    fn lock_counts(seed: u64, bugs: Bugs, compares: bool) -> LockCounts {
         let plan = WorkloadPlan {
             kind: KIND.to_owned(),
             rate: 1.0,
@@ -222,9 +222,9 @@ mod tests {
         };
         let mut draws = ChaCha8Rng::seed_from_u64(seed);
         let client = |id| (LockClient::new(Seed(seed), ClientId(id), &plan, bugs), 0, None);
-        let mut clients: Vec<(LockClient, u64, UnderWay)> = (1..=CLIENTS).map(client).collect();
+        let mut clients: Vec<(LockClient, u64, PendingOperation)> = (1..=CLIENTS).map(client).collect();
         let mut store = Store { values: BTreeMap::new(), compares };
-        let (mut late, mut visitors) = (Vec::<Op>::new(), Visitors::default());
+        let (mut late, mut lock_holders) = (Vec::<Op>::new(), LockHolders::default());
         for _ in 0..4000 {
             if !late.is_empty() && draws.random_bool(0.1) {
                 store.apply(&late[draws.random_range(0..late.len())]);
@@ -252,25 +252,29 @@ mod tests {
                 }
             };
             if client.inside() != before {
-                visitors.moved(before, client.inside());
+                lock_holders.record_change(before, client.inside());
             }
         }
-        visitors.counts
+        lock_holders.counts
     }
 
     #[test]
-    fn nobody_meets_anybody_inside_whatever_is_lost_late_or_repeated() {
+    fn lock_is_exclusive_despite_lost_and_repeated_requests() {
         for seed in 0..200 {
-            let LockCounts { taken, shared } = visits(seed, Bugs::NONE, true);
+            let LockCounts { taken, shared } = lock_counts(seed, Bugs::NONE, true);
             assert_eq!(shared, 0, "seed {seed}");
-            assert!(taken >= 50, "seed {seed}: locks were taken {taken} times only");
+            assert!(taken >= 50, "seed {seed}: locks were taken only {taken} times");
         }
     }
 
     #[test]
-    fn clients_meet_where_the_store_or_a_client_does_not_compare() {
-        let shared = |bugs, compares| (0..20).map(|seed| visits(seed, bugs, compares).shared).sum::<u64>();
-        assert!(shared(Bugs::NONE, false) > 0, "the store sets without a look");
-        assert!(shared(Bugs(Some(Bug::LockDeletedBlindly)), true) > 0, "who leaves deletes the lock");
+    fn lock_is_shared_without_compare_and_set() {
+        let shared =
+            |bugs, compares| (0..20).map(|seed| lock_counts(seed, bugs, compares).shared).sum::<u64>();
+        assert!(shared(Bugs::NONE, false) > 0, "a store that never compares should break mutual exclusion");
+        assert!(
+            shared(Bugs(Some(Bug::LockDeletedBlindly)), true) > 0,
+            "releasing by delete should break mutual exclusion"
+        );
     }
 }

@@ -19,15 +19,15 @@ pub fn own_operations(kind: &str) -> Option<&'static [&'static str]> {
 
 /// Generates one client's key-value operations, for any workload.
 #[non_exhaustive]
-pub enum Operations {
+pub enum OperationGenerator {
     /// The workload `kv`.
     Kv(KvClient),
     /// The workload `lock`.
     Lock(LockClient),
 }
 
-impl Operations {
-    /// The operations of one client under a plan's workload.
+impl OperationGenerator {
+    /// The operations of one client under a workload.
     pub fn new(seed: Seed, client: ClientId, plan: &WorkloadPlan, bugs: Bugs) -> Self {
         match plan.kind.as_str() {
             lock::KIND => Self::Lock(LockClient::new(seed, client, plan, bugs)),
@@ -37,7 +37,7 @@ impl Operations {
 
     /// The operation of an arrival, numbered from 0. Arrivals are asked for in ascending order.
     pub fn op(&mut self, arrival: u64, records: &SharedRecords) -> Op {
-        self.moving(records, |operations| match operations {
+        self.tracking_locks(records, |operations| match operations {
             Self::Kv(client) => client.op(arrival),
             Self::Lock(client) => client.op(arrival),
         })
@@ -45,26 +45,26 @@ impl Operations {
 
     /// Handles the outcome of an operation.
     pub fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>, records: &SharedRecords) {
-        self.moving(records, |operations| match (operations, outcome) {
+        self.tracking_locks(records, |operations| match (operations, outcome) {
             (Self::Kv(client), Outcome::Ok(ret)) => client.learn(op, ret),
             (Self::Kv(_), _) => {}
             (Self::Lock(client), _) => client.learn(op, outcome),
         });
     }
 
-    /// Runs `does`, and records any lock that the client acquires or releases in it.
-    fn moving<T>(&mut self, records: &SharedRecords, does: impl FnOnce(&mut Self) -> T) -> T {
-        let before = self.inside();
-        let done = does(self);
-        let after = self.inside();
+    /// Runs `work`, and records any lock that the client acquires or releases in it.
+    fn tracking_locks<T>(&mut self, records: &SharedRecords, work: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.held_lock();
+        let done = work(self);
+        let after = self.held_lock();
         if before != after {
-            records.borrow_mut().visitors.moved(before, after);
+            records.borrow_mut().lock_holders.record_change(before, after);
         }
         done
     }
 
     /// The lock that the client holds, if any.
-    fn inside(&self) -> Option<u32> {
+    fn held_lock(&self) -> Option<u32> {
         match self {
             Self::Kv(_) => None,
             Self::Lock(client) => client.inside(),

@@ -7,13 +7,13 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use crate::plan::{TransactionPlan, WorkloadPlan, key_name};
-use crate::records::{Did, Recorded};
+use crate::records::{Recorded, TransactionActions};
 use crate::report::Finding;
 
 /// The initial balance of every account.
 const OPENING: u64 = 100;
 
-/// An open transaction of a key-value store, on which a [`Program`] runs.
+/// An open transaction of a key-value store, on which a [`TransactionProgram`] runs.
 pub trait Transaction {
     /// The reason why the transaction cannot continue.
     type Error;
@@ -27,14 +27,14 @@ pub trait Transaction {
 
 /// The operations of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program(pub(crate) Body);
+pub struct TransactionProgram(pub(crate) ProgramBody);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Body {
+pub(crate) enum ProgramBody {
     /// Reads lists and appends to lists, in order.
-    Lists(Vec<Step>),
+    Lists(Vec<TransactionOp>),
     /// Reads registers and writes registers, in order.
-    Registers(Vec<Step>),
+    Registers(Vec<TransactionOp>),
     /// Only gets a timestamp.
     Nothing,
     /// Moves an amount between two accounts, if the first has enough.
@@ -43,25 +43,25 @@ pub(crate) enum Body {
     Total { accounts: u32 },
 }
 
-/// One step over lists or registers.
+/// One operation on a list or a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum TransactionOp {
     Read(u32),
     Write(u32, u64),
 }
 
-/// What a program did and saw.
+/// The actions that a program performed, and any violation that it observed.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Ran {
+pub struct ProgramOutput {
     /// The actions for the isolation checker. Until the program has run, these are its possible writes.
-    pub did: Did,
+    pub actions: TransactionActions,
     /// A violation to report if the transaction commits.
-    pub wrong: Option<Finding>,
+    pub finding: Option<Finding>,
 }
 
-/// One client's programs. Each takes draws of its own, so that none depends on how another one ended.
-pub struct Programs {
+/// Generates one client's transactions. No transaction depends on the outcome of an earlier one.
+pub struct TransactionGenerator {
     client: ClientId,
     draws: ChaCha8Rng,
     kind: &'static str,
@@ -86,15 +86,15 @@ pub fn kind(name: &str) -> Option<(&'static str, Option<Recorded>)> {
     KINDS.into_iter().find(|(kind, _)| *kind == name)
 }
 
-impl Programs {
-    /// The programs of a client under a workload.
+impl TransactionGenerator {
+    /// Creates the generator of a client under a workload.
     pub fn new(
         seed: Seed,
         client: ClientId,
         workload: &WorkloadPlan,
         transactions: &TransactionPlan,
     ) -> Self {
-        let (kind, _) = kind(&workload.kind).expect("a scenario's workloads are checked");
+        let (kind, _) = kind(&workload.kind).expect("the workload should be a transaction workload");
         Self {
             client,
             draws: Keys::new(seed).stream(Purpose::new("workload"), u64::from(client.0)),
@@ -107,65 +107,69 @@ impl Programs {
     }
 
     /// Draws the next program.
-    pub fn draw(&mut self) -> Program {
-        Program(match self.kind {
-            "list-append" => Body::Lists(self.steps()),
-            "rw-register" => Body::Registers(self.steps()),
+    pub fn draw(&mut self) -> TransactionProgram {
+        TransactionProgram(match self.kind {
+            "list-append" => ProgramBody::Lists(self.ops()),
+            "rw-register" => ProgramBody::Registers(self.ops()),
             "long-fork" => self.fork(),
-            "timestamps" => Body::Nothing,
+            "timestamps" => ProgramBody::Nothing,
             "write-skew" => self.skew(),
             "bank" => self.banking(),
-            other => unreachable!("{other} is no kind of transactions"),
+            other => unreachable!("unknown transaction workload {other}"),
         })
     }
 
-    /// A value that nobody else appends.
+    /// A value that is unique in the run.
     fn value(&mut self) -> u64 {
         self.made += 1;
         u64::from(self.client.0) << 32 | self.made
     }
 
-    fn steps(&mut self) -> Vec<Step> {
+    fn ops(&mut self) -> Vec<TransactionOp> {
         let (least, most) = self.actions;
-        let steps = self.draws.random_range(least..=most);
-        let step = |_| {
+        let ops = self.draws.random_range(least..=most);
+        let op = |_| {
             let key = self.draws.random_range(0..self.keys);
             if self.draws.random::<f64>() < self.reads {
-                Step::Read(key)
+                TransactionOp::Read(key)
             } else {
-                Step::Write(key, self.value())
+                TransactionOp::Write(key, self.value())
             }
         };
-        (0..steps).map(step).collect()
+        (0..ops).map(op).collect()
     }
 
     /// Appends to one list or reads two, to test whether all readers see single writes in the same order.
-    fn fork(&mut self) -> Body {
+    fn fork(&mut self) -> ProgramBody {
         let (one, other) = (self.draws.random_range(0..self.keys), self.draws.random_range(0..self.keys));
         let reads = self.draws.random::<f64>() < self.reads;
-        Body::Lists(if reads {
-            vec![Step::Read(one), Step::Read(other)]
+        ProgramBody::Lists(if reads {
+            vec![TransactionOp::Read(one), TransactionOp::Read(other)]
         } else {
-            vec![Step::Write(one, self.value())]
+            vec![TransactionOp::Write(one, self.value())]
         })
     }
 
     /// Reads two lists, and appends to one of them.
-    fn skew(&mut self) -> Body {
+    fn skew(&mut self) -> ProgramBody {
         let pair = self.draws.random_range(0..self.keys.div_ceil(2)) * 2;
         let (one, other) = (pair, (pair + 1) % self.keys);
         let written = if self.draws.random() { one } else { other };
-        Body::Lists(vec![Step::Read(one), Step::Read(other), Step::Write(written, self.value())])
+        ProgramBody::Lists(vec![
+            TransactionOp::Read(one),
+            TransactionOp::Read(other),
+            TransactionOp::Write(written, self.value()),
+        ])
     }
 
-    fn banking(&mut self) -> Body {
+    fn banking(&mut self) -> ProgramBody {
         let (from, to) = (self.draws.random_range(0..self.keys), self.draws.random_range(0..self.keys));
         let amount = self.draws.random_range(1..=5);
         let reads: f64 = self.draws.random();
         if reads < self.reads || from == to {
-            Body::Total { accounts: self.keys }
+            ProgramBody::Total { accounts: self.keys }
         } else {
-            Body::Transfer { from, to, amount }
+            ProgramBody::Transfer { from, to, amount }
         }
     }
 }
@@ -173,67 +177,76 @@ impl Programs {
 /// The suffix of an account's key. The key sorts just after the list with the same number.
 const ACCOUNT: u8 = b'a';
 
-fn account_name(place: u32) -> Bytes {
-    [&key_name(place)[..], &[ACCOUNT]].concat().into()
+fn account_name(index: u32) -> Bytes {
+    [&key_name(index)[..], &[ACCOUNT]].concat().into()
 }
 
-fn register_name(place: u32) -> Bytes {
-    [&key_name(place)[..], b"r"].concat().into()
+fn register_name(index: u32) -> Bytes {
+    [&key_name(index)[..], b"r"].concat().into()
 }
 
-impl Program {
+impl TransactionProgram {
     /// The program's possible writes, whatever its outcome.
-    pub fn may_do(&self) -> Did {
+    pub fn possible_writes(&self) -> TransactionActions {
         match &self.0 {
-            Body::Lists(steps) => Did::Lists(steps.iter().filter_map(append).collect()),
-            Body::Registers(steps) => Did::Registers(steps.iter().filter_map(write).collect()),
-            Body::Nothing | Body::Transfer { .. } | Body::Total { .. } => Did::Other,
+            ProgramBody::Lists(ops) => TransactionActions::Lists(ops.iter().filter_map(append).collect()),
+            ProgramBody::Registers(ops) => {
+                TransactionActions::Registers(ops.iter().filter_map(write).collect())
+            }
+            ProgramBody::Nothing | ProgramBody::Transfer { .. } | ProgramBody::Total { .. } => {
+                TransactionActions::Other
+            }
         }
     }
 
-    /// The result before the program has run.
-    pub fn start(&self) -> Ran {
-        Ran { did: self.may_do(), wrong: None }
+    /// The output before the program has run.
+    pub fn initial_output(&self) -> ProgramOutput {
+        ProgramOutput { actions: self.possible_writes(), finding: None }
     }
 
-    /// The keys that it may write; with `all`, those that it reads, too.
-    pub fn may_write(&self, all: bool) -> Vec<Bytes> {
-        let of_steps = |steps: &[Step], name: fn(u32) -> Bytes| {
-            let writes = steps.iter().any(|step| matches!(step, Step::Write(..)));
-            let wanted = steps.iter().filter_map(|step| match step {
-                Step::Write(key, _) => Some(name(*key)),
-                Step::Read(key) => (all && writes).then(|| name(*key)),
+    /// The keys that the program may write, in order. With `include_reads`, a program that writes also lists the keys
+    /// that it reads.
+    pub fn keys_to_lock(&self, include_reads: bool) -> Vec<Bytes> {
+        let keys_of = |ops: &[TransactionOp], name: fn(u32) -> Bytes| {
+            let writes = ops.iter().any(|op| matches!(op, TransactionOp::Write(..)));
+            let wanted = ops.iter().filter_map(|op| match op {
+                TransactionOp::Write(key, _) => Some(name(*key)),
+                TransactionOp::Read(key) => (include_reads && writes).then(|| name(*key)),
             });
             wanted.collect()
         };
         let mut keys: Vec<Bytes> = match &self.0 {
-            Body::Lists(steps) => of_steps(steps, key_name),
-            Body::Registers(steps) => of_steps(steps, register_name),
-            Body::Transfer { from, to, .. } => [*from, *to].map(account_name).to_vec(),
-            Body::Total { .. } | Body::Nothing => Vec::new(),
+            ProgramBody::Lists(ops) => keys_of(ops, key_name),
+            ProgramBody::Registers(ops) => keys_of(ops, register_name),
+            ProgramBody::Transfer { from, to, .. } => [*from, *to].map(account_name).to_vec(),
+            ProgramBody::Total { .. } | ProgramBody::Nothing => Vec::new(),
         };
-        // Whoever locks in one order does not wait in a circle.
+        // All clients lock keys in sorted order, which prevents deadlocks.
         keys.sort_unstable();
         keys.dedup();
         keys
     }
 
-    /// Runs it up to its commit.
-    pub async fn run<T: Transaction>(&self, transaction: &mut T, ran: &mut Ran) -> Result<(), T::Error> {
+    /// Runs the program. The caller commits the transaction.
+    pub async fn run<T: Transaction>(
+        &self,
+        transaction: &mut T,
+        output: &mut ProgramOutput,
+    ) -> Result<(), T::Error> {
         match &self.0 {
-            Body::Lists(steps) => run_lists(steps, transaction, ran).await?,
-            Body::Registers(steps) => run_registers(steps, transaction, ran).await?,
-            Body::Nothing => {}
-            Body::Transfer { from, to, amount } => {
+            ProgramBody::Lists(ops) => run_lists(ops, transaction, output).await?,
+            ProgramBody::Registers(ops) => run_registers(ops, transaction, output).await?,
+            ProgramBody::Nothing => {}
+            ProgramBody::Transfer { from, to, amount } => {
                 let (from, to) = (account_name(*from), account_name(*to));
-                let rich = decode_amount(transaction.get(&from).await?);
-                let poor = decode_amount(transaction.get(&to).await?);
-                if let Some(rest) = rich.checked_sub(*amount) {
+                let source_balance = decode_amount(transaction.get(&from).await?);
+                let target_balance = decode_amount(transaction.get(&to).await?);
+                if let Some(rest) = source_balance.checked_sub(*amount) {
                     transaction.put(from, encode_number(rest));
-                    transaction.put(to, encode_number(poor + amount));
+                    transaction.put(to, encode_number(target_balance + amount));
                 }
             }
-            Body::Total { accounts } => {
+            ProgramBody::Total { accounts } => {
                 let mut pairs = transaction.scan().await?;
                 pairs.retain(|(key, _)| key.last() == Some(&ACCOUNT));
                 let written: u64 = pairs.iter().map(|(_, value)| decode_amount(Some(value.clone()))).sum();
@@ -244,7 +257,7 @@ impl Program {
                     let evidence = pairs.iter().map(line).collect();
                     let message =
                         format!("a snapshot of all accounts sums up to {total} instead of {expected}");
-                    ran.wrong = Some(Finding::of_run("bank", message, evidence));
+                    output.finding = Some(Finding::of_run("bank", message, evidence));
                 }
             }
         }
@@ -252,60 +265,60 @@ impl Program {
     }
 }
 
-fn append(step: &Step) -> Option<lists::Action> {
-    match *step {
-        Step::Write(key, value) => Some(lists::Action::Append { key: key.into(), value }),
-        Step::Read(_) => None,
+fn append(op: &TransactionOp) -> Option<lists::Action> {
+    match *op {
+        TransactionOp::Write(key, value) => Some(lists::Action::Append { key: key.into(), value }),
+        TransactionOp::Read(_) => None,
     }
 }
 
-fn write(step: &Step) -> Option<registers::Action> {
-    match *step {
-        Step::Write(key, value) => Some(registers::Action::Write { key: key.into(), value }),
-        Step::Read(_) => None,
+fn write(op: &TransactionOp) -> Option<registers::Action> {
+    match *op {
+        TransactionOp::Write(key, value) => Some(registers::Action::Write { key: key.into(), value }),
+        TransactionOp::Read(_) => None,
     }
 }
 
 async fn run_lists<T: Transaction>(
-    steps: &[Step],
+    ops: &[TransactionOp],
     transaction: &mut T,
-    ran: &mut Ran,
+    output: &mut ProgramOutput,
 ) -> Result<(), T::Error> {
     let mut actions = Vec::new();
-    for step in steps {
-        let (Step::Read(key) | Step::Write(key, _)) = *step;
+    for op in ops {
+        let (TransactionOp::Read(key) | TransactionOp::Write(key, _)) = *op;
         let name = key_name(key);
         let mut values = decode_list(transaction.get(&name).await?);
-        if let Step::Write(_, value) = *step {
+        if let TransactionOp::Write(_, value) = *op {
             values.push(value);
             transaction.put(name, encode_list(&values));
         }
         let read = lists::Action::Read { key: key.into(), values };
-        actions.push(append(step).unwrap_or(read));
+        actions.push(append(op).unwrap_or(read));
     }
-    ran.did = Did::Lists(actions);
+    output.actions = TransactionActions::Lists(actions);
     Ok(())
 }
 
 async fn run_registers<T: Transaction>(
-    steps: &[Step],
+    ops: &[TransactionOp],
     transaction: &mut T,
-    ran: &mut Ran,
+    output: &mut ProgramOutput,
 ) -> Result<(), T::Error> {
     let mut actions = Vec::new();
-    for step in steps {
-        match *step {
-            Step::Read(key) => {
+    for op in ops {
+        match *op {
+            TransactionOp::Read(key) => {
                 let value = transaction.get(&register_name(key)).await?.map(decode_number);
                 actions.push(registers::Action::Read { key: key.into(), value });
             }
-            Step::Write(key, value) => {
+            TransactionOp::Write(key, value) => {
                 transaction.put(register_name(key), encode_number(value));
-                actions.extend(write(step));
+                actions.extend(write(op));
             }
         }
     }
-    ran.did = Did::Registers(actions);
+    output.actions = TransactionActions::Registers(actions);
     Ok(())
 }
 
@@ -315,15 +328,16 @@ fn encode_number(number: u64) -> Bytes {
 
 fn decode_number(stored: Bytes) -> u64 {
     let decode = |bytes: &Bytes| std::str::from_utf8(bytes).ok()?.parse().ok();
-    decode(&stored).expect("a number is what was encoded")
+    decode(&stored).expect("the stored value should be a decimal number")
 }
 
 fn encode_list(values: &[u64]) -> Bytes {
-    postcard::to_stdvec(values).expect("a list encodes into memory").into()
+    postcard::to_stdvec(values).expect("encoding a list into a Vec cannot fail").into()
 }
 
 fn decode_list(stored: Option<Bytes>) -> Vec<u64> {
-    let decode = |bytes: Bytes| postcard::from_bytes(&bytes).expect("a list is what was encoded");
+    let decode =
+        |bytes: Bytes| postcard::from_bytes(&bytes).expect("the stored value should decode as a list");
     stored.map_or_else(Vec::new, decode)
 }
 

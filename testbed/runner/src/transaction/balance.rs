@@ -1,21 +1,21 @@
-//! Balances data across shards, as PD does for TiKV. Shard leaders report their sizes to the scheduler, which moves a
-//! region from the fullest shard to the emptiest. A large region is split first.
+//! Balances data across data groups, as PD does for TiKV. Their leaders report sizes to the scheduler, which moves a
+//! region from the fullest group to the emptiest. A large region is split first.
 
 use contract::{Bytes, GroupId, Time};
 use protocols::percolator::{Op, Region, Ret, SCHEDULER, SchedulerOp, ShardOp};
 
-use super::database::{Database, Unanswered};
-use crate::session::Wire;
+use super::database::{Database, RequestTimeout};
+use crate::session::WireMessage;
 
-/// How far two groups may be apart, in pairs, before anything moves.
+/// The difference in size between two groups, in pairs, up to which no region moves.
 const TOLERANCE: u64 = 0;
 
 /// Begins one split or move, if it helps. Returns the new region map.
-pub(super) async fn even_out<M: Wire>(
+pub(super) async fn even_out<M: WireMessage>(
     database: &Database<M>,
     split_above: Option<u64>,
     until: Time,
-) -> Result<Vec<Region>, Unanswered> {
+) -> Result<Vec<Region>, RequestTimeout> {
     if let Some(above) = split_above
         && let Some((at, to)) = split_of_largest(database, above, until).await?
     {
@@ -29,23 +29,23 @@ pub(super) async fn even_out<M: Wire>(
 }
 
 /// Returns the split key of the largest region, if it is too large, and the group for its second half.
-async fn split_of_largest<M: Wire>(
+async fn split_of_largest<M: WireMessage>(
     database: &Database<M>,
     above: u64,
     until: Time,
-) -> Result<Option<(Bytes, GroupId)>, Unanswered> {
+) -> Result<Option<(Bytes, GroupId)>, RequestTimeout> {
     let asked = Op::Scheduler(SchedulerOp::Largest { above });
-    let (region, least) = match database.link.ask(SCHEDULER, asked, until).await.ok_or(Unanswered)? {
+    let (region, least) = match database.link.ask(SCHEDULER, asked, until).await.ok_or(RequestTimeout)? {
         Ret::Largest(Some(found)) => found,
         Ret::Largest(None) => return Ok(None),
-        other => unreachable!("the scheduler was asked for the largest region and answered {other}"),
+        other => unreachable!("unexpected answer to Largest: {other}"),
     };
     let op = ShardOp::Middle { span: region.span };
     let asked = Op::Shard { version: region.version, op };
-    match database.link.ask(region.group, asked, until).await.ok_or(Unanswered)? {
+    match database.link.ask(region.group, asked, until).await.ok_or(RequestTimeout)? {
         Ret::Middle(middle) => Ok(middle.map(|at| (at, least))),
-        // It has gone elsewhere since.
+        // The region has moved or split since the scheduler answered.
         Ret::NotHere => Ok(None),
-        other => unreachable!("a shard that was asked for a middle answered {other}"),
+        other => unreachable!("unexpected answer to Middle: {other}"),
     }
 }

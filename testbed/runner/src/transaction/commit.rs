@@ -6,26 +6,27 @@
 //! | Mode | What is different |
 //! |---|---|
 //! | pessimistic | keys are locked before anything is read; a conflict moves the snapshot, it aborts nothing |
-//! | async commit | committed once all keys are locked: the shards choose the timestamp, above every read of them |
+//! | async commit | committed once all keys are locked: the groups choose a timestamp above all reads of the keys |
 //! | one-phase commit | keys of one region: locked and committed at once |
 
 use std::collections::BTreeMap;
 
-use contract::{Bug, Bytes, Time};
+use contract::{Bytes, Time};
 use protocols::percolator::{Mutation, MutationKind, Prewrite, Ret, ShardOp, Timestamp};
 use run::plan::CommitMode;
 use run::report::Finding;
 use run::workload::transactions;
 
-use super::database::{Database, Parts, Unanswered};
-use crate::session::Wire;
+use super::bugs;
+use super::database::{Database, RegionAnswers, RequestTimeout};
+use crate::session::WireMessage;
 
 /// How long work goes on in the background after the client has its answer, in nanoseconds.
-const AFTERWARDS: u64 = 2_000_000_000;
+const BACKGROUND_TIMEOUT_NS: u64 = 2_000_000_000;
 
 /// Why a transaction did not commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Failed {
+pub(crate) enum TransactionError {
     /// It took no effect.
     Aborted,
     /// It may have taken effect, or may yet.
@@ -33,8 +34,8 @@ pub(crate) enum Failed {
 }
 
 /// Before the second phase nothing can have taken effect.
-impl From<Unanswered> for Failed {
-    fn from(_: Unanswered) -> Self {
+impl From<RequestTimeout> for TransactionError {
+    fn from(_: RequestTimeout) -> Self {
         Self::Aborted
     }
 }
@@ -55,14 +56,14 @@ pub(crate) struct Transaction<M> {
     leaves_after: Option<u32>,
 }
 
-impl<M: Wire> Transaction<M> {
-    /// Begins. A pessimistic transaction locks the keys that it may write.
+impl<M: WireMessage> Transaction<M> {
+    /// Begins a transaction. A pessimistic transaction locks the keys that it may write.
     pub(crate) async fn begin(
         database: &Database<M>,
         may_write: &[Bytes],
         leaves_after: Option<u32>,
         until: Time,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, TransactionError> {
         let start = database.timestamp(until).await?;
         let mut transaction = Self {
             database: database.clone(),
@@ -84,7 +85,7 @@ impl<M: Wire> Transaction<M> {
         Ok(transaction)
     }
 
-    async fn acquire(&mut self, keys: &[Bytes]) -> Result<(), Failed> {
+    async fn acquire(&mut self, keys: &[Bytes]) -> Result<(), TransactionError> {
         let (start, until) = (self.start, self.until);
         let primary = keys[0].clone();
         let ttl = self.ttl();
@@ -93,7 +94,7 @@ impl<M: Wire> Transaction<M> {
             let for_update = self.snapshot;
             let primary = primary.clone();
             let op = move |keys| ShardOp::Acquire { keys, primary: primary.clone(), start, for_update, ttl };
-            let answers = self.database.spread(&left, op, until).await?;
+            let answers = self.database.ask_regions(&left, op, until).await?;
             left.clear();
             for (keys, answer) in answers {
                 match answer {
@@ -107,21 +108,22 @@ impl<M: Wire> Transaction<M> {
                         self.snapshot = self.snapshot.max(self.database.timestamp(until).await?);
                         left.extend(keys);
                     }
-                    Ret::RolledBack => return Err(Failed::Aborted),
-                    other => unreachable!("a lock was answered {other}"),
+                    Ret::RolledBack => return Err(TransactionError::Aborted),
+                    other => unreachable!("unexpected answer to Acquire: {other}"),
                 }
             }
         }
-        // Keys locked early have not changed since: all of them are as they were at the last moment.
+        // A locked key cannot change, so the final snapshot is also valid for keys locked earlier.
         Ok(())
     }
 
     fn ttl(&self) -> u64 {
-        u64::try_from(self.database.store.layout.lock_ttl.as_micros()).expect("a life of a lock fits")
+        u64::try_from(self.database.store.layout.lock_ttl.as_micros())
+            .expect("the lock TTL should fit in 64 bits of microseconds")
     }
 
     /// Commits the writes, if there are any.
-    pub(crate) async fn commit(mut self) -> Result<(), Failed> {
+    pub(crate) async fn commit(mut self) -> Result<(), TransactionError> {
         if self.writes.is_empty() {
             self.abandon();
             return Ok(());
@@ -131,41 +133,46 @@ impl<M: Wire> Transaction<M> {
             mutations.extend(self.reads.keys().map(|key| (key.clone(), MutationKind::Lock)));
         }
         let writes = std::mem::take(&mut self.writes);
-        // Whoever has met a lock of the first kind asks that primary: it stays the one that decides.
-        let primary = self.acquired.first().or(writes.keys().next()).expect("there is a write").clone();
+        // Keep the pessimistic locks' primary: other clients already resolve against it.
+        let primary = self
+            .acquired
+            .first()
+            .or(writes.keys().next())
+            .expect("a committing transaction should have a write")
+            .clone();
         mutations.extend(writes.into_iter().map(|(key, value)| (key, MutationKind::Put(value))));
         let keys: Vec<Bytes> = mutations.keys().cloned().collect();
-        assert!(keys.contains(&primary), "the key that decides is locked with the others");
+        assert!(keys.contains(&primary), "the primary must be among the prewritten keys");
         self.leave_if_due()?;
         let mut mode = self.database.store.layout.mode;
         if mode == CommitMode::OnePhase {
-            if let Some(done) = self.commit_at_once(&mutations, &primary, &keys).await {
+            if let Some(done) = self.commit_one_phase(&mutations, &primary, &keys).await {
                 return done;
             }
             mode = CommitMode::AsyncCommit;
         }
         match self.prewrite(mode, &mutations, &primary, &keys).await {
             Ok(least) if mode.shards_choose() => {
-                self.finish(keys, least);
+                self.commit_in_background(keys, least);
                 Ok(())
             }
             Ok(_) => self.commit_primary(primary, keys).await,
-            // It may be that all keys are locked, and that somebody sees to the rest.
-            Err(Failed::Unknown) if mode.shards_choose() => Err(Failed::Unknown),
+            // All keys may be prewritten. Another client can then commit them, so do not roll back.
+            Err(TransactionError::Unknown) if mode.shards_choose() => Err(TransactionError::Unknown),
             Err(_) => {
-                self.give_up(keys);
-                Err(Failed::Aborted)
+                self.roll_back_in_background(keys);
+                Err(TransactionError::Aborted)
             }
         }
     }
 
-    /// Both phases in one, as long as one region holds all keys; `None` if none does.
-    async fn commit_at_once(
+    /// Commits in one phase. Returns `None` if the keys span several regions.
+    async fn commit_one_phase(
         &mut self,
         mutations: &BTreeMap<Bytes, MutationKind>,
         primary: &Bytes,
         keys: &[Bytes],
-    ) -> Option<Result<(), Failed>> {
+    ) -> Option<Result<(), TransactionError>> {
         let mut prewrite = self.prewrite_of(CommitMode::OnePhase, primary);
         prewrite.mutations =
             mutations.iter().map(|(key, kind)| Mutation { key: key.clone(), kind: kind.clone() }).collect();
@@ -173,20 +180,20 @@ impl<M: Wire> Transaction<M> {
             let op = ShardOp::Prewrite(prewrite.clone());
             let answer = match self.database.ask_together(keys, op, self.until).await {
                 Ok(answer) => answer?,
-                Err(Unanswered) => return Some(Err(Failed::Unknown)),
+                Err(RequestTimeout) => return Some(Err(TransactionError::Unknown)),
             };
             return Some(match answer {
                 Ret::Prewritten { .. } | Ret::Committed { .. } => self.leave_if_due(),
                 Ret::Locked(lock) => match self.database.wait_for(lock, self.until).await {
                     Ok(()) => continue,
-                    Err(Unanswered) => Err(Failed::Unknown),
+                    Err(RequestTimeout) => Err(TransactionError::Unknown),
                 },
                 Ret::Conflict { .. } => {
                     self.database.records.borrow_mut().counts.conflicts += 1;
-                    Err(Failed::Aborted)
+                    Err(TransactionError::Aborted)
                 }
-                Ret::RolledBack => Err(Failed::Aborted),
-                other => unreachable!("both phases were answered {other}"),
+                Ret::RolledBack => Err(TransactionError::Aborted),
+                other => unreachable!("unexpected answer to a one-phase Prewrite: {other}"),
             });
         }
     }
@@ -211,7 +218,7 @@ impl<M: Wire> Transaction<M> {
         mutations: &BTreeMap<Bytes, MutationKind>,
         primary: &Bytes,
         keys: &[Bytes],
-    ) -> Result<Timestamp, Failed> {
+    ) -> Result<Timestamp, TransactionError> {
         let template = self.prewrite_of(mode, primary);
         let others: Vec<Bytes> = keys.iter().filter(|key| *key != primary).cloned().collect();
         let op = |keys: Vec<Bytes>| {
@@ -226,26 +233,26 @@ impl<M: Wire> Transaction<M> {
         let mut least = Timestamp::ZERO;
         let mut left = keys.to_vec();
         while !left.is_empty() {
-            let answers = self.database.spread(&left, &op, self.until).await;
-            let answers: Parts = answers.map_err(|Unanswered| Failed::Unknown)?;
+            let answers = self.database.ask_regions(&left, &op, self.until).await;
+            let answers: RegionAnswers = answers.map_err(|RequestTimeout| TransactionError::Unknown)?;
             left.clear();
             for (keys, answer) in answers {
                 match answer {
                     Ret::Prewritten { min_commit } => least = least.max(min_commit),
                     Ret::Locked(lock) => {
                         let waited = self.database.wait_for(lock, self.until).await;
-                        // What was sent before may still come, and find the lock gone.
-                        waited.map_err(|Unanswered| Failed::Unknown)?;
+                        // A delayed copy of the prewrite may still succeed after the lock is gone.
+                        waited.map_err(|RequestTimeout| TransactionError::Unknown)?;
                         left.extend(keys);
                     }
                     Ret::Conflict { .. } => {
                         self.database.records.borrow_mut().counts.conflicts += 1;
-                        return Err(Failed::Aborted);
+                        return Err(TransactionError::Aborted);
                     }
-                    Ret::RolledBack => return Err(Failed::Aborted),
-                    // Somebody has seen to it that it commits.
+                    Ret::RolledBack => return Err(TransactionError::Aborted),
+                    // Another client has already resolved this transaction as committed.
                     Ret::Committed { commit } => least = least.max(commit),
-                    other => unreachable!("the first phase was answered {other}"),
+                    other => unreachable!("unexpected answer to Prewrite: {other}"),
                 }
             }
         }
@@ -254,19 +261,16 @@ impl<M: Wire> Transaction<M> {
     }
 
     /// The second phase.
-    async fn commit_primary(mut self, primary: Bytes, keys: Vec<Bytes>) -> Result<(), Failed> {
+    async fn commit_primary(mut self, primary: Bytes, keys: Vec<Bytes>) -> Result<(), TransactionError> {
         let (start, until) = (self.start, self.until);
-        let bugs = self.database.bugs;
-        let Ok(mut commit) = self.database.timestamp(until).await else {
-            self.give_up(keys);
-            return Err(Failed::Aborted);
+        let Ok(timestamp) = self.database.timestamp(until).await else {
+            self.roll_back_in_background(keys);
+            return Err(TransactionError::Aborted);
         };
-        if bugs.has(Bug::CommitBelowRead) {
-            commit = start.next();
-        }
+        let mut commit = bugs::commit_timestamp(self.database.bugs, start, timestamp);
         let others: Vec<Bytes> = keys.iter().filter(|key| **key != primary).cloned().collect();
-        if bugs.has(Bug::SecondaryBeforePrimary) {
-            self.finish(others.clone(), commit);
+        if bugs::commits_secondaries_first(self.database.bugs) {
+            self.commit_in_background(others.clone(), commit);
         }
         loop {
             let op = ShardOp::Commit { keys: vec![primary.clone()], start, commit };
@@ -274,53 +278,53 @@ impl<M: Wire> Transaction<M> {
                 Ok(Ret::Done) => break,
                 Ok(Ret::TooLow { min_commit }) => {
                     let next = self.database.timestamp(until).await;
-                    commit = next.map_err(|Unanswered| Failed::Unknown)?;
-                    assert!(commit >= min_commit, "the oracle is ahead of every timestamp that it gave out");
+                    commit = next.map_err(|RequestTimeout| TransactionError::Unknown)?;
+                    assert!(commit >= min_commit, "a fresh timestamp must reach the lock's min_commit");
                 }
                 Ok(Ret::RolledBack) => {
-                    self.give_up(keys);
-                    return Err(Failed::Aborted);
+                    self.roll_back_in_background(keys);
+                    return Err(TransactionError::Aborted);
                 }
                 Ok(Ret::NotFound) => {
                     let message = format!(
                         "{primary} holds no trace of the transaction of {start}, which had locked it"
                     );
                     let finding = Finding::of_run("primary-forgotten", message, Vec::new());
-                    self.database.records.borrow_mut().found(finding);
-                    return Err(Failed::Unknown);
+                    self.database.records.borrow_mut().report_finding(finding);
+                    return Err(TransactionError::Unknown);
                 }
-                Ok(other) => unreachable!("the second phase was answered {other}"),
-                Err(Unanswered) => return Err(Failed::Unknown),
+                Ok(other) => unreachable!("unexpected answer to Commit: {other}"),
+                Err(RequestTimeout) => return Err(TransactionError::Unknown),
             }
         }
-        // Committed it is, whether the client stays or not.
+        // The primary is committed, so the transaction succeeds even if the client disappears here.
         if self.leave_if_due().is_ok() {
-            self.finish(others, commit);
+            self.commit_in_background(others, commit);
         }
         Ok(())
     }
 
     /// Commits keys in the background, as a best effort.
-    fn finish(&self, keys: Vec<Bytes>, commit: Timestamp) {
+    fn commit_in_background(&self, keys: Vec<Bytes>, commit: Timestamp) {
         let (database, start) = (self.database.clone(), self.start);
-        let until = Time(database.link.now().0 + AFTERWARDS);
+        let until = Time(database.link.now().0 + BACKGROUND_TIMEOUT_NS);
         self.database.link.spawn(async move {
             let op = |keys| ShardOp::Commit { keys, start, commit };
-            // What is left undone others resolve.
-            let _ = database.spread(&keys, op, until).await;
+            // Ignore a timeout: other clients resolve the remaining locks.
+            let _ = database.ask_regions(&keys, op, until).await;
         });
     }
 
     /// Rolls back in the background, as a best effort.
-    fn give_up(&self, keys: Vec<Bytes>) {
+    fn roll_back_in_background(&self, keys: Vec<Bytes>) {
         let (database, start) = (self.database.clone(), self.start);
-        let until = Time(database.link.now().0 + AFTERWARDS);
+        let until = Time(database.link.now().0 + BACKGROUND_TIMEOUT_NS);
         if self.leaves_after == Some(0) {
             return;
         }
         self.database.link.spawn(async move {
             let op = |keys| ShardOp::Rollback { keys, start };
-            let _ = database.spread(&keys, op, until).await;
+            let _ = database.ask_regions(&keys, op, until).await;
         });
     }
 
@@ -330,32 +334,32 @@ impl<M: Wire> Transaction<M> {
             return;
         }
         let (database, start, for_update) = (self.database.clone(), self.start, Timestamp::MAX);
-        let until = Time(database.link.now().0 + AFTERWARDS);
+        let until = Time(database.link.now().0 + BACKGROUND_TIMEOUT_NS);
         let keys = self.acquired.clone();
         self.database.link.spawn(async move {
             let op = |keys| ShardOp::Abandon { keys, start, for_update };
-            let _ = database.spread(&keys, op, until).await;
+            let _ = database.ask_regions(&keys, op, until).await;
         });
     }
 
     /// Counts a commit step, and fails if the client is due to disappear here.
-    fn leave_if_due(&mut self) -> Result<(), Failed> {
+    fn leave_if_due(&mut self) -> Result<(), TransactionError> {
         match &mut self.leaves_after {
             None => Ok(()),
-            Some(0) => Err(Failed::Unknown),
+            Some(0) => Err(TransactionError::Unknown),
             Some(steps) => {
                 *steps -= 1;
-                if *steps == 0 { Err(Failed::Unknown) } else { Ok(()) }
+                if *steps == 0 { Err(TransactionError::Unknown) } else { Ok(()) }
             }
         }
     }
 }
 
-impl<M: Wire> transactions::Transaction for Transaction<M> {
-    type Error = Failed;
+impl<M: WireMessage> transactions::Transaction for Transaction<M> {
+    type Error = TransactionError;
 
     /// Reads a key from the transaction's own writes, or else from its snapshot.
-    async fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, Failed> {
+    async fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, TransactionError> {
         if let Some(value) = self.writes.get(key) {
             return Ok(Some(value.clone()));
         }
@@ -368,8 +372,8 @@ impl<M: Wire> transactions::Transaction for Transaction<M> {
     }
 
     /// All pairs of its snapshot.
-    async fn scan(&mut self) -> Result<Vec<(Bytes, Bytes)>, Failed> {
-        assert!(self.writes.is_empty(), "a scan does not see the transaction's own writes");
+    async fn scan(&mut self) -> Result<Vec<(Bytes, Bytes)>, TransactionError> {
+        assert!(self.writes.is_empty(), "scanning after a buffered write is not supported");
         Ok(self.database.scan(self.snapshot, self.until).await?)
     }
 

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Bug, Bugs, Bytes, ClientId, GroupId, Time};
+use contract::{Bugs, Bytes, ClientId, GroupId, Time};
 use futures::future::join_all;
 use protocols::percolator::{LockInfo, Op, Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, Timestamp};
 use run::RunSpec;
@@ -13,8 +13,9 @@ use run::records::SharedRecords;
 use run::report::Finding;
 use sim::rng::{Keys, Purpose};
 
+use super::bugs;
 use super::link::Link;
-use crate::session::{Env, Session, Wire};
+use crate::session::{Env, Session, WireMessage};
 
 /// How long to wait for a region on the move, in milliseconds.
 const MOVING_MS: (u64, u64) = (5, 20);
@@ -23,16 +24,16 @@ const LOCKED_MS: (u64, u64) = (5, 40);
 
 /// A request timed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Unanswered;
+pub(crate) struct RequestTimeout;
 
 /// The state that all clients and operators of a store share.
-pub(crate) struct Store {
+pub(crate) struct StoreState {
     pub(crate) layout: TransactionPlan,
     /// The latest timestamp that the oracle gave to any client. Only the check of the oracle reads it.
     latest_timestamp: Cell<Timestamp>,
 }
 
-impl Store {
+impl StoreState {
     pub(crate) fn new(layout: TransactionPlan) -> Rc<Self> {
         Rc::new(Self { layout, latest_timestamp: Cell::new(Timestamp::ZERO) })
     }
@@ -41,7 +42,7 @@ impl Store {
 /// A client's view of the store. A clone is another handle on the same one.
 pub(crate) struct Database<M> {
     pub(crate) link: Link<M>,
-    pub(crate) store: Rc<Store>,
+    pub(crate) store: Rc<StoreState>,
     /// Bugs planted in clients.
     pub(crate) bugs: Bugs,
     pub(crate) records: SharedRecords,
@@ -62,70 +63,68 @@ impl<M> Clone for Database<M> {
 }
 
 /// The answer for each subset of a request's keys.
-pub(crate) type Parts = Vec<(Vec<Bytes>, Ret)>;
+pub(crate) type RegionAnswers = Vec<(Vec<Bytes>, Ret)>;
 
-impl<M: Wire> Database<M> {
+impl<M: WireMessage> Database<M> {
     /// Opens the store, over a session of its own.
     pub(crate) fn open(
         (me, env): (ClientId, Env<M>),
         RunSpec { seed, world, bugs, .. }: &RunSpec,
-        store: &Rc<Store>,
+        store: &Rc<StoreState>,
         retry_after: (Duration, Duration),
         records: &SharedRecords,
     ) -> Self {
-        // What shards do is idempotent by the transaction's timestamps.
-        let ways = (retry_after, true);
-        let session = Session::new((me, env.clone()), world.nodes, ways, Rc::clone(records));
+        // Retries are always safe: the transaction's timestamps make each request idempotent.
+        let retry_policy = (retry_after, true);
+        let session = Session::new((me, env.clone()), world.nodes, retry_policy, Rc::clone(records));
         let draws = Keys::new(*seed).stream(Purpose::new("transaction link"), u64::from(me.0));
         let (link, bugs) = (Link::new(env, session, draws), *bugs);
-        let mut regions = store.layout.regions();
-        if bugs.has(Bug::MapGuessed) {
-            let group = regions[0].group;
-            regions.iter_mut().for_each(|region| region.group = group);
-        }
-        let regions = Rc::new(RefCell::new(regions));
+        let regions = Rc::new(RefCell::new(bugs::initial_regions(bugs, store.layout.regions())));
         Self { link, store: Rc::clone(store), bugs, records: Rc::clone(records), regions }
     }
 
     /// Whether transactions lock the keys that they read, so that the reads are still valid at the commit.
     pub(crate) fn locks_reads(&self) -> bool {
-        let (never, always) = (self.bugs.has(Bug::ReadsNotLocked), self.bugs.has(Bug::ReadsAlwaysLocked));
-        (self.store.layout.serializable() || always) && !never
+        bugs::locks_reads(self.bugs, self.store.layout.serializable())
     }
 
     /// Returns a timestamp above all those issued before this call.
-    pub(crate) async fn timestamp(&self, until: Time) -> Result<Timestamp, Unanswered> {
+    pub(crate) async fn timestamp(&self, until: Time) -> Result<Timestamp, RequestTimeout> {
         let before = self.store.latest_timestamp.get();
         let op = Op::Scheduler(SchedulerOp::Timestamps { count: 1 });
-        match self.link.ask(SCHEDULER, op, until).await.ok_or(Unanswered)? {
+        match self.link.ask(SCHEDULER, op, until).await.ok_or(RequestTimeout)? {
             Ret::Timestamp(timestamp) => {
                 if timestamp <= before {
                     let message = format!("the oracle gave {timestamp} after it had given {before}");
-                    self.records.borrow_mut().found(Finding::of_run("timestamps", message, Vec::new()));
+                    self.records.borrow_mut().report_finding(Finding::of_run(
+                        "timestamps",
+                        message,
+                        Vec::new(),
+                    ));
                 }
                 self.store.latest_timestamp.update(|latest| latest.max(timestamp));
                 Ok(timestamp)
             }
-            other => unreachable!("the oracle answered {other}"),
+            other => unreachable!("unexpected answer to Timestamps: {other}"),
         }
     }
 
-    /// The map of regions as it is now.
+    /// Sends a request to the scheduler, and caches the region map that it returns.
     pub(crate) async fn ask_for_regions(
         &self,
         op: SchedulerOp,
         until: Time,
-    ) -> Result<Vec<Region>, Unanswered> {
-        match self.link.ask(SCHEDULER, Op::Scheduler(op), until).await.ok_or(Unanswered)? {
+    ) -> Result<Vec<Region>, RequestTimeout> {
+        match self.link.ask(SCHEDULER, Op::Scheduler(op), until).await.ok_or(RequestTimeout)? {
             Ret::Regions(regions) => {
                 self.regions.borrow_mut().clone_from(&regions);
                 Ok(regions)
             }
-            other => unreachable!("the scheduler answered {other}"),
+            other => unreachable!("expected a region map from the scheduler, got {other}"),
         }
     }
 
-    async fn refresh(&self, until: Time) -> Result<(), Unanswered> {
+    async fn refresh(&self, until: Time) -> Result<(), RequestTimeout> {
         self.records.borrow_mut().counts.misdirected += 1;
         self.ask_for_regions(SchedulerOp::Regions, until).await?;
         let (least, most) = MOVING_MS;
@@ -136,7 +135,7 @@ impl<M: Wire> Database<M> {
     fn region_of(&self, key: &[u8]) -> Region {
         let regions = self.regions.borrow();
         let region = regions.iter().find(|region| region.span.contains(key));
-        region.expect("every key is in a region").clone()
+        region.expect("the region map should cover every key").clone()
     }
 
     /// Keys by the region that holds them, in the order of the regions.
@@ -147,32 +146,32 @@ impl<M: Wire> Database<M> {
         parts.filter(|(_, keys): &(_, Vec<Bytes>)| !keys.is_empty()).collect()
     }
 
-    /// Asks the shard that holds all of these keys; `None` if no region does.
+    /// Asks the data group that holds all of these keys. Returns `None` if they span several regions.
     pub(crate) async fn ask_together(
         &self,
         keys: &[Bytes],
         op: ShardOp,
         until: Time,
-    ) -> Result<Option<Ret>, Unanswered> {
+    ) -> Result<Option<Ret>, RequestTimeout> {
         loop {
             let parts = self.by_region(keys);
             let [(region, _)] = &parts[..] else { return Ok(None) };
             let op = Op::Shard { version: region.version, op: op.clone() };
-            match self.link.ask(region.group, op, until).await.ok_or(Unanswered)? {
+            match self.link.ask(region.group, op, until).await.ok_or(RequestTimeout)? {
                 Ret::NotHere => self.refresh(until).await?,
                 answer => return Ok(Some(answer)),
             }
         }
     }
 
-    /// Asks every shard that holds some of the keys for its part, all at once.
-    pub(crate) async fn spread(
+    /// Asks every data group that holds some of the keys for its part, all at once.
+    pub(crate) async fn ask_regions(
         &self,
         keys: &[Bytes],
         op: impl Fn(Vec<Bytes>) -> ShardOp,
         until: Time,
-    ) -> Result<Parts, Unanswered> {
-        let mut answered = Parts::new();
+    ) -> Result<RegionAnswers, RequestTimeout> {
+        let mut answered = RegionAnswers::new();
         let mut left = keys.to_vec();
         while !left.is_empty() {
             let parts = self.by_region(&left);
@@ -182,7 +181,7 @@ impl<M: Wire> Database<M> {
             });
             left.clear();
             for (keys, answer) in join_all(asked).await {
-                match answer.ok_or(Unanswered)? {
+                match answer.ok_or(RequestTimeout)? {
                     Ret::NotHere => left.extend(keys),
                     answer => answered.push((keys, answer)),
                 }
@@ -194,12 +193,12 @@ impl<M: Wire> Database<M> {
         Ok(answered)
     }
 
-    /// Asks the shard that holds a key.
-    pub(crate) async fn ask(&self, key: &Bytes, op: ShardOp, until: Time) -> Result<Ret, Unanswered> {
+    /// Asks the data group that holds a key.
+    pub(crate) async fn ask(&self, key: &Bytes, op: ShardOp, until: Time) -> Result<Ret, RequestTimeout> {
         loop {
             let region = self.region_of(key);
             let op = Op::Shard { version: region.version, op: op.clone() };
-            match self.link.ask(region.group, op, until).await.ok_or(Unanswered)? {
+            match self.link.ask(region.group, op, until).await.ok_or(RequestTimeout)? {
                 Ret::NotHere => self.refresh(until).await?,
                 answer => return Ok(answer),
             }
@@ -212,8 +211,8 @@ impl<M: Wire> Database<M> {
         group: GroupId,
         op: ShardOp,
         until: Time,
-    ) -> Result<Ret, Unanswered> {
-        self.link.ask(group, Op::Shard { version: 0, op }, until).await.ok_or(Unanswered)
+    ) -> Result<Ret, RequestTimeout> {
+        self.link.ask(group, Op::Shard { version: 0, op }, until).await.ok_or(RequestTimeout)
     }
 
     /// The value of a key as of a timestamp.
@@ -222,36 +221,40 @@ impl<M: Wire> Database<M> {
         key: &Bytes,
         at: Timestamp,
         until: Time,
-    ) -> Result<Option<Bytes>, Unanswered> {
+    ) -> Result<Option<Bytes>, RequestTimeout> {
         let noted = self.store.layout.mode.shards_choose();
         loop {
             let op = ShardOp::Get { key: key.clone(), at, noted };
             match self.ask(key, op, until).await? {
                 Ret::Value(value) => return Ok(value),
                 Ret::Locked(lock) => self.wait_for(lock, until).await?,
-                other => unreachable!("a read was answered {other}"),
+                other => unreachable!("unexpected answer to Get: {other}"),
             }
         }
     }
 
     /// All pairs as of a timestamp, region by region.
-    pub(crate) async fn scan(&self, at: Timestamp, until: Time) -> Result<Vec<(Bytes, Bytes)>, Unanswered> {
+    pub(crate) async fn scan(
+        &self,
+        at: Timestamp,
+        until: Time,
+    ) -> Result<Vec<(Bytes, Bytes)>, RequestTimeout> {
         self.scan_all(at, self.store.layout.mode.shards_choose(), until).await
     }
 
     /// Waits until every lock that exists at the call is gone.
-    pub(crate) async fn resolve_all(&self, until: Time) -> Result<(), Unanswered> {
-        // Whoever reads at the end of time meets every lock. No later commit need mind such a read.
+    pub(crate) async fn resolve_all(&self, until: Time) -> Result<(), RequestTimeout> {
+        // A scan at the maximum timestamp meets every lock. It is not `noted`, so it raises no commit timestamp.
         self.scan_all(Timestamp::MAX, false, until).await.map(drop)
     }
 
-    /// A transaction's read is `noted` where shards choose commit timestamps.
+    /// Scans all regions. If `noted`, data groups record the read, and choose later commit timestamps above it.
     async fn scan_all(
         &self,
         at: Timestamp,
         noted: bool,
         until: Time,
-    ) -> Result<Vec<(Bytes, Bytes)>, Unanswered> {
+    ) -> Result<Vec<(Bytes, Bytes)>, RequestTimeout> {
         let mut pairs = Vec::new();
         let mut next = Some(Bytes::default());
         while let Some(start) = next {
@@ -259,7 +262,7 @@ impl<M: Wire> Database<M> {
             let span = Span { start: start.clone(), end: region.span.end.clone() };
             let op = ShardOp::Scan { span, at, limit: u32::MAX, noted };
             let op = Op::Shard { version: region.version, op };
-            match self.link.ask(region.group, op, until).await.ok_or(Unanswered)? {
+            match self.link.ask(region.group, op, until).await.ok_or(RequestTimeout)? {
                 Ret::Pairs(found) => {
                     pairs.extend(found);
                     next = region.span.end;
@@ -267,7 +270,7 @@ impl<M: Wire> Database<M> {
                 }
                 Ret::Locked(lock) => self.wait_for(lock, until).await?,
                 Ret::NotHere => self.refresh(until).await?,
-                other => unreachable!("a scan was answered {other}"),
+                other => unreachable!("unexpected answer to Scan: {other}"),
             }
             next = Some(start);
         }
@@ -275,7 +278,7 @@ impl<M: Wire> Database<M> {
     }
 
     /// Resolves a lock if its transaction has ended, and pauses otherwise.
-    pub(crate) async fn wait_for(&self, lock: LockInfo, until: Time) -> Result<(), Unanswered> {
+    pub(crate) async fn wait_for(&self, lock: LockInfo, until: Time) -> Result<(), RequestTimeout> {
         self.records.borrow_mut().counts.locks_met += 1;
         let LockInfo { key, primary, start, .. } = lock;
         let status = ShardOp::CheckStatus { primary: primary.clone(), start };
@@ -290,7 +293,7 @@ impl<M: Wire> Database<M> {
                 self.link.pause(least, most).await;
                 return Ok(());
             }
-            other => unreachable!("the status of a transaction is {other}"),
+            other => unreachable!("unexpected answer to CheckStatus: {other}"),
         };
         self.resolve(&[key], start, commit, until).await
     }
@@ -303,13 +306,13 @@ impl<M: Wire> Database<M> {
         start: Timestamp,
         least: Timestamp,
         until: Time,
-    ) -> Result<(), Unanswered> {
+    ) -> Result<(), RequestTimeout> {
         let check = |keys| ShardOp::CheckSecondaries { keys, start };
         let mut commit = Some(least);
-        for (_, answer) in self.spread(&others, check, until).await? {
+        for (_, answer) in self.ask_regions(&others, check, until).await? {
             match answer {
                 Ret::Prewritten { min_commit } => commit = commit.map(|commit| commit.max(min_commit)),
-                // Somebody has decided before.
+                // Another client has already committed this key, so reuse its commit timestamp.
                 Ret::Committed { commit: decided } => {
                     commit = Some(decided);
                     break;
@@ -318,7 +321,7 @@ impl<M: Wire> Database<M> {
                     commit = None;
                     break;
                 }
-                other => unreachable!("other keys of a transaction are {other}"),
+                other => unreachable!("unexpected answer to CheckSecondaries: {other}"),
             }
         }
         let keys: Vec<_> = std::iter::once(primary).chain(others).collect();
@@ -331,9 +334,9 @@ impl<M: Wire> Database<M> {
         start: Timestamp,
         commit: Option<Timestamp>,
         until: Time,
-    ) -> Result<(), Unanswered> {
+    ) -> Result<(), RequestTimeout> {
         self.records.borrow_mut().counts.locks_resolved += keys.len() as u64;
-        self.spread(keys, |keys| ShardOp::Resolve { keys, start, commit }, until).await?;
+        self.ask_regions(keys, |keys| ShardOp::Resolve { keys, start, commit }, until).await?;
         Ok(())
     }
 }

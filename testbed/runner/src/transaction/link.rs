@@ -12,11 +12,11 @@ use protocols::percolator::{Op, Ret};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
-use crate::service::{Answer, Ask};
-use crate::session::{Ended, Env, Session, Wire};
+use crate::service::{AnyAnswer, AnyRequest};
+use crate::session::{Env, FinishedRequest, Session, WireMessage};
 
 /// A client's link to all groups. Clones share the link.
-pub(crate) struct Link<M>(Rc<Inner<M>>);
+pub(crate) struct Link<M>(Rc<LinkState<M>>);
 
 impl<M> Clone for Link<M> {
     fn clone(&self) -> Self {
@@ -24,24 +24,24 @@ impl<M> Clone for Link<M> {
     }
 }
 
-struct Inner<M> {
+struct LinkState<M> {
     env: Env<M>,
     session: RefCell<Session<M>>,
     draws: RefCell<ChaCha8Rng>,
     /// By the number of the request.
-    waiting: RefCell<BTreeMap<u64, Waiting>>,
+    waiting: RefCell<BTreeMap<u64, RequestState>>,
 }
 
 /// The state of a request that a task awaits.
-enum Waiting {
-    For(Waker),
-    Over(Option<Answer>),
+enum RequestState {
+    Pending(Waker),
+    Finished(Option<AnyAnswer>),
 }
 
-impl<M: Wire> Link<M> {
+impl<M: WireMessage> Link<M> {
     pub(crate) fn new(env: Env<M>, session: Session<M>, draws: ChaCha8Rng) -> Self {
         let (session, draws, waiting) = (session.into(), draws.into(), RefCell::default());
-        Self(Rc::new(Inner { env, session, draws, waiting }))
+        Self(Rc::new(LinkState { env, session, draws, waiting }))
     }
 
     pub(crate) fn now(&self) -> Time {
@@ -63,7 +63,7 @@ impl<M: Wire> Link<M> {
     }
 
     /// An answer arrived.
-    pub(crate) fn on_response(&self, from: Address, response: Response<Answer>) {
+    pub(crate) fn on_response(&self, from: Address, response: Response<AnyAnswer>) {
         let ended = self.0.session.borrow_mut().on_response(from, response);
         self.ended(ended);
     }
@@ -74,31 +74,33 @@ impl<M: Wire> Link<M> {
         self.ended(ended);
     }
 
-    fn ended(&self, ended: Option<Ended>) {
-        let Some(Ended { seq, answer, .. }) = ended else { return };
-        if let Some(Waiting::For(waker)) = self.0.waiting.borrow_mut().insert(seq, Waiting::Over(answer)) {
+    fn ended(&self, ended: Option<FinishedRequest>) {
+        let Some(FinishedRequest { seq, answer, .. }) = ended else { return };
+        if let Some(RequestState::Pending(waker)) =
+            self.0.waiting.borrow_mut().insert(seq, RequestState::Finished(answer))
+        {
             waker.wake();
         }
     }
 
     /// Returns a group's answer, or `None` if none arrives by `until`. The request may still take effect.
     pub(crate) async fn ask(&self, group: GroupId, op: Op, until: Time) -> Option<Ret> {
-        let patience = until.since(self.now());
-        if patience.is_zero() {
+        let timeout = until.since(self.now());
+        if timeout.is_zero() {
             return None;
         }
-        let seq = self.0.session.borrow_mut().ask(group, Ask::Percolator(Box::new(op)), patience);
+        let seq = self.0.session.borrow_mut().ask(group, AnyRequest::Percolator(Box::new(op)), timeout);
         let answer = poll_fn(|context| {
             let waiting = &mut *self.0.waiting.borrow_mut();
-            if let Some(Waiting::Over(answer)) = waiting.remove(&seq) {
+            if let Some(RequestState::Finished(answer)) = waiting.remove(&seq) {
                 return Poll::Ready(answer);
             }
-            waiting.insert(seq, Waiting::For(context.waker().clone()));
+            waiting.insert(seq, RequestState::Pending(context.waker().clone()));
             Poll::Pending
         });
         match answer.await? {
-            Answer::Percolator(answer) => Some(*answer),
-            other => unreachable!("a shard answered {other}"),
+            AnyAnswer::Percolator(answer) => Some(*answer),
+            other => unreachable!("expected a Percolator answer, got {other}"),
         }
     }
 }

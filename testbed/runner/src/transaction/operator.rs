@@ -1,4 +1,4 @@
-//! Database maintenance. Each chore has its own operator: an extra client, numbered after those of the plan.
+//! Database maintenance. Each task has its own operator: an extra client, numbered after those of the spec.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,43 +10,46 @@ use run::records::SharedRecords;
 use sim::rng::{Keys, Purpose};
 
 use super::collect;
-use super::database::{Database, Store};
+use super::database::{Database, StoreState};
 use super::link::Link;
-use super::mover::{self, Moves};
-use crate::session::{Env, Wire};
+use super::mover::{self, MovePolicy};
+use crate::session::{Env, WireMessage};
 
 /// The number of movers, which race each other.
 const MOVERS: u64 = 2;
 
-/// A maintenance task. The duration of a recurring chore is its mean interval.
-pub(crate) enum Chore {
+/// A maintenance task. The duration of a recurring task is its mean interval.
+pub(crate) enum MaintenanceTask {
     /// Splits and moves regions. The name and the number key its draws.
-    Move(Moves, Duration, &'static str, u64),
+    Move(MovePolicy, Duration, &'static str, u64),
     /// Collects garbage.
     Collect(Duration),
     /// Reads all keys, starting at this time.
     Audit(Time),
 }
 
-/// The chores of a plan's database.
-pub(crate) fn chores(spec: &RunSpec) -> Vec<Chore> {
+/// The maintenance tasks of a spec's database.
+pub(crate) fn maintenance_tasks(spec: &RunSpec) -> Vec<MaintenanceTask> {
     let Some(transactions) = &spec.transactions else { return Vec::new() };
     let TransactionPlan { move_every, balance_every, split_above, collect_every, .. } = *transactions;
-    let mover = |number| Some(Chore::Move(Moves::AtRandom, move_every?, "mover", number));
-    let evenly = Moves::Evenly { split_above };
-    let balancer = balance_every.map(|every| Chore::Move(evenly, every, "balancer", 1));
-    let audit = spec.checks.liveness.map(|liveness| Chore::Audit(spec.quiet_from + liveness.after_heal / 2));
-    let others = [balancer, collect_every.map(Chore::Collect), audit];
+    let mover = |number| Some(MaintenanceTask::Move(MovePolicy::AtRandom, move_every?, "mover", number));
+    let evenly = MovePolicy::Evenly { split_above };
+    let balancer = balance_every.map(|every| MaintenanceTask::Move(evenly, every, "balancer", 1));
+    let audit = spec
+        .checks
+        .liveness
+        .map(|liveness| MaintenanceTask::Audit(spec.quiet_from + liveness.after_heal / 2));
+    let others = [balancer, collect_every.map(MaintenanceTask::Collect), audit];
     (1..=MOVERS).map(mover).chain(others).flatten().collect()
 }
 
-impl Chore {
-    /// Starts an operator for this chore.
-    pub(crate) fn start<M: Wire>(
+impl MaintenanceTask {
+    /// Starts an operator for this task.
+    pub(crate) fn start<M: WireMessage>(
         self,
         me: (ClientId, Env<M>),
         spec: &RunSpec,
-        store: &Rc<Store>,
+        store: &Rc<StoreState>,
         records: &SharedRecords,
     ) -> Link<M> {
         let draws = |name, number| Keys::new(spec.seed).stream(Purpose::new(name), number);
@@ -58,7 +61,7 @@ impl Chore {
             }
             Self::Collect(every) => {
                 let lifetime = spec.workloads.iter().map(|workload| workload.timeout).max();
-                let lifetime = lifetime.expect("a client runs a workload");
+                let lifetime = lifetime.expect("a spec should have at least one workload");
                 link.spawn(collect::run(database, every, lifetime, quiet_from, draws("collector", 1)));
             }
             Self::Audit(begins) => link.spawn(audit(database, begins)),
@@ -68,10 +71,10 @@ impl Chore {
 }
 
 /// Reads all keys well after the faults end, to check that no lock blocks for ever.
-async fn audit<M: Wire>(database: Database<M>, begins: Time) {
+async fn audit<M: WireMessage>(database: Database<M>, begins: Time) {
     database.link.sleep(begins.since(database.link.now())).await;
-    database.records.borrow_mut().audited = Some(false);
-    let at = database.timestamp(Time::FAR).await.expect("there is time without end");
-    database.scan(at, Time::FAR).await.expect("there is time without end");
-    database.records.borrow_mut().audited = Some(true);
+    database.records.borrow_mut().audit_finished = Some(false);
+    let at = database.timestamp(Time::FAR).await.expect("a request without a deadline cannot time out");
+    database.scan(at, Time::FAR).await.expect("a request without a deadline cannot time out");
+    database.records.borrow_mut().audit_finished = Some(true);
 }

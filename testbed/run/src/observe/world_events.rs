@@ -10,15 +10,15 @@ use timeline::{Recorder, Timeline, What};
 /// The page size of the simulated file system, and the default page size of a B-tree.
 const PAGE: u64 = 4096;
 
-struct Seen {
+struct EventConverter {
     /// By node.
-    disks: Vec<Disk>,
+    disks: Vec<DiskState>,
     /// The active faults, with the indices of their bands.
     in_force: Vec<(Injected, usize)>,
 }
 
 #[derive(Default)]
-struct Disk {
+struct DiskState {
     queue: u32,
     /// The last path used for each file.
     paths: BTreeMap<u64, Rc<String>>,
@@ -26,19 +26,20 @@ struct Disk {
 
 pub(super) fn tap(recorder: Recorder) -> Tap {
     let nodes = recorder.with(|timeline| timeline.nodes).unwrap_or_default();
-    let mut seen = Seen { disks: (0..nodes).map(|_| Disk::default()).collect(), in_force: Vec::new() };
+    let mut converter =
+        EventConverter { disks: (0..nodes).map(|_| DiskState::default()).collect(), in_force: Vec::new() };
     Box::new(move |at, sight| {
-        recorder.with(|timeline| seen.take(timeline, at, sight));
+        recorder.with(|timeline| converter.convert(timeline, at, sight));
     })
 }
 
-impl Seen {
-    fn disk(&mut self, of: Address) -> &mut Disk {
-        let Address::Node(node) = of else { unreachable!("only nodes have disks") };
+impl EventConverter {
+    fn disk(&mut self, of: Address) -> &mut DiskState {
+        let Address::Node(node) = of else { unreachable!("disk event for a client, which has no disk") };
         &mut self.disks[node.slot()]
     }
 
-    fn take(&mut self, timeline: &mut Timeline, at: Time, sight: Sight<'_>) {
+    fn convert(&mut self, timeline: &mut Timeline, at: Time, sight: Sight<'_>) {
         let (who, what) = match sight {
             Sight::Sent { id, from, to, message } => (from, What::Send { id, to, text: message }),
             Sight::Delivered { id, to } => (to, What::Receive(id)),
@@ -118,7 +119,7 @@ fn torn_page(sectors: &[(u64, u64, Fate)]) -> Option<u64> {
         .map(|page| page[0].1 / PAGE * PAGE)
 }
 
-impl Disk {
+impl DiskState {
     fn path(&mut self, file: u64, path: &str) -> Rc<String> {
         let known = self.paths.entry(file).or_default();
         if **known != *path {

@@ -1,4 +1,4 @@
-//! The fault budget: the faults that a protocol declares to survive (`Replica::FAILURES`), and how far a run exceeded
+//! The fault limit: the faults that a protocol declares to survive (`Replica::FAILURES`), and how far a run exceeded
 //! them.
 //!
 //! Replication assumes that nodes keep their durable state. A wiped, rotten or lying disk may lose a durable record
@@ -7,7 +7,7 @@
 //!
 //! At most a minority is written off. The other voters must form a quorum, and at least one of them must keep the
 //! state. This holds separately for every membership that was requested or lies on the way to one, since any of them
-//! may be in force. A fault beyond the budget is withheld, and the verdict says so.
+//! may be in force. A fault beyond the limit is withheld, and the verdict says so.
 //!
 //! Some guarantees, such as leases, depend on clocks. In that case, faults that stop a clock or exceed the declared
 //! drift bound are withheld too.
@@ -25,7 +25,7 @@ use sim::fault::Harm;
 use crate::plan::{Action, Kind, Limits, Settings};
 
 #[derive(Debug)]
-pub(super) struct Budget {
+pub(super) struct FaultLimiter {
     limits: Limits,
     model: FailureModel,
     /// The allowed clock drift, in parts per million. `None` if the protocol does not depend on clocks.
@@ -41,14 +41,14 @@ pub(super) struct Budget {
 
 /// Why a fault must not strike a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Withheld {
-    /// Too many disks may have lost something.
+pub(super) enum WithholdReason {
+    /// Too many disks may have lost durable data.
     Disk,
     /// Too many nodes would lack their in-memory state.
     Memory,
 }
 
-impl Budget {
+impl FaultLimiter {
     pub(super) fn new(limits: Limits, model: FailureModel, founders: Membership) -> Self {
         let memberships = vec![founders];
         let (damaged, troubled) = (BTreeSet::new(), BTreeSet::new());
@@ -59,7 +59,7 @@ impl Budget {
         Self { drift_bound, ..self }
     }
 
-    /// Whether an action's effect on clocks fits the budget. If not, counts it as withheld.
+    /// Whether an action's effect on clocks fits the limit. If not, counts it as withheld.
     pub(super) fn admits_clock(&mut self, action: &Action) -> bool {
         let Some(bound) = self.drift_bound.filter(|_| self.limits == Limits::Survivable) else { return true };
         let fits = match action.kind.harm() {
@@ -79,15 +79,15 @@ impl Budget {
     }
 
     /// The nodes whose in-memory state is lost or unreliable. Empty for a protocol with stable storage.
-    fn without_memory(&self, forgetful: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
-        if self.model.stable_storage { BTreeSet::new() } else { forgetful | &self.damaged }
+    fn without_memory(&self, stateless: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+        if self.model.stable_storage { BTreeSet::new() } else { stateless | &self.damaged }
     }
 
-    /// Whether a change through these memberships fits the budget while the `forgetful` nodes lack their state. Records
+    /// Whether a change through these memberships fits the limit while the `stateless` nodes lack their state. Records
     /// it as requested or withheld. Every step must fit: the change may stop there if its leader fails, or if it adds
     /// one damaged voter before it removes another.
-    pub(super) fn admits_memberships(&mut self, steps: &[Membership], forgetful: &BTreeSet<NodeId>) -> bool {
-        let without_memory = self.without_memory(forgetful);
+    pub(super) fn admits_memberships(&mut self, steps: &[Membership], stateless: &BTreeSet<NodeId>) -> bool {
+        let without_memory = self.without_memory(stateless);
         let survives = |step| self.survives(step, &self.damaged) && self.survives(step, &without_memory);
         if self.limits == Limits::Survivable && !steps.iter().all(survives) {
             self.withheld += 1;
@@ -106,15 +106,15 @@ impl Budget {
         &self.memberships
     }
 
-    /// Checks whether a fault may strike a node, and records it as admitted or withheld. The `forgetful` nodes lack
+    /// Checks whether a fault may strike a node, and records it as admitted or withheld. The `stateless` nodes lack
     /// their in-memory state, or may lose it at any moment.
     pub(super) fn admits(
         &mut self,
         kind: Kind,
         settings: &Settings,
         node: NodeId,
-        forgetful: &BTreeSet<NodeId>,
-    ) -> Result<(), Withheld> {
+        stateless: &BTreeSet<NodeId>,
+    ) -> Result<(), WithholdReason> {
         let fits = |mut lost: BTreeSet<NodeId>| {
             lost.insert(node);
             self.memberships.iter().all(|membership| self.survives(membership, &lost))
@@ -122,9 +122,9 @@ impl Budget {
         let takes_disk = kind.takes_durable(settings);
         let takes_memory = kind.may_stop(settings) && !self.model.stable_storage;
         let withheld = if takes_disk && !fits(self.damaged.clone()) {
-            Some(Withheld::Disk)
-        } else if takes_memory && !fits(self.without_memory(forgetful)) {
-            Some(Withheld::Memory)
+            Some(WithholdReason::Disk)
+        } else if takes_memory && !fits(self.without_memory(stateless)) {
+            Some(WithholdReason::Memory)
         } else {
             None
         };
@@ -169,8 +169,8 @@ mod tests {
     const VR: FailureModel = FailureModel { stable_storage: false, tolerated_percent: 50 };
 
     /// Whether a fault strikes while all nodes have their memory.
-    fn strike(budget: &mut Budget, kind: Kind, node: u16) -> bool {
-        budget.admits(kind, &Settings::new(), NodeId(node), &BTreeSet::new()).is_ok()
+    fn strike(limiter: &mut FaultLimiter, kind: Kind, node: u16) -> bool {
+        limiter.admits(kind, &Settings::new(), NodeId(node), &BTreeSet::new()).is_ok()
     }
 
     fn set(nodes: &[u16]) -> BTreeSet<NodeId> {
@@ -182,33 +182,39 @@ mod tests {
     }
 
     #[test]
-    fn a_membership_in_which_too_many_are_written_off_is_withheld() {
-        let mut budget = Budget::new(Limits::Survivable, RAFT, founders(5));
-        let wipe = |budget: &mut Budget, node| strike(budget, Kind::Wipe, node);
-        assert!(wipe(&mut budget, 1));
-        let change = |budget: &mut Budget, steps: &[&[u16]]| {
+    fn membership_with_too_many_damaged_voters_is_withheld() {
+        let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(5));
+        let wipe = |limiter: &mut FaultLimiter, node| strike(limiter, Kind::Wipe, node);
+        assert!(wipe(&mut limiter, 1));
+        let change = |limiter: &mut FaultLimiter, steps: &[&[u16]]| {
             let steps: Vec<_> =
                 steps.iter().map(|step| Membership::of(step.iter().copied().map(NodeId))).collect();
-            budget.admits_memberships(&steps, &BTreeSet::new())
+            limiter.admits_memberships(&steps, &BTreeSet::new())
         };
-        assert!(!change(&mut budget, &[&[1, 2]]), "one of two is half");
-        assert!(change(&mut budget, &[&[1, 2, 3]]));
-        assert!(!wipe(&mut budget, 2), "of the three that were asked for, one is written off already");
-        assert!(wipe(&mut budget, 4), "of these it is none, and of the five the second");
-        assert!(!change(&mut budget, &[&[1, 2, 3, 4], &[2, 3, 4]]), "on the way two of four are written off");
-        assert!(change(&mut budget, &[&[2, 3, 4]]), "where nothing lies on the way, one of three");
+        assert!(!change(&mut limiter, &[&[1, 2]]), "one damaged voter of two leaves no quorum");
+        assert!(change(&mut limiter, &[&[1, 2, 3]]));
+        assert!(!wipe(&mut limiter, 2), "the requested membership of three already has a damaged voter");
+        assert!(
+            wipe(&mut limiter, 4),
+            "n4 is only the second damaged voter of five, and not among the three"
+        );
+        assert!(
+            !change(&mut limiter, &[&[1, 2, 3, 4], &[2, 3, 4]]),
+            "the intermediate membership has two damaged voters of four"
+        );
+        assert!(change(&mut limiter, &[&[2, 3, 4]]), "a direct change has only one damaged voter of three");
     }
 
     #[test]
-    fn the_only_voter_that_keeps_the_state_is_not_written_off() {
+    fn wipe_of_only_non_witness_voter_is_withheld() {
         let group = Membership { witnesses: set(&[2, 3]), ..founders(3) };
-        let mut budget = Budget::new(Limits::Survivable, RAFT, group);
-        assert!(!strike(&mut budget, Kind::Wipe, 1));
-        assert!(strike(&mut budget, Kind::Wipe, 2));
+        let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, group);
+        assert!(!strike(&mut limiter, Kind::Wipe, 1));
+        assert!(strike(&mut limiter, Kind::Wipe, 2));
     }
 
     #[test]
-    fn clocks_keep_to_the_bound_that_promises_rest_on() {
+    fn clock_faults_beyond_drift_bound_are_withheld() {
         let action = |kind, measures: &[(Measure, f64)], settings: &[(Setting, Word)]| Action {
             kind,
             aim: Targets::Nodes(vec![Target::Node(NodeId(1))]),
@@ -218,80 +224,93 @@ mod tests {
         };
         let drift = |ppm| action(Kind::ClockDrift, &[(Measure::Drift, ppm)], &[]);
         let pause = |clock| action(Kind::Pause, &[], &[(Setting::Clock, clock)]);
-        let budget = |limits, bound| Budget::new(limits, RAFT, founders(3)).with_clocks(bound);
-        let mut bound = budget(Limits::Survivable, Some(100));
+        let limiter = |limits, bound| FaultLimiter::new(limits, RAFT, founders(3)).with_clocks(bound);
+        let mut bound = limiter(Limits::Survivable, Some(100));
         assert!(bound.admits_clock(&drift(-100.0)) && !bound.admits_clock(&drift(-101.0)));
         assert!(bound.admits_clock(&pause(Word::Runs)) && !bound.admits_clock(&pause(Word::Stops)));
         assert_eq!(bound.withheld(), 2);
-        assert!(budget(Limits::Any, Some(100)).admits_clock(&pause(Word::Stops)));
-        assert!(budget(Limits::Survivable, None).admits_clock(&drift(500.0)));
+        assert!(limiter(Limits::Any, Some(100)).admits_clock(&pause(Word::Stops)));
+        assert!(limiter(Limits::Survivable, None).admits_clock(&drift(500.0)));
     }
 
     #[test]
-    fn a_minority_at_most_is_written_off_and_no_healthy_node_is() {
+    fn at_most_a_minority_is_written_off() {
         for (nodes, most) in [(1, 0), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)] {
-            let mut budget = Budget::new(Limits::Survivable, RAFT, founders(nodes));
-            let struck = (1..=nodes).filter(|n| strike(&mut budget, Kind::Wipe, *n)).count();
+            let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(nodes));
+            let struck = (1..=nodes).filter(|n| strike(&mut limiter, Kind::Wipe, *n)).count();
             assert_eq!(struck, most, "{nodes} nodes");
-            assert_eq!(budget.withheld(), u64::from(nodes) - most as u64);
-            assert!(most == 0 || strike(&mut budget, Kind::BitRot, 1), "it is written off anyway");
+            assert_eq!(limiter.withheld(), u64::from(nodes) - most as u64);
+            assert!(
+                most == 0 || strike(&mut limiter, Kind::BitRot, 1),
+                "a damaged node may be damaged again"
+            );
         }
-        let mut any = Budget::new(Limits::Any, RAFT, founders(3));
+        let mut any = FaultLimiter::new(Limits::Any, RAFT, founders(3));
         assert!((1..=3).all(|node| strike(&mut any, Kind::Wipe, node)));
-        assert!(!any.is_written_off(NodeId(1)), "it comes back, whatever that breaks");
+        assert!(!any.is_written_off(NodeId(1)), "without a fault limit, no node is written off");
         assert_eq!(any.damaged().len(), 3);
     }
 
     #[test]
-    fn a_crash_waits_until_the_others_have_their_memory_back() {
+    fn crash_is_withheld_while_too_many_nodes_recover() {
         for (nodes, most) in [(1, 0), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)] {
-            let mut budget = Budget::new(Limits::Survivable, VR, founders(nodes));
-            let mut forgetful = BTreeSet::new();
+            let mut limiter = FaultLimiter::new(Limits::Survivable, VR, founders(nodes));
+            let mut stateless = BTreeSet::new();
             for node in (1..=nodes).map(NodeId) {
-                if budget.admits(Kind::Crash, &Settings::new(), node, &forgetful).is_ok() {
-                    forgetful.insert(node);
+                if limiter.admits(Kind::Crash, &Settings::new(), node, &stateless).is_ok() {
+                    stateless.insert(node);
                 }
             }
-            assert_eq!(forgetful.len(), most, "{nodes} nodes");
+            assert_eq!(stateless.len(), most, "{nodes} nodes");
         }
-        let mut budget = Budget::new(Limits::Survivable, VR, founders(5));
-        let mut crash = |node, forgetful: &[u16]| {
-            budget.admits(Kind::Crash, &Settings::new(), NodeId(node), &set(forgetful))
+        let mut limiter = FaultLimiter::new(Limits::Survivable, VR, founders(5));
+        let mut crash = |node, stateless: &[u16]| {
+            limiter.admits(Kind::Crash, &Settings::new(), NodeId(node), &set(stateless))
         };
         assert_eq!(crash(1, &[2]), Ok(()));
-        assert_eq!(crash(1, &[2, 3]), Err(Withheld::Memory), "whether they are down or ask for it");
-        assert_eq!(crash(2, &[2, 3]), Ok(()), "one that has not recovered has nothing to lose");
-        assert_eq!(crash(1, &[3]), Ok(()), "as soon as one has recovered");
-        assert_eq!(crash(1, &[6, 7]), Ok(()), "who has no part does not count");
-        assert_eq!(crash(1, &[1, 2, 3, 4, 5]), Err(Withheld::Memory), "nobody has begun yet");
-        let error = |budget: &mut Budget, node| {
-            budget.admits(Kind::IoError, &Settings::new(), NodeId(node), &set(&[2, 3]))
+        assert_eq!(
+            crash(1, &[2, 3]),
+            Err(WithholdReason::Memory),
+            "two of five nodes already lack their state"
+        );
+        assert_eq!(crash(2, &[2, 3]), Ok(()), "a node that lacks its state may crash again");
+        assert_eq!(crash(1, &[3]), Ok(()), "a crash fits after n2 has recovered");
+        assert_eq!(crash(1, &[6, 7]), Ok(()), "non-members should not count");
+        assert_eq!(crash(1, &[1, 2, 3, 4, 5]), Err(WithholdReason::Memory), "no node has its state yet");
+        let error = |limiter: &mut FaultLimiter, node| {
+            limiter.admits(Kind::IoError, &Settings::new(), NodeId(node), &set(&[2, 3]))
         };
-        assert_eq!(error(&mut budget, 1), Err(Withheld::Memory), "a disk that fails may stop its node");
-        assert_eq!(budget.admits(Kind::Pause, &Settings::new(), NodeId(1), &set(&[2, 3])), Ok(()));
+        assert_eq!(error(&mut limiter, 1), Err(WithholdReason::Memory), "an I/O error may stop a third node");
+        assert_eq!(limiter.admits(Kind::Pause, &Settings::new(), NodeId(1), &set(&[2, 3])), Ok(()));
         let small = Membership::of([1, 2, 3].map(NodeId));
         let small = std::slice::from_ref(&small);
-        assert!(!budget.admits_memberships(small, &set(&[2, 3])), "in which these would be too many");
-        assert!(budget.admits_memberships(small, &set(&[2, 5])));
-        assert_eq!(budget.withheld(), 4);
+        assert!(
+            !limiter.admits_memberships(small, &set(&[2, 3])),
+            "two of three voters would lack their state"
+        );
+        assert!(limiter.admits_memberships(small, &set(&[2, 5])));
+        assert_eq!(limiter.withheld(), 4);
     }
 
     #[test]
-    fn a_damaged_disk_may_take_the_memory_too() {
-        let mut budget = Budget::new(Limits::Survivable, VR, founders(5));
-        assert!(strike(&mut budget, Kind::BitRot, 1) && strike(&mut budget, Kind::BitRot, 2));
-        assert!(!strike(&mut budget, Kind::Crash, 3) && strike(&mut budget, Kind::Crash, 1));
-        let mut budget = Budget::new(Limits::Survivable, RAFT, founders(3));
-        assert!((1..=3).all(|node| strike(&mut budget, Kind::Crash, node)), "a disk remembers");
+    fn damaged_nodes_count_as_lacking_their_state() {
+        let mut limiter = FaultLimiter::new(Limits::Survivable, VR, founders(5));
+        assert!(strike(&mut limiter, Kind::BitRot, 1) && strike(&mut limiter, Kind::BitRot, 2));
+        assert!(!strike(&mut limiter, Kind::Crash, 3) && strike(&mut limiter, Kind::Crash, 1));
+        let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(3));
+        assert!(
+            (1..=3).all(|node| strike(&mut limiter, Kind::Crash, node)),
+            "with stable storage, all nodes may crash"
+        );
     }
 
     #[test]
-    fn an_error_explains_a_stop_and_corruption_needs_damage() {
-        let mut budget = Budget::new(Limits::Survivable, RAFT, founders(3));
-        assert!(!budget.explains(NodeId(1), false));
-        assert!(strike(&mut budget, Kind::IoError, 1));
-        assert!(budget.explains(NodeId(1), false) && !budget.explains(NodeId(1), true));
-        assert!(strike(&mut budget, Kind::BitRot, 1));
-        assert!(budget.explains(NodeId(1), true) && !budget.explains(NodeId(2), true));
+    fn io_error_explains_stop_but_not_corruption() {
+        let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(3));
+        assert!(!limiter.explains(NodeId(1), false));
+        assert!(strike(&mut limiter, Kind::IoError, 1));
+        assert!(limiter.explains(NodeId(1), false) && !limiter.explains(NodeId(1), true));
+        assert!(strike(&mut limiter, Kind::BitRot, 1));
+        assert!(limiter.explains(NodeId(1), true) && !limiter.explains(NodeId(2), true));
     }
 }
