@@ -66,7 +66,7 @@ impl ReplayFolder {
             return Ok(());
         }
         replays.attempts += 1;
-        let spec = plan();
+        let spec = spec();
         let (seed, path) = (spec.seed, self.path.join(file_name(&spec, digest)));
         if !SavedRun::load(&path).is_ok_and(|saved| saved.spec == spec) {
             let replay = SavedRun { seedbed: self.version.clone(), ..SavedRun::record(source.clone(), spec) };
