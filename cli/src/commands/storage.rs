@@ -127,7 +127,7 @@ fn verify_copy(path: &Path, kind: Kind) -> Result<StoreReport, Problem> {
     let copied = verify::copy(path, &copy.join("store"));
     let done = copied.map_err(|error| Problem::Read(path.to_owned(), error)).map(|is_consistent| {
         let mut report = if is_consistent {
-            StoreReport::from(verify::verify(&copy, "store", kind))
+            StoreReport::from(server::verify_store(&copy, "store", kind))
         } else {
             let details = "its files change while they are read; close the store first";
             StoreReport { condition: StoreCondition::Changing, details: vec![details.to_owned()] }

@@ -37,4 +37,4 @@ pub use config::{Config, FLUSH_EVERY, NODES_MAX};
 pub use error::ServerError;
 pub use replica::{PROTOCOLS, Protocol};
 pub use serve::serve;
-pub use store::Store;
+pub use store::{Store, verify_store};

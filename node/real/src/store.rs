@@ -1,12 +1,13 @@
 //! An engine in a folder, without a server. Each call blocks, and each write is durable when it returns.
 
+use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use contract::{Batch, Bugs, Durability, Engine, EngineError, Fs, FsError, Pair, Range, ReadStore};
 use futures::FutureExt;
 use storage::StdFs;
 use storage::any::{AnyEngine, NAMES};
-use storage::verify::Kind;
+use storage::verify::{Kind, Sound, verify_on};
 
 use crate::config::engine_options;
 use crate::disk::{Disk, create_folder};
@@ -28,6 +29,14 @@ fn poll_to_end<T>(future: impl Future<Output = T>) -> T {
             return done;
         }
     }
+}
+
+/// Like [`storage::verify::verify`], but on the server's engines, so that a program holds no second copy of them.
+///
+/// # Errors
+/// If the store is damaged.
+pub fn verify_store(root: &Path, folder: &str, kind: Kind) -> Result<Sound, Box<dyn Error>> {
+    poll_to_end(verify_on(&Disk::new(StdFs::new(root), Pacer::default(), false), folder, kind))
 }
 
 impl Store {
