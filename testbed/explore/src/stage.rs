@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use contract::{ClientId, GroupId, NodeId, Rejection, Replica, RequestId};
-use runner::panics;
+use run::panics;
 use timeline::{Blame, Outcome, Stage, Timeline, What};
 
 use crate::bounds::Request;

@@ -11,7 +11,7 @@ use crate::bounds::Exploration;
 use crate::model::SystemModel;
 use crate::search::Found;
 use crate::state::{Action, State};
-use runner::saved::{FORMAT, Kind, ReplayError, save};
+use run::saved::{FORMAT, Kind, ReplayError, save};
 
 /// A counterexample that can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

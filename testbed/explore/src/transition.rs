@@ -11,7 +11,7 @@ use crate::model::SystemModel;
 use crate::network::fingerprint;
 use crate::node::{Input, Output, PeerOutput};
 use crate::state::{InputOutcome, NodeState, State};
-use runner::panics;
+use run::panics;
 
 impl<R: Replica> SystemModel<R> {
     /// Applies an input to a node and propagates its output.

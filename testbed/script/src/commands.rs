@@ -13,7 +13,7 @@ use contract::{
 use host::Write;
 use protocols::KvService;
 use protocols::any::{AnyReplica, TimerCommand};
-use runner::watch::Watch;
+use run::watch::Watch;
 use timeline::Stage;
 
 use crate::Setting;

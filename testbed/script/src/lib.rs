@@ -19,7 +19,7 @@ mod transcript;
 use std::io;
 
 use contract::Bug;
-use runner::panics;
+use run::panics;
 use timeline::{Blame, Timeline};
 
 use crate::cluster::ScriptCluster;
@@ -66,7 +66,7 @@ pub fn play(setting: Setting<'_>, text: &str) -> Played {
     let text = done.unwrap_or_else(|panic| {
         let message = format!("an assertion failed at {}: {}", panic.place, panic.message);
         if let Some(last) = timelines.last_mut() {
-            last.blame(Blame::of_law("assertion", &message));
+            last.blame(Blame::of_law(panics::CHECK, &message));
         }
         Err(Stopped::Assertion(message))
     });
