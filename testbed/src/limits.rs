@@ -32,7 +32,7 @@ pub const LIMITS: &[Limit] = &[
     limit("transactions.spares", "1000", "see the limit on replicas"),
     limit("workload.keys", "1000000", "100 MiB with five clients"),
     limit("workload.value-size", "\"16MiB\"", "see the limit on `rate` below"),
-    limit("workload.actions", "10000", "a request for each step"),
+    limit("workload.actions", "10000", "a request for each operation"),
     limit("fault.clusters", "10000", "under a second"),
     limit("fault.sectors", "10000", "under a second"),
 ];

@@ -30,7 +30,7 @@ section! {
         "cluster" cluster: Cluster = "{}",
         /// Storage engine settings.
         "engine" engine: Engine = "{}",
-        /// A sharded, transactional store. Without it, servers hold a single key-value store.
+        /// A transactional store over several replica groups. Without it, servers hold a single key-value store.
         "transactions" transactions: Option<At<Transactions>>,
         /// The network model.
         "net" net: Net = "{}",
@@ -48,7 +48,7 @@ section! {
         "fault" faults: Vec<At<Fault>> = "[]",
         /// Randomly generated faults.
         "swarm" swarm: Option<At<Swarm>>,
-        /// The fault budget. `survivable` stays within the failures that the protocol tolerates. `any` has no limit.
+        /// The fault limit. `survivable` stays within the failures that the protocol tolerates. `any` has no limit.
         "faults" limits: Name<LimitNames> = "survivable",
         /// Safety, liveness and coverage checks.
         "check" check: Check = "{}",
@@ -128,7 +128,7 @@ section! {
         "journal" journal: Option<At<Drawn<Size>>>,
     }
 
-    /// A sharded, transactional store. Each shard is a replica group.
+    /// A transactional store over several replica groups. Each shard is a replica group.
     Transactions {
         /// Initial number of key regions. Each has its own replica group.
         "shards" shards: At<Drawn<u32>> = "3",
@@ -142,7 +142,7 @@ section! {
         "lock-ttl" lock_ttl: Drawn<Duration> = "500ms",
         /// Mean interval between region splits or moves. Off by default.
         "move-every" move_every: Option<At<Drawn<Duration>>>,
-        /// Mean interval between rebalancing rounds. Each round moves data to even out the shards. Off by default.
+        /// Mean interval between rebalancing rounds. Each round moves data to even out the groups. Off by default.
         "balance-every" balance_every: Option<At<Drawn<Duration>>>,
         /// Key count above which a region splits. Requires `balance-every`.
         "split-above" split_above: Option<At<Drawn<u32>>>,
@@ -271,9 +271,9 @@ section! {
         "retry-after" retry_after: At<Drawn<Duration>> = "{ min = \"200ms\", max = \"300ms\" }",
         /// Minimum size of a written value.
         "value-size" value_size: At<Drawn<Size>> = "8B",
-        /// Number of steps per list transaction. A range is drawn again for each transaction.
+        /// Number of operations per list transaction. A range is drawn again for each transaction.
         "actions" actions: At<Drawn<u32>> = "{ min = 1, max = 4 }",
-        /// Share of read-only steps or transactions. Applies only to transactional workloads.
+        /// Share of read-only operations or transactions. Applies only to transactional workloads.
         "reads" reads: Drawn<Share> = "0.5",
     }
 
