@@ -1,4 +1,4 @@
-//! Other projects' tools beside ours. Each folder of `peers/` is a workspace of its own, built only here; its
+//! Other projects' tools beside ours. Each folder of `xtask/peers/` is a workspace of its own, built only here; its
 //! program prints its tables.
 
 use std::env;
