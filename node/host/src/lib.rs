@@ -7,8 +7,7 @@
 //! A driver performs each [`Action`] immediately, except [`Action::Write`] and [`Action::Work`]. The journal and the
 //! service each process those in order. The driver reports completion through the methods that [`Write`] and [`Work`]
 //! name. After a crash it calls [`Host::recover`] with the state on its disk.
-//!
-//! `cargo run -p seedbed-host --example small` runs a complete driver.
+#![doc = include_str!("example.md")]
 
 mod action;
 mod bugs;

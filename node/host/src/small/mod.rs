@@ -13,7 +13,7 @@
 //! - **Requests.** The protocol receives requests only while it leads. Reads go through the log unless it implements a
 //!   faster way.
 //!
-//! `cargo run -p seedbed --example short-raft -- run quickstart --set cluster.protocol=short-raft` runs one.
+//! `seedbed new NAME --protocol` writes a complete example.
 //!
 //! Implement [`contract::Replica`] instead for membership changes, logs that are not chains, answers without a service,
 //! or requests that must wait before they enter the log.
