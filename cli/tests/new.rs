@@ -1,4 +1,4 @@
-//! Crates to start from. That they compile and hold is shown where they are examples of the crate `seedbed`.
+//! The starter crates of `seedbed new`. The tests of the crate `seedbed` compile and run their sources.
 
 use std::fs;
 use std::path::Path;
@@ -8,44 +8,54 @@ use crate::command::Place;
 const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 #[test]
-fn each_kind_of_crate_goes_by_its_own_name() {
+fn crate_name_replaces_the_template_name() {
     let place = Place::new("crates");
     for (kind, token) in
         [("--program", "one-value"), ("--protocol", "short-raft"), ("--workload", "ticket-office")]
     {
         let name = format!("my{kind}");
-        let told = place.run(&["new", &name, kind]).exits(0).out;
-        assert!(told.starts_with(&format!("wrote {name}; run its test with\n  cd {name} && cargo test\n")));
+        let output = place.run(&["new", &name, kind]).exits(0).out;
+        assert!(output.starts_with(&format!("wrote {name}; run its test with\n  cd {name} && cargo test\n")));
         let manifest = place.read(&format!("{name}/Cargo.toml"));
         assert!(manifest.contains(&format!("name = \"{name}\"")), "{manifest}");
-        let (_, path) = manifest.split_once("seedbed = { path = \"").expect("it is built in a checkout");
-        assert!(Path::new(path.split('"').next().expect("a path")).join("src/trial.rs").is_file());
+        let (_, path) =
+            manifest.split_once("seedbed = { path = \"").expect("the manifest should depend on the checkout");
+        assert!(
+            Path::new(path.split('"').next().expect("the dependency should have a path"))
+                .join("src/trial.rs")
+                .is_file()
+        );
+        assert!(manifest.contains("required-features = [\"cli\"]"), "{manifest}");
+        assert_eq!(manifest.contains("features = [\"built-in\"]"), kind == "--protocol", "{manifest}");
         assert!(place.read(&format!("{name}/scenario.toml")).contains(&name));
-        for file in ["README.md", "scenario.toml", "src/main.rs"] {
+        for file in ["README.md", "scenario.toml", "src/lib.rs", "src/main.rs"] {
             let text = place.read(&format!("{name}/{file}"));
-            assert!(!text.contains(token), "{file}:\n{text}");
+            assert!(!text.contains(token) && !text.contains(&token.replace('-', "_")), "{file}:\n{text}");
         }
     }
 }
 
 #[test]
-fn whoever_asks_the_wrong_command_is_sent_to_the_crates_own() {
+fn unknown_program_error_points_to_the_crate_binary() {
     let place = Place::new("elsewhere");
     place.run(&["new", "mine", "--program"]).exits(0);
     let refused = place.run(&["run", "mine/scenario.toml"]).exits(2).err;
-    assert!(refused.contains("your own crate, use its binary: cargo run -- run SCENARIO"), "{refused}");
+    assert!(
+        refused.contains("your own crate, use its binary: cargo run --features cli -- run SCENARIO"),
+        "{refused}"
+    );
 }
 
 #[test]
-fn nothing_is_written_over_and_no_name_that_cargo_refuses() {
+fn existing_folders_and_invalid_arguments_are_refused() {
     let place = Place::new("refused");
-    fs::create_dir(place.0.join("mine")).expect("a folder that can be written to");
+    fs::create_dir(place.0.join("mine")).expect("creating a folder should succeed");
     let refused = |args: &[&str]| place.run(&[&["new"], args].concat()).exits(2).err;
     assert_eq!(
         refused(&["mine", "--program"]),
         "error: mine: it already exists\n  help: nothing was written; choose another name\n"
     );
-    assert_eq!(fs::read_dir(place.0.join("mine")).expect("a folder").count(), 0);
+    assert_eq!(fs::read_dir(place.0.join("mine")).expect("the folder should still exist").count(), 0);
     assert_eq!(
         refused(&["of/2nd try", "--program"]),
         "error: of/2nd try: a crate name may contain letters, digits, `-` and `_`, but no ` `\n  \
@@ -63,13 +73,15 @@ fn nothing_is_written_over_and_no_name_that_cargo_refuses() {
 }
 
 #[test]
-fn the_crate_seedbed_comes_from_where_it_is_said_to_be() {
+fn seedbed_flag_sets_the_dependency_source() {
     let place = Place::new("sources");
     let manifest = |name: &str, source: &str| {
         place.run(&["new", name, "--program", "--seedbed", source]).exits(0);
         place.read(&format!("{name}/Cargo.toml"))
     };
-    assert!(manifest("near", CHECKOUT).contains("/../seedbed\", features = [\"cli\"] }"));
+    assert!(manifest("near", CHECKOUT).contains("/../seedbed\", default-features = false }"));
     let url = "https://example.org/seedbed.git";
-    assert!(manifest("far", url).contains(&format!("seedbed = {{ git = \"{url}\", features = [\"cli\"] }}")));
+    assert!(
+        manifest("far", url).contains(&format!("seedbed = {{ git = \"{url}\", default-features = false }}"))
+    );
 }

@@ -1,13 +1,13 @@
 //! A hash join over several machines that share nothing (DeWitt and others, "The Gamma database machine project", IEEE TKDE 2,
 //! 1990).
 //!
-//! A machine that is asked to join two tables gives each machine a *share* of their rows. That one sends every row on to the
-//! machine that its key belongs to. So rows with equal keys meet, and each machine joins what it was sent.
+//! The machine that receives a join gives each machine a *share* of the rows. Each machine forwards every row to the machine
+//! that owns the row's key. So rows with equal keys meet, and each machine joins the rows that it received.
 //!
 //! # What a crash costs
 //!
-//! All of it is in memory. Whoever does not answer is asked again, and a machine that has lost rows says so. Then the join begins anew,
-//! under another number. `join-hasty` joins what it has.
+//! All state is in memory. Unanswered requests are retried, and a machine that has lost rows reports the loss. The join then
+//! restarts under a new id. `join-hasty` ignores the loss.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -37,10 +37,10 @@ struct Tables {
 }
 
 impl Tables {
-    /// Those rows for which `is_wanted` holds, of their place and key.
+    /// The rows whose index and key satisfy `is_wanted`.
     fn only(&self, is_wanted: impl Fn(usize, u8) -> bool) -> Self {
         let of = |rows: &[Row]| {
-            let wanted = rows.iter().enumerate().filter(|(place, (key, _))| is_wanted(*place, *key));
+            let wanted = rows.iter().enumerate().filter(|(index, (key, _))| is_wanted(*index, *key));
             wanted.map(|(_, row)| row.clone()).collect()
         };
         Self { left: of(&self.left), right: of(&self.right) }
@@ -49,13 +49,13 @@ impl Tables {
 
 #[derive(Serialize, Deserialize)]
 enum Request {
-    /// A client wants these joined.
+    /// A client's request to join these tables.
     Join(Tables),
-    /// The machine's share of a join with this number.
+    /// A join's id, and the receiver's share of the rows.
     Share(u64, Tables),
-    /// What a share, by its machine's number, has of the rows that are joined here.
+    /// A join's id, the sender's number, and the rows of the sender's share whose keys the receiver owns.
     Part(u64, u16, Tables),
-    /// All parts were sent: the pairs, unless some were lost.
+    /// Asks for the joined pairs after all parts were sent. The answer is `None` if a part was lost.
     Pairs(u64),
 }
 
@@ -77,12 +77,12 @@ async fn ask<A: DeserializeOwned>(machine: u16, request: Request) -> A {
     }
 }
 
-/// Has all machines do something at once.
+/// Sends a request to all machines concurrently, and collects the answers.
 async fn ask_all<A: DeserializeOwned + 'static>(node: &Node, request: impl Fn(u16) -> Request) -> Vec<A> {
     let asked: Vec<_> = (1..=node.nodes()).map(|machine| spawn(ask(machine, request(machine)))).collect();
     let mut answers = Vec::new();
     for answer in asked {
-        answers.push(answer.await.expect("nobody ends these tasks"));
+        answers.push(answer.await.expect("request tasks are never aborted"));
     }
     answers
 }
@@ -90,7 +90,7 @@ async fn ask_all<A: DeserializeOwned + 'static>(node: &Node, request: impl Fn(u1
 #[derive(Clone)]
 struct Machine {
     node: Node,
-    /// By join, and by whose share they come from.
+    /// The received rows, by join id and sender.
     parts: Rc<RefCell<BTreeMap<(u64, u16), Tables>>>,
     hasty: bool,
 }
@@ -100,12 +100,12 @@ impl Machine {
         let listener = TcpListener::bind("0.0.0.0:80").await?;
         loop {
             let (stream, _) = listener.accept().await?;
-            // Whoever is not answered asks again.
-            drop(spawn(self.clone().hear(stream)));
+            // An I/O error can be ignored, because the sender retries.
+            drop(spawn(self.clone().serve_connection(stream)));
         }
     }
 
-    async fn hear(self, mut stream: TcpStream) -> io::Result<()> {
+    async fn serve_connection(self, mut stream: TcpStream) -> io::Result<()> {
         let mut request = Vec::new();
         stream.read_to_end(&mut request).await?;
         let answer = self.answer(serde_json::from_slice(&request)?).await;
@@ -144,7 +144,7 @@ impl Machine {
     async fn join(&self, tables: &Tables) -> Option<Vec<Pair>> {
         let (join, machines) = (self.node.random(), usize::from(self.node.nodes()));
         let share = |machine: u16| {
-            Request::Share(join, tables.only(|place, _| place % machines + 1 == usize::from(machine)))
+            Request::Share(join, tables.only(|index, _| index % machines + 1 == usize::from(machine)))
         };
         ask_all::<()>(&self.node, share).await;
         let found: Vec<Option<Vec<Pair>>> = ask_all(&self.node, |_| Request::Pairs(join)).await;
@@ -155,7 +155,7 @@ impl Machine {
     }
 }
 
-/// Joins what one machine was sent: the left rows by their keys, then each right row with those of its own.
+/// Joins the rows that one machine received: indexes the left rows by key, then probes with each right row.
 fn pairs(parts: &[Tables]) -> Vec<Pair> {
     let mut by_key: BTreeMap<u8, Vec<&String>> = BTreeMap::new();
     parts
@@ -170,19 +170,19 @@ fn pairs(parts: &[Tables]) -> Vec<Pair> {
     joined.collect()
 }
 
-/// What clients expect of the service: it has no state, and can join.
+/// The model of correct answers: a stateless nested-loop join.
 #[derive(Clone, PartialEq, Hash)]
-struct Joining;
+struct JoinModel;
 
-impl Spec for Joining {
+impl Spec for JoinModel {
     type Op = String;
     type Ret = String;
     type Key = Whole;
 
     fn step(&self, op: &String, answer: Option<&String>) -> Option<Self> {
         let Some(answer) = answer else { return Some(Self) };
-        let Tables { left, right } =
-            serde_json::from_str(op.trim_start_matches("join ")).expect("clients ask so");
+        let Tables { left, right } = serde_json::from_str(op.trim_start_matches("join "))
+            .expect("a join operation should hold two tables as JSON");
         let all = left.iter().flat_map(|left| right.iter().map(move |right| (left, right)));
         let equal = all.filter(|((one, _), (other, _))| one == other);
         let mut right: Vec<Pair> = equal.map(|((key, l), (_, r))| (*key, l.clone(), r.clone())).collect();
@@ -195,7 +195,7 @@ impl Spec for Joining {
     }
 }
 
-async fn client(client: Client<Joining>) {
+async fn client(client: Client<JoinModel>) {
     let mut rng = client.rng();
     let server = client.number() % client.nodes() + 1;
     loop {
@@ -210,15 +210,15 @@ async fn client(client: Client<Joining>) {
     }
 }
 
-/// Joins tables. A hasty machine does not miss what it has lost.
+/// Registers the servers and clients. With `hasty`, a machine ignores lost rows.
 pub(crate) fn run(bed: &mut Testbed, hasty: bool) {
     bed.servers(move |node| Machine { node, parts: Rc::default(), hasty }.serve());
-    bed.clients(Joining, client);
+    bed.clients(JoinModel, client);
 }
 
 fn main() -> ExitCode {
     cli::main(vec![
         cli::program("join", "a hash join of two tables over all machines", |bed| run(bed, false)),
-        cli::program("join-hasty", "the same with a bug: lost rows are not missed", |bed| run(bed, true)),
+        cli::program("join-hasty", "the same with a bug: lost rows are ignored", |bed| run(bed, true)),
     ])
 }

@@ -6,14 +6,14 @@
 //!
 //! # Why the output is right
 //!
-//! Whoever is idle carries out again what another worker is at, so most tasks are carried out twice. That is harmless:
+//! An idle worker repeats a task that another worker is still running, so most tasks run twice. That is harmless:
 //!
-//! - What comes of a task follows from the texts alone: all who carry it out find the same.
-//! - A file counts as a whole or not at all: its last line is a checksum. One that a crash or a second attempt has cut is
-//!   *lost*, and its map task is open again. So a worker syncs nothing.
-//! - The coordinator keeps one output of each reduce task, and makes what it learns durable before it answers.
+//! - A task's result depends only on the texts, so all attempts agree.
+//! - A file's last line is a checksum. A file that a crash or a second attempt has truncated counts as *lost*, and its map
+//!   task runs again. So a worker need not sync.
+//! - The coordinator keeps one output of each reduce task, and makes each update durable before it answers.
 //!
-//! `mapreduce-hasty` is the same without the second point: it takes a file as it finds it.
+//! `mapreduce-hasty` does not verify the checksums.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -32,38 +32,38 @@ use serde_json::{Value, json};
 
 /// How many reduce tasks a job has.
 const PARTS: usize = 3;
-/// How long anybody waits for an answer before he asks again.
-const PATIENCE: Duration = Duration::from_millis(200);
+/// How long a request waits for its answer.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(200);
 
 type Counts = BTreeMap<String, u64>;
 
 #[derive(Serialize, Deserialize)]
 enum Request {
-    /// There is news of a job: its output, if it has one by now.
-    Tell(String, News),
-    /// A worker is idle: a task, if there is one.
+    /// Updates a job. The answer is the job's output, if the job is complete.
+    Tell(String, JobUpdate),
+    /// An idle worker asks for a task.
     Idle,
-    /// A worker asks another one for a file: the counts in it.
+    /// A worker asks another worker for the counts in a file.
     Fetch(String),
 }
 
 #[derive(Serialize, Deserialize)]
-enum News {
+enum JobUpdate {
     /// The words of these texts are to be counted.
     Texts(Vec<String>),
     /// This worker has the files of this text.
     Mapped(usize, u16),
-    /// It does not have them any more, or does not answer.
+    /// This worker has lost the files of this text, or does not answer.
     Lost(usize, u16),
     /// This part is added up.
     Reduced(usize, Counts),
 }
 
 /// A task of a job, by the number of its text or part.
-type Task = (String, usize, Work);
+type Task = (String, usize, TaskInput);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Work {
+enum TaskInput {
     /// To count the words of this text.
     Map(String),
     /// To add up a part. These workers have the files of the texts, in order.
@@ -79,19 +79,19 @@ async fn ask<A: DeserializeOwned>(node: u16, request: &Request) -> io::Result<A>
         stream.read_to_end(&mut answer).await?;
         Ok(serde_json::from_slice(&answer)?)
     };
-    timeout(PATIENCE, exchange).await?
+    timeout(REQUEST_TIMEOUT, exchange).await?
 }
 
-/// Answers one request after the other. Only what `answer` fails with ends it.
+/// Serves requests one at a time. Only an error from `answer` stops the server.
 async fn serve(mut answer: impl AsyncFnMut(Request) -> io::Result<Value>) -> io::Result<()> {
     let listener = TcpListener::bind("0.0.0.0:80").await?;
     loop {
         let (mut stream, _) = listener.accept().await?;
         let mut request = Vec::new();
-        let Ok(Ok(_)) = timeout(PATIENCE, stream.read_to_end(&mut request)).await else { continue };
+        let Ok(Ok(_)) = timeout(REQUEST_TIMEOUT, stream.read_to_end(&mut request)).await else { continue };
         let Ok(request) = serde_json::from_slice(&request) else { continue };
         let answer = answer(request).await?;
-        // Whoever does not hear it asks again.
+        // A failed reply can be ignored, because the sender retries.
         let _ = stream.write_all(&serde_json::to_vec(&answer)?).await;
     }
 }
@@ -101,7 +101,7 @@ fn seal(text: &str) -> String {
     format!("{text}#{:08x}", crc32c::crc32c(text.as_bytes()))
 }
 
-/// What was sealed, if it is whole.
+/// The text, if its checksum matches.
 fn unseal(sealed: &[u8]) -> Option<&str> {
     let sealed = str::from_utf8(sealed).ok()?;
     let (text, _) = sealed.rsplit_once('#')?;
@@ -117,27 +117,29 @@ struct Job {
 }
 
 impl Job {
-    /// What is to be done next: no part can be added up before all texts are counted.
+    /// The tasks that can run. Reduce tasks wait until all map tasks are done.
     fn open(&self, job: &str) -> Vec<Task> {
         let Some(workers) = self.mapped.iter().copied().collect::<Option<Vec<u16>>>() else {
             let texts = self.texts.iter().enumerate().filter(|(text, _)| self.mapped[*text].is_none());
-            return texts.map(|(text, content)| (job.to_owned(), text, Work::Map(content.clone()))).collect();
+            return texts
+                .map(|(text, content)| (job.to_owned(), text, TaskInput::Map(content.clone())))
+                .collect();
         };
         let parts = (0..PARTS).filter(|part| self.reduced[*part].is_none());
-        parts.map(|part| (job.to_owned(), part, Work::Reduce(workers.clone()))).collect()
+        parts.map(|part| (job.to_owned(), part, TaskInput::Reduce(workers.clone()))).collect()
     }
 
-    /// Takes in what it is told: whether that is new.
-    fn learn(&mut self, news: &News) -> bool {
-        match news {
-            News::Texts(texts) if self.texts.is_empty() => {
+    /// Applies an update, and returns whether it changed the job.
+    fn apply(&mut self, update: &JobUpdate) -> bool {
+        match update {
+            JobUpdate::Texts(texts) if self.texts.is_empty() => {
                 (self.texts, self.mapped) = (texts.clone(), vec![None; texts.len()]);
                 true
             }
-            News::Texts(_) => false,
-            News::Mapped(text, worker) => self.mapped[*text].replace(*worker) != Some(*worker),
-            News::Lost(text, worker) => self.mapped[*text].take_if(|known| known == worker).is_some(),
-            News::Reduced(part, counts) => self.reduced[*part].replace(counts.clone()).is_none(),
+            JobUpdate::Texts(_) => false,
+            JobUpdate::Mapped(text, worker) => self.mapped[*text].replace(*worker) != Some(*worker),
+            JobUpdate::Lost(text, worker) => self.mapped[*text].take_if(|known| known == worker).is_some(),
+            JobUpdate::Reduced(part, counts) => self.reduced[*part].replace(counts.clone()).is_none(),
         }
     }
 
@@ -153,18 +155,18 @@ async fn coordinator() -> io::Result<()> {
     let mut before = Vec::new();
     journal.read_to_end(&mut before).await?;
     for line in before.split(|byte| *byte == b'\n').filter_map(unseal) {
-        let (job, news): (String, News) = serde_json::from_str(line)?;
-        jobs.entry(job).or_default().learn(&news);
+        let (job, update): (String, JobUpdate) = serde_json::from_str(line)?;
+        jobs.entry(job).or_default().apply(&update);
     }
-    // Behind what a power loss has cut begins another line.
+    // A power loss may have torn the last line, so start a new one.
     journal.write_all(b"\n").await?;
     File::open("/").await?.sync_all().await?;
 
     let mut attempts: BTreeMap<Task, u32> = BTreeMap::new();
     serve(async |request| match request {
-        Request::Tell(job, news) => {
-            if jobs.entry(job.clone()).or_default().learn(&news) {
-                let line = seal(&serde_json::to_string(&(&job, news))?) + "\n";
+        Request::Tell(job, update) => {
+            if jobs.entry(job.clone()).or_default().apply(&update) {
+                let line = seal(&serde_json::to_string(&(&job, update))?) + "\n";
                 journal.write_all(line.as_bytes()).await?;
                 journal.sync_data().await?;
             }
@@ -186,7 +188,7 @@ fn count(text: &str) -> Counts {
     counts
 }
 
-/// Writes a file line by line, as one is written that has no place in memory.
+/// Writes a file line by line, as if it were too large for memory.
 async fn store(file: &str, counts: impl Iterator<Item = (&String, &u64)>) -> io::Result<()> {
     let text: String = counts.map(|(word, count)| format!("{word} {count}\n")).collect();
     let mut file = File::create(file).await?;
@@ -212,45 +214,45 @@ async fn worker(node: Node, hasty: bool) -> io::Result<()> {
     loop {
         let stalls = rng.random_bool(0.02);
         sleep(Duration::from_millis(if stalls { 500 } else { rng.random_range(1..10) })).await;
-        // Whatever fails is tried again, here or elsewhere.
+        // A failed task stays open, so the coordinator assigns it again.
         let _ = work(node.number()).await;
     }
 }
 
 async fn work(worker: u16) -> io::Result<()> {
     let Some((job, number, work)) = ask::<Option<Task>>(1, &Request::Idle).await? else { return Ok(()) };
-    let news = match work {
-        Work::Map(text) => {
+    let update = match work {
+        TaskInput::Map(text) => {
             let counts = count(&text);
             for part in 0..PARTS {
                 let is_in = |word: &str| usize::from(word.as_bytes()[0]) % PARTS == part;
                 let counts = counts.iter().filter(|(word, _)| is_in(word));
                 store(&format!("{job}-{number}-{part}"), counts).await?;
             }
-            News::Mapped(number, worker)
+            JobUpdate::Mapped(number, worker)
         }
-        Work::Reduce(workers) => reduce(&job, number, workers).await,
+        TaskInput::Reduce(workers) => reduce(&job, number, workers).await,
     };
-    ask::<Option<Counts>>(1, &Request::Tell(job, news)).await.map(drop)
+    ask::<Option<Counts>>(1, &Request::Tell(job, update)).await.map(drop)
 }
 
-async fn reduce(job: &str, part: usize, workers: Vec<u16>) -> News {
+async fn reduce(job: &str, part: usize, workers: Vec<u16>) -> JobUpdate {
     let mut counts = Counts::new();
     for (text, worker) in workers.into_iter().enumerate() {
         let file = Request::Fetch(format!("{job}-{text}-{part}"));
         let Ok(Some(found)) = ask::<Option<Counts>>(worker, &file).await else {
-            return News::Lost(text, worker);
+            return JobUpdate::Lost(text, worker);
         };
         found.into_iter().for_each(|(word, count)| *counts.entry(word).or_default() += count);
     }
-    News::Reduced(part, counts)
+    JobUpdate::Reduced(part, counts)
 }
 
-/// What clients expect of the service: it has no state, and can count.
+/// The model of correct answers: a stateless word count.
 #[derive(Clone, PartialEq, Hash)]
-struct Counting;
+struct WordCountModel;
 
-impl Spec for Counting {
+impl Spec for WordCountModel {
     type Op = String;
     type Ret = String;
     type Key = Whole;
@@ -265,13 +267,13 @@ impl Spec for Counting {
     }
 }
 
-async fn client(client: Client<Counting>) {
+async fn client(client: Client<WordCountModel>) {
     let words = ["ant", "bee", "cat", "dog", "eel", "fox", "gnu", "hen"];
     let mut rng = client.rng();
     for number in 0..100 {
         let mut text = || (0..20).map(|_| words[rng.random_range(0..8)]).collect::<Vec<_>>().join(" ");
         let texts = vec![text(), text(), text()];
-        let request = Request::Tell(format!("{}-{number}", *client), News::Texts(texts.clone()));
+        let request = Request::Tell(format!("{}-{number}", *client), JobUpdate::Texts(texts.clone()));
         let output = async {
             loop {
                 if let Ok(Some(counts)) = ask::<Option<Counts>>(1, &request).await {
@@ -284,17 +286,19 @@ async fn client(client: Client<Counting>) {
     }
 }
 
-/// Counts words. A hasty worker takes a file as it finds it.
+/// Registers the servers and clients. With `hasty`, workers do not verify checksums.
 pub(crate) fn run(bed: &mut Testbed, hasty: bool) {
     bed.servers(move |node| async move {
         if node.number() == 1 { coordinator().await } else { worker(node, hasty).await }
     });
-    bed.clients(Counting, client);
+    bed.clients(WordCountModel, client);
 }
 
 fn main() -> ExitCode {
     cli::main(vec![
         cli::program("mapreduce", "a coordinator and workers that count words", |bed| run(bed, false)),
-        cli::program("mapreduce-hasty", "the same with a bug: half a file counts", |bed| run(bed, true)),
+        cli::program("mapreduce-hasty", "the same with a bug: truncated files are accepted", |bed| {
+            run(bed, true)
+        }),
     ])
 }

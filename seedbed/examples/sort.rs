@@ -1,12 +1,12 @@
 //! External merge sort: a machine sorts many times what its memory holds.
 //!
-//! Clients send texts of [`RECORD`] bytes a word. What comes is cut into *runs* as large as the memory, each of which is sorted
-//! and written. Then [`WAYS`] runs after the other are merged into a longer one, until one is left.
+//! Clients send texts of [`RECORD`] bytes a word. The server cuts a text into *runs* that fit into memory, and sorts and writes
+//! each run. It then merges [`WAYS`] runs at a time, until one is left.
 //!
 //! # What survives a power loss
 //!
-//! A run gets its name once its content is durable, and is never changed. So each name that is there stands for work that need
-//! not be done again: a client that was cut off sends its text once more, and the sort goes on where it was.
+//! A run gets its name once its content is durable, and is never changed. So each named run is finished work. When a
+//! disconnected client sends its text again, the sort resumes from those runs.
 //!
 //! `sort-hasty` names a run before it is durable. A power loss then keeps the name and drops some of the content.
 
@@ -22,36 +22,36 @@ use seedbed::net::{TcpListener, TcpStream};
 use seedbed::time::{sleep, timeout};
 use seedbed::{Client, Testbed, cli};
 
-/// How many bytes a word has, with the space behind it.
+/// How many bytes a word has, including its trailing space.
 const RECORD: usize = 8;
 /// How many bytes of text the machine has in its memory at most.
 const MEMORY: usize = 64 * RECORD;
-/// How many runs are merged at once: a block of each is in memory, and one of what comes of them.
+/// How many runs are merged at once: memory holds one block of each, and one block of output.
 const WAYS: usize = 3;
 const BLOCK: usize = MEMORY / (WAYS + 1);
 
-/// Reads on: a block, or what is left.
+/// Reads the next `size` bytes, or fewer at the end of the file.
 async fn read_block(file: &mut File, size: usize) -> io::Result<Vec<u8>> {
     let mut block = Vec::with_capacity(size);
     file.take(size as u64).read_to_end(&mut block).await?;
     Ok(block)
 }
 
-/// A run that is read from its beginning.
-struct Run {
+/// Reads a run word by word.
+struct RunReader {
     file: File,
-    /// What was read, and how much of that was taken.
+    /// The current block, of which `taken` bytes are consumed.
     block: Vec<u8>,
     taken: usize,
 }
 
-impl Run {
+impl RunReader {
     async fn open(name: &str) -> io::Result<Self> {
         let mut file = File::open(name).await?;
         Ok(Self { block: read_block(&mut file, BLOCK).await?, file, taken: 0 })
     }
 
-    /// The next word; nothing at the end.
+    /// The next word, or `None` at the end.
     fn head(&self) -> Option<&[u8]> {
         self.block.get(self.taken..self.taken + RECORD)
     }
@@ -70,7 +70,7 @@ struct Sorter {
 }
 
 impl Sorter {
-    /// Gives what was written as `new` its name.
+    /// Renames the finished file `new` to `name`, durably.
     async fn keep(&self, new: File, name: &str) -> io::Result<()> {
         if !self.hasty {
             new.sync_data().await?;
@@ -79,7 +79,7 @@ impl Sorter {
         File::open("/").await?.sync_all().await
     }
 
-    /// Sorts `size` bytes of the file `input`: the name of the run that has them all.
+    /// Sorts `size` bytes of the file `input`, and returns the name of the final run.
     async fn sort(&self, job: &str, size: usize) -> io::Result<String> {
         let name = |level: usize, run: usize| format!("{job}-{level}-{run}");
         let mut input = File::open("input").await?;
@@ -109,7 +109,7 @@ impl Sorter {
     async fn merge(&self, sources: impl Iterator<Item = String>, name: &str) -> io::Result<()> {
         let mut runs = Vec::new();
         for source in sources {
-            runs.push(Run::open(&source).await?);
+            runs.push(RunReader::open(&source).await?);
         }
         let mut new = File::create("new").await?;
         let mut block = Vec::with_capacity(BLOCK);
@@ -128,7 +128,7 @@ impl Sorter {
     }
 }
 
-/// Puts what a client sends into the file `input`: the name of its job, and how many bytes it has. `None`: it was cut off.
+/// Writes a client's text to the file `input`. Returns the job's name and size, or `None` if the client disconnected.
 async fn receive(stream: &mut TcpStream) -> io::Result<Option<(String, usize)>> {
     let mut head = [0; 2 * RECORD];
     if stream.read_exact(&mut head).await.is_err() {
@@ -136,7 +136,7 @@ async fn receive(stream: &mut TcpStream) -> io::Result<Option<(String, usize)>> 
     }
     let head = String::from_utf8_lossy(&head);
     let (job, size) = head.split_at(RECORD);
-    let size = size.trim().parse().expect("clients say how much comes");
+    let size = size.trim().parse().expect("the request header should hold the text's size");
     let mut input = File::create("input").await?;
     let (mut block, mut received) = ([0; BLOCK], 0);
     while received < size {
@@ -151,7 +151,7 @@ async fn receive(stream: &mut TcpStream) -> io::Result<Option<(String, usize)>> 
     Ok(Some((job.trim().to_owned(), size)))
 }
 
-/// One client after the other. What a disk fails with ends it; whoever is cut off comes again.
+/// Serves one client at a time. A disk error stops the server. A network error only makes the client retry.
 async fn server(hasty: bool) -> io::Result<()> {
     let sorter = Sorter { hasty };
     let listener = TcpListener::bind("0.0.0.0:80").await?;
@@ -173,23 +173,23 @@ async fn server(hasty: bool) -> io::Result<()> {
     }
 }
 
-/// Sends a text, and has it back sorted.
+/// Sends a text, and returns the sorted text.
 async fn request(job: &str, text: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect("n1:80").await?;
     stream.write_all(format!("{job:8}{:8}{text}", text.len()).as_bytes()).await?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await?;
-    // A server whose disk fails hangs up in the middle.
+    // A disk error makes the server disconnect mid-answer, so check the length.
     let (size, sorted) = answer.split_at_checked(RECORD).ok_or(io::ErrorKind::UnexpectedEof)?;
     let is_whole = size.trim().parse() == Ok(sorted.len());
     if is_whole { Ok(sorted.to_owned()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
 }
 
-/// What clients expect of the service: it has no state, and can sort.
+/// The model of correct answers: a stateless in-memory sort.
 #[derive(Clone, PartialEq, Hash)]
-struct Sorting;
+struct SortModel;
 
-impl Spec for Sorting {
+impl Spec for SortModel {
     type Op = String;
     type Ret = String;
     type Key = Whole;
@@ -205,7 +205,7 @@ impl Spec for Sorting {
     }
 }
 
-async fn client(client: Client<Sorting>) {
+async fn client(client: Client<SortModel>) {
     let mut rng = client.rng();
     for number in 0..100 {
         let words = rng.random_range(1..2_000);
@@ -223,10 +223,10 @@ async fn client(client: Client<Sorting>) {
     }
 }
 
-/// Sorts. A hasty machine names what is not durable yet.
+/// Registers the server and clients. With `hasty`, the server names runs before they are durable.
 pub(crate) fn run(bed: &mut Testbed, hasty: bool) {
     bed.servers(move |_| server(hasty));
-    bed.clients(Sorting, client);
+    bed.clients(SortModel, client);
 }
 
 fn main() -> ExitCode {

@@ -9,7 +9,21 @@
 //! | have all commands for a protocol of yours | `cli`, with the feature of that name |
 //! | write a server around a protocol | [`host`] |
 //! | judge a history | [`checker`] |
-//! | keep data on a disk | [`storage`] |
+//! | keep data on a disk | `storage`, with the feature of that name |
+//!
+//! # Features
+//!
+//! A test of a program needs no feature. With `default-features = false`, it builds much sooner.
+//!
+//! | Feature | Default | Adds |
+//! |---|---|---|
+//! | `built-in` | yes | the built-in protocols and engines, and the cluster that runs a protocol of your own |
+//! | `explore` | yes | `testbed::explore`, the model checker; enables `built-in` |
+//! | `saved-sweeps` | yes | `testbed::sweep::saved`, the files of sweeps |
+//! | `stateright` | yes | `checker::FromSequential`, for models that were written for stateright |
+//! | `storage` | yes | `storage`, the engines as a library |
+//! | `cli` | no | `cli`, all commands; enables all of the above except `storage` |
+//! | `tokio` | no | `Testbed::on_tokio`, and tokio's I/O traits |
 //!
 //! # Test a program
 //!
@@ -30,7 +44,7 @@
 //!     }
 //! }
 //!
-//! /// Asks for nothing but an echo: a store that never holds anything.
+//! /// Waits for an echo, and reports that the key has no value.
 //! async fn request(_: Node, _: Op) -> Result<Ret, Failure> {
 //!     let socket = UdpSocket::bind("0.0.0.0:0").await?;
 //!     socket.send_to(b"hello", "n1:4000").await?;
@@ -59,9 +73,9 @@
 //! use seedbed::{Client, Trial};
 //!
 //! #[derive(Clone, PartialEq, Hash)]
-//! struct Doubling;
+//! struct DoublingModel;
 //!
-//! impl Spec for Doubling {
+//! impl Spec for DoublingModel {
 //!     type Op = u8;
 //!     type Ret = u8;
 //!     type Key = Whole;
@@ -84,7 +98,7 @@
 //!     }
 //! }
 //!
-//! async fn client(client: Client<Doubling>) {
+//! async fn client(client: Client<DoublingModel>) {
 //!     for number in 0..100 {
 //!         let request = async {
 //!             let socket = UdpSocket::bind("0.0.0.0:0").await?;
@@ -93,16 +107,16 @@
 //!             timeout(Duration::from_millis(100), socket.recv_from(&mut answer)).await??;
 //!             Ok(answer[0])
 //!         };
-//!         // An operation without an answer is no failure of the test.
+//!         // An unanswered operation does not fail the test.
 //!         let _ = client.call(number, request).await;
 //!     }
 //! }
 //!
 //! Trial::new("doubling").nodes(1).seeds(0..10).run(|bed| {
 //!     let factor = 2;
-//!     // Not `async move |_node| …`: the closure is called for each start of a node, and lends nothing to what it returns.
+//!     // `async move |_node| …` does not compile here, because its future would borrow from the closure.
 //!     bed.servers(move |_node| async move { server(factor).await });
-//!     bed.clients(Doubling, client);
+//!     bed.clients(DoublingModel, client);
 //! });
 //! ```
 //!
@@ -111,35 +125,6 @@
 //!
 //! In your crate's tests, put `#[seedbed::test(nodes = 1, seeds = 0..10)]` on a function that takes the [`Testbed`].
 //! The examples `mapreduce` and `sort` are complete programs with disks and connections.
-//!
-//! # Run a scenario
-//!
-//! The same seed gives the same run on any machine, so a test that passes stays green until the code changes.
-//!
-//! ```
-//! use seedbed::testbed::scenario::{Scenario, ScenarioError};
-//! use seedbed::testbed::{RunOptions, Seed, Verdict, run};
-//!
-//! let text = r#"
-//! name = "leaders-fall"
-//! [cluster]
-//! protocol = "raft"
-//! [[fault]]
-//! kind = "crash"
-//! when = "leader-elected"
-//! at-most = 2
-//! restart-after = "500ms"
-//! [budget]
-//! time = "5s"
-//! "#;
-//! let scenario = Scenario::parse("leaders-fall.toml", text, &[])?;
-//! for seed in 0..3 {
-//!     let plan = scenario.plan(Seed(seed), None)?;
-//!     let report = run(&plan, RunOptions::default()).report;
-//!     assert_eq!(report.verdict, Verdict::Ok, "seed {seed}");
-//! }
-//! # Ok::<(), ScenarioError>(())
-//! ```
 //!
 //! # Judge a history
 //!
@@ -154,28 +139,63 @@
 //! let get = history.invoke(Time(3), ClientId(2), Op::Get { key: "k".into() });
 //! history.complete(Time(4), ClientId(2), get, Outcome::Ok(Ret::Value(None)));
 //!
-//! // What was written before is not there: no order of the operations explains that.
+//! // The get misses a put that completed before it, so the history is not linearizable.
 //! assert!(matches!(judge_kv(&history, Budget::default())?, Verdict::Violation(_)));
 //! # Ok::<(), Malformed>(())
 //! ```
-//!
-//! # Keep data on a disk
-//!
-//! Engines work on any [`contract::Fs`]: a folder, or the disk of a simulated machine that loses its power.
-//!
-//! ```
-//! use seedbed::contract::{Batch, Durability, Engine, EngineError, ReadStore};
-//! use seedbed::storage::{Lsm, LsmOptions, StdFs};
-//!
-//! async fn greet(fs: &StdFs) -> Result<(), EngineError> {
-//!     let store = Lsm::open(fs, "store", &LsmOptions::default()).await?;
-//!     let mut batch = Batch::default();
-//!     batch.put("hello", "world");
-//!     store.write(batch, Durability::Synced).await?;
-//!     assert_eq!(store.get(b"hello").await?.as_deref(), Some(&b"world"[..]));
-//!     Ok(())
-//! }
-//! ```
+#![cfg_attr(
+    feature = "built-in",
+    doc = r##"
+# Run a scenario
+
+The same seed gives the same run on any machine, so a test that passes stays green until the code changes.
+
+```
+use seedbed::testbed::scenario::{Scenario, ScenarioError};
+use seedbed::testbed::{RunContext, Seed, Verdict, run_spec};
+
+let text = r#"
+name = "leaders-fall"
+[cluster]
+protocol = "raft"
+[[fault]]
+kind = "crash"
+when = "leader-elected"
+at-most = 2
+restart-after = "500ms"
+[budget]
+time = "5s"
+"#;
+let scenario = Scenario::parse("leaders-fall.toml", text, &[])?;
+for seed in 0..3 {
+    let spec = scenario.spec(Seed(seed), None)?;
+    let report = run_spec(&spec, RunContext::default()).report;
+    assert_eq!(report.verdict, Verdict::Ok, "seed {seed}");
+}
+# Ok::<(), ScenarioError>(())
+```"##
+)]
+#![cfg_attr(
+    feature = "storage",
+    doc = r##"
+# Keep data on a disk
+
+Engines work on any [`contract::Fs`]: a folder, or the disk of a simulated machine that loses its power.
+
+```
+use seedbed::contract::{Batch, Durability, Engine, EngineError, ReadStore};
+use seedbed::storage::{Lsm, LsmOptions, StdFs};
+
+async fn greet(fs: &StdFs) -> Result<(), EngineError> {
+    let store = Lsm::open(fs, "store", &LsmOptions::default()).await?;
+    let mut batch = Batch::default();
+    batch.put("hello", "world");
+    store.write(batch, Durability::Synced).await?;
+    assert_eq!(store.get(b"hello").await?.as_deref(), Some(&b"world"[..]));
+    Ok(())
+}
+```"##
+)]
 #![cfg_attr(
     feature = "cli",
     doc = r#"
@@ -198,7 +218,11 @@ A [`contract::Replica`] goes in without `Adapted`."#
 )]
 
 #[doc(no_inline)]
-pub use {checker, contract, host, sim, storage, testbed};
+pub use {checker, contract, host, sim, testbed};
+
+#[cfg(feature = "storage")]
+#[doc(no_inline)]
+pub use storage;
 
 mod trial;
 

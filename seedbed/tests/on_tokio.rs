@@ -12,8 +12,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Instant, interval, sleep, timeout};
 
-/// The value of node 1, which the others ask.
-type Value = Arc<Mutex<Vec<u8>>>;
+/// The value that node 1 stores. The other nodes forward requests to node 1.
+type SharedValue = Arc<Mutex<Vec<u8>>>;
 
 async fn store(value: &[u8]) -> io::Result<()> {
     let mut file = File::create("new").await?;
@@ -23,10 +23,10 @@ async fn store(value: &[u8]) -> io::Result<()> {
     File::open("/").await?.sync_all().await
 }
 
-/// Each connection has a task of its own, which knows its machine: it connects and writes files.
+/// Spawns a tokio task for each connection. The task must use its own node's network and disk.
 async fn serve(_: Node) -> io::Result<()> {
     let before = if fs::try_exists("value").await? { fs::read("value").await? } else { Vec::new() };
-    let value = Value::new(Mutex::new(before));
+    let value = SharedValue::new(Mutex::new(before));
     let listener = TcpListener::bind("0.0.0.0:80").await?;
     loop {
         let (connection, _) = listener.accept().await?;
@@ -35,7 +35,7 @@ async fn serve(_: Node) -> io::Result<()> {
     }
 }
 
-async fn answer(mut connection: TcpStream, value: Value) -> io::Result<()> {
+async fn answer(mut connection: TcpStream, value: SharedValue) -> io::Result<()> {
     let mut question = Vec::new();
     connection.read_to_end(&mut question).await?;
     let answer = if Node::current().number() == 1 {
@@ -48,7 +48,7 @@ async fn answer(mut connection: TcpStream, value: Value) -> io::Result<()> {
     } else {
         ask(1, &question).await?
     };
-    // Without that nobody could tell an empty answer from none.
+    // The prefix distinguishes an empty value from a closed connection.
     connection.write_all(b"=").await?;
     connection.write_all(&answer).await?;
     connection.shutdown().await
@@ -86,18 +86,18 @@ async fn request(node: Node, op: Op) -> Result<Ret, Failure> {
     set = "swarm.kinds=[\"crash\", \"kill\", \"pause\", \"partition\", \"loss\"]",
     set = "swarm.on=0.7"
 )]
-fn a_service_survives_faults(bed: &mut Testbed) {
+fn tokio_service_survives_faults(bed: &mut Testbed) {
     bed.on_tokio();
     bed.servers(serve);
     bed.requests(request);
 }
 
-/// They end up to two milliseconds late, as on a real machine, and tokio's clock is the world's.
+/// Timers fire up to two milliseconds late, as on a real machine. Tokio's clock shows the simulated time.
 #[seedbed::test(faults = "none", mix = "{ get = 1 }", seeds = 0..10)]
-fn timers_end_in_time(bed: &mut Testbed) {
+fn tokio_timers_follow_the_simulated_clock(bed: &mut Testbed) {
     bed.on_tokio();
     bed.servers(async |node| {
-        let (sender, mut told) = mpsc::channel(1);
+        let (sender, mut receiver) = mpsc::channel(1);
         tokio::spawn(async move {
             let mut ticks = interval(Duration::from_millis(50));
             loop {
@@ -108,22 +108,22 @@ fn timers_end_in_time(bed: &mut Testbed) {
         let origin = (Instant::now(), node.clock());
         let check = |began: Instant, asked: Duration| {
             let (shown, real) = (origin.0.elapsed(), node.clock().since(origin.1));
-            assert_eq!(shown, real, "tokio's clock is the world's");
+            assert_eq!(shown, real, "tokio's clock should show the simulated time");
             let slept = began.elapsed();
-            assert!(slept >= asked && slept < asked + Duration::from_millis(2), "{slept:?} for {asked:?}");
+            assert!(slept >= asked && slept < asked + Duration::from_millis(2), "a sleep of {asked:?} took {slept:?}");
         };
         sleep(Duration::from_micros(10_300)).await;
         check(origin.0, Duration::from_micros(10_300));
         let began = Instant::now();
         tokio::select! {
-            () = sleep(Duration::from_millis(20)) => panic!("the other one comes first"),
+            () = sleep(Duration::from_millis(20)) => panic!("the 10 ms sleep should finish before the 20 ms sleep"),
             () = sleep(Duration::from_millis(10)) => {}
         }
         check(began, Duration::from_millis(10));
-        let first = told.recv().await.expect("it goes on");
-        assert!(first <= origin.0 + Duration::from_millis(2), "the first tick comes at once");
-        let mut before = told.recv().await.expect("it goes on");
-        while let Some(tick) = told.recv().await {
+        let first = receiver.recv().await.expect("the ticker task should still run");
+        assert!(first <= origin.0 + Duration::from_millis(2), "the first tick should fire immediately");
+        let mut before = receiver.recv().await.expect("the ticker task should still run");
+        while let Some(tick) = receiver.recv().await {
             let passed = tick - before;
             assert!(passed.abs_diff(Duration::from_millis(50)) < Duration::from_millis(1), "{passed:?}");
             before = tick;
@@ -132,15 +132,15 @@ fn timers_end_in_time(bed: &mut Testbed) {
     bed.requests(async |_, _| Ok(Ret::Value(None)));
 }
 
-fn why_it_fails(name: &'static str, setup: fn(&mut Testbed)) -> String {
+fn failure_message(name: &'static str, setup: fn(&mut Testbed)) -> String {
     let trial = Trial::new(name).seeds(0..1).faults("none").mix("{ get = 1 }").shrink_for(Duration::ZERO);
-    let failed = std::panic::catch_unwind(|| trial.run(setup)).expect_err("it fails");
-    failed.downcast_ref::<String>().expect("a test says why").clone()
+    let failed = std::panic::catch_unwind(|| trial.run(setup)).expect_err("the trial should fail");
+    failed.downcast_ref::<String>().expect("the panic payload should be a String").clone()
 }
 
 #[test]
-fn a_panic_in_a_task_is_a_finding() {
-    let why = why_it_fails("on_tokio::panics", |bed| {
+fn panic_in_a_tokio_task_fails_the_test() {
+    let why = failure_message("on_tokio::panics", |bed| {
         bed.on_tokio();
         bed.servers(async |node| {
             if node.number() == 2 {
@@ -159,8 +159,8 @@ fn a_panic_in_a_task_is_a_finding() {
 }
 
 #[test]
-fn a_thread_is_refused() {
-    let why = why_it_fails("on_tokio::leaves", |bed| {
+fn spawn_blocking_fails_the_test() {
+    let why = failure_message("on_tokio::leaves", |bed| {
         bed.on_tokio();
         bed.servers(async |_| tokio::task::spawn_blocking(|| ()).await);
         bed.requests(async |_, _| Ok(Ret::Value(None)));
@@ -168,7 +168,7 @@ fn a_thread_is_refused() {
     assert!(why.contains("spawn_blocking"), "{why}");
 }
 
-/// A task that outlived its machine would see the server's end of a channel go, which no real process sees.
+/// A task that survived a crash would find its channel closed, which cannot happen in a real process.
 #[seedbed::test(
     mix = "{ get = 1 }",
     seeds = 0..20,
@@ -176,19 +176,21 @@ fn a_thread_is_refused() {
     set = "swarm.on=1",
     sometimes = ["crash", "kill"]
 )]
-fn a_crash_ends_spawned_tasks(bed: &mut Testbed) {
+fn crash_stops_spawned_tokio_tasks(bed: &mut Testbed) {
     bed.on_tokio();
     bed.servers(async |_| {
         let (sender, mut ticks) = mpsc::channel(1);
         tokio::spawn(async move {
             loop {
                 sleep(Duration::from_millis(30)).await;
-                sender.send(()).await.expect("the server lives as long as its tasks");
+                sender.send(()).await.expect("a task should not outlive its server");
             }
         });
-        while timeout(Duration::from_millis(40), ticks.recv()).await.expect("tasks of others go on").is_some()
-        {
-        }
+        while timeout(Duration::from_millis(40), ticks.recv())
+            .await
+            .expect("another node's crash should not stop this node's task")
+            .is_some()
+        {}
     });
     bed.requests(async |_, _| Ok(Ret::Value(None)));
 }

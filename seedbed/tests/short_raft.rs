@@ -1,20 +1,19 @@
-//! Raft in a few lines, on the small trait, holds where everything breaks; what is planted in it shows.
-
-#[path = "../templates/short-raft/src/raft.rs"]
-mod raft;
+//! The template's Raft passes under all kinds of faults, and its planted bugs are found.
 
 use std::sync::Once;
 
 use seedbed::contract::{Bug, Bugs};
-use seedbed::host::small::Adapted;
 use seedbed::testbed::explore::{Bounds, Exploration, Order, Outcome, Search};
 use seedbed::testbed::registry;
+use seedbed::testbed::replay::SavedRun;
 use seedbed::testbed::scenario::Scenario;
-use seedbed::testbed::{Report, RunOptions, Seed, Verdict, run};
+use seedbed::testbed::{Report, RunContext, RunOptions, Seed, Verdict, run, run_spec};
+
+use crate::templates::short_raft;
 
 const SWARM: &str = include_str!("../templates/short-raft/scenario.toml");
 
-/// One node is down while the others go on, and forget what it lacks.
+/// One node stays down until the others have compacted the entries that it lacks.
 const LAGGING: &str = r#"
 name = "short-raft-lagging"
 [cluster]
@@ -39,29 +38,27 @@ time = "10s"
 
 fn invite() {
     static INVITED: Once = Once::new();
-    INVITED.call_once(|| {
-        registry::invite(vec![registry::protocol::<Adapted<raft::Raft>>("Raft in a few lines")])
-    });
+    INVITED.call_once(|| registry::invite(vec![short_raft::protocol()]));
 }
 
 fn reports(text: &str, bug: Option<Bug>, seeds: u64) -> impl Iterator<Item = Report> {
     invite();
-    let scenario = Scenario::parse("short-raft.toml", text, &[]).expect("the scenario is well formed");
+    let scenario = Scenario::parse("short-raft.toml", text, &[]).expect("the test scenario should parse");
     (0..seeds).map(move |seed| {
-        let plan = scenario.plan(Seed(seed), bug).expect("it can be planned");
+        let plan = scenario.plan(Seed(seed), bug).expect("the scenario should yield a plan");
         run(&plan, RunOptions::default()).report
     })
 }
 
 #[test]
-fn it_holds_under_a_swarm_of_faults() {
+fn raft_passes_under_a_swarm_of_faults() {
     for report in reports(SWARM, None, 60) {
         assert_eq!(report.verdict, Verdict::Ok, "seed {}", report.seed);
     }
 }
 
 #[test]
-fn a_node_that_lags_behind_catches_up_by_a_snapshot() {
+fn lagging_node_catches_up_from_a_snapshot() {
     for report in reports(LAGGING, None, 3) {
         assert_eq!(report.verdict, Verdict::Ok, "seed {}", report.seed);
         let installed =
@@ -71,9 +68,31 @@ fn a_node_that_lags_behind_catches_up_by_a_snapshot() {
 }
 
 #[test]
-fn an_acknowledgement_that_is_not_durable_is_found() {
+fn sweep_finds_ack_before_durable() {
     let found = reports(SWARM, Some(Bug::AckBeforeDurable), 300).find(|report| report.verdict != Verdict::Ok);
-    assert!(matches!(found.expect("some seed shows it").verdict, Verdict::Violation(_)));
+    assert!(matches!(found.expect("some seed should expose the bug").verdict, Verdict::Violation(_)));
+}
+
+#[test]
+fn declared_bug_is_found_by_name_and_replayed() {
+    invite();
+    let bug: Bug = "leader-commits-alone".parse().expect("the template should declare its bug");
+    assert!(matches!(bug, Bug::Declared(_)), "{bug} should not be a built-in bug");
+    let scenario = Scenario::parse("short-raft.toml", SWARM, &[]).expect("the test scenario should parse");
+    let spec = |seed, bug| scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec");
+    let report = |spec| run_spec(&spec, RunContext::default()).report;
+    let seed = (0..20)
+        .find(|seed| matches!(report(spec(*seed, Some(bug))).verdict, Verdict::Violation(_)))
+        .expect("some seed should expose the bug");
+    assert_eq!(report(spec(seed, None)).verdict, Verdict::Ok, "seed {seed} should pass without the bug");
+
+    let saved = SavedRun::record(scenario.source().clone(), spec(seed, Some(bug)));
+    let file = std::env::temp_dir().join(format!("seedbed-declared-bug-{}.json", std::process::id()));
+    saved.save(&file).expect("saving the replay should succeed");
+    let loaded = SavedRun::load(&file).expect("the saved replay should load");
+    std::fs::remove_file(&file).expect("removing the replay should succeed");
+    assert_eq!(loaded.spec.bugs, Bugs(Some(bug)));
+    assert!(saved.is_reproduced_by(&report(loaded.spec)), "the loaded replay should fail in the same way");
 }
 
 fn explore(epochs: u64, writes: u8, bug: Option<Bug>) -> Outcome {
@@ -90,7 +109,7 @@ fn explore(epochs: u64, writes: u8, bug: Option<Bug>) -> Outcome {
 }
 
 #[test]
-fn it_can_be_explored() {
+fn explorer_finds_a_violation_only_with_the_bug() {
     let sound = explore(1, 0, None);
     assert!(sound.complete && sound.found.is_none());
     assert!(explore(2, 1, Some(Bug::AckBeforeDurable)).found.is_some());

@@ -1,7 +1,5 @@
 //! Two versions of one program in a cluster: upgrades and downgrades.
 
-mod one_value;
-
 use std::io;
 use std::time::Duration;
 
@@ -15,9 +13,9 @@ use seedbed::testbed::shrink::{Effort, InTurn, shrink};
 use seedbed::testbed::{RunOptions, Seed, Verdict, run};
 use seedbed::{Testbed, Trial, sometimes};
 
-use one_value::request;
+use crate::one_value::request;
 
-/// Keeps one value in a file, behind the number of the version that wrote it. What `reads` does not know is lost.
+/// Stores one value in a file, after the writer's version number. A file of a version outside `reads` is ignored.
 async fn server(version: u8, reads: &'static [u8]) -> io::Result<()> {
     let before = if fs::try_exists("value").await? { fs::read("value").await? } else { Vec::new() };
     let mut value = Vec::new();
@@ -63,7 +61,7 @@ fn version(number: u8, reads: &'static [u8]) -> impl Fn(&mut Testbed) + Send + S
     set = "swarm.on=1",
     sometimes = ["upgraded", "downgraded"]
 )]
-fn each_version_goes_on_with_the_data_of_the_other(bed: &mut Testbed) {
+fn compatible_versions_keep_data_across_upgrades(bed: &mut Testbed) {
     bed.servers(|_| server(1, &[1, 2]));
     bed.servers_of("v2", |_| server(2, &[1, 2]));
     bed.requests(request);
@@ -71,7 +69,7 @@ fn each_version_goes_on_with_the_data_of_the_other(bed: &mut Testbed) {
 
 #[test]
 #[should_panic(expected = "n1 comes back as the first version")]
-fn a_downgrade_that_loses_data_is_found() {
+fn downgrade_that_loses_data_is_caught() {
     let trial = Trial::new("versions::downgrade").nodes(1).keys(1).mix("{ get = 0.5, put = 0.5 }");
     trial.shrink_for(Duration::from_secs(2)).run(|bed| {
         bed.servers(|_| server(1, &[1]));
@@ -95,12 +93,15 @@ fn upgrades(plan: &Plan) -> usize {
 }
 
 #[test]
-fn a_scenario_names_the_versions() {
+fn listed_versions_are_upgraded_shrunk_and_replayed() {
     enlist(program("old", "version 1", version(1, &[1])));
     enlist(program("new", "version 2, which cannot read what version 1 wrote", version(2, &[2])));
     let swarm = "[swarm]\non = 1\nkinds = [\"upgrade\"]\n";
     let plan = |programs, seed| {
-        scenario(programs, swarm).expect("a scenario").plan(Seed(seed), None).expect("a plan")
+        scenario(programs, swarm)
+            .expect("the test scenario should parse")
+            .plan(Seed(seed), None)
+            .expect("the scenario should yield a plan")
     };
     assert_eq!(upgrades(&plan("\"old\"", 0)), 0, "one version cannot be upgraded");
     assert_eq!(upgrades(&plan("[\"old\"]", 0)), 0);
@@ -108,29 +109,33 @@ fn a_scenario_names_the_versions() {
     let fails =
         |plan: &Plan| matches!(run(plan, RunOptions::default()).report.verdict, Verdict::Violation(_));
     let mut plans = (0..20).map(|seed| plan("[\"old\", \"new\"]", seed));
-    let plan = plans.find(fails).expect("who reads first after an upgrade finds nothing");
+    let plan = plans.find(fails).expect("some seed should lose the value in an upgrade");
 
     let effort = Effort { runs: 2_000, ..Effort::default() };
-    let shrunk = shrink(&plan, effort, &InTurn, |_| true).expect("it fails").plan;
+    let shrunk = shrink(&plan, effort, &InTurn, |_| true)
+        .expect("the failing plan should fail again when shrunk")
+        .plan;
     assert_eq!((shrunk.faults.len(), upgrades(&shrunk)), (1, 1), "{:#?}", shrunk.faults);
     let file = std::env::temp_dir().join(format!("seedbed-versions-{}.json", std::process::id()));
-    let source = scenario("[\"old\", \"new\"]", swarm).expect("a scenario").source().clone();
+    let source =
+        scenario("[\"old\", \"new\"]", swarm).expect("the test scenario should parse").source().clone();
     let saved = Replay::record(source, shrunk);
-    saved.save(&file).expect("it can be written");
-    let replay = Replay::load(&file).expect("it can be read");
-    std::fs::remove_file(&file).expect("it was written");
+    saved.save(&file).expect("saving the replay should succeed");
+    let replay = Replay::load(&file).expect("the saved replay should load");
+    std::fs::remove_file(&file).expect("removing the replay should succeed");
     assert_eq!(run(&replay.plan, RunOptions::default()).report.digest, saved.digest);
 }
 
 #[test]
-fn what_is_wrong_with_versions_is_told_where_it_stands() {
+fn version_errors_are_reported_with_their_position() {
     enlist(program("single", "one version", version(1, &[1])));
-    let told = scenario("[\"single\", \"singel\"]", "").expect_err("there is no such program");
-    assert!(told.contains("versions.toml:3:22: unknown program `singel`"), "{told}");
-    assert!(told.contains("did you mean `single`?"), "{told}");
+    let error = scenario("[\"single\", \"singel\"]", "").expect_err("an unknown program should be refused");
+    assert!(error.contains("versions.toml:3:22: unknown program `singel`"), "{error}");
+    assert!(error.contains("did you mean `single`?"), "{error}");
     let upgrade = "[[fault]]\nkind = \"upgrade\"\nat = \"1s\"\nrestart-after = \"10ms\"\n";
-    let told = scenario("\"single\"", upgrade).expect_err("there is nothing to upgrade to");
-    assert!(told.contains("versions.toml:13:8: there is no version to which"), "{told}");
-    let told = scenario("[]", "").expect_err("nothing runs");
-    assert!(told.contains("the list of programs is empty"), "{told}");
+    let error =
+        scenario("\"single\"", upgrade).expect_err("an upgrade without a second version should be refused");
+    assert!(error.contains("versions.toml:13:8: there is no version to which"), "{error}");
+    let error = scenario("[]", "").expect_err("an empty list of programs should be refused");
+    assert!(error.contains("the list of programs is empty"), "{error}");
 }

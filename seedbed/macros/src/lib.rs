@@ -5,12 +5,13 @@ use proc_macro::{Delimiter, Group, Ident, Punct, Spacing, Span, TokenStream, Tok
 /// Turns a function that sets up a testbed into a test.
 ///
 /// `#[seedbed::test(nodes = 3, seeds = 0..200)]` calls the methods `nodes` and `seeds` of `seedbed::Trial` with these
-/// values, and then `run` with the function. A function without parameters must return a protocol, which is passed to
+/// values, and then `run` with the function. A function without parameters must return a protocol, character is passed to
 /// `run_protocol`.
 #[proc_macro_attribute]
 pub fn test(settings: TokenStream, function: TokenStream) -> TokenStream {
     let mut signature = function.clone().into_iter().skip_while(|token| token.to_string() != "fn").skip(1);
-    let (Some(TokenTree::Ident(name)), Some(TokenTree::Group(takes))) = (signature.next(), signature.next())
+    let (Some(TokenTree::Ident(name)), Some(TokenTree::Group(parameters))) =
+        (signature.next(), signature.next())
     else {
         return error(Span::call_site(), "`#[seedbed::test]` must be placed on a function");
     };
@@ -22,25 +23,27 @@ pub fn test(settings: TokenStream, function: TokenStream) -> TokenStream {
         "#[::core::prelude::v1::test] fn {name}() {{
             ::seedbed::Trial::new(::core::concat!(::core::module_path!(), \"::\", ::core::stringify!({name})))"
     );
-    let text: TokenStream = format!("{test} }}").parse().expect("it is Rust");
+    let text: TokenStream = format!("{test} }}").parse().expect("the generated code should tokenize");
     let mut head: Vec<TokenTree> = text.into_iter().collect();
-    let Some(TokenTree::Group(block)) = head.pop() else { unreachable!("a function ends with its body") };
-    // What stands before the function, such as `#[ignore]`, is said of the test. The function itself stands inside it: nothing
-    // else is to call it.
+    let Some(TokenTree::Group(block)) = head.pop() else {
+        unreachable!("the generated function should end with its body")
+    };
+    // The function's attributes, such as `#[ignore]`, move to the generated test. The function is nested inside the test,
+    // so that both can have the same name.
     let is_attribute = |tokens: &[TokenTree]| matches!(tokens, [TokenTree::Punct(hash), TokenTree::Group(_)] if hash.as_char() == '#');
     let function: Vec<TokenTree> = function.into_iter().collect();
     let attributes = 2 * function.chunks(2).take_while(|tokens| is_attribute(tokens)).count();
     let mut body: TokenStream = function[attributes..].iter().cloned().collect();
     body.extend(block.stream());
     body.extend(calls);
-    let mut what = TokenStream::from(TokenTree::Ident(name));
-    let run = if takes.stream().is_empty() {
-        what.extend([in_parentheses(TokenStream::new())]);
+    let mut argument = TokenStream::from(TokenTree::Ident(name));
+    let run = if parameters.stream().is_empty() {
+        argument.extend([in_parentheses(TokenStream::new())]);
         "run_protocol"
     } else {
         "run"
     };
-    body.extend([punct('.'), ident(run, Span::call_site()), in_parentheses(what)]);
+    body.extend([punct('.'), ident(run, Span::call_site()), in_parentheses(argument)]);
     let mut item: TokenStream = function[..attributes].iter().cloned().collect();
     item.extend(head);
     item.extend([TokenTree::from(Group::new(Delimiter::Brace, body))]);
@@ -72,8 +75,8 @@ fn calls(settings: TokenStream) -> Result<TokenStream, Span> {
     Ok(calls)
 }
 
-fn punct(which: char) -> TokenTree {
-    Punct::new(which, Spacing::Alone).into()
+fn punct(character: char) -> TokenTree {
+    Punct::new(character, Spacing::Alone).into()
 }
 
 fn ident(name: &str, at: Span) -> TokenTree {
@@ -85,7 +88,8 @@ fn in_parentheses(tokens: TokenStream) -> TokenTree {
 }
 
 fn error(at: Span, message: &str) -> TokenStream {
-    let text: TokenStream = format!("::core::compile_error!({message:?});").parse().expect("it is Rust");
+    let text: TokenStream =
+        format!("::core::compile_error!({message:?});").parse().expect("the generated code should tokenize");
     let located = text.into_iter().map(|mut token| {
         token.set_span(at);
         token

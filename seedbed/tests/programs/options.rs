@@ -6,7 +6,7 @@ use seedbed::testbed::scenario::{Scenario, ScenarioError};
 use seedbed::testbed::{RunOptions, Seed, registry, run};
 use serde::{Deserialize, Serialize};
 
-use super::{forgetful, request};
+use super::{request, volatile_server};
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -26,8 +26,10 @@ fn scenario(set: &str) -> Result<Scenario, ScenarioError> {
     ENLISTED.call_once(|| {
         registry::enlist(registry::program("tuned", "a server that may be deaf", |bed| {
             let Options { is_deaf, port } = bed.options();
-            assert_eq!(port, 4000, "nobody has set it");
-            bed.servers(move |node| async move { if is_deaf { Ok(()) } else { forgetful(node).await } });
+            assert_eq!(port, 4000, "an option that is not set should keep its default");
+            bed.servers(
+                move |node| async move { if is_deaf { Ok(()) } else { volatile_server(node).await } },
+            );
             bed.requests(request);
         }));
     });
@@ -36,10 +38,13 @@ fn scenario(set: &str) -> Result<Scenario, ScenarioError> {
 }
 
 #[test]
-fn a_scenario_sets_some_and_the_others_keep_their_defaults() {
+fn scenario_overrides_only_the_options_it_names() {
     let answered = |set: &str| {
         let plan = scenario(set).unwrap_or_else(|error| panic!("{error}")).plan(Seed(0), None);
-        run(&plan.expect("it can be planned"), RunOptions::default()).report.operations.answered
+        run(&plan.expect("the scenario should yield a plan"), RunOptions::default())
+            .report
+            .operations
+            .answered
     };
     assert!(answered("cluster.options={}") > 0);
     assert!(answered("cluster.options.is-deaf=false") > 0);
@@ -47,13 +52,13 @@ fn a_scenario_sets_some_and_the_others_keep_their_defaults() {
 }
 
 #[test]
-fn an_unknown_option_and_a_wrong_value_are_refused_where_they_stand() {
-    let told = |set: &str| scenario(set).expect_err("it is wrong").to_string();
+fn invalid_options_are_reported_with_their_position() {
+    let error_text = |set: &str| scenario(set).expect_err("the option should be refused").to_string();
     assert_eq!(
-        told("cluster.options.is-def=true"),
+        error_text("cluster.options.is-def=true"),
         "--set:1:17: unknown option `is-def` of tuned\n\
          1 | cluster.options.is-def=true\n  |                 ^^^^^^\n  = help: did you mean `is-deaf`?"
     );
-    let wrong = told("cluster.options.port=70_000");
+    let wrong = error_text("cluster.options.port=70_000");
     assert!(wrong.starts_with("--set:1:22: invalid value: integer `70000`, expected u16\n"), "{wrong}");
 }

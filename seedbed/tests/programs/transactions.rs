@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use seedbed::checker::isolation::lists::Action;
 use seedbed::net::UdpSocket;
-use seedbed::testbed::registry;
 use seedbed::testbed::scenario::Scenario;
+use seedbed::testbed::{RunContext, Seed, Verdict, registry, run_spec};
 use seedbed::time::timeout;
 use seedbed::{Failure, Node, Testbed};
 use serde::{Deserialize, Serialize};
 
-/// What becomes of a list.
+/// A change to one list.
 #[derive(Serialize, Deserialize)]
 enum Change {
     Nothing,
@@ -20,7 +20,7 @@ enum Change {
     Replace(Vec<u64>),
 }
 
-/// Has lists, and changes some of them at once: it answers with what they hold then.
+/// Stores lists. It applies the changes of a request atomically, and returns the resulting lists.
 async fn lists(_: Node) -> io::Result<()> {
     let socket = UdpSocket::bind("0.0.0.0:4000").await?;
     let (mut lists, mut buffer) = (BTreeMap::<u64, Vec<u64>>::new(), vec![0; 65_507]);
@@ -49,7 +49,7 @@ async fn ask(changes: &[(u64, Change)]) -> Result<Vec<Vec<u64>>, Failure> {
     serde_json::from_slice(&buffer[..length]).map_err(Failure::unknown)
 }
 
-/// The server does it all in one step.
+/// Sends the whole transaction in one request, which makes it atomic.
 async fn at_once(_: Node, mut actions: Vec<Action>) -> Result<Vec<Action>, Failure> {
     let changes = actions.iter().map(|action| match action {
         Action::Read { key, .. } => (*key, Change::Nothing),
@@ -64,7 +64,7 @@ async fn at_once(_: Node, mut actions: Vec<Action>) -> Result<Vec<Action>, Failu
     Ok(actions)
 }
 
-/// The client reads a list, appends to what it has read, and puts that in the list's place: others may have done so, too.
+/// Appends by reading a list and writing it back, which can overwrite another client's append.
 async fn read_then_write(_: Node, mut actions: Vec<Action>) -> Result<Vec<Action>, Failure> {
     for action in &mut actions {
         let (Action::Read { key, .. } | Action::Append { key, .. }) = action;
@@ -82,7 +82,7 @@ async fn read_then_write(_: Node, mut actions: Vec<Action>) -> Result<Vec<Action
 }
 
 #[seedbed::test(nodes = 1, seeds = 0..20, faults = "none", set = "net.loss=0.02")]
-fn a_server_that_does_all_at_once_is_strictly_serializable(bed: &mut Testbed) {
+fn atomic_transactions_are_strictly_serializable(bed: &mut Testbed) {
     bed.servers(lists);
     bed.transactions(at_once);
 }
@@ -95,13 +95,40 @@ fn a_server_that_does_all_at_once_is_strictly_serializable(bed: &mut Testbed) {
     shrink_for = Duration::ZERO
 )]
 #[should_panic(expected = "which snapshot isolation forbids")]
-fn a_lost_update_is_found(bed: &mut Testbed) {
+fn lost_update_violates_snapshot_isolation(bed: &mut Testbed) {
     bed.servers(lists);
     bed.transactions(read_then_write);
 }
 
 #[test]
-fn a_scenario_and_its_program_agree_on_transactions() {
+fn expectation_counts_committed_transactions_of_a_program() {
+    registry::enlist(registry::program("counted-transactions", "lists", |bed| {
+        bed.servers(lists);
+        bed.transactions(at_once);
+    }));
+    let verdict = |claim: &str| {
+        let text = format!(
+            "name = \"commits\"\n\
+             [cluster]\nprogram = \"counted-transactions\"\nnodes = 1\n\
+             [transactions]\n\
+             [[workload]]\nkind = \"list-append\"\nkeys = 3\nrate = 100.0\n\
+             [[expect]]\nname = \"commits\"\nthat = \"{claim}\"\n\
+             [check]\nhistory = \"strict-serializable\"\n\
+             [budget]\ntime = \"2s\"\n"
+        );
+        let scenario = Scenario::parse("commits.toml", &text, &[]).unwrap_or_else(|error| panic!("{error}"));
+        let spec = scenario.spec(Seed(0), None).expect("the scenario should yield a spec");
+        run_spec(&spec, RunContext::default()).report.verdict
+    };
+    assert_eq!(verdict("committed >= 50"), Verdict::Ok);
+    let Verdict::Violation(finding) = verdict("committed == 0") else {
+        panic!("`committed == 0` should fail for a program that commits transactions")
+    };
+    assert!(finding.message.contains("but committed was"), "{}", finding.message);
+}
+
+#[test]
+fn workload_must_match_the_kind_of_clients() {
     registry::enlist(registry::program("with-transactions", "lists", |bed| {
         bed.servers(lists);
         bed.transactions(at_once);
@@ -110,13 +137,13 @@ fn a_scenario_and_its_program_agree_on_transactions() {
         bed.servers(lists);
         bed.requests(super::request);
     }));
-    let told = |program: &str, rest: &str| {
+    let parse = |program: &str, rest: &str| {
         let text = format!("name = \"t\"\n[cluster]\nprogram = \"{program}\"\n{rest}");
         Scenario::parse("t.toml", &text, &[]).map_or_else(|error| error.to_string(), |_| "fine".to_owned())
     };
     let of = |kind: &str| format!("[transactions]\n[[workload]]\nkind = \"{kind}\"\nkeys = 2\n");
-    assert_eq!(told("with-transactions", &of("write-skew")), "fine");
-    assert_eq!(told("without-transactions", "[[workload]]\nkind = \"kv\"\n"), "fine");
+    assert_eq!(parse("with-transactions", &of("write-skew")), "fine");
+    assert_eq!(parse("without-transactions", "[[workload]]\nkind = \"kv\"\n"), "fine");
     for (program, rest, expected) in [
         (
             "with-transactions",
@@ -130,7 +157,7 @@ fn a_scenario_and_its_program_agree_on_transactions() {
             "t.toml:4:1: the clients of without-transactions run no transactions",
         ),
     ] {
-        let told = told(program, rest);
-        assert!(told.contains(expected), "{told}");
+        let error = parse(program, rest);
+        assert!(error.contains(expected), "{error}");
     }
 }

@@ -160,7 +160,7 @@ impl Names for Protocols {
             }
             None => {
                 format!(
-                    "{}; for a protocol of your own crate, use its binary: cargo run -- run SCENARIO",
+                    "{}; for a protocol of your own crate, use its binary: cargo run --features cli -- run SCENARIO",
                     suggest(text, known)
                 )
             }

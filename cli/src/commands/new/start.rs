@@ -12,36 +12,68 @@ use crate::problem::Problem;
 use crate::term::{Out, Term};
 use crate::text::quoted;
 
-/// The files of a new crate, from `templates`. They are also examples of this project and are tested with it. The new
-/// crate's name replaces every occurrence of the template's name.
+/// The files of a new crate, from `templates`. The tests of the crate `seedbed` compile and run them.
 pub(super) struct Template {
     name: &'static str,
+    /// The features of `seedbed` that the template's test needs.
+    features: &'static [&'static str],
     files: &'static [(&'static str, &'static str)],
 }
 
+impl Template {
+    /// Replaces the template's name in `text` with a crate's name. Rust paths spell both with `_` for `-`.
+    fn rename(&self, text: &str, name: &str) -> String {
+        let (old_path, new_path) = (self.name.replace('-', "_"), name.replace('-', "_"));
+        // Splitting first keeps the second replacement out of the inserted names.
+        Vec::from_iter(text.split(self.name).map(|part| part.replace(&old_path, &new_path))).join(name)
+    }
+}
+
 macro_rules! template {
-    ($name:literal: $($file:literal)*) => {
+    ($name:literal, $features:expr, $($module:literal),*) => {
+        template!(@files $name, $features, "README.md", "scenario.toml", "src/lib.rs", "src/main.rs", $($module),*)
+    };
+    (@files $name:literal, $features:expr, $($file:literal),*) => {
         Template {
             name: $name,
+            features: $features,
             files: &[$(($file, include_str!(concat!("../../../templates/", $name, "/", $file)))),*],
         }
     };
 }
 
-static PROGRAM: Template = template!("one-value": "README.md" "scenario.toml" "src/main.rs" "src/service.rs");
-static PROTOCOL: Template = template!("short-raft": "README.md" "scenario.toml" "src/main.rs" "src/raft.rs");
-static WORKLOAD: Template =
-    template!("ticket-office": "README.md" "scenario.toml" "src/main.rs" "src/model.rs" "src/office.rs");
+static PROGRAM: Template = template!("one-value", &[], "src/service.rs");
+static PROTOCOL: Template = template!("short-raft", &["built-in"], "src/raft.rs");
+static WORKLOAD: Template = template!("ticket-office", &[], "src/model.rs", "src/office.rs");
 
 /// Names that Cargo rejects for a binary, and `seedbed` itself. Keywords: Rust Reference, "Keywords".
-const TAKEN: &str = "seedbed test core std alloc proc_macro proc-macro build deps examples incremental \
+const RESERVED_NAMES: &str = "seedbed test core std alloc proc_macro proc-macro build deps examples incremental \
     as async await break const continue crate dyn else enum extern false fn for if impl in let loop match mod move mut pub ref \
-    return self static struct super trait true type unsafe use where while \
+    return self Self static struct super trait true type unsafe use where while \
     abstract become box do final gen macro override priv try typeof unsized virtual yield";
 
-/// Large crates that are not on a run's hot path.
-const COLD: [&str; 7] =
-    ["clap_builder", "schemars", "seedbed-cli", "seedbed-script", "seedbed-testbed", "seedbed-view", "toml"];
+/// The packages on the hot path of a run or an exploration. Cargo warns about a name that the lock file lacks. The
+/// feature `cli` brings all of these into the lock file, even while it is off.
+const HOT_PACKAGES: [&str; 18] = [
+    "async-task",
+    "crc32c",
+    "libm",
+    "lz4_flex",
+    "rand",
+    "rand_chacha",
+    "rand_core",
+    "seedbed-checker",
+    "seedbed-contract",
+    "seedbed-explore",
+    "seedbed-host",
+    "seedbed-node",
+    "seedbed-program",
+    "seedbed-protocols",
+    "seedbed-run",
+    "seedbed-runner",
+    "seedbed-sim",
+    "seedbed-storage",
+];
 
 /// The requested template, if any.
 pub(super) fn template(args: &NewArgs) -> Option<&'static Template> {
@@ -53,49 +85,50 @@ pub(super) fn template(args: &NewArgs) -> Option<&'static Template> {
 pub(super) fn run(template: &Template, args: &NewArgs, term: &Term) -> Result<Exit, Problem> {
     let folder = &args.file;
     let name = folder.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    check(name).map_err(|why| refused(folder, &why, format!("choose another name: {}", proper(name))))?;
+    check_name(name)
+        .map_err(|why| refusal(folder, &why, format!("choose another name: {}", suggest_name(name))))?;
     let source = match &args.seedbed {
-        Some(source) => given(source)?,
-        None => installed().or_else(checkout).ok_or_else(|| {
+        Some(source) => explicit_source(source)?,
+        None => installed_source().or_else(checkout_source).ok_or_else(|| {
             let help = "give its folder or its git URL: --seedbed ../seedbed";
-            refused(folder, "cannot locate the crate `seedbed`", help.to_owned())
+            refusal(folder, "cannot locate the crate `seedbed`", help.to_owned())
         })?,
     };
     let workspace = workspace(folder);
-    let manifest = manifest(name, &source, workspace.is_none());
+    let manifest = manifest(name, &source, template.features, workspace.is_none());
     let own = [("Cargo.toml", manifest), (".gitignore", "/target\n/runs\n".to_owned())];
-    let copied = template.files.iter().map(|(file, text)| (*file, text.replace(template.name, name)));
+    let copied = template.files.iter().map(|(file, text)| (*file, template.rename(text, name)));
     create(folder)?;
     for (file, text) in own.into_iter().chain(copied) {
         let path = folder.join(file);
-        let written = fs::create_dir_all(path.parent().expect("it lies in the folder"));
+        let written = fs::create_dir_all(path.parent().expect("a file of the new crate has a parent folder"));
         written.and_then(|()| fs::write(&path, text)).map_err(|error| Problem::Write(path, error))?;
     }
     let folder = quoted(&folder.display().to_string());
-    let mut told = format!("wrote {folder}; run its test with\n  cd {folder} && cargo test\n");
+    let mut message = format!("wrote {folder}; run its test with\n  cd {folder} && cargo test\n");
     if let Some(workspace) = workspace {
-        told += &format!("add it to `members` of the enclosing workspace: {}\n", workspace.display());
+        message += &format!("add it to `members` of the enclosing workspace: {}\n", workspace.display());
     }
-    term.write(Out::Stdout, &told);
+    term.write(Out::Stdout, &message);
     Ok(Exit::Holds)
 }
 
-fn refused(folder: &Path, why: &str, help: String) -> Problem {
+fn refusal(folder: &Path, why: &str, help: String) -> Problem {
     Problem::NoCrate { folder: folder.to_owned(), why: why.to_owned(), help }
 }
 
 fn create(folder: &Path) -> Result<(), Problem> {
-    let above = folder.parent().map_or(Ok(()), fs::create_dir_all);
-    above.and_then(|()| fs::create_dir(folder)).map_err(|error| match error.kind() {
+    let parent = folder.parent().map_or(Ok(()), fs::create_dir_all);
+    parent.and_then(|()| fs::create_dir(folder)).map_err(|error| match error.kind() {
         io::ErrorKind::AlreadyExists => {
-            refused(folder, "it already exists", "nothing was written; choose another name".to_owned())
+            refusal(folder, "it already exists", "nothing was written; choose another name".to_owned())
         }
         _ => Problem::Write(folder.to_owned(), error),
     })
 }
 
 /// Checks that a name is valid for a crate, its binary and its protocol or program.
-fn check(name: &str) -> Result<(), String> {
+fn check_name(name: &str) -> Result<(), String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     if let Some(wrong) = name.chars().find(|c| !is_plain(*c)) {
         return Err(format!("a crate name may contain letters, digits, `-` and `_`, but no `{wrong}`"));
@@ -103,7 +136,7 @@ fn check(name: &str) -> Result<(), String> {
     if !name.starts_with(|c: char| c.is_ascii_alphabetic()) {
         return Err("a crate name begins with a letter".to_owned());
     }
-    if TAKEN.split(' ').any(|taken| taken == name) {
+    if RESERVED_NAMES.split(' ').any(|taken| taken == name) {
         return Err(format!("`{name}` is reserved by Rust or Cargo"));
     }
     match registry::by_name(name) {
@@ -113,54 +146,57 @@ fn check(name: &str) -> Result<(), String> {
 }
 
 /// A valid name close to an invalid one.
-fn proper(name: &str) -> String {
+fn suggest_name(name: &str) -> String {
     let plain = name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '_', "-");
     match plain.trim_matches('-') {
         "" => "my-service".to_owned(),
-        plain if check(plain).is_ok() => plain.to_owned(),
+        plain if check_name(plain).is_ok() => plain.to_owned(),
         plain => format!("my-{plain}"),
     }
 }
 
 /// The `seedbed` dependency given by `--seedbed`.
-fn given(source: &str) -> Result<String, Problem> {
+fn explicit_source(source: &str) -> Result<String, Problem> {
     if source.contains("://") {
         return Ok(format!("git = {}", json!(source)));
     }
     let root = Path::new(source);
-    [root.to_owned(), root.join("seedbed")].into_iter().find_map(|folder| of_folder(&folder)).ok_or_else(
+    [root.to_owned(), root.join("seedbed")].into_iter().find_map(|folder| folder_source(&folder)).ok_or_else(
         || {
             let help = "give the folder of a checkout of Seedbed, or its git URL";
-            refused(root, "the crate `seedbed` is not there", help.to_owned())
+            refusal(root, "the crate `seedbed` is not there", help.to_owned())
         },
     )
 }
 
-/// The crate in a folder, if it is there.
-fn of_folder(folder: &Path) -> Option<String> {
+/// The `seedbed` dependency on a folder, if the folder holds that crate.
+fn folder_source(folder: &Path) -> Option<String> {
     let manifest = fs::read_to_string(folder.join("Cargo.toml")).ok()?;
-    let is_it = manifest.lines().any(|line| line == "name = \"seedbed\"");
-    is_it.then(|| path::absolute(folder).ok()).flatten().map(|folder| format!("path = {}", json!(folder)))
+    let is_seedbed = manifest.lines().any(|line| line == "name = \"seedbed\"");
+    is_seedbed
+        .then(|| path::absolute(folder).ok())
+        .flatten()
+        .map(|folder| format!("path = {}", json!(folder)))
 }
 
 /// The repository that `cargo install --git` built this program from. Cargo records it beside the `bin` folder (Cargo
 /// Book, "Cargo Home").
-fn installed() -> Option<String> {
+fn installed_source() -> Option<String> {
     let program = env::current_exe().ok()?;
-    let noted = fs::read_to_string(program.parent()?.parent()?.join(".crates.toml")).ok()?;
-    repository(&noted)
+    let record = fs::read_to_string(program.parent()?.parent()?.join(".crates.toml")).ok()?;
+    repository(&record)
 }
 
-fn repository(noted: &str) -> Option<String> {
-    let (_, source) = noted.split_once(concat!("\"seedbed-cli ", env!("CARGO_PKG_VERSION"), " (git+"))?;
+fn repository(record: &str) -> Option<String> {
+    let (_, source) = record.split_once(concat!("\"seedbed-cli ", env!("CARGO_PKG_VERSION"), " (git+"))?;
     let (address, commit) = source.split_once(')')?.0.split_once('#')?;
     let address = address.split_once('?').map_or(address, |(address, _)| address);
     Some(format!("git = {}, rev = {}", json!(address), json!(commit)))
 }
 
 /// The checkout that this program was built from, if it is still there.
-fn checkout() -> Option<String> {
-    of_folder(&Path::new(env!("CARGO_MANIFEST_DIR")).parent()?.join("seedbed"))
+fn checkout_source() -> Option<String> {
+    folder_source(&Path::new(env!("CARGO_MANIFEST_DIR")).parent()?.join("seedbed"))
 }
 
 /// The manifest of the workspace that encloses a new folder.
@@ -173,40 +209,62 @@ fn workspace(folder: &Path) -> Option<PathBuf> {
     })
 }
 
-fn manifest(name: &str, source: &str, is_root: bool) -> String {
+fn manifest(name: &str, source: &str, features: &[&str], is_root: bool) -> String {
+    let features = if features.is_empty() { String::new() } else { format!(", features = {features:?}") };
     let mut text = format!(
-        "[package]\n\
-         name = \"{name}\"\n\
-         version = \"0.1.0\"\n\
-         edition = \"2024\"\n\
-         \n\
-         [dependencies]\n\
-         seedbed = {{ {source}, features = [\"cli\"] }}\n"
+        r#"[package]
+name = "{name}"
+version = "0.1.0"
+edition = "2024"
+
+[lib]
+# Doc tests would compile the library a second time.
+doctest = false
+
+# The command line is built only on demand: `cargo run --features cli -- --help`.
+[[bin]]
+name = "{name}"
+path = "src/main.rs"
+required-features = ["cli"]
+
+[features]
+cli = ["seedbed/cli"]
+
+[dependencies]
+seedbed = {{ {source}, default-features = false{features} }}
+"#
     );
     // Cargo reads profiles only in the workspace root.
     if is_root {
-        text += "\n\
-            # Simulations are many times slower without optimisation.\n\
-            [profile.dev]\n\
-            opt-level = 1\n\
-            \n\
-            # Omitting debug info for dependencies shortens the first build.\n\
-            [profile.dev.package.\"*\"]\n\
-            debug = false\n\
-            \n\
-            # These crates are not on the hot path: optimising them only slows the build.\n\
-            [profile.dev.package]\n";
-        text.extend(COLD.map(|name| format!("{name} = {{ opt-level = 0, debug = false }}\n")));
+        text += PROFILE;
+        text.extend(HOT_PACKAGES.map(|name| format!("{name}.opt-level = 1\n")));
     }
     text
 }
+
+/// Ends with the header of the table that lists [`HOT_PACKAGES`].
+const PROFILE: &str = r#"
+# Simulations are many times slower without optimisation.
+[profile.dev]
+opt-level = 1
+
+# These settings give dependencies the shortest first build.
+[profile.dev.package."*"]
+opt-level = 0
+debug = false
+incremental = false
+codegen-units = 1
+
+# Simulations spend their time in these packages. Add the dependencies that your own code uses heavily.
+[profile.dev.package]
+"#;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_is_none_leads_to_one() {
+    fn invalid_name_gets_a_valid_suggestion() {
         for (wrong, right) in [
             ("my service", "my-service"),
             ("1st", "my-1st"),
@@ -217,23 +275,32 @@ mod tests {
             ("größe", "gr--e"),
             ("", "my-service"),
         ] {
-            assert!(check(wrong).is_err(), "{wrong}");
-            assert_eq!(proper(wrong), right, "{wrong}");
-            assert_eq!(check(right), Ok(()));
+            assert!(check_name(wrong).is_err(), "{wrong}");
+            assert_eq!(suggest_name(wrong), right, "{wrong}");
+            assert_eq!(check_name(right), Ok(()));
         }
     }
 
     #[test]
-    fn cargo_knows_where_it_had_the_program_from() {
-        let noted = |source: &str| {
+    fn crate_name_uses_underscores_only_in_rust_paths() {
+        for (name, path) in
+            [("my-store", "my_store"), ("my_store", "my_store"), ("my-one_value", "my_one_value")]
+        {
+            assert_eq!(PROGRAM.rename("one-value one_value::setup", name), format!("{name} {path}::setup"));
+        }
+    }
+
+    #[test]
+    fn git_source_is_read_from_cargo_install_record() {
+        let record = |source: &str| {
             let own = concat!("\"seedbed-cli ", env!("CARGO_PKG_VERSION"), " (");
             repository(&format!(
                 "[v1]\n\"x 1.0.0 (git+https://x#1)\" = [\"x\"]\n{own}{source})\" = [\"seedbed\"]\n"
             ))
         };
         let git = "git = \"https://example.org/seedbed\", rev = \"0a1b\"".to_owned();
-        assert_eq!(noted("git+https://example.org/seedbed?branch=main#0a1b"), Some(git.clone()));
-        assert_eq!(noted("git+https://example.org/seedbed#0a1b"), Some(git));
-        assert_eq!(noted("path+file:///home/me/seedbed/cli"), None);
+        assert_eq!(record("git+https://example.org/seedbed?branch=main#0a1b"), Some(git.clone()));
+        assert_eq!(record("git+https://example.org/seedbed#0a1b"), Some(git));
+        assert_eq!(record("path+file:///home/me/seedbed/cli"), None);
     }
 }

@@ -1,10 +1,17 @@
 //! A minimal Raft: elections, log replication, and snapshots for lagging followers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use seedbed::contract::{Bug, Cluster, Entry, Epoch, Index, Mark, NodeId, Payload, Rejection, Role};
 use seedbed::host::small::{Out, Protocol};
+
+/// A planted bug of this crate. `--bug leader-commits-alone` turns it on.
+pub(crate) static LEADER_COMMITS_ALONE: LazyLock<Bug> = LazyLock::new(|| {
+    Bug::declare("leader-commits-alone", "the leader commits entries without waiting for a majority")
+        .expect("the bug's name should be valid and unused")
+});
 
 #[derive(Clone, Debug)]
 pub(crate) struct Raft {
@@ -20,10 +27,10 @@ pub(crate) struct Raft {
 
 /// A message with its sender's term.
 #[derive(Clone, Debug)]
-pub(crate) struct Message(Epoch, Say);
+pub(crate) struct Message(Epoch, Body);
 
 #[derive(Clone, Debug)]
-enum Say {
+enum Body {
     VoteForMe { last: Mark },
     Voted,
     Append { prev: Mark, entries: Vec<Entry>, commit: Index },
@@ -43,44 +50,46 @@ impl Protocol for Raft {
         let (cluster, role) = (cluster.clone(), Role::Follower);
         let raft =
             Self { cluster, term, vote, role, leader: None, votes: BTreeSet::new(), peers: BTreeMap::new() };
-        raft.wait(out);
+        raft.reset_timer(out);
         raft
     }
 
-    fn on_message(&mut self, from: NodeId, Message(term, say): Message, out: &mut Out<Self>) {
+    fn on_message(&mut self, from: NodeId, Message(term, body): Message, out: &mut Out<Self>) {
         if term > self.term {
             self.enter(term, None, Role::Follower, out);
         }
         if term < self.term {
-            return self.say(from, Say::Outdated, out);
+            // The reply carries the newer term, which makes the sender step down.
+            return self.send(from, Body::Outdated, out);
         }
-        match say {
-            Say::VoteForMe { last } => {
+        match body {
+            Body::VoteForMe { last } => {
+                // Vote once per term, and only for a candidate whose log is at least as up to date (§5.4.1).
                 if self.vote.is_none_or(|vote| vote == from) && last >= out.log().last() {
                     self.enter(term, Some(from), self.role, out);
-                    self.say(from, Say::Voted, out);
+                    self.send(from, Body::Voted, out);
                 }
             }
-            Say::Voted if self.role == Role::Candidate => self.count(from, out),
-            Say::Append { prev, entries, commit } => {
+            Body::Voted if self.role == Role::Candidate => self.count_vote(from, out),
+            Body::Append { prev, entries, commit } => {
                 (self.role, self.leader) = (Role::Follower, Some(from));
-                self.wait(out);
+                self.reset_timer(out);
                 // Compacted entries are committed, so they match on every node.
                 if prev.index >= out.log().start().index && !out.log().holds(prev) {
                     let behind = out.log().last().index.min(prev.index.prev());
-                    return self.say(from, Say::Lacks { behind }, out);
+                    return self.send(from, Body::Lacks { behind }, out);
                 }
                 let upto = Index(prev.index.0 + entries.len() as u64);
                 out.append(entries);
                 out.commit(commit.min(upto));
-                self.say(from, Say::Holds { upto }, out);
+                self.send(from, Body::Holds { upto }, out);
             }
-            Say::Holds { upto } if self.role == Role::Leader => self.on_snapshot_arrived(from, upto, out),
-            Say::Lacks { behind } if self.role == Role::Leader => {
+            Body::Holds { upto } if self.role == Role::Leader => self.on_snapshot_arrived(from, upto, out),
+            Body::Lacks { behind } if self.role == Role::Leader => {
                 self.peers.entry(from).or_default().0 = behind;
                 self.replicate(from, out);
             }
-            Say::Voted | Say::Holds { .. } | Say::Lacks { .. } | Say::Outdated => {}
+            Body::Voted | Body::Holds { .. } | Body::Lacks { .. } | Body::Outdated => {}
         }
     }
 
@@ -91,16 +100,16 @@ impl Protocol for Raft {
         let me = self.cluster.me;
         self.enter(self.term.next(), Some(me), Role::Candidate, out);
         for peer in self.cluster.peers() {
-            self.say(peer, Say::VoteForMe { last: out.log().last() }, out);
+            self.send(peer, Body::VoteForMe { last: out.log().last() }, out);
         }
         self.votes.clear();
-        self.count(me, out);
+        self.count_vote(me, out);
     }
 
     fn propose(&mut self, payload: Payload, out: &mut Out<Self>) -> Result<Mark, Rejection> {
-        let place = out.add(self.term, payload);
+        let mark = out.add(self.term, payload);
         self.replicate_to_all(out);
-        Ok(place)
+        Ok(mark)
     }
 
     fn on_snapshot_arrived(&mut self, peer: NodeId, upto: Index, out: &mut Out<Self>) {
@@ -132,22 +141,22 @@ impl Raft {
         }
         (self.term, self.vote, self.role) = (term, vote, role);
         out.save((term, vote));
-        self.wait(out);
+        self.reset_timer(out);
     }
 
     /// Resets the election timer, or the leader's heartbeat timer.
-    fn wait(&self, out: &mut Out<Self>) {
+    fn reset_timer(&self, out: &mut Out<Self>) {
         let (min, max) = if self.role == Role::Leader { (50, 50) } else { (150, 300) };
         out.set_timer((), Duration::from_millis(min)..=Duration::from_millis(max));
     }
 
-    fn say(&self, to: NodeId, say: Say, out: &mut Out<Self>) {
-        let hasty = matches!(say, Say::Holds { .. }) && self.cluster.bugs.has(Bug::AckBeforeDurable);
-        let send = if hasty { Out::send_at_once } else { Out::send };
-        send(out, to, Message(self.term, say));
+    fn send(&self, to: NodeId, body: Body, out: &mut Out<Self>) {
+        let skips_sync = matches!(body, Body::Holds { .. }) && self.cluster.bugs.has(Bug::AckBeforeDurable);
+        let send = if skips_sync { Out::send_at_once } else { Out::send };
+        send(out, to, Message(self.term, body));
     }
 
-    fn count(&mut self, voter: NodeId, out: &mut Out<Self>) {
+    fn count_vote(&mut self, voter: NodeId, out: &mut Out<Self>) {
         self.votes.insert(voter);
         if self.votes.len() >= self.cluster.quorum() {
             (self.role, self.leader) = (Role::Leader, Some(self.cluster.me));
@@ -159,7 +168,7 @@ impl Raft {
     }
 
     fn replicate_to_all(&mut self, out: &mut Out<Self>) {
-        self.wait(out);
+        self.reset_timer(out);
         for peer in self.cluster.clone().peers() {
             self.replicate(peer, out);
         }
@@ -172,7 +181,7 @@ impl Raft {
         let Some(prev) = out.log().mark_at(*sent) else { return out.send_snapshot(to) };
         let entries: Vec<Entry> = out.log().entries_behind(*sent).iter().take(64).cloned().collect();
         sent.0 += entries.len() as u64;
-        self.say(to, Say::Append { prev, entries, commit: out.committed() }, out);
+        self.send(to, Body::Append { prev, entries, commit: out.committed() }, out);
     }
 
     /// Commits the highest index that a majority holds, if its entry is from this term (§5.4.2).
@@ -180,7 +189,8 @@ impl Raft {
         let mut held: Vec<Index> = self.peers.values().map(|(_, holds)| *holds).collect();
         held.push(out.log().last().index);
         held.sort();
-        let upto = held[held.len() - self.cluster.quorum()];
+        let quorum = if self.cluster.bugs.has(*LEADER_COMMITS_ALONE) { 1 } else { self.cluster.quorum() };
+        let upto = held[held.len() - quorum];
         if out.log().mark_at(upto).is_some_and(|mark| mark.epoch == self.term) {
             out.commit(upto);
         }

@@ -7,24 +7,24 @@ use seedbed::checker::spec::{Keys, Whole};
 
 /// The last number issued.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
-pub(crate) struct Given(u64);
+pub(crate) struct LastNumber(u64);
 
 /// A request for a number.
 #[derive(PartialEq, Hash)]
-pub(crate) struct Take;
+pub(crate) struct TicketRequest;
 
-impl fmt::Display for Take {
+impl fmt::Display for TicketRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("take")
     }
 }
 
-impl Spec for Given {
-    type Op = Take;
+impl Spec for LastNumber {
+    type Op = TicketRequest;
     type Ret = u64;
     type Key = Whole;
 
-    fn step(&self, _: &Take, number: Option<&u64>) -> Option<Self> {
+    fn step(&self, _: &TicketRequest, number: Option<&u64>) -> Option<Self> {
         match number {
             Some(number) => (*number > self.0).then_some(Self(*number)),
             // The answer was lost, so no client saw the number.
@@ -32,7 +32,7 @@ impl Spec for Given {
         }
     }
 
-    fn keys(_: &Take) -> Keys<&Whole> {
+    fn keys(_: &TicketRequest) -> Keys<&Whole> {
         Keys::One(&Whole)
     }
 }

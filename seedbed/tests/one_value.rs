@@ -1,4 +1,4 @@
-//! How clients ask for a value that one node keeps: a datagram with a `w` before a new one, or with an `r`.
+//! The client of a server that stores one value. A write is a datagram of `w` and the value, and a read is `r`.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use seedbed::net::UdpSocket;
 use seedbed::time::timeout;
 use seedbed::{Failure, Node};
 
-/// Asks node 1. Nobody sends a write twice, which could take effect twice.
+/// Sends one request to node 1. It never retries, because a repeated write could take effect twice.
 pub(crate) async fn request(_: Node, op: Op) -> Result<Ret, Failure> {
     let socket = UdpSocket::bind("0.0.0.0:0").await?;
     let question = match &op {

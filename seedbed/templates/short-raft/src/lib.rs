@@ -1,0 +1,25 @@
+//! The registry entry and the test for the protocol in `raft.rs`.
+
+mod raft;
+
+use std::sync::LazyLock;
+
+use seedbed::host::small::Adapted;
+use seedbed::testbed::registry::{self, Protocol};
+
+/// Describes the protocol to Seedbed, and declares its own planted bug.
+pub fn protocol() -> Protocol {
+    // A bug must be declared before a command line, a scenario or a replay names it.
+    LazyLock::force(&raft::LEADER_COMMITS_ALONE);
+    registry::protocol::<Adapted<raft::Raft>>("Raft in a few lines, on the small trait")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[seedbed::test(nodes = 3, seeds = 0..50)]
+    fn replicated_store_is_linearizable() -> Protocol {
+        protocol()
+    }
+}

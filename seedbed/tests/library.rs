@@ -1,0 +1,12 @@
+//! Tests the crate `seedbed` as a user's crate would use it.
+//!
+//! All tests share one process, and so one registry. Each test must register its programs under names of its own.
+
+mod examples;
+mod on_tokio;
+mod one_value;
+mod points;
+mod programs;
+mod short_raft;
+mod templates;
+mod versions;
