@@ -167,7 +167,7 @@ fn t_quantile(values: usize) -> f64 {
     match values {
         0 | 1 => f64::NAN,
         few if few - 1 <= SMALL.len() => SMALL[few - 2],
-        // Cornish and Fisher's first term brings it within 0.1 %.
+        // The first term of the Cornish-Fisher expansion approximates the quantile within 0.1 %.
         many => {
             let z = 1.959_964;
             z + (z * z * z + z) / (4.0 * (many - 1) as f64)
@@ -188,7 +188,7 @@ impl Difference {
     /// Compares the figure at an index of [`FIGURES`]. Both slices must have the same seeds in the same order.
     pub fn of(figure: usize, these: &[Outcome], those: &[Outcome]) -> Self {
         let pairs = these.iter().zip(those).map(|(this, that)| {
-            assert_eq!(this.seed, that.seed, "cells are compared seed by seed");
+            assert_eq!(this.seed, that.seed, "compared cells must have the same seeds in the same order");
             (this.seed, this.figures[figure] - that.figures[figure])
         });
         let pairs: Vec<(Seed, f64)> = pairs.filter(|(_, by)| by.is_finite()).collect();
@@ -202,18 +202,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_estimate_is_the_textbooks() {
+    fn estimate_matches_textbook_confidence_interval() {
         let estimate = Estimate::of([1.0, 2.0, 3.0, 4.0, f64::NAN]);
         assert_eq!(estimate.mean, 2.5);
         assert!((estimate.half_width - 3.182 * (5.0_f64 / 3.0 / 4.0).sqrt()).abs() < 1e-12);
         assert!(estimate.is_significant());
         assert!(!Estimate::of([-1.0, 1.0, 0.5]).is_significant());
         assert!(Estimate::of([1.0]).half_width.is_nan() && !Estimate::of([1.0]).is_significant());
-        assert!((t_quantile(101) - 1.984).abs() < 0.002, "tables have 1.984 for 100 degrees");
+        assert!(
+            (t_quantile(101) - 1.984).abs() < 0.002,
+            "the t quantile for 100 degrees of freedom should be 1.984"
+        );
     }
 
     #[test]
-    fn differences_are_paired_and_name_the_seed_that_tells_most() {
+    fn paired_difference_names_the_seed_with_the_largest_gap() {
         let outcomes = |values: [f64; 3]| {
             let one = |(seed, value)| Outcome { seed: Seed(seed), figures: vec![value], wrong: None };
             (0..).zip(values).map(one).collect::<Vec<_>>()

@@ -14,7 +14,6 @@ use sim::rng::{Keys, Purpose};
 use timeline::Keep;
 use view::story::{self, Step};
 
-pub use crate::compat::explain;
 use crate::plan::{Branch, Draw, Kind};
 use crate::planning::branch::strikes;
 use crate::registry::{is_program, run_spec};
@@ -23,16 +22,18 @@ use crate::scenario::Scenario;
 use crate::show::record;
 use crate::shrink::{DoesNotFail, Workers};
 
+pub use crate::compat::explain;
+
 /// How much later than the original a future may fail. With no limit, futures would run into the same bug anew.
 const GRACE: Duration = Duration::from_secs(1);
-/// A smaller rise of the chance is no jump.
+/// The minimum rise in the chance of failure that counts as a jump.
 const JUMP_MIN: f64 = 0.19;
 /// A jump is the shortest span that has this share of the steepest rise.
 const JUMP_SHARE: f64 = 0.6;
 const JUMPS_MAX: usize = 3;
 const STEPS_MAX: usize = 3;
 
-/// How closely to look.
+/// The number of moments and futures to sample.
 #[derive(Clone, Copy, Debug)]
 pub struct Resolution {
     /// The number of moments, at least 3.
@@ -108,12 +109,13 @@ pub fn explain_spec(
     };
     let failure = timeline.blame.map_or(report.simulated, |blame| blame.at);
     let mut base = spec.clone();
-    // Liveness, costs and expectations are judged at the end. Any other failure has its own moment.
-    let is_of_end =
+    // Liveness, costs and expectations are judged at the end. For other failures, futures can end soon after the
+    // original failure.
+    let is_judged_at_end =
         ["liveness", "locks", "cost"].contains(&&*finding.check) || finding.check.starts_with("expect/");
-    if !is_of_end {
+    if !is_judged_at_end {
         (base.until, base.checks.liveness, base.expectations) = (failure + GRACE, None, Vec::new());
-        // Shrinking cuts a run off at its failure. In its futures, the faults go on.
+        // A shrunk run ends at its failure, which cuts its faults short. Extend the faults into the futures.
         if spec.quiet_from == spec.until {
             base.quiet_from = base.until;
             for fired in &mut report.fired {
@@ -126,7 +128,8 @@ pub fn explain_spec(
             }
         }
     }
-    let futures = Futures { scenario, base, report: &report, is_of_end, count: resolution.futures };
+    let futures =
+        FutureSampler { scenario, base, report: &report, is_judged_at_end, count: resolution.futures };
     let mut measure = |at| {
         let chance = futures.chance(at, workers);
         progress();
@@ -138,45 +141,46 @@ pub fn explain_spec(
         strikes(&report.fired, spec.branches()).into_iter().filter(|strike| strike.entry.fault().is_some());
     let edges: Vec<Time> = faults.flat_map(|strike| [strike.at, Time(strike.at.0 + 1)]).collect();
     while curve.len() < resolution.moments as usize
-        && let Some((place, at)) = next_moment(&curve, &edges)
+        && let Some((index, at)) = next_moment(&curve, &edges)
     {
-        curve.insert(place, measure(at));
+        curve.insert(index, measure(at));
     }
-    let told = |[before, after]: [Chance; 2]| {
+    let describe_jump = |[before, after]: [Chance; 2]| {
         let keep = Keep { until: after.at + GRACE, ..Keep::default() };
         let (_, timeline) = record(spec, keep, None);
-        // What decided may be that something has not happened yet. The next steps then show the outcome.
+        // The jump may span no event, for example if a write is still pending. Widen the window until it has one.
         let ends = [0, 1, 4, 16, 64, 256].map(|more| after.at + Duration::from_millis(more));
         let mut steps = ends.into_iter().map(|end| story::tell_within(&timeline, before.at..=end, STEPS_MAX));
         Jump { before, after, steps: steps.find(|steps| !steps.is_empty()).unwrap_or_default() }
     };
-    Ok(Explanation { failure, jumps: jumps(&curve).into_iter().map(told).collect(), curve })
+    Ok(Explanation { failure, jumps: jumps(&curve).into_iter().map(describe_jump).collect(), curve })
 }
 
-struct Futures<'a> {
+struct FutureSampler<'a> {
     scenario: &'a Scenario,
     base: RunSpec,
     report: &'a Report,
-    is_of_end: bool,
+    is_judged_at_end: bool,
     count: u32,
 }
 
-impl Futures<'_> {
+impl FutureSampler<'_> {
     fn chance(&self, at: Time, workers: &dyn Workers) -> Chance {
         let pace = self.base.branches().rfind(|branch| branch.at <= at).map_or(1.0, |branch| branch.pace);
         let failed = AtomicU32::new(0);
         workers.until(self.count as usize, &|number| {
-            // All moments use the same seeds, so that neighbours differ by what happened between them.
+            // All moments use the same seeds, so two moments differ only by the events between them.
             let seed = Seed(Keys::new(self.base.seed).key(Purpose::new("future"), number as u64));
             let mut spec =
                 self.scenario.branch_spec(&self.base, &self.report.fired, Branch { at, seed, pace });
-            // Clients of a shrunk run go back to work. A program may number its operations in its own way.
+            // Restore the operations after the branch that shrinking removed. Skip programs: they may number operations
+            // differently.
             if let Some(only) = spec.only.as_deref().filter(|_| !is_program(&spec.system.name)) {
                 spec.only = Some([only, &spec.arrivals_after(at)].concat());
             }
             let fails = match run_spec(&spec, RunContext::default()).report.verdict {
-                verdict if self.is_of_end => verdict.agrees(&self.report.verdict),
-                // It is chance which check notices the same damage first.
+                verdict if self.is_judged_at_end => verdict.agrees(&self.report.verdict),
+                // Any violation counts, because a different check may detect the same damage first.
                 verdict => matches!(verdict, Verdict::Violation(_)),
             };
             failed.fetch_add(fails.into(), Ordering::Relaxed);
@@ -186,24 +190,24 @@ impl Futures<'_> {
     }
 }
 
-/// Splits the steepest rise: at a fault if it has any, or else in the middle. Returns the place in the curve too.
+/// Splits the steepest rise: at a fault if it has any, or else in the middle. Returns the index in the curve too.
 fn next_moment(curve: &[Chance], edges: &[Time]) -> Option<(usize, Time)> {
-    let split = |place: usize| {
-        let (before, after) = (curve[place - 1], curve[place]);
+    let split = |index: usize| {
+        let (before, after) = (curve[index - 1], curve[index]);
         let within: Vec<_> = edges.iter().filter(|edge| before.at < **edge && **edge < after.at).collect();
-        // A narrower span would often hold a draw, but no event that shows its result.
+        // Do not split spans of 2 ms or less: they often contain a random draw but no event that shows its result.
         let middle = (after.at.since(before.at) > Duration::from_millis(2))
             .then(|| Time(before.at.0.midpoint(after.at.0)));
-        Some((after.share - before.share, place, within.get(within.len() / 2).map(|edge| **edge).or(middle)?))
+        Some((after.share - before.share, index, within.get(within.len() / 2).map(|edge| **edge).or(middle)?))
     };
-    (1..curve.len()).filter_map(split).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, place, at)| (place, at))
+    (1..curve.len()).filter_map(split).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, index, at)| (index, at))
 }
 
 /// Finds the steepest rise, narrows it to the shortest span that holds most of it, and goes on outside that span.
 fn jumps(curve: &[Chance]) -> Vec<[Chance; 2]> {
     let widest = curve.last().map_or(0, |last| last.at.0 / 20);
     let width = |[before, after]: &[Chance; 2]| after.at.0 - before.at.0;
-    // A rise counts only above the earlier peak. The return from a dip is noise, or it restores what was there.
+    // Measure a rise from the earlier peak, so that recovering from a dip is not a jump.
     let peak = |until: Time| curve.iter().filter(|it| it.at <= until).map(|it| it.share).fold(0.0, f64::max);
     let rise = |[before, after]: &[Chance; 2]| after.share - peak(before.at);
     let spans =
@@ -212,7 +216,7 @@ fn jumps(curve: &[Chance]) -> Vec<[Chance; 2]> {
     let (mut spans, mut jumps) = (Vec::from_iter(spans.map(|(_, span)| span)), Vec::new());
     while let Some(steepest) = spans.iter().map(rise).reduce(f64::max).filter(|_| jumps.len() < JUMPS_MAX) {
         let steep = spans.iter().copied().filter(|span| rise(span) >= JUMP_SHARE * steepest);
-        let [before, after] = steep.min_by_key(width).expect("the steepest is among them");
+        let [before, after] = steep.min_by_key(width).expect("the steepest span always passes the threshold");
         spans.retain(|[start, end]| end.at <= before.at || after.at <= start.at);
         jumps.push([before, after]);
     }

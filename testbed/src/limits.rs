@@ -87,7 +87,8 @@ impl Amount {
 
 impl Limit {
     fn amount(&self) -> Amount {
-        let number = || self.most.parse().map(Amount::Count).expect("a limit is a number or a quantity");
+        let number =
+            || self.most.parse().map(Amount::Count).expect("a limit must be a number, a size or a duration");
         Amount::of_text(self.most.trim_matches('"')).unwrap_or_else(number)
     }
 
@@ -124,7 +125,7 @@ pub(crate) struct Load {
 }
 
 /// A product that has a limit.
-struct Product {
+struct CombinedLimit {
     /// The field that the error points at.
     field: &'static str,
     of: &'static str,
@@ -139,8 +140,8 @@ const EVENTS: f64 = 3.0;
 /// Bytes retained per operation, excluding its value.
 const RECORD: f64 = 256.0;
 
-const PRODUCTS: [Product; 4] = [
-    Product {
+const PRODUCTS: [CombinedLimit; 4] = [
+    CombinedLimit {
         field: "transactions.shards",
         of: "`nodes` × (1 + `shards` + `spares`)",
         value: |load| load.nodes * load.groups,
@@ -148,7 +149,7 @@ const PRODUCTS: [Product; 4] = [
         shown: "20000 replicas",
         takes: "650 MiB",
     },
-    Product {
+    CombinedLimit {
         field: "workload.keys",
         of: "`clients` × `keys`",
         value: |load| load.clients * load.keys,
@@ -156,7 +157,7 @@ const PRODUCTS: [Product; 4] = [
         shown: "20000000",
         takes: "320 MiB",
     },
-    Product {
+    CombinedLimit {
         field: "workload.value-size",
         of: "`rate` × `time` × (`value-size` + 256B)",
         value: |load| load.bytes,
@@ -164,7 +165,7 @@ const PRODUCTS: [Product; 4] = [
         shown: "4GiB",
         takes: "4 to 12 GiB",
     },
-    Product {
+    CombinedLimit {
         field: "swarm.every",
         of: "`time` / `swarm.every` × kinds of faults",
         value: |load| load.faults,
@@ -198,13 +199,13 @@ impl Load {
             groups: transactions.map_or(1.0, |store| 1.0 + f64::from(store.shards) + f64::from(store.spares)),
             keys: spec.workloads.iter().map(|workload| workload.keys).max().unwrap_or(0).into(),
             bytes: spec.workloads.iter().map(left).sum(),
-            // A plan already lists its faults individually.
+            // The limit on swarm faults does not apply: a spec has no swarm, only a list of faults.
             faults: 0.0,
         }
     }
 }
 
-/// The first limit that a plan exceeds, as the JSON key and a message.
+/// The first limit that a spec exceeds, as the JSON key and a message.
 pub(crate) fn excess_of(spec: &RunSpec) -> Option<(&'static str, String)> {
     let count = |number: u64| Amount::Count(number.into());
     let size = |bytes: usize| Amount::Size(bytes as u128);

@@ -10,9 +10,9 @@ use crate::scenario::Scenario;
 use crate::workload::lock;
 
 /// The components of a run that can contain bugs.
-struct Parts<'a> {
+struct Components<'a> {
     protocol: &'a str,
-    /// Those that a seed may draw. Only a protocol that replicates a service has any.
+    /// The engines that a seed may draw. Only a protocol that replicates a service has any.
     engines: Vec<&'a str>,
     service: Option<&'a str>,
     has_journal: bool,
@@ -32,7 +32,7 @@ impl Scenario {
             Draw::Range { min, max } => vec![min, max],
             Draw::OneOf(engines) => engines,
         };
-        let parts = Parts {
+        let parts = Components {
             protocol,
             engines,
             service: replicates.then_some(service),
@@ -47,7 +47,7 @@ impl Scenario {
 #[cfg(feature = "explore")]
 pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
     let replicates = registry::find(&exploration.protocol).is_some_and(|known| known.replicates);
-    let parts = Parts {
+    let parts = Components {
         protocol: &exploration.protocol,
         engines: Vec::new(),
         service: replicates.then_some("kv"),
@@ -59,19 +59,20 @@ pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
 
 /// The reason that a real server cannot reach a planted bug, if there is one. Its service takes none.
 pub fn spared_by_server(protocol: &str, engine: &str, bug: Bug) -> Option<String> {
-    Parts { protocol, engines: vec![engine], service: None, has_journal: true, has_locks: false }.spared(bug)
+    Components { protocol, engines: vec![engine], service: None, has_journal: true, has_locks: false }
+        .spared(bug)
 }
 
-impl Parts<'_> {
+impl Components<'_> {
     fn spared(&self, bug: Bug) -> Option<String> {
-        // Only the author of a declared bug knows its component.
-        let places = places(bug)?;
-        let is_spared = !places.clone().any(|place| self.has(place));
-        is_spared.then(|| format!("{bug} lives in {}", places.collect::<Vec<_>>().join(" and ")))
+        // A bug declared by another crate lists no components, so assume that it is reachable.
+        let components = components(bug)?;
+        let is_spared = !components.clone().any(|component| self.has(component));
+        is_spared.then(|| format!("{bug} lives in {}", components.collect::<Vec<_>>().join(" and ")))
     }
 
-    fn has(&self, place: &str) -> bool {
-        match place {
+    fn has(&self, component: &str) -> bool {
+        match component {
             // A `solo` server has no peers.
             "peers" => self.protocol != "solo",
             "services" => self.service.is_some(),
@@ -80,7 +81,7 @@ impl Parts<'_> {
             "transactions" => self.service == Some("percolator"),
             "lock" => self.has_locks,
             named => {
-                // `btree-rollback` is a `btree`.
+                // Match engine variants by prefix: a bug in `btree` also affects `btree-rollback`.
                 let is_named = |engine: &str| {
                     engine.strip_prefix(named).is_some_and(|more| more.is_empty() || more.starts_with('-'))
                 };
@@ -96,7 +97,7 @@ impl Parts<'_> {
 }
 
 /// The components that contain a built-in bug. Its description lists them before the colon.
-fn places(bug: Bug) -> Option<impl Iterator<Item = &'static str> + Clone> {
+fn components(bug: Bug) -> Option<impl Iterator<Item = &'static str> + Clone> {
     let (.., about) = Bug::ALL.iter().find(|(known, ..)| *known == bug)?;
     Some(about.split_once(": ").expect("a bug's description begins with its components").0.split(", "))
 }
@@ -109,18 +110,18 @@ mod tests {
     use super::*;
     use crate::replay::{ReplayFile, SavedRun};
 
-    /// Every replay of the project shows its bug, so none of them may be said to spare it.
+    /// Each saved replay triggers its bug, so its scenario must not report that bug as unreachable.
     #[test]
-    fn what_has_shown_a_bug_is_not_said_to_spare_it() {
+    fn bugs_of_saved_replays_are_reported_as_reachable() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../replays");
         let mut planted = 0;
-        for entry in fs::read_dir(folder).expect("the project's replays") {
-            let path = entry.expect("a file").path();
-            match ReplayFile::load(&path).expect("a replay") {
+        for entry in fs::read_dir(folder).expect("the replays folder should be readable") {
+            let path = entry.expect("the folder entry should be readable").path();
+            match ReplayFile::load(&path).expect("the replay should load") {
                 ReplayFile::Run(replay) => {
                     let SavedRun { scenario, spec, .. } = *replay;
                     let Some(bug) = spec.bugs.0 else { continue };
-                    let scenario = scenario.parse().expect("a scenario of the project");
+                    let scenario = scenario.parse().expect("the replay's scenario should parse");
                     assert_eq!(scenario.spared(bug), None, "{}", path.display());
                 }
                 ReplayFile::Exploration(trace) => {
@@ -130,34 +131,40 @@ mod tests {
             }
             planted += 1;
         }
-        assert!(planted >= 60, "{planted} replays of planted bugs");
+        assert!(planted >= 60, "expected at least 60 replays with planted bugs, found {planted}");
     }
 
     #[test]
-    fn bugs_live_in_parts_that_there_are() {
+    fn bug_descriptions_name_only_existing_components() {
         let others = ["peers", "services", "journal", "engines", "kv", "percolator", "transactions", "lock"];
-        let named = |place: &str| {
-            registry::ENGINES.iter().chain(&registry::protocols()).any(|known| known.name == place)
+        let named = |component: &str| {
+            registry::ENGINES.iter().chain(&registry::protocols()).any(|known| known.name == component)
         };
         for (bug, ..) in Bug::ALL {
-            for place in places(*bug).expect("a built-in bug names its components") {
-                assert!(others.contains(&place) || named(place), "{bug}: {place}");
+            for component in components(*bug).expect("a built-in bug names its components") {
+                assert!(others.contains(&component) || named(component), "{bug}: {component}");
             }
         }
     }
 
     #[test]
-    fn a_bug_of_what_does_not_run_is_spared() {
-        let scenario = |text: &str| Scenario::parse("x.toml", text, &[]).expect("a scenario");
+    fn bug_in_an_unused_component_is_unreachable() {
+        let scenario = |text: &str| Scenario::parse("x.toml", text, &[]).expect("the scenario should parse");
         let zab = scenario("name = \"x\"\n[cluster]\nprotocol = \"zab\"\nengine = \"log\"\n");
         assert_eq!(zab.spared(Bug::VoteNotDurable).as_deref(), Some("vote-not-durable lives in raft"));
         assert_eq!(zab.spared(Bug::AckBeforeFsync), None);
-        // A bug of the host shows only where a protocol has what the host gets wrong.
+        // A host bug is reachable only if the protocol uses the affected host feature.
         let abd = scenario("name = \"x\"\n[cluster]\nprotocol = \"abd\"\n");
         assert_eq!(abd.spared(Bug::MessageBeforeWrite), None);
-        assert!(abd.spared(Bug::AppliedTakenForDurable).is_some(), "it applies nothing");
+        assert!(
+            abd.spared(Bug::AppliedTakenForDurable).is_some(),
+            "ABD applies no log entries, so the bug is unreachable"
+        );
         let solo = scenario("name = \"x\"\n[cluster]\nprotocol = \"solo\"\n");
-        assert!(solo.spared(Bug::MessageBeforeWrite).is_some(), "it says nothing");
+        assert!(
+            solo.spared(Bug::MessageBeforeWrite).is_some(),
+            "solo sends no peer messages, so the bug is unreachable"
+        );
         assert_eq!(solo.spared(Bug::AppliedTakenForDurable), None);
         let spared = [
             Bug::PromiseForgotten,
@@ -170,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_protocol_of_another_crate_may_plant_any_bug_of_a_protocol() {
+    fn external_protocol_can_reach_any_protocol_bug() {
         let exploration = |protocol: &str| Exploration {
             protocol: protocol.to_owned(),
             options: Default::default(),

@@ -5,20 +5,21 @@ use std::path::Path;
 use checker::formats::text;
 #[cfg(feature = "explore")]
 use explore::Trace;
-pub use run::saved::{FORMAT, ReplayError, SPEC_FORMAT};
 use run::saved::{Kind, refuse, save};
 use run::{RunContext, RunSpec, panics};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
-pub use crate::compat::{Replay, Saved};
 use crate::limits;
 use crate::plan::{self, Branch};
 use crate::registry::{self, Named};
 use crate::report::{Fired, Report, Verdict};
 use crate::scenario::Source;
 use crate::trail::{Recorder, Trail};
+
+pub use crate::compat::{Replay, Saved};
+pub use run::saved::{FORMAT, ReplayError, SPEC_FORMAT};
 
 /// A reproducible run and its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -129,13 +130,13 @@ pub(crate) fn save_json<T: Serialize + DeserializeOwned + PartialEq>(
 ) -> Result<(), ReplayError> {
     let text = serde_json::to_string_pretty(replay).expect("a replay always serialises to JSON") + "\n";
     let read_back: T = serde_json::from_str(&text).expect("a replay's own JSON should parse");
-    assert!(read_back == *replay, "a replay changed on its way through JSON");
+    assert!(read_back == *replay, "the replay changed in a JSON round trip");
     save(path, &text)
 }
 
 /// The kind and the text of the first name in a spec that is not registered.
 fn unknown_name(spec: &RunSpec) -> Option<(&'static str, String)> {
-    // Format 2 lists branches as faults. A malformed one stays a fault when it is converted.
+    // Format 2 stores branches as faults. A branch that is still a fault after conversion was malformed.
     if let Some(malformed) = spec.faults().find(|fault| fault.action.kind == plan::Kind::Branch) {
         return Some(("branch", malformed.name.clone()));
     }
@@ -163,7 +164,7 @@ fn key_out_of_range(spec: &RunSpec) -> Option<&'static str> {
 
 /// An error that points at the first occurrence of a JSON key.
 fn error_at_key(path: &str, text: &str, key: &str, cause: String) -> ReplayError {
-    // The scenario's text cannot match, because its quotes are escaped.
+    // The search cannot match inside the embedded scenario text, because quotes are escaped there.
     let at = text.find(&format!("\"{key}\":")).unwrap_or(0);
     let line_start = text[..at].rfind('\n').map_or(0, |at| at + 1);
     ReplayError::NotAReplay {

@@ -36,23 +36,23 @@ pub struct Parting {
 
 /// Makes a [`Trail`] out of a trace.
 #[derive(Clone, Debug, Default)]
-pub struct Recorder(Rc<RefCell<State>>);
+pub struct Recorder(Rc<RefCell<RecorderState>>);
 
 #[derive(Debug)]
-struct State {
+struct RecorderState {
     hash: u64,
     lines: u64,
     stride: u64,
     marks: Vec<u16>,
 }
 
-impl Default for State {
+impl Default for RecorderState {
     fn default() -> Self {
         Self { hash: 0xcbf2_9ce4_8422_2325, lines: 0, stride: 1, marks: Vec::new() }
     }
 }
 
-impl State {
+impl RecorderState {
     fn line(&mut self, line: &str) {
         for byte in line.bytes().chain([b'\n']) {
             self.hash = (self.hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
@@ -64,10 +64,10 @@ impl State {
         self.marks.push((self.hash >> 48) as u16);
         if self.marks.len() > MARKS_MAX {
             // Drop every second mark, which doubles the stride.
-            let mut place = 0;
+            let mut index = 0;
             self.marks.retain(|_| {
-                place += 1;
-                place % 2 == 0
+                index += 1;
+                index % 2 == 0
             });
             self.stride *= 2;
         }
@@ -91,8 +91,8 @@ impl Recorder {
 
 impl Trail {
     fn mark(&self, line: u64) -> Option<&str> {
-        let place = usize::try_from(line / self.stride - 1).ok()?;
-        self.marks.get(4 * place..4 * place + 4)
+        let index = usize::try_from(line / self.stride - 1).ok()?;
+        self.marks.get(4 * index..4 * index + 4)
     }
 
     /// Where two runs diverge, or `None` if their marks show no difference.
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_difference_is_found() {
+    fn parting_locates_the_first_differing_line() {
         let short = trail(0..100);
         assert_eq!(short.parting(&short), None);
         let changed = trail((0..100).map(|line| if line == 41 { 7 } else { line }));
@@ -132,7 +132,9 @@ mod tests {
 
         let long = trail(0..1_000_000);
         let changed = trail((0..1_000_000).map(|line| if line == 654_321 { 7 } else { line }));
-        let Some(Parting { same, differs_by }) = long.parting(&changed) else { panic!("they differ") };
+        let Some(Parting { same, differs_by }) = long.parting(&changed) else {
+            panic!("the two trails should diverge")
+        };
         assert!(same <= 654_321 && 654_321 < differs_by && differs_by - same <= 512, "{same} {differs_by}");
         assert!(long.marks.len() <= 4 * MARKS_MAX);
     }

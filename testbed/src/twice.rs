@@ -18,21 +18,21 @@ const ATTEMPTS: usize = 8;
 
 /// Whether a sweep repeats the run at this seed index. A failure is always repeated, because it will be saved as a
 /// replay.
-pub fn is_due(place: u64, report: &Report) -> bool {
-    place.is_multiple_of(EVERY) || matches!(report.verdict, Verdict::Violation(_))
+pub fn is_due(index: u64, report: &Report) -> bool {
+    index.is_multiple_of(EVERY) || matches!(report.verdict, Verdict::Violation(_))
 }
 
-/// Whether two runs of a plan were the same.
+/// Whether two runs of a spec were the same.
 pub fn agree(one: &Report, other: &Report) -> bool {
     one.digest == other.digest && one.verdict == other.verdict
 }
 
-/// Where the runs of a plan diverge. Its text lists the usual causes and fixes.
+/// Where the runs of a spec diverge. Its text lists the usual causes and fixes.
 #[derive(Debug)]
-pub struct Difference(Option<Parting>);
+pub struct Difference(Option<Divergence>);
 
 #[derive(Debug)]
-struct Parting {
+struct Divergence {
     /// The event's number, counted from 1.
     event: usize,
     /// The event's trace line in each run.
@@ -42,7 +42,7 @@ struct Parting {
 }
 
 impl Difference {
-    /// Runs a plan whose runs did not [`agree`] a few more times, and finds the first event that differs.
+    /// Runs a spec whose runs did not [`agree`] a few more times, and finds the first event that differs.
     pub fn of_spec(spec: &RunSpec) -> Self {
         let first = trace(spec);
         Self((0..ATTEMPTS).find_map(|_| parting(&first, &trace(spec))))
@@ -62,17 +62,17 @@ fn trace(spec: &RunSpec) -> Vec<String> {
     lines.take()
 }
 
-fn parting(first: &[String], second: &[String]) -> Option<Parting> {
-    let place = (0..first.len().max(second.len())).find(|place| first.get(*place) != second.get(*place))?;
-    let lines = [first, second].map(|lines| lines.get(place).map_or("the end", String::as_str).to_owned());
-    let task = first[..place].iter().rev().find_map(|line| line.split_once(' ')?.1.strip_prefix("run "));
-    Some(Parting { event: place + 1, lines, task: task.map(str::to_owned) })
+fn parting(first: &[String], second: &[String]) -> Option<Divergence> {
+    let index = (0..first.len().max(second.len())).find(|index| first.get(*index) != second.get(*index))?;
+    let lines = [first, second].map(|lines| lines.get(index).map_or("the end", String::as_str).to_owned());
+    let task = first[..index].iter().rev().find_map(|line| line.split_once(' ')?.1.strip_prefix("run "));
+    Some(Divergence { event: index + 1, lines, task: task.map(str::to_owned) })
 }
 
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            Some(Parting { event, lines: [first, second], task }) => {
+            Some(Divergence { event, lines: [first, second], task }) => {
                 writeln!(f, "  event {event}, the first time:  {first}")?;
                 writeln!(f, "  event {event}, the second time: {second}")?;
                 task.iter().try_for_each(|task| writeln!(f, "  the last task to run: {task}"))?;

@@ -137,7 +137,7 @@ pub fn parse_bit_rate(text: &str) -> Result<u64, UnitError> {
 /// Formats a duration in the largest unit that gives a whole number. [`parse_duration`] reads it back.
 pub fn format_duration(duration: Duration) -> String {
     let nanos = duration.as_nanos();
-    // Minutes and hours are left out: 90s is read more easily beside other seconds than 1.5m.
+    // Use no unit above seconds, so that durations are easy to compare: 90s rather than 1.5m.
     if nanos == 0 { "0s".to_owned() } else { whole(nanos, &TIME[..4]) }
 }
 
@@ -228,18 +228,18 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_quantity_says_why() {
-        let told = |text: &str| {
+    fn invalid_quantity_error_states_the_reason() {
+        let error_of = |text: &str| {
             let error = parse_duration(text).expect_err(text);
             format!("{error}; {}", error.help().unwrap_or_default())
         };
-        assert_eq!(told("5"), "`5` has no unit; the units are ns, us, ms, s, m, h; for example \"5s\"");
-        assert_eq!(told("5 sec"), "`sec` is not a unit; the units are ns, us, ms, s, m, h");
-        assert_eq!(told("soon"), "`soon` does not begin with a number; ");
-        assert_eq!(told("-5s"), "`-5s` is negative; ");
-        assert_eq!(told("1.2.3s"), "`1.2.3s` does not begin with a number; ");
-        assert_eq!(told("0.5ns"), "`0.5ns` is not a whole number of nanoseconds; ");
-        assert_eq!(told("999999999999h"), "`999999999999h` is too large; ");
-        assert!(parse_bytes("1.5B").is_err(), "half a byte");
+        assert_eq!(error_of("5"), "`5` has no unit; the units are ns, us, ms, s, m, h; for example \"5s\"");
+        assert_eq!(error_of("5 sec"), "`sec` is not a unit; the units are ns, us, ms, s, m, h");
+        assert_eq!(error_of("soon"), "`soon` does not begin with a number; ");
+        assert_eq!(error_of("-5s"), "`-5s` is negative; ");
+        assert_eq!(error_of("1.2.3s"), "`1.2.3s` does not begin with a number; ");
+        assert_eq!(error_of("0.5ns"), "`0.5ns` is not a whole number of nanoseconds; ");
+        assert_eq!(error_of("999999999999h"), "`999999999999h` is too large; ");
+        assert!(parse_bytes("1.5B").is_err(), "a fractional byte count should be rejected");
     }
 }

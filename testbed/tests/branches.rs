@@ -27,18 +27,22 @@ fn traffic(plan: &Plan, second: u64) -> (Vec<String>, Vec<String>, Report) {
     };
     let report = run(plan, RunOptions { trace: Some(Box::new(keep)), ..RunOptions::default() }).report;
     let is_before = |line: &String| {
-        line.split('.').next().and_then(|it| it.parse::<u64>().ok()).expect("a time") < second
+        line.split('.')
+            .next()
+            .and_then(|it| it.parse::<u64>().ok())
+            .expect("a trace line should start with a time")
+            < second
     };
     let (before, after) = lines.take().into_iter().partition(is_before);
     (before, after, report)
 }
 
 #[test]
-fn a_branch_has_the_same_past_and_another_future() {
+fn branch_keeps_the_past_and_changes_the_future() {
     for (seed, protocol) in (0..8).zip(["raft", "zab", "vr", "percolator"].iter().cycle()) {
         let scenario = swarm(protocol, &[]);
-        let mut plan = scenario.plan(Seed(seed), None).expect("a plan");
-        // The second branch is a branch of the first.
+        let mut plan = scenario.plan(Seed(seed), None).expect("the scenario should yield a plan");
+        // The second iteration branches the run that the first iteration created.
         for (second, pace) in [(2, 0.2), (3, 1.0)] {
             let (past, future, report) = traffic(&plan, second);
             plan = scenario.branch(
@@ -58,9 +62,12 @@ fn a_branch_has_the_same_past_and_another_future() {
 }
 
 #[test]
-fn a_branch_reseeds_the_world_itself() {
+fn branch_reseeds_the_network_and_disks() {
     let scenario = swarm("raft", &["swarm.on=0"]);
-    let idle = Plan { only: Some(Vec::new()), ..scenario.plan(Seed(0), None).expect("a plan") };
+    let idle = Plan {
+        only: Some(Vec::new()),
+        ..scenario.plan(Seed(0), None).expect("the scenario should yield a plan")
+    };
     let future = |seed| {
         traffic(&scenario.branch(&idle, &[], Branch { at: Time(SECOND), seed: Seed(seed), pace: 1.0 }), 1).1
     };
@@ -68,24 +75,29 @@ fn a_branch_reseeds_the_world_itself() {
 }
 
 #[test]
-fn clients_keep_a_branchs_pace_until_the_quiet_tail() {
+fn branch_pace_scales_arrivals_until_the_quiet_tail() {
     let scenario = swarm("raft", &["swarm.on=0"]);
-    let plan = scenario.plan(Seed(0), None).expect("a plan");
+    let plan = scenario.plan(Seed(0), None).expect("the scenario should yield a plan");
     let plan = scenario.branch(&plan, &[], Branch { at: Time::ZERO, seed: Seed(1), pace: 0.1 });
     let (all, quiet) = (plan.arrivals_after(Time::ZERO).len(), plan.arrivals_after(plan.quiet_from).len());
     assert!(
         (60..120).contains(&(all - quiet)) && (520..680).contains(&quiet),
-        "6 s at 15, 4 s at 150: {all}, {quiet}"
+        "expected 6 s at 15 op/s, then 4 s at 150 op/s: {all} arrivals, {quiet} in the quiet tail"
     );
 }
 
-/// Hunts, and calls `look` with each plan and its verdict until it returns `true`.
-fn hunt(mut hunt: Hunt<'_>, trials: u64, mut look: impl FnMut(&Plan, &Verdict) -> bool) -> Option<Plan> {
+/// Hunts, and calls `inspect` with each plan and its verdict until it returns `true`.
+fn hunt(mut hunt: Hunt<'_>, trials: u64, mut inspect: impl FnMut(&Plan, &Verdict) -> bool) -> Option<Plan> {
     while hunt.round().start < trials {
-        let round: Vec<_> =
-            hunt.round().map(|number| hunt.run(number, &mut || None).expect("a trial")).collect();
-        let mut plans = hunt.round().map(|number| hunt.plan(number).expect("a plan")).zip(&round);
-        if let Some((plan, _)) = plans.find(|(plan, trial)| look(plan, &trial.verdict)) {
+        let round: Vec<_> = hunt
+            .round()
+            .map(|number| hunt.run(number, &mut || None).expect("the trial should run"))
+            .collect();
+        let mut plans = hunt
+            .round()
+            .map(|number| hunt.plan(number).expect("the scenario should yield a plan"))
+            .zip(&round);
+        if let Some((plan, _)) = plans.find(|(plan, trial)| inspect(plan, &trial.verdict)) {
             return Some(plan);
         }
         hunt.learn(round);
@@ -94,7 +106,7 @@ fn hunt(mut hunt: Hunt<'_>, trials: u64, mut look: impl FnMut(&Plan, &Verdict) -
 }
 
 #[test]
-fn a_hunt_keeps_to_the_kinds_durations_and_number_of_its_swarm() {
+fn hunt_respects_swarm_kinds_durations_and_concurrency() {
     let scenario = swarm(
         "raft",
         &[
@@ -111,7 +123,7 @@ fn a_hunt_keeps_to_the_kinds_durations_and_number_of_its_swarm() {
         let mut free = branch.at;
         let future = plan.faults.iter().skip_while(|fault| fault.branch() != Some(branch)).skip(1);
         for fault in future.filter(|fault| !matches!(fault.trigger, Trigger::Nth(_))) {
-            let lasts = fault.action.lasts.as_ref().expect("both kinds last");
+            let lasts = fault.action.lasts.as_ref().expect("kill and loss faults should have a duration");
             assert!([Kind::Kill, Kind::Loss].contains(&fault.action.kind), "{fault:?}");
             assert!(
                 Duration::from_millis(100) <= lasts.min() && lasts.max() <= Duration::from_millis(400),
@@ -128,19 +140,19 @@ fn a_hunt_keeps_to_the_kinds_durations_and_number_of_its_swarm() {
 }
 
 #[test]
-fn a_hunted_failure_is_the_bugs_and_shrinks() {
+fn hunted_failure_needs_the_bug_and_shrinks() {
     let scenario = swarm("abd", &[]);
     let fails = |plan: &Plan, verdict: &Verdict| {
         matches!(verdict, Verdict::Violation(_)) && plan.branches().count() > 1
     };
-    let plan =
-        hunt(Hunt::new(&scenario, Some(Bug::TagNotDurable), Seed(0)), 3000, fails).expect("it is found");
+    let plan = hunt(Hunt::new(&scenario, Some(Bug::TagNotDurable), Seed(0)), 3000, fails)
+        .expect("the hunt should find the planted bug");
     assert_eq!(
         run(&Plan { bugs: Default::default(), ..plan.clone() }, RunOptions::default()).report.verdict,
         Verdict::Ok
     );
-    let shrunk =
-        shrink(&plan, Effort { runs: 300, ..Effort::default() }, &InTurn, |_| true).expect("it fails");
+    let shrunk = shrink(&plan, Effort { runs: 300, ..Effort::default() }, &InTurn, |_| true)
+        .expect("the plan should fail");
     assert!(shrunk.after.faults < shrunk.before.faults && shrunk.after.time < shrunk.before.time);
 }
 
@@ -152,7 +164,7 @@ fn near_misses(plan: &Plan, nearness: Nearness) -> usize {
 }
 
 #[test]
-fn only_a_bug_makes_a_hazard_alarming() {
+fn alarming_states_occur_only_with_a_planted_bug() {
     for bug in ["vote-not-durable", "promise-forgotten", "old-term-committed", "diff-not-logged"] {
         let plan = replay(bug).plan;
         assert_ne!(near_misses(&plan, Nearness::Alarming), 0, "{bug}");
@@ -163,7 +175,7 @@ fn only_a_bug_makes_a_hazard_alarming() {
 }
 
 #[test]
-fn a_hunt_finds_instability_in_a_siege() {
+fn hunt_finds_instability_under_a_long_partition() {
     let scenario = swarm("raft", &[]);
     let is_siege = |plan: &Plan, verdict: &Verdict| {
         let last: Vec<Kind> = plan
@@ -181,7 +193,7 @@ fn a_hunt_finds_instability_in_a_siege() {
 }
 
 #[test]
-fn a_hunt_finds_a_bug_of_recovery_in_a_relapse() {
+fn hunt_finds_recovery_bug_through_repeated_restarts() {
     let scenario = swarm("raft", &[]);
     let is_relapse = |plan: &Plan, verdict: &Verdict| {
         let last = plan.faults.iter().rev().take_while(|fault| fault.branch().is_none());
@@ -196,7 +208,7 @@ fn a_hunt_finds_a_bug_of_recovery_in_a_relapse() {
 }
 
 #[test]
-fn the_first_jump_is_at_the_fault_that_a_person_would_name() {
+fn first_jump_points_at_the_causing_fault() {
     for (bug, millis, what) in [
         ("vote-not-durable", 267, "n3 loses power"),
         ("ack-before-fsync", 161, "n2 loses power"),
@@ -205,9 +217,11 @@ fn the_first_jump_is_at_the_fault_that_a_person_would_name() {
         ("rollback-journal-not-synced", 1360, "which tears its page"),
     ] {
         let replay = replay(bug);
-        let (scenario, usual) =
-            (replay.scenario.parse().expect("a scenario"), Resolution { moments: 60, futures: 20 });
-        let told = explain(&scenario, &replay.plan, usual, &InTurn, || ()).expect("it fails");
+        let (scenario, usual) = (
+            replay.scenario.parse().expect("the scenario should parse"),
+            Resolution { moments: 60, futures: 20 },
+        );
+        let told = explain(&scenario, &replay.plan, usual, &InTurn, || ()).expect("the plan should fail");
         let first = &told.jumps[0];
         assert_eq!(first.before.at, Time(millis * 1_000_000), "{bug}");
         assert!(first.steps.iter().any(|step| step.sentence.contains(what)), "{bug}: {:?}", first.steps);

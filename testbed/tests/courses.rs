@@ -1,7 +1,6 @@
-//! The tests of the courses can fail: with what is planted against a row its recorded seed is red, by the
-//! law or the expectation that stands beside it, and without it green. Of a row that is to reach a situation, that is
-//! what the seed does without the bug, and does not with it. And each lab judges its topic: every planted bug that belongs to
-//! it turns one of its runs red. `cargo xtask scenarios` prints the tables.
+//! Checks that the course scenarios detect bugs. With a row's planted bug, the recorded seed fails the listed check,
+//! and without the bug it passes. A row that must reach a situation reaches it only without the bug. Each lab also
+//! detects every planted bug of its topic. `cargo xtask scenarios` prints the tables.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,44 +15,47 @@ fn folder() -> PathBuf {
 
 /// How often a run came to a situation.
 fn reached(report: &Report, situation: &str) -> u64 {
-    report.counts().find(|(name, _)| *name == situation).expect("a situation of such runs").1
+    report.counts().find(|(name, _)| *name == situation).expect("the report should count this situation").1
 }
 
 const KV: &str = "course/kv.toml";
 const RAFT: &str = "course/raft.toml";
 
-// One test for each large file, so that they run beside each other.
+// One test for each large file, so that the files are checked in parallel.
 #[test]
-fn rows_of_kv_turn_red() {
-    rows_turn_red(|file| file == KV);
+fn kv_course_rows_detect_their_planted_bugs() {
+    assert_rows_detect_bugs(|file| file == KV);
 }
 
 #[test]
-fn rows_of_raft_turn_red() {
-    rows_turn_red(|file| file == RAFT);
+fn raft_course_rows_detect_their_planted_bugs() {
+    assert_rows_detect_bugs(|file| file == RAFT);
 }
 
 #[test]
-fn rows_of_the_others_turn_red() {
-    rows_turn_red(|file| ![KV, RAFT].contains(&file));
+fn other_course_rows_detect_their_planted_bugs() {
+    assert_rows_detect_bugs(|file| ![KV, RAFT].contains(&file));
 }
 
-/// Every row of these files turns red with what is planted against it.
-fn rows_turn_red(is_meant: impl Fn(&str) -> bool) {
-    let table = fs::read_to_string(folder().join("course/planted.tsv")).expect("the table can be read");
+/// Checks that every row of the selected files detects its planted bug.
+fn assert_rows_detect_bugs(is_selected: impl Fn(&str) -> bool) {
+    let table =
+        fs::read_to_string(folder().join("course/planted.tsv")).expect("the table should be readable");
     let mut seen = BTreeSet::new();
     for line in table.lines().skip(1) {
         let fields: Vec<&str> = line.split('\t').collect();
-        let [file, row, bug, seed, shows] = fields[..] else { panic!("`{line}` has five fields") };
-        if !is_meant(file) {
+        let [file, row, bug, seed, shows] = fields[..] else { panic!("`{line}` should have five fields") };
+        if !is_selected(file) {
             continue;
         }
-        assert!(seen.insert((file, row)), "{file} {row} stands there twice");
+        assert!(seen.insert((file, row)), "{file} {row} is listed twice in planted.tsv");
         let row = Some(row).filter(|row| *row != "-");
         let scenario = Scenario::load_row(&folder().join(file), &[], row);
         let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
-        let bug = bug.parse().expect("a known bug");
-        let mut plan = scenario.plan(Seed(seed.parse().expect("a number")), Some(bug)).expect("a plan");
+        let bug = bug.parse().expect("the table should name a known bug");
+        let mut plan = scenario
+            .plan(Seed(seed.parse().expect("the seed should be a number")), Some(bug))
+            .expect("the scenario should yield a plan");
         let with = run(&plan, RunOptions::default()).report;
         plan.bugs = Bugs::NONE;
         let without = run(&plan, RunOptions::default()).report;
@@ -61,7 +63,7 @@ fn rows_turn_red(is_meant: impl Fn(&str) -> bool) {
         match (with.verdict.clone(), shows.strip_prefix("reaches ")) {
             (Verdict::Ok, Some(situation)) => {
                 let named = plan.checks.sometimes.iter().any(|sometimes| sometimes.situation == situation);
-                assert!(named, "{line}: the row does not ask for it");
+                assert!(named, "{line}: the row does not require this situation");
                 assert_eq!(reached(&with, situation), 0, "{line}");
                 assert!(reached(&without, situation) > 0, "{line}, without the bug");
             }
@@ -69,28 +71,32 @@ fn rows_turn_red(is_meant: impl Fn(&str) -> bool) {
             (other, _) => panic!("{line}: {other}"),
         }
     }
-    assert!(!seen.is_empty(), "there are rows");
+    assert!(!seen.is_empty(), "planted.tsv has no line for the selected files");
 }
 
 #[test]
-fn labs_of_operations_catch_their_topics() {
-    topics_turn_red(&["raft", "kvsrv", "kv", "rsm"]);
+fn replication_labs_detect_the_bugs_of_their_topics() {
+    assert_labs_detect_bugs(&["raft", "kvsrv", "kv", "rsm"]);
 }
 
 #[test]
-fn labs_of_transactions_catch_their_topics() {
-    topics_turn_red(&["shards", "transactions"]);
+fn transaction_labs_detect_the_bugs_of_their_topics() {
+    assert_labs_detect_bugs(&["shards", "transactions"]);
 }
 
-/// The lines of `topics.tsv`: a lab, a planted bug, and the file, row and seed with which it shows, and by what.
+/// The lines of `topics.tsv`: a lab, a planted bug, the file, row and seed that trigger it, and the failing check.
 fn topics() -> Vec<[String; 6]> {
-    let table = fs::read_to_string(folder().join("course/topics.tsv")).expect("the table can be read");
+    let table = fs::read_to_string(folder().join("course/topics.tsv")).expect("the table should be readable");
     let fields = |line: &str| line.split('\t').map(str::to_owned).collect::<Vec<_>>().try_into();
-    table.lines().skip(1).map(|line| fields(line).expect("a line has six fields")).collect()
+    table
+        .lines()
+        .skip(1)
+        .map(|line| fields(line).expect("a line of topics.tsv should have six fields"))
+        .collect()
 }
 
-/// Every bug of the topics of these labs turns its lab red where the table says.
-fn topics_turn_red(labs: &[&str]) {
+/// Checks that these labs detect each bug that `topics.tsv` assigns to them.
+fn assert_labs_detect_bugs(labs: &[&str]) {
     for [lab, bug, file, row, seed, shows] in topics() {
         if !labs.contains(&lab.as_str()) {
             continue;
@@ -98,8 +104,10 @@ fn topics_turn_red(labs: &[&str]) {
         let row = Some(row.as_str()).filter(|row| *row != "-");
         let scenario =
             Scenario::load_row(&folder().join(file), &[], row).unwrap_or_else(|error| panic!("{error}"));
-        let seed = Seed(seed.parse().expect("a number"));
-        let plan = scenario.plan(seed, Some(bug.parse().expect("a known bug"))).expect("a plan");
+        let seed = Seed(seed.parse().expect("the seed should be a number"));
+        let plan = scenario
+            .plan(seed, Some(bug.parse().expect("the table should name a known bug")))
+            .expect("the scenario should yield a plan");
         match run(&plan, RunOptions::default()).report.verdict {
             Verdict::Violation(finding) => assert_eq!(finding.check, shows, "{lab}: {bug}"),
             other => panic!("{lab}: {bug} with seed {} of {}: {other}", seed.0, scenario.name()),
@@ -107,17 +115,17 @@ fn topics_turn_red(labs: &[&str]) {
     }
 }
 
-/// Whoever plants one more has to say whose topic it is, or why it is nobody's.
+/// A new planted bug needs a line in `topics.tsv` that names its lab, or says why it has none.
 #[test]
-fn every_planted_bug_is_a_topic_or_is_said_to_be_none() {
+fn topics_table_lists_every_planted_bug() {
     let topics = topics();
     for (bug, name, _) in Bug::ALL {
         let of: Vec<&str> = topics.iter().filter(|topic| topic[1] == *name).map(|topic| &*topic[0]).collect();
         if Bug::OF_ENGINES.contains(bug) {
-            assert!(of.is_empty(), "{name} needs no cluster");
+            assert!(of.is_empty(), "engine bug {name} must not be in topics.tsv");
         } else {
             assert!(!of.is_empty(), "scenarios/course/topics.tsv: {name} is missing");
-            assert!(of.len() == 1 || !of.contains(&"-"), "{name} is a topic, and is said to be none");
+            assert!(of.len() == 1 || !of.contains(&"-"), "{name} is listed both with and without a lab");
         }
     }
 }

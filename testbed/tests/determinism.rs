@@ -8,15 +8,15 @@ use seedbed_testbed::{Report, RunOptions, Seed, run};
 
 fn report(seed: u64) -> Report {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/quickstart.toml");
-    let text = std::fs::read_to_string(path).expect("the scenario is there");
+    let text = std::fs::read_to_string(path).expect("the scenario file should be readable");
     let overrides = ["budget.time=20s".to_owned(), "check.liveness.operations=1".to_owned()];
-    let scenario =
-        Scenario::parse("quickstart.toml", &text, &overrides).expect("the scenario is well formed");
-    run(&scenario.plan(Seed(seed), None).expect("it can be planned"), RunOptions::default()).report
+    let scenario = Scenario::parse("quickstart.toml", &text, &overrides).expect("the scenario should parse");
+    run(&scenario.plan(Seed(seed), None).expect("the scenario should yield a plan"), RunOptions::default())
+        .report
 }
 
 fn whole(report: &Report) -> String {
-    serde_json::to_string(report).expect("a report is plain data")
+    serde_json::to_string(report).expect("a report should serialise")
 }
 
 #[test]
@@ -24,12 +24,12 @@ fn the_same_seed_gives_the_same_run() {
     let first = report(1);
     let other = report(2);
     let again = report(1);
-    assert_eq!(whole(&first), whole(&again), "the same seed after another one");
-    assert_ne!(first.digest, other.digest, "another seed is another run");
+    assert_eq!(whole(&first), whole(&again), "seed 1 should give the same report after seed 2 has run");
+    assert_ne!(first.digest, other.digest, "different seeds should give different digests");
 }
 
 #[test]
-fn a_sweep_is_a_sum_in_any_order() {
+fn tally_is_independent_of_report_order() {
     let reports: Vec<_> = (1..=3).map(report).collect();
     let tally = |order: [usize; 3]| {
         let (mut first, mut second) = (Tally::default(), Tally::default());
@@ -40,15 +40,19 @@ fn a_sweep_is_a_sum_in_any_order() {
         first
     };
     assert_eq!(tally([0, 1, 2]), tally([2, 0, 1]));
-    assert_ne!(tally([0, 1, 2]).digest, tally([0, 1, 1]).digest, "another run is another sum");
+    assert_ne!(
+        tally([0, 1, 2]).digest,
+        tally([0, 1, 1]).digest,
+        "different runs should give different tally digests"
+    );
 }
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test is about threads")]
-fn threads_do_not_matter() {
+fn run_gives_the_same_report_on_any_thread() {
     let alone = whole(&report(3));
     let beside: Vec<_> = (0..2).map(|_| std::thread::spawn(|| whole(&report(3)))).collect();
     for thread in beside {
-        assert_eq!(thread.join().expect("the run ends"), alone);
+        assert_eq!(thread.join().expect("the run's thread should not panic"), alone);
     }
 }

@@ -1,4 +1,4 @@
-//! What a scenario expects of a run's numbers, and the rows that differ in it.
+//! Expectations on a run's measures, and scenario rows.
 
 use seedbed_testbed::plan::Plan;
 use seedbed_testbed::scenario::Scenario;
@@ -28,27 +28,29 @@ expect = [{ name = "nothing-without-a-majority", that = "answered == 0", from = 
 fn verdict(row: &str, set: &[&str]) -> Verdict {
     let set: Vec<String> = set.iter().map(|set| (*set).to_owned()).collect();
     let scenario = Scenario::parse_row("cut.toml", TEXT, &set, Some(row)).unwrap_or_else(|e| panic!("{e}"));
-    run(&scenario.plan(Seed(3), None).expect("a plan"), RunOptions::default()).report.verdict
+    run(&scenario.plan(Seed(3), None).expect("the scenario should yield a plan"), RunOptions::default())
+        .report
+        .verdict
 }
 
 #[test]
-fn an_expectation_holds_or_is_a_finding_of_its_own() {
+fn failed_expectation_has_its_own_signature() {
     assert_eq!(verdict("quiet", &[]), Verdict::Ok);
     assert_eq!(verdict("cut-off", &[]), Verdict::Ok);
     let Verdict::Violation(finding) = verdict("cut-off", &["fault.alone.enabled=false"]) else {
-        panic!("without the partition much is answered")
+        panic!("`answered == 0` should fail without the partition")
     };
     assert_eq!(finding.signature, "expect/nothing-without-a-majority");
     assert!(finding.message.contains("expected answered == 0 from 2.1"), "{}", finding.message);
     let Verdict::Violation(finding) = verdict("quiet", &["fault.alone.enabled=true"]) else {
-        panic!("cut off, they answer nothing")
+        panic!("`answered >= 100` should fail during the partition")
     };
     assert_eq!(finding.signature, "expect/never-silent");
 }
 
-/// What a leader had that was cut off goes, whether an entry takes its place or a record says where the log ends.
+/// An isolated leader loses its uncommitted entries. Both an overwrite and an explicit truncation record count.
 #[test]
-fn a_log_that_is_cut_is_counted() {
+fn log_truncation_is_counted_for_raft_and_zab() {
     for protocol in ["raft", "zab"] {
         let text = format!(
             r#"
@@ -72,38 +74,43 @@ time = "6s"
 "#
         );
         let scenario = Scenario::parse("overthrown.toml", &text, &[]).unwrap_or_else(|e| panic!("{e}"));
-        let plan = scenario.plan(Seed(2), None).expect("a plan");
+        let plan = scenario.plan(Seed(2), None).expect("the scenario should yield a plan");
         assert_eq!(run(&plan, RunOptions::default()).report.verdict, Verdict::Ok, "{protocol}");
     }
 }
 
 #[test]
-fn rows_are_scenarios_of_their_own() {
-    let rows = Scenario::parse_all("cut.toml", TEXT, &[]).expect("two rows");
+fn each_row_parses_as_a_separate_scenario() {
+    let rows = Scenario::parse_all("cut.toml", TEXT, &[]).expect("both rows should parse");
     let names: Vec<String> = rows.iter().map(Scenario::name).collect();
     assert_eq!(names, ["cut/quiet", "cut/cut-off"]);
-    let again = rows[0].source().parse().expect("it was one");
-    assert_eq!(again.plan(Seed(1), None).expect("a plan"), rows[0].plan(Seed(1), None).expect("a plan"));
+    let again = rows[0].source().parse().expect("the row's source should parse again");
+    assert_eq!(
+        again.plan(Seed(1), None).expect("the scenario should yield a plan"),
+        rows[0].plan(Seed(1), None).expect("the scenario should yield a plan")
+    );
 }
 
 #[test]
-fn errors_of_rows_and_expectations_name_the_place() {
-    let told = |text: &str, row: Option<&str>| {
-        Scenario::parse_row("x.toml", text, &[], row).expect_err("an error").to_string()
+fn row_and_expectation_errors_give_their_location() {
+    let error_of = |text: &str, row: Option<&str>| {
+        Scenario::parse_row("x.toml", text, &[], row)
+            .expect_err("the scenario should be rejected")
+            .to_string()
     };
-    assert!(told(TEXT, None).contains("the scenario has rows, and none is selected"));
-    assert!(told(TEXT, Some("quite")).contains("did you mean `quiet`?"));
+    assert!(error_of(TEXT, None).contains("the scenario has rows, and none is selected"));
+    assert!(error_of(TEXT, Some("quite")).contains("did you mean `quiet`?"));
     let twice = format!("{TEXT}[[row]]\nname = \"quiet\"\n");
-    assert!(told(&twice, Some("quiet")).contains("another row is named `quiet` too"));
+    assert!(error_of(&twice, Some("quiet")).contains("another row is named `quiet` too"));
     let claim = "name = \"x\"\n[[expect]]\nname = \"y\"\nthat = \"anwsered == 0\"\n";
-    let error = told(claim, None);
+    let error = error_of(claim, None);
     assert!(error.contains("x.toml:4") && error.contains("did you mean `answered`?"), "{error}");
     let path = "name = \"x\"\n[[row]]\nname = \"y\"\nset = { \"net.los\" = 0.1 }\n";
-    let error = told(path, Some("y"));
+    let error = error_of(path, Some("y"));
     assert!(error.contains("x.toml:4") && error.contains("did you mean `loss`?"), "{error}");
 }
 
-/// What a row's `set`, or `--set`, makes of a scenario in which every field that it touches says something already.
+/// The plan after applying a row's `set` and `--set` to a scenario that already sets the affected fields.
 fn planned(row: &str, set: &[&str]) -> Plan {
     let text = format!(
         r#"
@@ -130,11 +137,11 @@ name = "y"
     );
     let set: Vec<String> = set.iter().map(|set| (*set).to_owned()).collect();
     let row = Scenario::parse_row("x.toml", &text, &set, Some("y")).unwrap_or_else(|error| panic!("{error}"));
-    row.plan(Seed(0), None).expect("a plan")
+    row.plan(Seed(0), None).expect("the scenario should yield a plan")
 }
 
 #[test]
-fn a_path_means_one_field_however_it_is_written() {
+fn all_spellings_of_an_override_path_are_equivalent() {
     for (path, value) in [
         ("cluster.options.pre-vote", "false"),
         ("cluster.options", "{ pre-vote = false }"),
@@ -146,8 +153,8 @@ fn a_path_means_one_field_however_it_is_written() {
         ("check.liveness.operations", "7"),
     ] {
         let quoted = planned(&format!("set = {{ \"{path}\" = {value} }}"), &[]);
-        assert_ne!(quoted, planned("", &[]), "{path} changes something");
-        let (section, field) = path.split_once('.').expect("a path of two steps or more");
+        assert_ne!(quoted, planned("", &[]), "overriding {path} should change the plan");
+        let (section, field) = path.split_once('.').expect("the path should contain a dot");
         for row in [
             format!("set = {{ {path} = {value} }}"),
             format!("set.{path} = {value}"),
@@ -164,7 +171,7 @@ fn a_path_means_one_field_however_it_is_written() {
 }
 
 #[test]
-fn a_section_is_emptied_by_an_empty_table_alone() {
+fn only_an_empty_table_clears_a_section() {
     let liveness = |row: &str| planned(row, &[]).checks.liveness.is_some();
     assert!(liveness("set = { check = { stop-at-first = true } }"));
     assert!(!liveness("set = { check = {} }"));

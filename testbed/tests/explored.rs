@@ -1,5 +1,5 @@
-//! Exploration finds what is planted, and nothing where nothing is. What it found is saved in `explored/`: each
-//! counterexample is carried out again, with its bug and without.
+//! Exploration finds planted bugs, and reports nothing without them. Each counterexample saved in `explored/` is
+//! replayed with and without its bug.
 
 use std::fs;
 use std::path::PathBuf;
@@ -10,8 +10,9 @@ use seedbed_testbed::{Bug, Bugs, registry};
 
 fn counterexamples() -> Vec<(PathBuf, Trace)> {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/explored");
-    let files = fs::read_dir(folder).expect("the folder can be listed");
-    let mut paths: Vec<PathBuf> = files.map(|file| file.expect("a file").path()).collect();
+    let files = fs::read_dir(folder).expect("the folder should be readable");
+    let mut paths: Vec<PathBuf> =
+        files.map(|file| file.expect("the folder entry should be readable").path()).collect();
     paths.sort();
     let load = |path: PathBuf| match Saved::load(&path).unwrap_or_else(|error| panic!("{error}")) {
         Saved::Exploration(trace) => (path, *trace),
@@ -21,9 +22,9 @@ fn counterexamples() -> Vec<(PathBuf, Trace)> {
 }
 
 #[test]
-fn counterexamples_break_the_same_law_again() {
+fn counterexamples_violate_the_same_invariant_on_replay() {
     let all = counterexamples();
-    assert!(all.len() >= 10, "at least ten bugs are found by exploration");
+    assert!(all.len() >= 10, "expected at least ten saved counterexamples");
     for (path, trace) in all {
         let ready = registry::explore(&trace.exploration).unwrap_or_else(|error| panic!("{error}"));
         let followed = ready.follow(&trace.actions);
@@ -32,15 +33,23 @@ fn counterexamples_break_the_same_law_again() {
             Ending::Broken { law, .. } => assert_eq!(law, trace.law, "{path}"),
             other => panic!("{path}: {other:?}"),
         }
-        assert_eq!(followed.steps.len(), trace.actions.len(), "{path}: it is the last action that breaks it");
+        assert_eq!(
+            followed.steps.len(),
+            trace.actions.len(),
+            "{path}: the violation should occur at the last action"
+        );
     }
 }
 
-/// Without its bug the protocol does not let itself be led there, or nothing is broken at the end.
+/// Without the bug, either an action of the counterexample is impossible or no invariant is violated.
 #[test]
-fn without_the_bug_nothing_is_broken() {
+fn counterexamples_pass_without_their_bug() {
     for (path, mut trace) in counterexamples() {
-        assert!(trace.exploration.bugs.0.is_some(), "{}: something is planted", path.display());
+        assert!(
+            trace.exploration.bugs.0.is_some(),
+            "{}: the counterexample should have a planted bug",
+            path.display()
+        );
         trace.exploration.bugs = Bugs::NONE;
         let ready = registry::explore(&trace.exploration).unwrap_or_else(|error| panic!("{error}"));
         let ending = ready.follow(&trace.actions).ending;
@@ -49,7 +58,7 @@ fn without_the_bug_nothing_is_broken() {
 }
 
 fn explore(protocol: &str, options: &str, bug: Option<Bug>, bounds: Bounds) -> Outcome {
-    let options = serde_json::from_str(options).expect("options are a table");
+    let options = serde_json::from_str(options).expect("the options should be a JSON object");
     let exploration = Exploration { protocol: protocol.to_owned(), options, bugs: Bugs(bug), bounds };
     let ready = registry::explore(&exploration).unwrap_or_else(|error| panic!("{error}"));
     ready.search(Search { order: Order::Breadth, threads: 1 }).finish()
@@ -61,7 +70,7 @@ const PLAIN: &str = r#"{"pre-vote": false, "check-quorum": false}"#;
 fn a_shortest_counterexample_is_found() {
     let bounds = Bounds { writes: 0, epochs: Some(1), ..Bounds::default() };
     let outcome = explore("raft", PLAIN, Some(Bug::VoteNotDurable), bounds.clone());
-    let found = outcome.found.expect("two are elected by one vote that was forgotten");
+    let found = outcome.found.expect("a forgotten vote should let two leaders be elected");
     assert_eq!((found.law.as_str(), found.steps.len()), ("one-leader-per-term", 11));
     assert!(!outcome.complete);
     let healthy = explore("raft", PLAIN, None, Bounds { timers: 1, ..bounds });
@@ -69,19 +78,22 @@ fn a_shortest_counterexample_is_found() {
 }
 
 #[test]
-fn a_complete_exploration_comes_to_where_it_matters() {
+fn complete_exploration_reaches_election_commit_and_reply() {
     let bounds = Bounds { timers: 1, crashes: 0, epochs: Some(1), ..Bounds::default() };
     let outcome = explore("raft", PLAIN, None, bounds);
     assert!(outcome.complete && outcome.found.is_none(), "{outcome:?}");
     for situation in ["leader-elected", "entry-committed", "write-answered"] {
         assert!(outcome.reached.contains(&situation), "{situation}: {:?}", outcome.reached);
     }
-    assert_eq!(outcome.progress.unique, 1378, "a change of what is told from what changes this");
+    assert_eq!(
+        outcome.progress.unique, 1378,
+        "the number of unique states changed; check how states are compared"
+    );
 }
 
-/// VR's log is in memory: whoever leads has it without having written it.
+/// VR keeps its log in memory, so a leader holds entries that are not in its journal.
 #[test]
-fn what_is_kept_in_memory_is_not_looked_for_in_the_journal() {
+fn in_memory_log_is_not_required_in_the_journal() {
     let bounds = Bounds { crashes: 0, depth: Some(9), ..Bounds::default() };
     let outcome = explore("vr", "{}", None, bounds);
     assert!(outcome.complete && outcome.found.is_none(), "{outcome:?}");

@@ -1,16 +1,16 @@
-//! What is wrong with a fault of a scenario is shown where it stands, with what to write instead.
+//! Errors in a scenario's faults show their location and a fix.
 
 use seedbed_testbed::scenario::Scenario;
 
-/// What is said about a text and overrides that make no scenario.
+/// The error text for an invalid scenario and its overrides.
 fn refused(text: &str, set: &[&str]) -> String {
     let set: Vec<String> = set.iter().map(|text| (*text).to_owned()).collect();
-    let error = Scenario::parse("x.toml", text, &set).expect_err("the text has a mistake");
+    let error = Scenario::parse("x.toml", text, &set).expect_err("the scenario should be rejected");
     format!("\n{error}\n")
 }
 
 #[test]
-fn groups_without_enough_nodes() {
+fn groups_needing_too_many_nodes_are_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -21,17 +21,17 @@ at = "10s"
 for = "8s"
 groups = [["n1", "n2", "n3"], ["*"]]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:8:10: this needs 4 nodes, and there are 3
 8 | groups = [["n1", "n2", "n3"], ["*"]]
   |          ^^^^^^^^^^^^^^^^^^^^^^^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn partition_of_one_node() {
+fn partition_of_single_node_cluster_is_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -41,17 +41,17 @@ kind = "partition"
 at = "10s"
 for = "8s"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:5:8: a partition needs two nodes
 5 | kind = "partition"
   |        ^^^^^^^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn target_that_is_misspelt() {
+fn misspelt_target_gets_a_suggestion() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -60,18 +60,18 @@ at = "10s"
 restart-after = "1s"
 target = "@leadr"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:6:10: `@leadr` names no node
 6 | target = "@leadr"
   |          ^^^^^^^^
   = help: did you mean `@leader`?
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn targets_that_do_not_fit() {
+fn zone_and_subject_targets_need_zones_and_when() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -85,7 +85,7 @@ at = "10s"
 restart-after = "1s"
 target = "@subject"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:6:10: there are no zones
 6 | target = "@zone"
@@ -96,11 +96,11 @@ x.toml:11:10: `@subject` is the node that matches `when`, but this fault has no 
    |          ^^^^^^^^^^
    = help: use it with `when`, or choose `@leader` or `@random`
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn fault_without_what_it_needs() {
+fn fault_missing_required_keys_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -113,7 +113,7 @@ at = "10s"
 kind = "crash"
 restart-after = "1s"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:2:1: the crash has no `restart-after`
 2 | [[fault]]
@@ -128,11 +128,11 @@ x.toml:8:1: the fault does not say when it strikes
   | ^^^^^^^^^
   = help: give it one of `at`, `every`, `when`
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn fault_with_two_triggers() {
+fn fault_with_two_triggers_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -141,18 +141,18 @@ at = "10s"
 for = "8s"
 every = "5s"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:6:9: the fault says more than once when it strikes
 6 | every = "5s"
   |         ^^^^
   = help: keep one of `at`, `every`, `when`
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn keys_of_another_fault() {
+fn keys_of_other_fault_kinds_are_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -168,7 +168,7 @@ restart-after = "1s"
 for = "8s"
 share = 0.5
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:6:10: `target` is the centre of a shape, but this partition has no shape
 6 | target = "n1"
@@ -186,11 +186,11 @@ x.toml:13:9: a crash has no `share`
    |         ^^^
    = help: it has target, restart-after
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn conditions_shapes_and_measures_that_are_none() {
+fn invalid_conditions_shapes_and_measures_are_rejected() {
     let text = r#"
 name = "x"
 faults = "most"
@@ -221,7 +221,7 @@ target = ["@majority", "@majority"]
 [check]
 sometimes = ["crsh"]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:2:10: unknown limit of faults `most`
 2 | faults = "most"
@@ -243,7 +243,7 @@ x.toml:28:14: unknown situation `crsh`
    |              ^^^^^^
    = help: did you mean `crash`?
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
     let set = [
         "faults=any",
         "fault=[]",
@@ -251,17 +251,20 @@ x.toml:28:14: unknown situation `crsh`
         "swarm={ at-once = 0 }",
         "net.zones=[[\"n1\", \"@leader\"], [\"n1\"]]",
     ];
-    let told = refused(&text[1..], &set);
+    let errors = refused(&text[1..], &set);
     let expected = r#"
 --set net.zones=[["n1", "@leader"], ["n1"]]: `@leader` cannot be in a zone; name a node such as n1
 "#;
-    assert!(told.contains(expected.trim().rsplit(": ").next().expect("a message")), "{told}");
-    assert!(told.contains("n1 is in a zone already"), "{told}");
-    assert!(told.contains("`at-once` must be at least 1"), "{told}");
+    assert!(
+        errors.contains(expected.trim().rsplit(": ").next().expect("rsplit yields at least one part")),
+        "{errors}"
+    );
+    assert!(errors.contains("n1 is in a zone already"), "{errors}");
+    assert!(errors.contains("`at-once` must be at least 1"), "{errors}");
 }
 
 #[test]
-fn what_happens_only_within_programs() {
+fn program_only_faults_are_rejected_for_protocols() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -272,7 +275,7 @@ target = "@leader"
 [swarm]
 kinds = ["crash", "upgrade"]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:2:1: a chance needs the name of its point
 2 | [[fault]]
@@ -291,5 +294,5 @@ x.toml:8:19: `upgrade` is for programs, and this cluster runs a protocol
   |                   ^^^^^^^^^
   = help: name a program by `cluster.program`
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }

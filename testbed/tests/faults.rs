@@ -1,4 +1,4 @@
-//! Faults from the scenario to what they do: swarms, conditions, limits, and the same faults for all.
+//! The effects of a scenario's faults: swarms, conditions, fault limits, and equal schedules across clusters.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use seedbed_testbed::{Report, RunOptions, Verdict, run};
 fn plan(text: &str, set: &[&str], seed: u64) -> Plan {
     let set: Vec<String> = set.iter().map(|&set| set.to_owned()).collect();
     let scenario = Scenario::parse("test.toml", text, &set).unwrap_or_else(|error| panic!("{error}"));
-    scenario.plan(Seed(seed), None).expect("a plan")
+    scenario.plan(Seed(seed), None).expect("the scenario should yield a plan")
 }
 
 fn report(text: &str, set: &[&str], seed: u64) -> Report {
@@ -34,13 +34,13 @@ liveness = { after-heal = "3s", operations = 10 }
 time = "8s"
 "#;
 
-/// What can happen to a protocol.
+/// The fault kinds that apply to protocols.
 fn of_protocols() -> impl Iterator<Item = &'static KindInfo> {
     KINDS.iter().filter(|info| !info.kind.is_of_programs())
 }
 
 #[test]
-fn a_swarm_turns_each_kind_on_in_some_seeds_and_keeps_to_its_number() {
+fn swarm_enables_every_kind_and_respects_at_once() {
     let mut on: BTreeMap<Kind, u32> = BTreeMap::new();
     for seed in 0..200 {
         let plan = plan(SWARM, &[], seed);
@@ -63,7 +63,7 @@ fn a_swarm_turns_each_kind_on_in_some_seeds_and_keeps_to_its_number() {
 }
 
 #[test]
-fn every_kind_strikes_and_leaves_raft_right() {
+fn raft_survives_every_fault_kind() {
     for info in of_protocols() {
         let set = [format!("swarm={{ kinds = [\"{}\"], on = 1 }}", info.name)];
         let set: Vec<&str> = set.iter().map(String::as_str).collect();
@@ -95,7 +95,7 @@ time = "6s"
 "#;
 
 #[test]
-fn a_condition_strikes_the_node_that_reached_it_and_says_so() {
+fn conditional_fault_hits_and_reports_the_matching_node() {
     let report = report(CONDITION, &[], 4);
     let deposed: Vec<&Fired> = report.fired.iter().filter(|fired| fired.name == "deposed").collect();
     assert!(!deposed.is_empty(), "{:#?}", report.fired);
@@ -143,7 +143,7 @@ time = "8s"
             &["cluster.options.election-timeout=[\"700ms\", \"900ms\"]", "disk.profile=hdd"],
             seed,
         );
-        assert_ne!(one.digest, other.digest, "the clusters behave differently");
+        assert_ne!(one.digest, other.digest, "the two configurations should give different digests");
         assert!(timed(&one).len() > 10);
         assert_eq!(timed(&one), timed(&other), "seed {seed}");
     }
@@ -165,21 +165,25 @@ time = "6s"
 "#;
 
 #[test]
-fn within_the_limits_a_wiped_node_stays_down_and_beyond_them_it_forgets_its_promises() {
+fn wipes_break_safety_only_without_the_fault_limit() {
     let survivable = report(WIPES, &["check.liveness={ after-heal = \"2s\", operations = 20 }"], 1);
     assert_eq!(survivable.verdict, Verdict::Ok);
-    assert_eq!(survivable.extent.damaged.len(), 1, "a minority of three");
+    assert_eq!(
+        survivable.extent.damaged.len(),
+        1,
+        "the fault limit should allow one wiped node out of three"
+    );
     assert!(survivable.extent.withheld > 0);
     let broken = (0..20).filter(|seed| {
         let report = report(WIPES, &["faults=any"], *seed);
         assert_eq!(report.extent.limits, Limits::Any);
         matches!(report.verdict, Verdict::Violation(_))
     });
-    assert!(broken.count() > 5, "a cluster whose disks are wiped one after the other loses what it answered");
+    assert!(broken.count() > 5, "wiping every disk in turn should lose acknowledged writes");
 }
 
 #[test]
-fn with_a_core_the_others_stay_as_they_are() {
+fn liveness_holds_when_only_a_majority_heals() {
     let text = r#"
 name = "core"
 [cluster]
@@ -198,7 +202,7 @@ time = "6s"
 "#;
     for seed in 0..5 {
         let report = report(text, &[], seed);
-        assert_eq!(report.verdict, Verdict::Ok, "three nodes came back and go on");
+        assert_eq!(report.verdict, Verdict::Ok, "the three restarted nodes should make progress");
         assert_eq!(report.world.kills, 5);
     }
     let all_down =
@@ -207,7 +211,7 @@ time = "6s"
 }
 
 #[test]
-fn a_cluster_that_does_not_recover_says_why() {
+fn liveness_finding_explains_the_missing_quorum() {
     let text = r#"
 name = "stuck"
 faults = "any"
@@ -231,37 +235,44 @@ liveness = { after-heal = "3s", operations = 10 }
 [budget]
 time = "6s"
 "#;
-    let Verdict::Violation(finding) = report(text, &[], 1).verdict else { panic!("two of three are gone") };
+    let Verdict::Violation(finding) = report(text, &[], 1).verdict else {
+        panic!("losing two of three nodes should violate liveness")
+    };
     assert_eq!(finding.check, "liveness");
     let text = finding.evidence.join("\n");
     assert!(text.contains("1 of 3 nodes are up, no quorum of those who vote: n1,n2,n3"), "{text}");
 }
 
 #[test]
-fn what_is_judged_on_the_fly_ends_a_run_at_its_first_violation() {
+fn stop_at_first_ends_the_run_at_the_violation() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/kv/one-partition.toml");
     let found = (0..100).find_map(|seed| {
-        let scenario = Scenario::load(file.as_ref(), &[]).expect("a scenario");
-        let mut plan = scenario.plan(Seed(seed), Some(contract::Bug::ReadWithoutQuorum)).expect("a plan");
+        let scenario = Scenario::load(file.as_ref(), &[]).expect("the scenario should parse");
+        let mut plan = scenario
+            .plan(Seed(seed), Some(contract::Bug::ReadWithoutQuorum))
+            .expect("the scenario should yield a plan");
         let whole = run(&plan, RunOptions::default()).report;
         matches!(&whole.verdict, Verdict::Violation(finding) if finding.check == "linearizable").then(|| {
             plan.checks.stop_at_first = true;
             (whole, run(&plan, RunOptions::default()).report)
         })
     });
-    let (whole, early) = found.expect("a seed that fails");
+    let (whole, early) = found.expect("one of the seeds should violate linearizability");
     assert!(early.verdict.agrees(&whole.verdict), "{} and {}", early.verdict, whole.verdict);
     assert!(early.simulated < whole.simulated, "{} < {}", early.simulated, whole.simulated);
 }
 
 #[test]
-fn a_history_that_is_wanted_is_kept() {
+fn keep_history_retains_the_history_with_stop_at_first() {
     let mut plan = plan("name = \"x\"\n[budget]\ntime = \"2s\"\n", &[], 1);
     let whole = run(&plan, RunOptions::default());
     plan.checks.stop_at_first = true;
     let kept = run(&plan, RunOptions { keep_history: true, ..RunOptions::default() });
     assert_eq!((kept.history, kept.report.digest), (whole.history, whole.report.digest));
-    assert!(run(&plan, RunOptions::default()).history.events().is_empty(), "else it is forgotten");
+    assert!(
+        run(&plan, RunOptions::default()).history.events().is_empty(),
+        "the history should be dropped without keep_history"
+    );
     assert!(
         plan.world.nodes == 5 && NodeId(5).slot() == 4 && plan.until == Time::ZERO + Duration::from_secs(2)
     );
@@ -294,7 +305,7 @@ time = "2s"
 
 /// The reference names everything that a scenario can say about faults.
 #[test]
-fn the_reference_is_complete() {
+fn fault_reference_lists_every_kind_event_shape_and_role() {
     let text = include_str!("../../docs/faults.md");
     let table = scenario::reference();
     assert!(
@@ -310,13 +321,17 @@ fn the_reference_is_complete() {
 }
 
 #[test]
-fn the_order_of_the_service_explains_nearly_every_history() {
+fn apply_order_linearizes_nearly_every_history() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/kv/one-partition.toml");
-    let scenario = Scenario::load(file.as_ref(), &[]).expect("a scenario");
+    let scenario = Scenario::load(file.as_ref(), &[]).expect("the scenario should parse");
     let explained = (0..10).filter(|seed| {
-        let run = run(&scenario.plan(Seed(*seed), None).expect("a plan"), RunOptions::default());
+        let run = run(
+            &scenario.plan(Seed(*seed), None).expect("the scenario should yield a plan"),
+            RunOptions::default(),
+        );
         assert_eq!(run.report.verdict, Verdict::Ok);
-        checker::witness(&run.history, &checker::models::Kv::default(), &run.order).expect("well-formed")
+        checker::witness(&run.history, &checker::models::Kv::default(), &run.order)
+            .expect("the history should be well formed")
     });
-    assert!(explained.count() >= 8, "the search would have to do what is known");
+    assert!(explained.count() >= 8, "the apply order should linearize at least 8 of 10 histories");
 }

@@ -1,4 +1,4 @@
-//! Runs that a limit of the machine ends, and numbers that are too large to be run.
+//! Runs that hit a resource limit, and numbers that are too large to be run.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -16,28 +16,28 @@ const LIMIT: Exceeded = Exceeded::Time(Duration::from_secs(1));
 
 fn scenario(changes: &[&str]) -> Scenario {
     let changes: Vec<String> = changes.iter().map(ToString::to_string).collect();
-    Scenario::parse("small.toml", TEXT, &changes).expect("it is well formed")
+    Scenario::parse("small.toml", TEXT, &changes).expect("the scenario should parse")
 }
 
 #[test]
-fn a_run_ends_at_its_limit_and_is_the_same_without_one() {
-    let plan = scenario(&[]).plan(Seed(7), None).expect("it can be planned");
+fn resource_limit_stops_a_run_only_when_exceeded() {
+    let plan = scenario(&[]).plan(Seed(7), None).expect("the scenario should yield a plan");
     let free = run(&plan, RunOptions::default()).report;
     let asked = Cell::new(0);
     let limited = run_within(&plan, RunOptions::default(), &mut || {
         asked.set(asked.get() + 1);
         None
     });
-    let limited = limited.expect("it keeps to its limits").report;
+    let limited = limited.expect("a run within its limits should finish").report;
     assert_eq!((limited.digest, limited.verdict), (free.digest, free.verdict));
 
     let half = asked.replace(0) / 2;
-    assert!(half > 2, "it is asked while the run goes on");
+    assert!(half > 2, "the limit should be polled repeatedly during the run");
     let ended = run_within(&plan, RunOptions::default(), &mut || {
         asked.set(asked.get() + 1);
         (asked.get() >= half).then_some(LIMIT)
     });
-    let unfinished = ended.err().expect("it reaches its limit");
+    let unfinished = ended.err().expect("the run should stop at its limit");
     assert_eq!((unfinished.limit, unfinished.is_over, asked.get()), (LIMIT, false, half));
     assert!(unfinished.simulated > Time::ZERO && unfinished.simulated < free.simulated);
 }
@@ -76,9 +76,9 @@ fn refused(text: &str, changes: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn the_most_is_taken_and_no_more() {
+fn maximum_is_accepted_and_larger_values_are_rejected() {
     for limit in LIMITS {
-        let (section, key) = limit.field.split_once('.').expect("a field is in a section");
+        let (section, key) = limit.field.split_once('.').expect("a limit's field has the form section.key");
         let sharded = section == "transactions" || key == "actions";
         let (text, path) = match section {
             "workload" if sharded => (SHARDED, format!("workload.list-append-1.{key}")),
@@ -88,7 +88,10 @@ fn the_most_is_taken_and_no_more() {
         };
         let more = match limit.shown().parse::<u64>() {
             Ok(most) => (most + 1).to_string(),
-            Err(_) => format!("\"{}B\"", parse_bytes(limit.shown()).expect("a number or a size") + 1),
+            Err(_) => format!(
+                "\"{}B\"",
+                parse_bytes(limit.shown()).expect("a limit should be a number or a size") + 1
+            ),
         };
         let most = limit.most;
         assert_eq!(refused(text, &[&format!("{path}={most}")]), [""; 0], "{path}");
@@ -107,10 +110,12 @@ fn the_most_is_taken_and_no_more() {
 }
 
 #[test]
-fn what_is_too_much_is_shown_where_it_stands() {
+fn exceeded_limit_error_points_at_the_value() {
     let text =
         "name = \"x\"\n[cluster]\nnodes = 65535\n[[workload]]\nkeys = 4294967295\ntimeout = \"1000001h\"\n";
-    let error = Scenario::parse("x.toml", text, &[]).expect_err("nobody can run it").to_string();
+    let error = Scenario::parse("x.toml", text, &[])
+        .expect_err("values above their limits should be rejected")
+        .to_string();
     let expected = "\
 x.toml:3:9: `cluster.nodes` is at most 1000
 3 | nodes = 65535
@@ -128,7 +133,7 @@ x.toml:6:11: `workload.timeout` is at most 1000000h
 }
 
 #[test]
-fn numbers_that_are_too_much_together_are_refused() {
+fn combined_limits_reject_large_products() {
     let told = |text, changes: &[&str]| refused(text, changes).concat();
     let lower = "lower one of these numbers";
     assert_eq!(
@@ -150,46 +155,48 @@ fn numbers_that_are_too_much_together_are_refused() {
 }
 
 #[test]
-fn what_is_allowed_can_be_run() {
+fn large_values_within_the_limits_run() {
     for (text, change) in [
         (ONE, "workload=[{ rate = 20, value-size = \"100KiB\", mix = { put = 1 } }]"),
         (SHARDED, "transactions.shards=16"),
     ] {
-        let scenario = Scenario::parse("x.toml", text, &[change.to_owned()]).expect("it is well formed");
-        let plan = scenario.plan(Seed(1), None).expect("it can be planned");
+        let scenario =
+            Scenario::parse("x.toml", text, &[change.to_owned()]).expect("the scenario should parse");
+        let plan = scenario.plan(Seed(1), None).expect("the scenario should yield a plan");
         assert_eq!(run(&plan, RunOptions::default()).report.verdict, Verdict::Ok, "{change}");
     }
 }
 
 #[test]
-fn a_replay_is_held_to_the_same() {
+fn replay_above_a_limit_is_rejected() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let text =
-        std::fs::read_to_string(root.join("replays/ack-before-fsync.json")).expect("the replay is there");
+    let text = std::fs::read_to_string(root.join("replays/ack-before-fsync.json"))
+        .expect("the replay file should be readable");
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("too-much.json");
     for (key, more, told) in [
         ("nodes", "65535", "cluster.nodes is more than 1000"),
         ("keys", "4294967295", "workload.keys is more than 1000000"),
         ("value_size", "17000000", "workload.value-size is more than 16MiB"),
     ] {
-        let plan = text.find("\"plan\": {").expect("it has a plan");
-        let at = plan + text[plan..].find(&format!("\"{key}\": ")).expect("it has the number");
-        let end = at + text[at..].find([',', '\n']).expect("it ends");
+        let plan = text.find("\"plan\": {").expect("the replay should contain a plan");
+        let at = plan + text[plan..].find(&format!("\"{key}\": ")).expect("the plan should contain the key");
+        let end = at + text[at..].find([',', '\n']).expect("a comma or newline should follow the value");
         let changed = format!("{}\"{key}\": {more}{}", &text[..at], &text[end..]);
-        std::fs::write(&path, changed).expect("it can be written");
-        let error = Replay::load(&path).expect_err("nobody can run it").to_string();
+        std::fs::write(&path, changed).expect("writing the edited replay should succeed");
+        let error =
+            Replay::load(&path).expect_err("values above their limits should be rejected").to_string();
         let line = text[..at].matches('\n').count() + 1;
         assert!(error.contains(&format!("too-much.json:{line}:")) && error.contains(told), "{error}");
     }
 }
 
 #[test]
-fn the_schema_and_the_documentation_show_them() {
+fn schema_and_documentation_list_the_limits() {
     let schema = scenario::schema();
     let nodes = &schema["$defs"]["Cluster"]["properties"]["nodes"];
     assert_eq!(nodes["maximum"], 1000);
     assert_eq!(nodes["description"], "Number of servers. At most 1000.");
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/keys.md");
-    let page = std::fs::read_to_string(page).expect("the page is there");
+    let page = std::fs::read_to_string(page).expect("docs/keys.md should be readable");
     assert!(page.contains(&limits::table()), "run `cargo xtask manual --write`");
 }

@@ -14,9 +14,11 @@ const MACHINE: &str = "machine={ cores = { min = 1, max = 3 }, wake-up = { expon
     per-file-kib = '2us', per-flushed-kib = '1us' }";
 
 #[test]
-fn each_key_reaches_the_plan() {
-    let plan = swarm("raft", &[MACHINE, "engine.journal=4KiB"]).plan(Seed(0), None).expect("a plan");
-    let it = plan.machine().expect("it has one");
+fn machine_keys_are_copied_into_the_plan() {
+    let plan = swarm("raft", &[MACHINE, "engine.journal=4KiB"])
+        .plan(Seed(0), None)
+        .expect("the scenario should yield a plan");
+    let it = plan.machine().expect("the plan should have a machine");
     let costs =
         [it.per_switch, it.per_packet, it.per_entry, it.per_flush, it.per_file_kib, it.per_flushed_kib];
     assert_eq!(costs, [21, 9, 6, 90, 2, 1].map(Duration::from_micros));
@@ -29,7 +31,8 @@ fn each_key_reaches_the_plan() {
 #[test]
 fn protocols_survive_their_swarms_on_one_machine() {
     for (seed, protocol) in (0..10).zip(["raft", "multi-paxos", "zab", "vr", "percolator"].iter().cycle()) {
-        let plan = swarm(protocol, &[MACHINE]).plan(Seed(seed), None).expect("a plan");
+        let plan =
+            swarm(protocol, &[MACHINE]).plan(Seed(seed), None).expect("the scenario should yield a plan");
         let [first, again] = [0, 1].map(|_| run(&plan, RunOptions::default()).report);
         assert_eq!((first.verdict, first.digest), (Verdict::Ok, again.digest), "{protocol}, seed {seed}");
     }
@@ -40,8 +43,9 @@ fn entries_and_journal_segments_cost_time() {
     let answered = |set: &[&str]| {
         let text = "name = 'x'\ncluster.nodes = 3\ndisk.profile = 'ideal'\nworkload = [{ rate = 5000.0, mix.put = 1 }]\nbudget.time = '2s'";
         let set = Vec::from_iter(set.iter().map(ToString::to_string));
-        let plan =
-            Scenario::parse("x.toml", text, &set).and_then(|it| it.plan(Seed(0), None)).expect("a plan");
+        let plan = Scenario::parse("x.toml", text, &set)
+            .and_then(|it| it.plan(Seed(0), None))
+            .expect("the scenario should yield a plan");
         run(&plan, RunOptions::default()).report.operations.answered
     };
     let on = |cores| answered(&[&format!("machine={{ cores = {cores}, per-entry = '2ms' }}")]);
@@ -49,17 +53,22 @@ fn entries_and_journal_segments_cost_time() {
     // A write costs 2 ms on each of three nodes. So 2 s hold 333 writes on one core, and 1000 on three.
     assert!((250..333).contains(&one) && (334..1000).contains(&three), "{one}, {three}");
     let with = |journal| answered(&["machine.per-file-kib=20us", &format!("engine.journal={journal}")]);
-    assert!(with("64MiB") < with("64KiB") / 2, "filling such a segment takes 1.3 s");
+    assert!(
+        with("64MiB") < with("64KiB") / 2,
+        "allocating a 64MiB segment takes 1.3 s, which should halve the throughput"
+    );
 }
 
 #[test]
 fn shrinking_drops_a_machine_that_the_failure_does_not_need() {
     let scenario = swarm("raft", &[MACHINE]);
-    let mut plans =
-        (0..20).map(|seed| scenario.plan(Seed(seed), Some(Bug::ExpectedNotCompared)).expect("a plan"));
+    let mut plans = (0..20).map(|seed| {
+        scenario.plan(Seed(seed), Some(Bug::ExpectedNotCompared)).expect("the scenario should yield a plan")
+    });
     let plan =
         plans.find(|plan| matches!(run(plan, RunOptions::default()).report.verdict, Verdict::Violation(_)));
-    let shrunk = shrink(&plan.expect("one fails"), Effort::default(), &InTurn, |_| true).expect("it fails");
+    let shrunk = shrink(&plan.expect("one of the seeds should fail"), Effort::default(), &InTurn, |_| true)
+        .expect("the plan should fail");
     assert_eq!(shrunk.plan.machine(), None);
 }
 

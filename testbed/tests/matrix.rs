@@ -1,5 +1,5 @@
-//! Each kind of fault has a scenario in which it strikes by itself, and bites: with what is planted
-//! against it the recorded seed fails, and not without the fault. (`cargo xtask matrix` runs many seeds.)
+//! Each fault kind has a scenario of its own. With the planted bug, the recorded seed fails, but only if the fault is
+//! injected. (`cargo xtask matrix` runs many seeds.)
 
 use std::fs;
 use std::path::PathBuf;
@@ -13,28 +13,31 @@ fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../scenarios/faults")
 }
 
-/// Per kind: its plan of the recorded seed, and the same with what is planted.
+/// For each kind, the plan of the recorded seed, without and with the planted bug.
 fn rows() -> Vec<(&'static str, Kind, Plan, Plan)> {
-    let text = fs::read_to_string(folder().join("matrix.tsv")).expect("the matrix can be read");
+    let text = fs::read_to_string(folder().join("matrix.tsv")).expect("matrix.tsv should be readable");
     let row = |line: &str| {
         let fields: Vec<&str> = line.split('\t').collect();
-        let [kind, planted, seed] = fields[..] else { panic!("`{line}` has three fields") };
-        let info = KINDS.iter().find(|info| info.name == kind).expect("a known kind");
+        let [kind, planted, seed] = fields[..] else { panic!("`{line}` should have three fields") };
+        let info =
+            KINDS.iter().find(|info| info.name == kind).expect("matrix.tsv should name a known fault kind");
         let scenario = Scenario::load(&folder().join(format!("{kind}.toml")), &[]);
         let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
-        let plan = scenario.plan(Seed(seed.parse().expect("a number")), None).expect("a plan");
+        let plan = scenario
+            .plan(Seed(seed.parse().expect("the seed should be a number")), None)
+            .expect("the scenario should yield a plan");
         let mut with = plan.clone();
         match planted {
             "any" => with.limits = Limits::Any,
-            bug => with.bugs = Bugs(Some(bug.parse().expect("a known bug"))),
+            bug => with.bugs = Bugs(Some(bug.parse().expect("the table should name a known bug"))),
         }
         (info.name, info.kind, plan, with)
     };
     text.lines().skip(1).map(row).collect()
 }
 
-/// What may stand beside a kind: without a restart, what became of a disk is not looked at, and without
-/// a change of leaders no two clocks are compared.
+/// Whether a kind's scenario may also restart nodes. Disk damage is read only after a restart, and clock drift matters
+/// only after a leader change.
 fn may_need_a_restart(kind: Kind) -> bool {
     kind == Kind::ClockDrift || kind.takes_durable(&Default::default()) || kind.troubles_disk()
 }
@@ -44,7 +47,7 @@ fn report(plan: &Plan) -> Report {
 }
 
 #[test]
-fn every_kind_strikes_by_itself() {
+fn every_fault_kind_fires_in_its_own_scenario() {
     let rows = rows();
     let faults = || KINDS.iter().filter(|info| info.kind.is_of_world());
     for info in faults() {
@@ -67,7 +70,7 @@ fn every_kind_strikes_by_itself() {
 }
 
 #[test]
-fn every_kind_bites_and_nothing_else_does() {
+fn planted_bug_fails_only_with_its_fault_kind() {
     for (name, kind, _, mut planted) in rows() {
         let bitten = report(&planted);
         assert!(matches!(bitten.verdict, Verdict::Violation(_)), "{name}: {}", bitten.verdict);

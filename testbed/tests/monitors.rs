@@ -1,4 +1,4 @@
-//! Each monitor sees the law broken that it watches, and stays silent while it holds.
+//! Each monitor reports violations of its invariant, and nothing else.
 
 use contract::{
     Command, Effect, Entry, Epoch, Index, Mark, Membership, NodeId, Payload, Role, Time, Token, View,
@@ -11,7 +11,7 @@ const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 
 fn monitor(name: &str) -> Box<dyn Monitor<Raft>> {
-    by_name(name, 3).expect("a registered monitor")
+    by_name(name, 3).expect("the monitor should be registered")
 }
 
 fn view(role: Role, epoch: u64, commit: u64) -> View {
@@ -28,7 +28,7 @@ fn wrote(entries: &[Entry]) -> [Effect<Raft>; 1] {
 }
 
 #[test]
-fn two_leaders_in_a_term() {
+fn two_leaders_in_one_term_are_reported() {
     let mut monitor = monitor("one-leader-per-term");
     let (candidate, leader) = (view(Role::Candidate, 3, 0), view(Role::Leader, 3, 0));
     assert_eq!(monitor.stepped(N1, &candidate, &leader, &[]), Ok(()));
@@ -39,7 +39,7 @@ fn two_leaders_in_a_term() {
 }
 
 #[test]
-fn a_commit_index_that_goes_back() {
+fn decreasing_commit_index_is_reported() {
     let mut monitor = monitor("commit-monotonic");
     let (at_5, at_4) = (view(Role::Follower, 1, 5), view(Role::Follower, 1, 4));
     assert_eq!(monitor.stepped(N1, &at_4, &at_5, &[]), Ok(()));
@@ -50,7 +50,7 @@ fn a_commit_index_that_goes_back() {
 }
 
 #[test]
-fn a_replica_that_saw_a_law_broken() {
+fn violation_seen_by_a_replica_is_reported() {
     let mut monitor = monitor("protocol-laws");
     let fine = view(Role::Follower, 1, 0);
     assert_eq!(monitor.stepped(N1, &fine, &fine, &[]), Ok(()));
@@ -62,36 +62,51 @@ fn a_replica_that_saw_a_law_broken() {
 }
 
 #[test]
-fn different_entries_applied_at_one_index() {
+fn different_entries_applied_at_one_index_are_reported() {
     let mut monitor = monitor("state-machine-safety");
     assert_eq!(monitor.applied(N1, &entry(1, 1, "a")), Ok(()));
     assert_eq!(monitor.applied(N2, &entry(1, 1, "a")), Ok(()));
-    assert!(monitor.applied(N2, &entry(1, 1, "b")).is_err(), "another command");
-    assert!(monitor.applied(N2, &entry(2, 1, "a")).is_err(), "another term");
-    assert!(monitor.installed(N2, Mark { epoch: Epoch(2), index: Index(1) }).is_err(), "another snapshot");
+    assert!(
+        monitor.applied(N2, &entry(1, 1, "b")).is_err(),
+        "a different command at index 1 should be reported"
+    );
+    assert!(
+        monitor.applied(N2, &entry(2, 1, "a")).is_err(),
+        "a different term at index 1 should be reported"
+    );
+    assert!(
+        monitor.installed(N2, Mark { epoch: Epoch(2), index: Index(1) }).is_err(),
+        "a snapshot with a different term should be reported"
+    );
 }
 
 #[test]
-fn logs_that_do_not_match() {
+fn log_matching_violations_are_reported() {
     let mut monitor = monitor("log-matching");
     let still = view(Role::Follower, 1, 0);
     let mut step = |node, entries: &[Entry]| monitor.stepped(node, &still, &still, &wrote(entries));
     assert_eq!(step(N1, &[entry(1, 1, "a"), entry(2, 2, "b")]), Ok(()));
     assert_eq!(step(N2, &[entry(1, 1, "a"), entry(1, 2, "c")]), Ok(()), "logs may differ in other terms");
-    assert_eq!(step(N2, &[entry(2, 2, "b")]), Ok(()), "a conflict is overwritten");
-    assert!(step(N2, &[entry(2, 2, "x")]).is_err(), "one index and term, two commands");
-    assert!(step(NodeId(3), &[entry(3, 1, "z"), entry(2, 2, "b")]).is_err(), "one entry, two prefixes");
-    assert!(step(NodeId(3), &[entry(3, 9, "z")]).is_err(), "a hole in a log");
+    assert_eq!(step(N2, &[entry(2, 2, "b")]), Ok(()), "overwriting a conflicting entry should be allowed");
+    assert!(
+        step(N2, &[entry(2, 2, "x")]).is_err(),
+        "two commands with one index and term should be reported"
+    );
+    assert!(
+        step(NodeId(3), &[entry(3, 1, "z"), entry(2, 2, "b")]).is_err(),
+        "one entry after two different prefixes should be reported"
+    );
+    assert!(step(NodeId(3), &[entry(3, 9, "z")]).is_err(), "a gap in a log should be reported");
 }
 
 #[test]
-fn a_log_is_known_again_after_a_restart() {
+fn log_matching_rebuilds_the_log_after_a_restart() {
     let mut monitor = monitor("log-matching");
     let still = view(Role::Follower, 1, 0);
     let first = [entry(1, 1, "a"), entry(1, 2, "b")];
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&first)), Ok(()));
-    // The second entry was not durable: the log goes on behind the first, or further on if older
-    // segments are gone.
+    // The second entry was not durable, so the log continues after the first. If old segments were deleted, the
+    // recovered log starts at a later index.
     let kept = [Record::Entry(first[0].clone())];
     assert_eq!(monitor.started(N1, &still, &kept), Ok(()));
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&[entry(2, 2, "c")])), Ok(()));
@@ -99,7 +114,7 @@ fn a_log_is_known_again_after_a_restart() {
     let later = [Record::Entry(entry(2, 2, "c"))];
     assert_eq!(monitor.started(N2, &still, &later), Ok(()));
     assert_eq!(monitor.stepped(N2, &still, &still, &wrote(&[entry(2, 3, "d")])), Ok(()));
-    // A compaction may tell later what the entry before the first one was.
+    // A later compaction record may supply the index and term that precede the first entry.
     let told = [
         Record::Entry(entry(4, 7, "x")),
         Record::Compacted(Start {
@@ -110,7 +125,7 @@ fn a_log_is_known_again_after_a_restart() {
         Record::Entry(entry(4, 8, "y")),
     ];
     assert_eq!(monitor.started(NodeId(3), &still, &told), Ok(()));
-    // What is left may begin with entries that were soon replaced from further down.
+    // The recovered journal may start with entries that a later write at a lower index replaced.
     let replaced = [Record::Entry(entry(1, 9, "x")), Record::Entry(entry(2, 7, "y"))];
     assert_eq!(monitor.started(N1, &still, &replaced), Ok(()));
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&[entry(2, 8, "z")])), Ok(()));
@@ -118,9 +133,9 @@ fn a_log_is_known_again_after_a_restart() {
 }
 
 #[test]
-fn an_acceptor_that_breaks_its_promise() {
+fn acceptor_breaking_its_promise_is_reported() {
     use multi_paxos::Record;
-    let mut monitor = by_name::<MultiPaxos>("promises-kept", 3).expect("a registered monitor");
+    let mut monitor = by_name::<MultiPaxos>("promises-kept", 3).expect("the monitor should be registered");
     let still = view(Role::Follower, 1, 0);
     let promise = |ballot| Record::Promise { ballot: Epoch(ballot) };
     let accepted = |ballot, slot, data| Record::Accepted(entry(ballot, slot, data));
@@ -133,20 +148,24 @@ fn an_acceptor_that_breaks_its_promise() {
     assert_eq!(
         broken,
         Err("n1 accepted 3@e6, below its promise of e7".to_owned()),
-        "to accept is to promise"
+        "accepting at a ballot should count as promising it"
     );
     let broken = wrote(N1, &[promise(6)]);
     assert_eq!(broken, Err("n1 took its promise of e7 back for e6".to_owned()));
 
-    assert_eq!(wrote(N2, &[accepted(5, 1, "a"), accepted(6, 1, "x")]), Ok(()), "ballots may differ");
+    assert_eq!(
+        wrote(N2, &[accepted(5, 1, "a"), accepted(6, 1, "x")]),
+        Ok(()),
+        "different ballots may propose different values"
+    );
     let broken = wrote(NodeId(3), &[accepted(5, 1, "z")]);
     assert_eq!(broken, Err("n3 and n1 accepted different values at 1@e5".to_owned()));
 }
 
 #[test]
-fn a_promise_binds_after_a_restart_as_far_as_it_is_durable() {
+fn only_durable_promises_bind_after_a_restart() {
     use multi_paxos::Record;
-    let mut monitor = by_name::<MultiPaxos>("promises-kept", 3).expect("a registered monitor");
+    let mut monitor = by_name::<MultiPaxos>("promises-kept", 3).expect("the monitor should be registered");
     let still = view(Role::Follower, 1, 0);
     let accepts = |ballot| {
         let records = vec![Record::Accepted(entry(ballot, 9, "v"))];
@@ -154,20 +173,24 @@ fn a_promise_binds_after_a_restart_as_far_as_it_is_durable() {
     };
     let durable = [Record::Promise { ballot: Epoch(5) }];
     assert_eq!(monitor.stepped(N1, &still, &still, &accepts(8)), Ok(()));
-    assert_eq!(monitor.started(N1, &still, &durable), Ok(()), "what was not durable was told to nobody");
+    assert_eq!(
+        monitor.started(N1, &still, &durable),
+        Ok(()),
+        "losing a promise that was never durable should be allowed"
+    );
     assert_eq!(monitor.stepped(N1, &still, &still, &accepts(6)), Ok(()));
     assert_eq!(monitor.started(N1, &still, &durable), Ok(()));
     assert!(monitor.stepped(N1, &still, &still, &accepts(4)).is_err());
 }
 
 #[test]
-fn laws_of_other_logs_are_not_watched() {
+fn monitors_skip_protocols_with_another_log_model() {
     assert!(by_name::<Raft>("promises-kept", 3).is_none());
     assert!(by_name::<MultiPaxos>("log-matching", 3).is_none());
 }
 
 #[test]
-fn a_leader_that_lacks_what_is_committed() {
+fn leader_missing_a_committed_entry_is_reported() {
     let mut monitor = monitor("primary-integrity");
     let still = view(Role::Follower, 1, 0);
     let first = [entry(1, 1, "a"), entry(1, 2, "b")];
@@ -177,17 +200,21 @@ fn a_leader_that_lacks_what_is_committed() {
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&first[1..])), Ok(()));
     assert_eq!(monitor.stepped(N1, &still, &still, &[Effect::Commit(first.to_vec())]), Ok(()));
     let leads = |epoch| view(Role::Leader, epoch, 0);
-    assert_eq!(monitor.stepped(N1, &still, &leads(2), &wrote(&[entry(2, 3, "c")])), Ok(()), "it holds both");
+    assert_eq!(
+        monitor.stepped(N1, &still, &leads(2), &wrote(&[entry(2, 3, "c")])),
+        Ok(()),
+        "a leader with both committed entries should pass"
+    );
     let broken = monitor.stepped(N2, &still, &leads(3), &wrote(&[entry(3, 2, "d")]));
     assert_eq!(broken, Err("n2 leads e3 and lacks the entry 2@e1, which is committed".to_owned()));
-    // Node 3 began to lead before it was known that the entry is committed.
+    // Node 3 becomes leader before the monitor sees the entries committed.
     let mut monitor = self::monitor("primary-integrity");
     assert_eq!(monitor.stepped(NodeId(3), &still, &leads(3), &wrote(&[entry(3, 1, "x")])), Ok(()));
     let later = view(Role::Follower, 4, 0);
     assert_eq!(
         monitor.stepped(N2, &still, &later, &[Effect::Commit(first.to_vec())]),
         Ok(()),
-        "a later leader commits what one that it has replaced may lack"
+        "a leader may lack entries that are committed in a later term"
     );
     assert!(monitor.stepped(N1, &still, &still, &[Effect::Commit(first.to_vec())]).is_err());
 }

@@ -1,7 +1,7 @@
-//! What programs import from the testbed, though it stands in crates below.
+//! Items that the testbed re-exports from lower crates.
 //!
-//! `cargo semver-checks` does not follow what a crate hands on from another one. This file does: it does not compile
-//! without one of these names.
+//! `cargo semver-checks` does not follow re-exports from other crates. This file fails to compile if one of them is
+//! removed.
 
 #![expect(unused_imports, reason = "that each can be imported is the test")]
 #![expect(deprecated, reason = "old names are kept")]
@@ -31,6 +31,6 @@ use seedbed_testbed::workload::kv::KvClient;
 use seedbed_testbed::{NotRecorded, Recorded, TransactionCounts, TransactionHistory};
 
 #[test]
-fn the_format_of_replays_is_the_released_one() {
+fn released_replay_format_constant_is_unchanged() {
     assert_eq!(FORMAT, 2);
 }

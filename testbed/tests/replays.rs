@@ -11,17 +11,16 @@ pub(crate) fn replays() -> Vec<(String, Replay)> {
     let mut found: Vec<_> = fs::read_dir(&folder)
         .into_iter()
         .flatten()
-        .map(|entry| entry.expect("the folder can be listed").path())
+        .map(|entry| entry.expect("the folder should be readable").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "json"))
-        .map(|path| (path.display().to_string(), Replay::load(&path).expect("a replay can be read")))
+        .map(|path| (path.display().to_string(), Replay::load(&path).expect("the replay should load")))
         .collect();
     found.sort_by(|a, b| a.0.cmp(&b.0));
     assert!(!found.is_empty(), "there are no replays");
     found
 }
 
-/// The digests were made by an optimised build on another machine: this test is also the proof that
-/// neither matters.
+/// The digests were made by an optimised build on another machine: this test also shows that digests depend on neither.
 #[test]
 fn replays_fail_again_with_the_same_digest() {
     for (path, replay) in replays() {
@@ -53,14 +52,14 @@ fn finding_of(name: &str) -> seedbed_testbed::report::Finding {
 }
 
 #[test]
-fn a_finding_says_which_acknowledged_write_a_crash_took() {
+fn finding_names_the_acknowledged_write_lost_in_a_crash() {
     let lost = |name| finding_of(name).evidence.into_iter().find(|line| line.contains(" in the crash at "));
     let ends =
         |name, why| assert!(lost(name).is_some_and(|line| line.ends_with(why)), "{name}: {:?}", lost(name));
     ends("ack-before-fsync", "its journal had reported that write as durable");
     ends("vote-not-durable", "without waiting for that write");
     ends("ack-before-durable", "without waiting for that write");
-    assert_eq!(lost("old-term-committed"), None, "its nodes keep what they promise");
+    assert_eq!(lost("old-term-committed"), None, "this bug should lose no acknowledged write in a crash");
 }
 
 #[test]
@@ -75,16 +74,16 @@ fn an_assertion_names_its_node_and_time() {
             assertions += 1;
         }
     }
-    assert!(assertions > 0, "some replay ends in an assertion");
+    assert!(assertions > 0, "at least one replay should end in a failed assertion");
 }
 
 /// Each of these failed without a planted bug: through a bug of Seedbed's own, or as a false alarm.
 #[test]
-fn what_was_fixed_stays_fixed() {
-    let files =
-        fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixed")).expect("the folder is there");
-    for path in files.map(|file| file.expect("it can be listed").path()) {
-        let replay = Replay::load(&path).expect("a replay");
+fn replays_of_fixed_bugs_pass() {
+    let files = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixed"))
+        .expect("tests/fixed should be readable");
+    for path in files.map(|file| file.expect("the folder entry should be readable").path()) {
+        let replay = Replay::load(&path).expect("the replay should load");
         assert_ne!(replay.verdict, Verdict::Ok, "{}", path.display());
         assert_eq!(
             run(&replay.plan, RunOptions::default()).report.verdict,
@@ -96,11 +95,15 @@ fn what_was_fixed_stays_fixed() {
 }
 
 #[test]
-fn a_broken_law_names_the_message_and_its_sender() {
+fn protocol_violation_names_the_message_and_its_sender() {
     let message = finding_of("ack-beyond-append").message;
     let (_, input) = message.split_once("; n").expect(&message);
     assert!(input[1..].starts_with(" sent it: g0 append"), "{message}");
     let Replay { scenario, plan, .. } = replay("ack-beyond-append");
     let traced = Replay::record(scenario, plan).verdict;
-    assert_eq!(traced, Verdict::Violation(finding_of("ack-beyond-append")), "with a trace too");
+    assert_eq!(
+        traced,
+        Verdict::Violation(finding_of("ack-beyond-append")),
+        "tracing should not change the finding"
+    );
 }

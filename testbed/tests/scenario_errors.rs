@@ -1,23 +1,23 @@
-//! Every mistake in a scenario is shown where it stands, with what to write instead.
+//! Errors in a scenario show their location and a fix.
 
 use seedbed_testbed::scenario::Scenario;
 
-/// What is said about a text and overrides that make no scenario.
+/// The error text for an invalid scenario and its overrides.
 fn refused(text: &str, set: &[&str]) -> String {
     let set: Vec<String> = set.iter().map(|text| (*text).to_owned()).collect();
-    let error = Scenario::parse("x.toml", text, &set).expect_err("the text has a mistake");
+    let error = Scenario::parse("x.toml", text, &set).expect_err("the scenario should be rejected");
     format!("\n{error}\n")
 }
 
 #[test]
-fn text_that_is_no_toml() {
+fn invalid_toml_syntax_is_rejected() {
     let text = r#"
 [net
 loss = 0.1
 [cluster]
 nodes =
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:1:5: unclosed table, expected `]`
 1 | [net
@@ -26,48 +26,48 @@ x.toml:4:8: string values must be quoted, expected literal string
 4 | nodes =
   |        ^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn key_twice() {
+fn duplicate_toml_key_is_rejected() {
     let text = r#"
 name = "x"
 name = "y"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:2:1: duplicate key
 2 | name = "y"
   | ^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn name_missing() {
+fn scenario_without_a_name_is_rejected() {
     let text = r#"
 [net]
 loss = 0.1
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:1:1: `name` is missing
 1 | [net]
   | ^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn unknown_keys_name_the_nearest() {
+fn unknown_keys_get_a_suggestion() {
     let text = r#"
 name = "x"
 [net]
 los = 0.1
 [nett]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:1: unknown key `los`
 3 | los = 0.1
@@ -78,11 +78,11 @@ x.toml:4:2: unknown key `nett`
   |  ^^^^
   = help: did you mean `net`?
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn unknown_names_name_the_nearest() {
+fn unknown_names_get_a_suggestion() {
     let text = r#"
 name = "x"
 [cluster]
@@ -98,7 +98,7 @@ kind = "kw"
 history = "lineariseable"
 monitors = ["log-matchin"]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:12: unknown protocol `rafft`
 3 | protocol = "rafft"
@@ -129,11 +129,11 @@ x.toml:13:13: unknown monitor `log-matchin`
    |             ^^^^^^^^^^^^^
    = help: did you mean `log-matching`?
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn unknown_fault_and_condition() {
+fn unknown_fault_and_condition_get_suggestions() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -142,7 +142,7 @@ kind = "partitoin"
 kind = "crash"
 when = "leader-electd"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:8: unknown fault `partitoin`
 3 | kind = "partitoin"
@@ -153,28 +153,28 @@ x.toml:6:8: unknown condition `leader-electd`
   |        ^^^^^^^^^^^^^^^
   = help: did you mean `leader-elected`?
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn unknown_operation_in_a_mix() {
+fn unknown_mix_operation_gets_a_suggestion() {
     let text = r#"
 name = "x"
 [[workload]]
 mix = { gett = 1 }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:9: unknown key `gett`
 3 | mix = { gett = 1 }
   |         ^^^^
   = help: did you mean `get`?
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn quantities_without_units() {
+fn quantities_without_units_are_rejected() {
     let text = r#"
 name = "x"
 [engine]
@@ -186,7 +186,7 @@ liveness = { after-heal = "5" }
 [budget]
 time = 5
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:12: `64` has no unit
 3 | memtable = 64
@@ -205,11 +205,11 @@ x.toml:9:8: `5` has no unit
   |        ^
   = help: the units are ns, us, ms, s, m, h; for example "5s"
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn numbers_out_of_range() {
+fn numbers_out_of_range_are_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -225,7 +225,7 @@ when = "leader-elected"
 probability = 1.5
 restart-after = "-1s"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:11: `cluster.clients` is at most 50000
 3 | clients = 70_000
@@ -248,18 +248,18 @@ x.toml:13:17: `-1s` is negative
    |                 ^^^^^
    = help: write a duration such as "50ms"
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn nobody_takes_part() {
+fn zero_nodes_or_clients_are_rejected() {
     let text = r#"
 name = "x"
 [cluster]
 nodes = 0
 clients = { min = 0, max = 3 }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:9: a cluster has at least one node
 3 | nodes = 0
@@ -268,28 +268,28 @@ x.toml:4:11: a run needs at least one client
 4 | clients = { min = 0, max = 3 }
   |           ^^^^^^^^^^^^^^^^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn mix_of_nothing() {
+fn mix_with_zero_total_weight_is_rejected() {
     let text = r#"
 name = "x"
 [[workload]]
 mix = { get = 0, put = 0 }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:7: the weights of a mix sum to 0
 3 | mix = { get = 0, put = 0 }
   |       ^^^^^^^^^^^^^^^^^^^^
   = help: give at least one operation a weight, for example { get = 1 }
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn workload_without_a_client() {
+fn workload_without_a_client_is_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -297,17 +297,17 @@ clients = 1
 [[workload]]
 [[workload]]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:5:1: there is no client for this workload, `clients` is 1
 5 | [[workload]]
   | ^^^^^^^^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn fault_beyond_the_end() {
+fn fault_past_the_end_of_the_run_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -319,7 +319,7 @@ kind = "crash"
 at = "60s"
 restart-after = "1s"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:5:7: it would last until 70s, but the run ends at 60s
 5 | for = "20s"
@@ -329,11 +329,11 @@ x.toml:8:6: it would strike at 60s, but the run ends at 60s
 8 | at = "60s"
   |      ^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn fault_in_the_quiet_tail() {
+fn fault_in_the_quiet_tail_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -343,34 +343,34 @@ restart-after = "1s"
 [check]
 liveness = { after-heal = "10s" }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:4:6: it would strike at 55s, but the quiet tail begins at 50s
 4 | at = "55s"
   |      ^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn quiet_tail_longer_than_the_run() {
+fn quiet_tail_covering_the_whole_run_is_rejected() {
     let text = r#"
 name = "x"
 [check]
 liveness = { after-heal = "60s" }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:27: a quiet tail of 60s leaves nothing of a run of 60s
 3 | liveness = { after-heal = "60s" }
   |                           ^^^^^
   = help: lengthen `budget.time` or shorten the tail
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn fault_too_often() {
+fn too_short_fault_interval_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -382,7 +382,7 @@ kind = "crash"
 every = "0s"
 restart-after = "1s"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:4:9: it would strike up to 60000000 times in one run
 4 | every = "1us"
@@ -392,11 +392,11 @@ x.toml:8:9: an interval must be more than 0
 8 | every = "0s"
   |         ^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn node_that_does_not_exist() {
+fn nonexistent_target_node_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -410,7 +410,7 @@ at = "10s"
 restart-after = "1s"
 target = "n6"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:6:23: there is no node n9
 6 | groups = [["@leader", "n9"], ["*"]]
@@ -421,11 +421,11 @@ x.toml:11:10: there is no node n6
    |          ^^^^
    = help: the nodes are n1 to n5
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn node_that_some_seeds_lack() {
+fn node_missing_in_some_seeds_is_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -436,18 +436,18 @@ at = "10s"
 for = "8s"
 groups = [["n4"], ["*"]]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:8:12: there is no node n4
 8 | groups = [["n4"], ["*"]]
   |            ^^^^
   = help: the nodes are n1 to n3
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn groups_that_overlap() {
+fn overlapping_partition_groups_are_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -456,17 +456,17 @@ at = "10s"
 for = "8s"
 groups = [["n1", "n2"], ["n2", "*"]]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:6:26: `n2` is in a group already
 6 | groups = [["n1", "n2"], ["n2", "*"]]
   |                          ^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn groups_that_cut_nothing() {
+fn single_or_empty_partition_group_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -480,7 +480,7 @@ at = "10s"
 for = "8s"
 groups = [[], ["*"]]
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:6:10: a partition has at least two groups
 6 | groups = [["n1", "n2"]]
@@ -490,11 +490,11 @@ x.toml:11:11: the group is empty
 11 | groups = [[], ["*"]]
    |           ^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn fault_names() {
+fn invalid_and_duplicate_fault_names_are_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -513,7 +513,7 @@ kind = "crash"
 at = "1s"
 restart-after = "1s"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:8: `a.b` cannot be a fault's name
 3 | name = "a.b"
@@ -523,11 +523,11 @@ x.toml:13:8: another fault is named `c` too
 13 | name = "c"
    |        ^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn draws_that_are_none() {
+fn malformed_random_draws_are_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -536,7 +536,7 @@ clients = { min = 3 }
 [net]
 loss = { min = 0.2, max = 0.1 }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:20: a draw needs something to choose from
 3 | nodes = { one_of = [] }
@@ -548,27 +548,27 @@ x.toml:6:8: the draw's `min` is above its `max`
 6 | loss = { min = 0.2, max = 0.1 }
   |        ^^^^^^^^^^^^^^^^^^^^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn latencies_that_are_none() {
+fn latency_median_above_p99_is_rejected() {
     let text = r#"
 name = "x"
 [net]
 latency = { log-normal = { median = "5ms", p99 = "1ms" } }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:11: `median` is above `p99`
 3 | latency = { log-normal = { median = "5ms", p99 = "1ms" } }
   |           ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn latencies_that_are_misspelt() {
+fn malformed_latency_distributions_are_rejected() {
     let text = r#"
 name = "x"
 [net]
@@ -577,7 +577,7 @@ latency = { uniforn = { min = "1ms", max = "2ms" } }
 read = { uniform = { min = "5ms" } }
 write = true
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:13: unknown key `uniforn`
 3 | latency = { uniforn = { min = "1ms", max = "2ms" } }
@@ -590,86 +590,86 @@ x.toml:6:9: expected a duration such as "50ms", found true or false
 6 | write = true
   |         ^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn options_the_protocol_does_not_know() {
+fn unknown_protocol_option_gets_a_suggestion() {
     let text = r#"
 name = "x"
 [cluster]
 options = { election-timeot = ["1s", "2s"] }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:3:13: unknown option `election-timeot` of raft
 3 | options = { election-timeot = ["1s", "2s"] }
   |             ^^^^^^^^^^^^^^^
   = help: did you mean `election-timeout`?
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn options_of_another_type() {
+fn option_of_the_wrong_type_is_rejected() {
     let text = r#"
 name = "x"
 [cluster.options]
 election-timeout = ["1s", "2s"]
 heartbeat-interval = 50
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:4:22: invalid type: integer `50`, expected a string
 4 | heartbeat-interval = 50
   |                      ^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn options_that_cannot_work() {
+fn conflicting_protocol_options_are_rejected() {
     let text = r#"
 name = "x"
 [cluster.options]
 snapshot-entries = 20
 keep-entries = 50
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:4:16: keep-entries: 50 must be below snapshot-entries, 20
 4 | keep-entries = 50
   |                ^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn drawn_options_that_cannot_work() {
+fn conflicting_drawn_options_are_rejected() {
     let text = r#"
 name = "x"
 [cluster.options]
 snapshot-entries = 20
 keep-entries = { one_of = [50, 60] }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:2:1: keep-entries: 50 must be below snapshot-entries, 20
 2 | [cluster.options]
   | ^^^^^^^^^^^^^^^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn types() {
+fn values_of_the_wrong_type_are_rejected() {
     let text = r#"
 name = 5
 about = []
 net = 3
 fault = { kind = "crash" }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:1:8: expected a string, found an integer
 1 | name = 5
@@ -685,26 +685,26 @@ x.toml:4:9: expected a list, found a table
   |         ^^^^^^^^^^^^^^^^^^
   = help: several tables of one name are written with two brackets, as in [[fault]]
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn places_are_counted_in_characters() {
+fn error_columns_count_characters_not_bytes() {
     let text = r#"
 name = "äöü"
 net = { profile = "lan", loss = "ü" } # ß
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:2:33: expected a number, found a string
 2 | net = { profile = "lan", loss = "ü" } # ß
   |                                 ^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn overrides_that_lead_nowhere() {
+fn malformed_override_paths_are_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -713,7 +713,7 @@ kind = "partition"
 at = "10s"
 for = "8s"
 "#;
-    let told = refused(&text[1..], &["fault.cat.at=4s", "cluster.nodes", "fault.cut=3", "net..loss=1"]);
+    let errors = refused(&text[1..], &["fault.cat.at=4s", "cluster.nodes", "fault.cut=3", "net..loss=1"]);
     let expected = r#"
 --set:1:7: no fault is named `cat`
 1 | fault.cat.at=4s
@@ -731,11 +731,11 @@ for = "8s"
 1 | net..loss=1
   |     ^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn overrides_with_unknown_names() {
+fn unknown_names_in_overrides_get_suggestions() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -744,7 +744,7 @@ kind = "partition"
 at = "10s"
 for = "8s"
 "#;
-    let told =
+    let errors =
         refused(&text[1..], &["net.los=0.1", "fault.cut.att=4s", "cluster.protocol=zap", "nett.loss=5"]);
     let expected = r#"
 --set:1:5: unknown key `los`
@@ -764,41 +764,41 @@ for = "8s"
   | ^^^^
   = help: did you mean `net`?
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn override_below_a_number() {
+fn override_of_a_field_inside_a_number_is_rejected() {
     let text = r#"
 name = "x"
 [cluster]
 nodes = 5
 "#;
-    let told = refused(&text[1..], &["cluster.nodes.x=3"]);
+    let errors = refused(&text[1..], &["cluster.nodes.x=3"]);
     let expected = r#"
 --set:1:15: `nodes` has no fields
 1 | cluster.nodes.x=3
   |               ^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn overrides_of_another_type() {
+fn malformed_override_value_is_rejected() {
     let text = r#"
 name = "x"
 "#;
-    let told = refused(&text[1..], &["cluster.nodes=many", "net.latency={min=1ms,max=2ms}"]);
+    let errors = refused(&text[1..], &["cluster.nodes=many", "net.latency={min=1ms,max=2ms}"]);
     let expected = r#"
 --set:1:18: string values must be quoted, expected literal string
 1 | net.latency={min=1ms,max=2ms}
   |                  ^^^
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn override_that_breaks_the_file() {
+fn error_caused_by_an_override_points_into_the_file() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -807,31 +807,31 @@ at = "10s"
 for = "8s"
 groups = [["n4"], ["*"]]
 "#;
-    let told = refused(&text[1..], &["cluster.nodes=3"]);
+    let errors = refused(&text[1..], &["cluster.nodes=3"]);
     let expected = r#"
 x.toml:6:12: there is no node n4
 6 | groups = [["n4"], ["*"]]
   |            ^^^^
   = help: the nodes are n1 to n3
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn workloads_and_stores_that_do_not_fit() {
+fn mismatched_workload_and_store_are_rejected() {
     let text = r#"
 name = "x"
 [[workload]]
 kind = "bank"
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:2:1: `bank` is a workload of transactions
 2 | [[workload]]
   | ^^^^^^^^^^^^
   = help: add a table [transactions]
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
 
     let text = r#"
 name = "x"
@@ -842,15 +842,15 @@ shards = 9
 [[workload]]
 kind = "kv"
 "#;
-    let told = refused(&text[1..], &["transactions.commit=optimist"]);
+    let errors = refused(&text[1..], &["transactions.commit=optimist"]);
     let expected = r#"
 --set:1:21: `optimist` is not a commit mode
 1 | transactions.commit=optimist
   |                     ^^^^^^^^
   = help: did you mean `optimistic`?
 "#;
-    assert_eq!(told, expected);
-    let told = refused(&text[1..], &[]);
+    assert_eq!(errors, expected);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:4:1: abd replicates no shards
 4 | [transactions]
@@ -869,13 +869,16 @@ x.toml:6:1: `kv` is not a workload of transactions
   | ^^^^^^^^^^^^
   = help: those are list-append, rw-register, write-skew, long-fork, bank, timestamps
 "#;
-    assert_eq!(told, expected);
-    let told = refused("name = \"x\"", &["check.history=serializable"]);
-    assert!(told.contains("`check.history` is serializable, which applies only to transactions"), "{told}");
+    assert_eq!(errors, expected);
+    let errors = refused("name = \"x\"", &["check.history=serializable"]);
+    assert!(
+        errors.contains("`check.history` is serializable, which applies only to transactions"),
+        "{errors}"
+    );
 }
 
 #[test]
-fn locks_without_what_they_are_built_of() {
+fn lock_workload_needs_cas_and_takes_no_mix() {
     let text = r#"
 name = "x"
 cluster = { protocol = "abd" }
@@ -883,7 +886,7 @@ cluster = { protocol = "abd" }
 kind = "lock"
 mix = { cas = 1 }
 "#;
-    let told = refused(&text[1..], &[]);
+    let errors = refused(&text[1..], &[]);
     let expected = r#"
 x.toml:4:8: abd does not serve get and cas
 4 | kind = "lock"
@@ -894,9 +897,9 @@ x.toml:5:7: `lock` has operations of its own
   |       ^^^^^^^^^^^
   = help: leave `mix` out
 "#;
-    assert_eq!(told, expected);
+    assert_eq!(errors, expected);
     assert!(
         refused(&text[1..], &["cluster.protocol=raft"]).starts_with("\nx.toml:5:7"),
-        "only the mix is left"
+        "with Raft, only the error about the mix should remain"
     );
 }

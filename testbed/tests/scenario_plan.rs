@@ -1,4 +1,4 @@
-//! What a scenario and a seed make: defaults, draws and overrides.
+//! The plan that a scenario and a seed produce: defaults, draws and overrides.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,7 @@ fn scenario(text: &str, set: &[&str]) -> Scenario {
 }
 
 fn plan(text: &str, set: &[&str], seed: u64) -> Plan {
-    scenario(text, set).plan(Seed(seed), None).expect("options that raft takes")
+    scenario(text, set).plan(Seed(seed), None).expect("Raft should accept the drawn options")
 }
 
 fn seconds(number: u64) -> Time {
@@ -65,13 +65,13 @@ liveness = { after-heal = "10s", operations = 50 }
 "#;
 
 #[test]
-fn a_name_is_enough() {
+fn scenario_with_only_a_name_uses_the_defaults() {
     let plan = plan("name = \"x\"", &[], 7);
-    let text = serde_json::to_value(&plan).expect("a plan is plain data");
+    let text = serde_json::to_value(&plan).expect("a plan should serialise");
     assert_eq!((plan.world.nodes, plan.world.clients, plan.memtable_bytes), (5, 5, 65_536));
     assert_eq!((plan.protocol.as_str(), plan.engine.as_str()), ("raft", "lsm"));
-    assert_eq!(plan.world.net, sim::config::net_profile("lan").expect("a profile"));
-    assert_eq!(plan.world.disk, sim::config::disk_profile("nvme").expect("a profile"));
+    assert_eq!(plan.world.net, sim::config::net_profile("lan").expect("the profile should exist"));
+    assert_eq!(plan.world.disk, sim::config::disk_profile("nvme").expect("the profile should exist"));
     assert_eq!(
         text["workloads"],
         serde_json::json!([{
@@ -98,12 +98,12 @@ fn a_name_is_enough() {
 #[test]
 fn a_plan_is_a_function_of_scenario_and_seed() {
     let drawn = scenario(DRAWN, &[]);
-    let plans = |seed| drawn.plan(Seed(seed), None).expect("options that raft takes");
+    let plans = |seed| drawn.plan(Seed(seed), None).expect("Raft should accept the drawn options");
     for seed in 0..50 {
         assert_eq!(plans(seed), plan(DRAWN, &[], seed));
-        let text = serde_json::to_string(&plans(seed)).expect("a plan is plain data");
-        let again: Plan = serde_json::from_str(&text).expect("what was just written");
-        assert_eq!(again, plans(seed), "the numbers of a plan survive their text");
+        let text = serde_json::to_string(&plans(seed)).expect("a plan should serialise");
+        let again: Plan = serde_json::from_str(&text).expect("the serialised plan should parse");
+        assert_eq!(again, plans(seed), "a plan should survive a JSON round trip");
     }
     let sizes: BTreeSet<u16> = (0..50).map(|seed| plans(seed).world.nodes).collect();
     assert_eq!(sizes, BTreeSet::from([3, 5, 7]));
@@ -111,9 +111,9 @@ fn a_plan_is_a_function_of_scenario_and_seed() {
     assert_eq!(losses.len(), 50, "a range gives each seed its own number");
 }
 
-/// The law of keyed draws: what stands beside a choice does not change it.
+/// Each draw is keyed by its path, so other fields cannot affect it.
 #[test]
-fn one_more_fault_changes_no_other_choice() {
+fn adding_a_fault_changes_no_other_draw() {
     let more = r#"
 [[fault]]
 name = "first"
@@ -121,19 +121,23 @@ kind = "crash"
 at = { min = "1s", max = "9s" }
 restart-after = "1s"
 "#;
-    let (head, tail) = DRAWN.split_at(DRAWN.find("[[fault]]").expect("there are faults"));
+    let (head, tail) = DRAWN.split_at(DRAWN.find("[[fault]]").expect("the scenario should contain a fault"));
     let longer = format!("{head}{more}{tail}");
     for seed in 0..20 {
         let before = plan(DRAWN, &[], seed);
         let mut after = plan(&longer, &[], seed);
-        let place = after.faults.iter().position(|fault| fault.name == "first").expect("it was added");
+        let place = after
+            .faults
+            .iter()
+            .position(|fault| fault.name == "first")
+            .expect("the plan should contain the added fault");
         after.faults.remove(place);
         assert_eq!(after, before, "seed {seed}");
     }
 }
 
 #[test]
-fn one_choice_less_changes_no_other_choice() {
+fn fixing_one_draw_changes_no_other_draw() {
     for seed in 0..20 {
         let before = plan(DRAWN, &[], seed);
         let mut after = plan(DRAWN, &["net.loss=0.5", "fault.cut.for=1s"], seed);
@@ -165,12 +169,15 @@ fn timed_faults_are_over_when_the_quiet_tail_begins() {
         let mut repeated = 0;
         for fault in &plan.faults {
             let Trigger::At(at) = fault.trigger else { continue };
-            assert!(at >= last, "timed faults stand in order");
+            assert!(at >= last, "timed faults should be sorted by time");
             assert!(at + lasts(fault) <= plan.quiet_from, "seed {seed}: {fault:?}");
             repeated += u32::from(fault.name.starts_with("cut#"));
             last = at;
         }
-        assert!((8..=25).contains(&repeated), "every 2s to 6s in 50s, but {repeated} times");
+        assert!(
+            (8..=25).contains(&repeated),
+            "a fault every 2 to 6 s should occur 8 to 25 times in 50 s, not {repeated}"
+        );
     }
 }
 
@@ -185,13 +192,17 @@ fn partitions_of_timed_faults_name_their_nodes() {
                 assert!(matches!(groups[0][..], [Target::Node(_)]) && groups[1] == [Target::Rest]);
                 continue;
             }
-            assert_eq!((groups[0].len(), groups[1].len()), (2, 3), "halves of five");
+            assert_eq!(
+                (groups[0].len(), groups[1].len()),
+                (2, 3),
+                "five nodes should split into groups of two and three"
+            );
             let all: BTreeSet<String> = groups.iter().flatten().map(Target::to_string).collect();
             assert_eq!(all.into_iter().collect::<Vec<_>>(), ["n1", "n2", "n3", "n4", "n5"]);
             sides.insert(groups[0].iter().map(Target::to_string).collect::<String>());
         }
     }
-    assert_eq!(sides.len(), 10, "every choice of two of five comes up");
+    assert_eq!(sides.len(), 10, "all ten pairs of five nodes should be drawn");
 }
 
 #[test]
@@ -217,9 +228,11 @@ groups = [["@leader", "n4", "@random"], ["@random", "*"]]
 "#;
     for seed in 0..50 {
         let plan = plan(text, &[], seed);
-        let Targets::Groups(groups) = &plan.faults[0].action.aim else { panic!("a partition") };
+        let Targets::Groups(groups) = &plan.faults[0].action.aim else {
+            panic!("the fault should target groups")
+        };
         let (Target::Node(one), Target::Node(other)) = (groups[0][2], groups[1][0]) else {
-            panic!("drawn in the plan: {groups:?}")
+            panic!("@random should resolve to nodes in the plan: {groups:?}")
         };
         assert_eq!(groups[0][..2], [Target::Leader, Target::Node(NodeId(4))]);
         assert_eq!(groups[1][1], Target::Rest);
@@ -228,7 +241,7 @@ groups = [["@leader", "n4", "@random"], ["@random", "*"]]
 }
 
 #[test]
-fn overrides_reach_every_place() {
+fn overrides_apply_to_every_kind_of_field() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -264,11 +277,11 @@ restart-after = "1s"
 }
 
 #[test]
-fn the_schema_knows_every_key_and_requires_none_but_the_name() {
+fn schema_lists_every_key_and_requires_only_name() {
     let schema = scenario::schema();
     assert_eq!(schema["required"], serde_json::json!(["name"]));
     let keys = |object: &serde_json::Value| -> Vec<String> {
-        object["properties"].as_object().expect("a table").keys().cloned().collect()
+        object["properties"].as_object().expect("the schema should have properties").keys().cloned().collect()
     };
     assert_eq!(
         keys(&schema),
@@ -297,35 +310,44 @@ fn the_schema_knows_every_key_and_requires_none_but_the_name() {
     assert_eq!(keys(&schema["$defs"]["Budget"]), ["events", "time"]);
     assert_eq!(schema["$defs"]["Fault"]["required"], serde_json::json!(["kind"]));
     assert_eq!(schema["$defs"]["Cluster"]["properties"]["nodes"]["default"], 5);
-    let kinds = schema["$defs"]["Fault"]["allOf"].as_array().expect("a rule for each kind");
+    let kinds = schema["$defs"]["Fault"]["allOf"]
+        .as_array()
+        .expect("the schema should have a rule for each fault kind");
     let crash = kinds.iter().find(|rule| rule["if"]["properties"]["kind"]["const"] == "crash");
-    let others = &crash.expect("crash is a kind")["then"]["properties"];
-    assert!(others["share"] == false && others["for"] == false, "a crash has neither: {others}");
-    assert!(others["restart-after"].is_null() && others["target"].is_null(), "a crash has both: {others}");
+    let others = &crash.expect("the schema should have a rule for crashes")["then"]["properties"];
+    assert!(
+        others["share"] == false && others["for"] == false,
+        "a crash should forbid `share` and `for`: {others}"
+    );
+    assert!(
+        others["restart-after"].is_null() && others["target"].is_null(),
+        "a crash should allow `restart-after` and `target`: {others}"
+    );
     let text = schema.to_string();
     assert!(
         text.contains("hard-state-write-pending") && text.contains("nvme"),
-        "names come from the registry"
+        "the schema should list event and profile names"
     );
 }
 
-/// It stands where a protocol does, which any scenario may name already.
+/// `--set cluster.program` must work on a scenario that already names a protocol, and vice versa.
 #[test]
-fn a_program_that_is_set_takes_the_place_of_the_protocol() {
+fn program_override_replaces_the_protocol() {
     let parsed = |cluster: &str, set: &[&str]| {
         let set: Vec<String> = set.iter().map(|field| (*field).to_owned()).collect();
         Scenario::parse("test.toml", &format!("name = \"test\"\n[cluster]\n{cluster}\n"), &set)
     };
     let runs = |cluster: &str, set: &[&str]| {
         parsed(cluster, set)
-            .expect("it is a scenario")
+            .expect("the scenario should parse")
             .plan(Seed(0), None)
-            .expect("it can be planned")
+            .expect("the scenario should yield a plan")
             .protocol
     };
     assert_eq!(runs("program = \"solo\"", &[]), "solo");
     assert_eq!(runs("protocol = \"raft\"", &["cluster.program=solo"]), "solo");
     assert_eq!(runs("program = \"solo\"", &["cluster.protocol=raft"]), "raft");
-    let both = parsed("protocol = \"raft\"\nprogram = \"solo\"", &[]).expect_err("it is one or the other");
+    let both = parsed("protocol = \"raft\"\nprogram = \"solo\"", &[])
+        .expect_err("a file with both a protocol and a program should be rejected");
     assert!(both.to_string().contains("leave one out"), "{both}");
 }

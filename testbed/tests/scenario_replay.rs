@@ -1,4 +1,4 @@
-//! Replays come back as they went in, and what is none says why.
+//! Replays survive saving and loading, and invalid files give clear errors.
 
 use std::fs;
 use std::path::PathBuf;
@@ -29,8 +29,10 @@ kind = "crash"
 every = { min = "1s", max = "3s" }
 restart-after = { min = "200ms", max = "2s" }
 "#;
-    let scenario = Scenario::parse("x.toml", text, &["cluster.nodes=3".to_owned()]).expect("a scenario");
-    let plan = scenario.plan(Seed(4711), Some(Bug::AckBeforeFsync)).expect("a plan");
+    let scenario =
+        Scenario::parse("x.toml", text, &["cluster.nodes=3".to_owned()]).expect("the scenario should parse");
+    let plan =
+        scenario.plan(Seed(4711), Some(Bug::AckBeforeFsync)).expect("the scenario should yield a plan");
     let fired = Fired {
         at: Time(1),
         name: "crash-1#1".to_owned(),
@@ -53,57 +55,62 @@ restart-after = { min = "200ms", max = "2s" }
 }
 
 #[test]
-fn a_replay_comes_back_as_it_went_in() {
+fn replay_survives_save_and_load() {
     let path = folder("round").join("deeper").join("replay.json");
     let written = replay();
-    written.save(&path).expect("a folder that can be written to");
-    written.save(&path).expect("an old file is replaced");
-    let read = Replay::load(&path).expect("what was just written");
+    written.save(&path).expect("the test folder should be writable");
+    written.save(&path).expect("saving over an existing file should succeed");
+    let read = Replay::load(&path).expect("the saved replay should be readable");
     assert_eq!(read, written);
-    let scenario = read.scenario.parse().expect("the scenario comes along");
-    assert_eq!(scenario.plan(read.plan.seed, read.plan.bugs.0).expect("a plan"), read.plan);
-    let left: Vec<_> = fs::read_dir(path.parent().expect("a folder")).expect("a folder").collect();
-    assert_eq!(left.len(), 1, "no temporary file stays");
+    let scenario = read.scenario.parse().expect("the embedded scenario should parse");
+    assert_eq!(
+        scenario.plan(read.plan.seed, read.plan.bugs.0).expect("the scenario should yield a plan"),
+        read.plan
+    );
+    let left: Vec<_> = fs::read_dir(path.parent().expect("the path should have a parent"))
+        .expect("the folder should be readable")
+        .collect();
+    assert_eq!(left.len(), 1, "saving should leave no temporary file");
 }
 
 #[test]
-fn what_is_no_replay_says_why() {
+fn invalid_replay_error_states_the_reason() {
     let folder = folder("bad");
-    fs::create_dir_all(&folder).expect("a folder that can be written to");
+    fs::create_dir_all(&folder).expect("the test folder should be writable");
     let path = folder.join("replay.json");
-    let told = |text: &str| {
-        fs::write(&path, text).expect("a folder that can be written to");
-        let error = Replay::load(&path).expect_err("this is no replay").to_string();
+    let error_of = |text: &str| {
+        fs::write(&path, text).expect("the test folder should be writable");
+        let error = Replay::load(&path).expect_err("the invalid replay should be rejected").to_string();
         error.replace(&path.display().to_string(), "R")
     };
-    replay().save(&path).expect("a folder that can be written to");
-    let whole = fs::read_to_string(&path).expect("what was just written");
+    replay().save(&path).expect("the test folder should be writable");
+    let whole = fs::read_to_string(&path).expect("the saved replay should be readable");
 
     let half = &whole[..whole.len() / 2];
     let line = half.matches('\n').count() + 1;
-    let truncated = told(half);
+    let truncated = error_of(half);
     assert!(truncated.starts_with(&format!("R: the file ends at line {line}, column ")), "{truncated}");
     assert!(truncated.ends_with("in the middle of a replay: it was cut off"), "{truncated}");
-    assert_eq!(told("name = 3"), "R:1:2: not a replay: expected ident");
-    assert_eq!(told("{}"), "R:1:2: not a replay: missing field `format`");
-    assert_eq!(told(r#"{"format": 2}"#), "R:1:13: not a replay: missing field `seedbed`");
+    assert_eq!(error_of("name = 3"), "R:1:2: not a replay: expected ident");
+    assert_eq!(error_of("{}"), "R:1:2: not a replay: missing field `format`");
+    assert_eq!(error_of(r#"{"format": 2}"#), "R:1:13: not a replay: missing field `seedbed`");
     let version = env!("CARGO_PKG_VERSION");
     assert_eq!(
-        told(r#"{"format": 9, "seedbed": "7.1.0", "plan": "of another shape"}"#),
+        error_of(r#"{"format": 9, "seedbed": "7.1.0", "plan": "of another shape"}"#),
         format!(
             "R: written by Seedbed 7.1.0 in replay format 9, and this is Seedbed {version} with formats 2 and 3; \
              run its scenario and seed again, or replay it with that version"
         )
     );
     assert_eq!(
-        told(&whole.replace("\"raft\"", "\"chain\"")),
+        error_of(&whole.replace("\"raft\"", "\"chain\"")),
         format!("R: protocol `chain` is not known to Seedbed {version}; replay it with {version}")
     );
     assert_eq!(
-        told(&whole.replace("\"options\": {}", "\"options\": {\"keep-entries\": 5000}")),
+        error_of(&whole.replace("\"options\": {}", "\"options\": {\"keep-entries\": 5000}")),
         "R: the options of raft cannot be used: keep-entries: 5000 must be below snapshot-entries, 1000"
     );
-    fs::remove_file(&path).expect("it is there");
-    let missing = Replay::load(&path).expect_err("it is gone").to_string();
+    fs::remove_file(&path).expect("removing the replay should succeed");
+    let missing = Replay::load(&path).expect_err("loading a missing file should fail").to_string();
     assert!(missing.contains("replay.json: No such file"), "{missing}");
 }

@@ -9,9 +9,12 @@ use seedbed_testbed::{Bug, Seed};
 use crate::replays::{replay, replays};
 
 #[test]
-fn every_replay_is_recorded_whole_and_unchanged_and_told_in_a_few_steps() {
+fn recording_keeps_digest_and_events_and_yields_short_story() {
     for (path, replay) in replays() {
-        let logging = Some(Logging { filter: "trace".parse().expect("a filter"), echo: Box::new(|_| ()) });
+        let logging = Some(Logging {
+            filter: "trace".parse().expect("the log filter should parse"),
+            echo: Box::new(|_| ()),
+        });
         let (run, timeline) = Recording { logging, ..Recording::default() }.run(&replay.plan);
         assert_eq!(run.report.digest, replay.digest, "{path}");
         let count =
@@ -51,13 +54,13 @@ fn a_story_points_at_the_cause() {
 }
 
 #[test]
-fn a_story_ends_with_the_step_that_breaks_the_law() {
+fn story_ends_with_the_violating_event() {
     for (name, step) in
         [("ack-before-fsync", "commits up to 1@e2"), ("rollback-journal-not-synced", "n1 stops by itself")]
     {
         let last = tell(&Recording::default().run(&replay(name).plan).1, Length::Short)
             .pop()
-            .expect("it has a story");
+            .expect("the story should not be empty");
         assert!(last.sentence.contains(step), "{name}: {last:#?}");
     }
 }
@@ -66,12 +69,15 @@ fn a_story_ends_with_the_step_that_breaks_the_law() {
 fn a_failure_long_before_the_end_of_a_run_is_kept() {
     let scenario =
         Scenario::parse("one-partition.toml", include_str!("../../scenarios/kv/one-partition.toml"), &[]);
-    let plan = scenario.expect("a scenario").plan(Seed(16), Some(Bug::ReadWithoutQuorum)).expect("a plan");
+    let plan = scenario
+        .expect("the scenario should parse")
+        .plan(Seed(16), Some(Bug::ReadWithoutQuorum))
+        .expect("the scenario should yield a plan");
     let failure = |events| {
         let (_, timeline) =
             Recording { keep: Keep { events, ..Keep::default() }, ..Recording::default() }.run(&plan);
         assert!(timeline.events.len() <= events);
-        let step = tell(&timeline, Length::Short).pop().expect("it has a story");
+        let step = tell(&timeline, Length::Short).pop().expect("the story should not be empty");
         (step.at, step.sentence, step.holds)
     };
     assert_eq!(failure(20), failure(Keep::default().events));

@@ -1,5 +1,4 @@
-//! Shrinking keeps the failure and leaves out the rest, with any number of threads; what passes cannot
-//! be shrunk.
+//! Shrinking keeps the failure, and gives the same result on any number of threads.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -15,7 +14,10 @@ use seedbed_testbed::{Bug, Bugs, RunOptions, Seed, Verdict, run};
 fn failing(scenario: &str, seed: u64, bug: Bug) -> Plan {
     let file = format!("../scenarios/{scenario}.toml");
     let scenario = Scenario::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join(file), &[]);
-    scenario.expect("a scenario").plan(Seed(seed), Some(bug)).expect("a plan")
+    scenario
+        .expect("the scenario should parse")
+        .plan(Seed(seed), Some(bug))
+        .expect("the scenario should yield a plan")
 }
 
 fn stale_read() -> Plan {
@@ -29,14 +31,14 @@ fn stale_append() -> Plan {
 fn signature(verdict: &Verdict) -> &str {
     match verdict {
         Verdict::Violation(finding) => &finding.signature,
-        Verdict::Ok | Verdict::Inconclusive { .. } => panic!("{verdict} is no violation"),
+        Verdict::Ok | Verdict::Inconclusive { .. } => panic!("expected a violation, got {verdict}"),
     }
 }
 
 /// Two threads that take jobs as they can.
-struct Two;
+struct TwoThreads;
 
-impl Workers for Two {
+impl Workers for TwoThreads {
     fn until(&self, jobs: usize, job: &(dyn Fn(usize) -> bool + Sync)) {
         let (next, done) = (AtomicUsize::new(0), AtomicBool::new(false));
         let work = || {
@@ -56,14 +58,14 @@ impl Workers for Two {
 
 fn shrunk(plan: &Plan, effort: Effort, workers: &dyn Workers) -> Shrunk {
     let verdict = run(plan, RunOptions::default()).report.verdict;
-    let shrunk = shrink(plan, effort, workers, |_| true).expect("it fails");
+    let shrunk = shrink(plan, effort, workers, |_| true).expect("the plan should fail");
     assert_eq!(signature(&shrunk.report.verdict), signature(&verdict));
     let again = run(&shrunk.plan, RunOptions::default()).report;
-    assert_eq!(again.digest, shrunk.report.digest, "the small plan is a plan like any other");
-    let text = serde_json::to_string(&shrunk.plan).expect("a plan is plain data");
-    assert_eq!(serde_json::from_str::<Plan>(&text).expect("what was written"), shrunk.plan);
+    assert_eq!(again.digest, shrunk.report.digest, "rerunning the shrunk plan should give the same digest");
+    let text = serde_json::to_string(&shrunk.plan).expect("a plan should serialise");
+    assert_eq!(serde_json::from_str::<Plan>(&text).expect("the serialised plan should parse"), shrunk.plan);
     let right = run(&Plan { bugs: Bugs::NONE, ..shrunk.plan.clone() }, RunOptions::default()).report;
-    assert_eq!(right.verdict, Verdict::Ok, "it is the bug that fails");
+    assert_eq!(right.verdict, Verdict::Ok, "the shrunk plan should pass without the bug");
     shrunk
 }
 
@@ -73,10 +75,10 @@ fn assert_small(shrunk: &Shrunk) {
 }
 
 #[test]
-fn a_failing_plan_becomes_small_and_the_same_on_any_number_of_threads() {
+fn shrunk_plan_is_small_and_independent_of_thread_count() {
     let part = Effort { runs: 120, ..Effort::default() };
     for (plan, effort) in [(stale_append(), Effort::default()), (stale_read(), part)] {
-        let (one, two) = (shrunk(&plan, effort, &InTurn), shrunk(&plan, effort, &Two));
+        let (one, two) = (shrunk(&plan, effort, &InTurn), shrunk(&plan, effort, &TwoThreads));
         if effort == Effort::default() {
             assert_small(&one);
         }
@@ -94,18 +96,18 @@ fn a_shrunk_plan_demands_no_progress() {
     shrunk(&plan, Effort { runs: 20, ..Effort::default() }, &InTurn);
 }
 
-/// Few operations meet none of a row's other expectations, with the bug or without it.
+/// A run with few operations fails the row's other expectations even without the bug, so shrinking must drop them.
 #[test]
-fn what_else_is_expected_keeps_no_operations() {
+fn unrelated_expectations_do_not_block_shrinking() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/course/kvsrv.toml");
-    let row = Scenario::load_row(&file, &[], Some("lock-one-client-reliable")).expect("a row");
-    let plan = row.plan(Seed(0), Some(Bug::AbsentNeverExpected)).expect("a plan");
+    let row = Scenario::load_row(&file, &[], Some("lock-one-client-reliable")).expect("the row should load");
+    let plan = row.plan(Seed(0), Some(Bug::AbsentNeverExpected)).expect("the scenario should yield a plan");
     assert!(plan.expectations.iter().any(|expected| expected.that.subject() == "locks-taken"));
     assert_small(&shrunk(&plan, Effort { runs: 500, ..Effort::default() }, &InTurn));
 }
 
 #[test]
-#[ignore = "minutes: what `seedbed shrink` comes to with all its effort"]
+#[ignore = "takes minutes: shrinks with the full default effort"]
 fn every_planted_bug_becomes_small() {
     let found = [
         failing("raft/reordering", 14, Bug::AckBeforeFsync),
@@ -114,39 +116,42 @@ fn every_planted_bug_becomes_small() {
         stale_append(),
     ];
     for plan in found {
-        assert_small(&shrunk(&plan, Effort::default(), &Two));
+        assert_small(&shrunk(&plan, Effort::default(), &TwoThreads));
     }
 }
 
 #[test]
-fn it_stops_when_told_and_keeps_what_it_has() {
+fn stopped_shrinking_returns_the_best_plan_so_far() {
     let plan = stale_read();
     let verdict = run(&plan, RunOptions::default()).report.verdict;
-    let shrunk = shrink(&plan, Effort::default(), &InTurn, |progress| progress.runs < 5).expect("it fails");
+    let shrunk = shrink(&plan, Effort::default(), &InTurn, |progress| progress.runs < 5)
+        .expect("the plan should fail");
     assert!(shrunk.cut_short);
     assert!(shrunk.runs <= 100);
     assert_eq!(signature(&shrunk.report.verdict), signature(&verdict));
 }
 
-/// Without operations too few are answered in any plan: that would say nothing.
+/// Any plan without operations fails the liveness check, so shrinking must keep the workload.
 #[test]
-fn a_failure_for_want_of_progress_keeps_its_clients_and_its_quiet_tail() {
+fn liveness_failure_keeps_its_clients_and_quiet_tail() {
     let mut plan = Plan { bugs: Bugs::NONE, ..stale_read() };
     let after_heal = std::time::Duration::from_secs(1);
     (plan.quiet_from.0, plan.until.0) = (2_500_000_000, 3_500_000_000);
     plan.checks.liveness = Some(Liveness { after_heal, operations: 1_000_000, core: Core::All });
     let effort = Effort { runs: 60, ..Effort::default() };
-    let shrunk = shrink(&plan, effort, &InTurn, |_| true).expect("it fails");
+    let shrunk = shrink(&plan, effort, &InTurn, |_| true).expect("the plan should fail");
     assert_eq!(signature(&shrunk.report.verdict), "liveness");
     assert_eq!((shrunk.plan.until, shrunk.plan.quiet_from), (plan.until, plan.quiet_from));
     assert_eq!((&shrunk.plan.workloads, &shrunk.plan.only), (&plan.workloads, &None));
     assert_eq!(shrunk.plan.world.clients, plan.world.clients);
-    assert!(shrunk.plan.faults.is_empty(), "no fault is needed for that");
+    assert!(shrunk.plan.faults.is_empty(), "this liveness failure should need no fault");
 }
 
 #[test]
-fn what_passes_cannot_be_shrunk() {
+fn shrinking_a_passing_plan_is_an_error() {
     let plan = Plan { bugs: Bugs::NONE, ..stale_read() };
-    let refused = shrink(&plan, Effort::default(), &InTurn, |_| true).err().expect("there is no failure");
+    let refused = shrink(&plan, Effort::default(), &InTurn, |_| true)
+        .err()
+        .expect("shrinking a passing plan should fail");
     assert_eq!(refused.verdict, Verdict::Ok);
 }

@@ -125,7 +125,7 @@ fn reworded_panic_counts_as_reproduced_only_with_the_same_digest() {
 }
 
 #[test]
-fn released_record_and_collect_observe_as_a_context_does() {
+fn released_record_and_collect_match_run_context() {
     let spec = branched_run().spec;
     let timeline = || Timeline::new("raft", spec.world.nodes, Keep::default());
     let interest = Interest { within: Time::ZERO..spec.until, enough: Time::FAR };
@@ -233,7 +233,7 @@ impl FaultTarget for VolatileRegister {
 }
 
 #[test]
-fn own_system_under_test_meets_the_nemesis_and_the_checker() {
+fn custom_system_gets_faults_and_history_checks() {
     let scenario = |faults: &str| {
         let text =
             format!("name = 'x'\n[cluster]\nnodes = 1\nprotocol = 'solo'\n[budget]\ntime = '1s'\n{faults}");

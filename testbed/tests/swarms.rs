@@ -18,11 +18,17 @@ pub(crate) fn swarm(protocol: &str, set: &[&str]) -> Scenario {
 
 fn all_values_are_drawn<R: Replica>() {
     let options = json!(R::Options::default());
-    let names: BTreeSet<&str> = options.as_object().expect("a table").keys().map(String::as_str).collect();
+    let names: BTreeSet<&str> = options
+        .as_object()
+        .expect("the options should serialise to a JSON object")
+        .keys()
+        .map(String::as_str)
+        .collect();
     assert_eq!(names, R::Options::RANGES.iter().map(|(name, _)| *name).collect(), "{}", R::NAME);
     let scenario = swarm(R::NAME, &["cluster.options={}", "swarm.options=0.7", "swarm.on=0"]);
-    let drawn: Vec<Value> =
-        (0..100).map(|seed| scenario.plan(Seed(seed), None).expect("a plan").options).collect();
+    let drawn: Vec<Value> = (0..100)
+        .map(|seed| scenario.plan(Seed(seed), None).expect("the scenario should yield a plan").options)
+        .collect();
     for (name, values) in R::Options::RANGES {
         for value in serde_json::from_str::<Vec<Value>>(values).expect(name) {
             assert!(drawn.iter().any(|options| options[name] == value), "{}: {name} = {value}", R::NAME);
@@ -44,16 +50,18 @@ fn every_option_has_a_range_and_every_value_is_drawn() {
 fn an_option_that_the_scenario_sets_is_not_drawn() {
     let scenario =
         swarm("raft", &["cluster.options={ max-inflight = 7, pre-vote = false }", "swarm.options=1"]);
-    let options = scenario.plan(Seed(0), None).expect("a plan").options;
+    let options = scenario.plan(Seed(0), None).expect("the scenario should yield a plan").options;
     assert_eq!((&options["max-inflight"], &options["timer-rule"]), (&json!(7), &json!("higher-term")));
-    assert_eq!(options.get("reads"), None, "a lease needs pre-votes");
+    assert_eq!(options.get("reads"), None, "lease reads need pre-vote, so `reads` should not be drawn");
 }
 
 #[test]
 fn extreme_slowdowns_strike_the_leader_or_hold_messages_for_seconds() {
     let has = |set, kind, measure, least, is_aimed: bool| {
         let scenario = swarm("raft", &[set]);
-        let mut faults = (0..60).flat_map(|seed| scenario.plan(Seed(seed), None).expect("a plan").faults);
+        let mut faults = (0..60).flat_map(|seed| {
+            scenario.plan(Seed(seed), None).expect("the scenario should yield a plan").faults
+        });
         faults.any(|fault| {
             let action = fault.action;
             action.kind == kind
@@ -69,7 +77,7 @@ fn extreme_slowdowns_strike_the_leader_or_hold_messages_for_seconds() {
 }
 
 #[test]
-fn each_size_reaches_its_engine() {
+fn each_engine_size_setting_changes_the_run() {
     let scenario = swarm(
         "raft",
         &[
@@ -77,12 +85,12 @@ fn each_size_reaches_its_engine() {
             "engine.memtable=2KiB",
             "workload=[{ keys = 200, value-size = \"100B\" }]",
             "budget.time=5s",
-            // A read from the system's cache is no event. With this fault each read counts.
+            // Reads from the OS page cache produce no event. This fault makes every read affect the digest.
             r#"fault=[{ name = "short", kind = "short-read", at = "0s", target = "n1", for = "5s" }]"#,
         ],
     );
     let report = |engine: &str| {
-        let mut plan = scenario.plan(Seed(0), None).expect("a plan");
+        let mut plan = scenario.plan(Seed(0), None).expect("the scenario should yield a plan");
         plan.engine = EnginePlan::parse(engine).expect(engine).to_string();
         run(&plan, RunOptions::default()).report
     };
@@ -97,7 +105,7 @@ fn each_size_reaches_its_engine() {
         "btree page=512 cache=4096",
     ];
     assert_eq!(BTreeSet::from(engines.map(|engine| report(engine).digest.0)).len(), engines.len());
-    // This bug needs a level between level 0 and the deepest.
+    // Dropping a tombstone early needs an intermediate LSM level, so finding the bug shows that `engine.level` applies.
     assert!(first_signature(&swarm("raft", &DEEP), Bug::TombstoneDroppedEarly).is_some());
     assert!(
         ["lsm page=600", "lsm level=0", "lsm pages=512", "lsm flush-every=0"]
@@ -111,9 +119,12 @@ const DEEP: [&str; 4] =
 
 fn first_signature(scenario: &Scenario, bug: Bug) -> Option<String> {
     (0..100).find_map(|seed| {
-        match run(&scenario.plan(Seed(seed), Some(bug)).expect("a plan"), RunOptions::default())
-            .report
-            .verdict
+        match run(
+            &scenario.plan(Seed(seed), Some(bug)).expect("the scenario should yield a plan"),
+            RunOptions::default(),
+        )
+        .report
+        .verdict
         {
             Verdict::Violation(finding) => Some(finding.signature),
             _ => None,
@@ -122,7 +133,7 @@ fn first_signature(scenario: &Scenario, bug: Bug) -> Option<String> {
 }
 
 #[test]
-fn a_crash_as_an_engine_flushes_finds_the_bugs_of_engines() {
+fn crash_during_engine_flush_exposes_engine_bugs() {
     let crashing = |engine: &str| {
         let fault = r#"fault=[{ kind = "crash", when = "engine-flush-pending && node == n2", probability = 0.2, restart-after = "5ms" }]"#;
         let engine = format!("cluster.engine={engine}");
@@ -133,8 +144,11 @@ fn a_crash_as_an_engine_flushes_finds_the_bugs_of_engines() {
         [("lsm", Bug::LogRemovedBeforeManifest), ("btree-rollback", Bug::RollbackJournalNotSynced)]
     {
         assert!(first_signature(&crashing(engine), bug).is_some(), "{bug}");
-        let report =
-            run(&crashing(engine).plan(Seed(0), None).expect("a plan"), RunOptions::default()).report;
+        let report = run(
+            &crashing(engine).plan(Seed(0), None).expect("the scenario should yield a plan"),
+            RunOptions::default(),
+        )
+        .report;
         assert_eq!(report.verdict, Verdict::Ok, "{engine}");
         assert!(
             !report.fired.is_empty() && report.fired.iter().all(|fired| fired.what.starts_with("crash n2"))
@@ -150,7 +164,7 @@ fn unequal_states_and_instability_are_findings() {
             r#"swarm.kinds=["partition", "crash"]"#,
             "swarm.on=1",
             "swarm.options=0",
-            // Instability counts only if it recurs under unchanged faults.
+            // Use long, single faults: the stability monitor reports only disruptions that recur under the same faults.
             "swarm.for=4s",
             "swarm.at-once=1",
             "cluster.learners=0",
@@ -168,7 +182,9 @@ fn unequal_states_and_instability_are_findings() {
 
 #[test]
 fn budgets_lapse_when_the_scenario_is_changed() {
-    let budgets = |set| swarm("raft", set).plan(Seed(0), None).expect("a plan").expectations.len();
+    let budgets = |set| {
+        swarm("raft", set).plan(Seed(0), None).expect("the scenario should yield a plan").expectations.len()
+    };
     assert_eq!(
         [budgets(&[]), budgets(&["cluster.nodes=9"]), budgets(&["cluster.nodes=9", "check.cost.bytes=5"])],
         [3, 0, 3]
@@ -187,7 +203,7 @@ fn the_observed_order_decides_a_congested_run_without_a_search() {
     ];
     let scenario = swarm("multi-paxos", &set);
     for seed in 0..10 {
-        let plan = scenario.plan(Seed(seed), None).expect("a plan");
+        let plan = scenario.plan(Seed(seed), None).expect("the scenario should yield a plan");
         assert_eq!(run(&plan, RunOptions::default()).report.verdict, Verdict::Ok, "seed {seed}");
     }
 }

@@ -25,43 +25,49 @@ fn report(plan: &Plan) -> Report {
 fn a_plan_gives_the_same_run_again_and_from_its_text() {
     for row in ["raft-lsm", "zab-btree", "solo-lsm"] {
         let scenario = scenario(SWARM, Some(row));
-        let plan = scenario.plan(Seed(3), None).expect("it can be planned");
-        let text = serde_json::to_string(&plan).expect("a plan is plain data");
-        let read: Plan = serde_json::from_str(&text).expect("a plan is read back");
+        let plan = scenario.plan(Seed(3), None).expect("the scenario should yield a plan");
+        let text = serde_json::to_string(&plan).expect("a plan should serialise");
+        let read: Plan = serde_json::from_str(&text).expect("the serialised plan should parse");
         assert_eq!(read, plan);
         assert_eq!(report(&read).digest, report(&plan).digest, "{row}");
-        let other = scenario.plan(Seed(4), None).expect("it can be planned");
-        assert_ne!(report(&other).digest, report(&plan).digest, "{row}: another seed is another run");
+        let other = scenario.plan(Seed(4), None).expect("the scenario should yield a plan");
+        assert_ne!(
+            report(&other).digest,
+            report(&plan).digest,
+            "{row}: different seeds should give different digests"
+        );
     }
 }
 
-/// Requests of transactions are in flight as operations are, each to the group that it asks.
+/// A transaction's request counts as in flight at the group that it was sent to, like a key-value operation.
 #[test]
 fn leaders_change_while_transactions_wait_for_a_write() {
-    let plan = scenario("percolator/quickstart.toml", None).plan(Seed(0), None).expect("it can be planned");
+    let plan = scenario("percolator/quickstart.toml", None)
+        .plan(Seed(0), None)
+        .expect("the scenario should yield a plan");
     let Report { seen, transactions, .. } = report(&plan);
     let with_write = seen.leader_changes_with_write_in_flight;
     assert!(0 < with_write && with_write < seen.leader_changes, "{with_write} of {}", seen.leader_changes);
-    let counts = transactions.expect("they ran");
+    let counts = transactions.expect("the report should have transaction counts");
     assert!(
         counts.requests > 2 * counts.committed,
-        "each asks for a timestamp, and reads or writes: {counts:?}"
+        "each commit should take more than two requests: {counts:?}"
     );
 }
 
-/// Nobody can reach the keys of a region that is being moved. A sweep found that a move could wait for seconds after the faults.
+/// A region's keys are unavailable while it moves, so an interrupted move must finish soon after the faults end.
 #[test]
-fn a_move_that_faults_interrupt_is_finished_once_they_end() {
+fn interrupted_region_move_finishes_after_faults_end() {
     let scenario = scenario(SWARM, Some("multi-paxos-lsm"));
-    let plan = scenario.plan(Seed(500_083), None).expect("it can be planned");
+    let plan = scenario.plan(Seed(500_083), None).expect("the scenario should yield a plan");
     assert_eq!(report(&plan).verdict, Verdict::Ok);
 }
 
-/// Shrinking leaves operations out: also all of one client, and all there are.
+/// Shrinking may remove any operations, including all of one client or all of the run.
 #[test]
-fn what_is_left_out_of_a_plan_is_not_run_and_the_rest_is() {
+fn plan_runs_exactly_the_listed_operations() {
     let scenario = scenario(SWARM, Some("raft-lsm"));
-    let whole = scenario.plan(Seed(3), None).expect("it can be planned");
+    let whole = scenario.plan(Seed(3), None).expect("the scenario should yield a plan");
     let invoked = run(&whole, RunOptions::default()).invoked;
     let kept = |only: &[(ClientId, u64)]| {
         let mut plan = Plan { only: Some(only.to_vec()), ..whole.clone() };
@@ -78,7 +84,7 @@ fn what_is_left_out_of_a_plan_is_not_run_and_the_rest_is() {
     assert_eq!(kept(&some), some);
 }
 
-/// A bug, the scenario, its row and the seed with which it shows, and what all findings of that kind share.
+/// A bug, the scenario, its row and seed that trigger it, and the expected signature.
 const PLANTED: [(Bug, &str, Option<&str>, u64, &str); 14] = [
     (Bug::LatePrewriteAccepted, SWARM, Some("raft-lsm"), 9, "primary-forgotten"),
     (Bug::RollbackCollapsed, SWARM, Some("raft-lsm"), 18, "isolation/G0"),
@@ -97,10 +103,11 @@ const PLANTED: [(Bug, &str, Option<&str>, u64, &str); 14] = [
 ];
 
 #[test]
-fn every_planted_bug_shows_and_is_named() {
+fn transaction_bugs_fail_with_their_expected_signatures() {
     for (bug, file, row, seed, signature) in PLANTED {
-        let mut plan = scenario(file, row).plan(Seed(seed), Some(bug)).expect("it can be planned");
-        // Some of these bugs make replicas differ before any client can notice.
+        let mut plan =
+            scenario(file, row).plan(Seed(seed), Some(bug)).expect("the scenario should yield a plan");
+        // Disable `states-equal`: for some bugs it fires before the client-visible violation that is expected here.
         let mut for_clients = plan.clone();
         for_clients.checks.monitors.retain(|monitor| monitor != "states-equal");
         match report(&for_clients).verdict {
@@ -113,33 +120,41 @@ fn every_planted_bug_shows_and_is_named() {
     }
 }
 
-/// What a run hands on is what it was judged by: judged again, from a file, it shows the same.
+/// An exported history is the one that the run checked, so checking it again from a file gives the same result.
 #[test]
-fn a_recorded_history_is_judged_as_the_run_was() {
+fn exported_history_gives_the_same_anomaly() {
     let violation = |bug, row, seed| {
         let plan = scenario(SWARM, row).plan(Seed(seed), Some(bug));
-        let plan = plan.expect("it can be planned");
+        let plan = plan.expect("the scenario should yield a plan");
         let run = run(&plan, RunOptions::default());
-        let recording = run.recording(plan.recorded().expect("it appends to lists"));
-        let again = jsonl::read(&jsonl::write(&recording)).expect("it was just written");
-        let judged = again.judge_transactions::<lists::Action>().expect("it is well formed");
-        let anomaly = judged.report.first_against(Level::StrongSnapshotIsolation).expect("the bug shows");
-        let Verdict::Violation(finding) = run.report.verdict else { panic!("the bug shows in the run, too") };
+        let recording = run.recording(plan.recorded().expect("the workload should record list appends"));
+        let again = jsonl::read(&jsonl::write(&recording)).expect("the exported history should parse");
+        let judged = again.judge_transactions::<lists::Action>().expect("the history should be well formed");
+        let anomaly = judged
+            .report
+            .first_against(Level::StrongSnapshotIsolation)
+            .expect("the history should have an anomaly");
+        let Verdict::Violation(finding) = run.report.verdict else {
+            panic!("the run should fail with the bug")
+        };
         assert_eq!(finding.signature, format!("isolation/{}", anomaly.kind));
-        assert_eq!(finding.evidence[0], anomaly.sentence.split("; ").next().expect("a sentence"));
+        assert_eq!(
+            finding.evidence[0],
+            anomaly.sentence.split("; ").next().expect("split yields at least one part")
+        );
     };
     violation(Bug::RollbackCollapsed, Some("raft-lsm"), 18);
     violation(Bug::CommitBelowRead, Some("raft-lsm"), 9);
 }
 
 #[test]
-fn not_every_scenario_of_transactions_leaves_a_history() {
+fn recorded_history_kind_depends_on_the_workloads() {
     let recorded = |kinds: &[&str]| {
         let workload = |kind| format!("[[workload]]\nkind = \"{kind}\"\nkeys = 4\n");
         let workloads: String = kinds.iter().map(workload).collect();
         let text = format!("name = \"x\"\n[transactions]\n{workloads}");
-        let scenario = Scenario::parse("x.toml", &text, &[]).expect("it is well formed");
-        scenario.plan(Seed(0), None).expect("it can be planned").recorded()
+        let scenario = Scenario::parse("x.toml", &text, &[]).expect("the scenario should parse");
+        scenario.plan(Seed(0), None).expect("the scenario should yield a plan").recorded()
     };
     assert_eq!(recorded(&["bank", "long-fork", "list-append"]), Ok(Recorded::Lists));
     assert_eq!(recorded(&["rw-register", "timestamps"]), Ok(Recorded::Registers));
@@ -148,13 +163,13 @@ fn not_every_scenario_of_transactions_leaves_a_history() {
 }
 
 #[test]
-fn write_skew_is_seen_under_snapshots_and_never_where_transactions_are_serializable() {
+fn write_skew_occurs_only_under_snapshot_isolation() {
     let skews = |row| {
         let scenario = scenario("percolator/write-skew.toml", Some(row));
         let of_seed = |seed| {
-            let report = report(&scenario.plan(Seed(seed), None).expect("it can be planned"));
+            let report = report(&scenario.plan(Seed(seed), None).expect("the scenario should yield a plan"));
             assert_eq!(report.verdict, Verdict::Ok, "{row}, seed {seed}");
-            report.transactions.expect("clients ran transactions").write_skews
+            report.transactions.expect("the report should have transaction counts").write_skews
         };
         (0..5).map(of_seed).sum::<u64>()
     };

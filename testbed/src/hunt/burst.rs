@@ -1,7 +1,8 @@
 //! A burst: the faults of a swarm after a branch.
 //!
 //! A swarm spreads many kinds thinly over a run. A deep bug needs few kinds, close together and often on one node. So a
-//! burst picks a few kinds and chooses its own times. It keeps to the swarm's kinds, magnitudes, durations and `at-once`.
+//! burst picks a few kinds and chooses its own times. It keeps to the swarm's kinds, magnitudes, durations and
+//! `at-once`.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -21,8 +22,7 @@ use crate::planning::schedule::{MOMENTS, make_extreme, open, thinned, usual};
 use crate::scenario::fault::SwarmSpec;
 use crate::spec::RunSpec;
 
-/// The faults that change who takes part, each with the event that it waits for, if any. Without one of them, little
-/// happens in a replicated system.
+/// Faults that change which nodes participate, each with an optional triggering event. Most replication bugs need one.
 const DISRUPTIONS: &[(Kind, Option<Event>)] = &[
     (Kind::Crash, None),
     (Kind::Crash, None),
@@ -96,27 +96,28 @@ impl Burst<'_> {
         let node = self.focus(rng);
         let mut faults: Vec<_> = tactics.iter().flat_map(|tactic| self.follow(*tactic, node, rng)).collect();
         for _ in 0..self.node.map_or(0, |_| rng.random_range(0..3)) {
-            let kind = *REFLEXES.choose(rng).expect("there are some");
+            let kind = *REFLEXES.choose(rng).expect("REFLEXES is not empty");
             let lasts = spread(self.shortest(kind == Kind::Crash), self.swarm.lasts.max(), rng);
             faults.extend(self.reflex(kind, lasts, node, rng));
         }
         thinned(faults, self.heal(past, rng), self.swarm.at_once.draw(rng))
     }
 
-    /// Draws a siege instead: one long partition and nothing else. Instability shows only while the faults stay the same.
+    /// Draws a siege instead: one long partition and nothing else. Instability shows only while the faults stay the
+    /// same.
     pub(super) fn siege(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
         let partition = self.reflex(Kind::Partition, self.swarm.lasts.max(), self.focus(rng), rng);
         thinned(Vec::from_iter(partition), self.heal(past, rng), self.swarm.at_once.draw(rng))
     }
 
-    /// Draws a relapse instead: one node restarts again and again, while its disk is in one kind of trouble. A recovery
-    /// reads what nothing else reads, and few faults of a swarm overlap one.
+    /// Draws a relapse instead: one node restarts again and again, while its disk is in one kind of trouble. Some data
+    /// is read only during recovery, and a swarm's faults rarely overlap a recovery.
     pub(super) fn relapse(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
         let (node, left) = (self.focus(rng), self.spec.quiet_from.since(self.at));
-        // A node that has lost durable data does not restart.
+        // Exclude faults that destroy durable data, because the node would then stay down.
         let is_trouble = |kind: &&Kind| kind.troubles_disk() && !kind.takes_durable(&Settings::new());
         let troubles: Vec<_> = self.swarm.kinds.iter().filter(is_trouble).collect();
-        // A slow disk has many writes in flight when it loses power.
+        // Also slow the disk half of the time, so that more writes are in flight at each crash.
         let lasting = troubles.choose(rng).map(|kind| **kind).into_iter();
         let lasting = lasting.chain(rng.random_bool(0.5).then_some(Kind::SlowDisk));
         let mut planned: Vec<_> = lasting.map(|kind| (kind, self.at, self.swarm.lasts.max())).collect();
@@ -131,7 +132,7 @@ impl Burst<'_> {
             if rng.random_bool(self.swarm.extreme.max().0) {
                 make_extreme(&mut action);
             }
-            // A recovery is short, so a mild trouble would miss it.
+            // Use the highest fault rate: recovery does little I/O, so a low rate would rarely hit it.
             action.measures.entry(Measure::Share).and_modify(|share| *share = Draw::Fixed(share.max()));
             action.aim = Targets::Nodes(vec![Target::Node(node)]);
             fault(Trigger::At(at), action.drawn(rng))
@@ -148,7 +149,8 @@ impl Burst<'_> {
         kind != Kind::Chance && self.swarm.kinds.contains(&kind) && self.swarm.on.max().0 > 0.0
     }
 
-    /// A short outage is a restart. A short slowdown or partition is nothing.
+    /// The minimum duration of a fault. A brief outage still forces a restart, but a brief slowdown or partition has no
+    /// effect.
     fn shortest(&self, is_restart: bool) -> Duration {
         let (min, max) = (self.swarm.lasts.min(), self.swarm.lasts.max());
         if is_restart { min } else { min.max(max / 32) }
@@ -189,7 +191,8 @@ impl Burst<'_> {
             make_extreme(&mut action);
         }
         if let Some(moment) = moment {
-            // A recovery flushes too. A node that crashed at most flushes would never get further.
+            // Trigger less often on flushes. Recovery also flushes, so a node that crashed on most flushes would never
+            // recover.
             let probability = f64::between(0.025, 0.225, habit) * if awaits_flush { 1.0 } else { 4.0 };
             let condition = Predicate::Event(moment);
             return vec![fault(
@@ -234,7 +237,7 @@ impl Burst<'_> {
             let fault = entry.fault_mut().filter(|fault| fault.name.starts_with(PREFIX))?;
             let (begun, lasts) = (*at, fault.action.lasts.as_mut()?);
             let least = (self.at.since(begun) + Duration::from_nanos(1)).max(self.swarm.lasts.min());
-            // The steps of a swizzle depend on its length, so shortening it would change the past.
+            // Never shorten a swizzle: its timing depends on its duration, so events before the branch would change.
             if least < lasts.max() && fault.action.kind != Kind::Swizzle && rng.random_bool(0.5) {
                 *lasts = Draw::Fixed(least);
             }
@@ -255,7 +258,7 @@ pub(super) fn interrupts_flush(fault: &PlannedFault) -> bool {
         && matches!(&fault.trigger, Trigger::When { condition, .. } if *condition == flush)
 }
 
-/// Turns a fault on a single node against this one.
+/// Retargets a single-node fault at `node`.
 fn aim_at(aim: &mut Targets, node: NodeId) {
     let first = match aim {
         Targets::Nodes(targets) | Targets::Shape(_, targets) => targets.first_mut(),

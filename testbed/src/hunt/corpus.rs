@@ -14,7 +14,7 @@ use crate::planning::branch::Strike;
 const COMMON: u32 = 64;
 /// After so many trials from one trunk, any other run to the same state replaces it. It may be a dead end.
 const TRIED: u32 = 8;
-/// Further states but hazards are ignored, which bounds the memory.
+/// The maximum number of states, which bounds memory. Hazards are still added beyond it.
 const STATES_MAX: usize = 1 << 16;
 /// The events of a typical trial after its branch.
 const FUTURE: u64 = 2000;
@@ -34,7 +34,7 @@ pub(super) struct Trunk {
     pub(super) tactics: Vec<u32>,
 }
 
-struct State {
+struct CorpusEntry {
     trunk: Arc<Trunk>,
     visit: Visit,
     trials: u32,
@@ -42,14 +42,14 @@ struct State {
     tried: u32,
 }
 
-/// Each state after the sum of the weights up to it.
-type Lots = Vec<(f64, u64)>;
+/// Pairs of a cumulative weight and a state, for weighted sampling.
+type CumulativeWeights = Vec<(f64, u64)>;
 
 #[derive(Default)]
 pub(super) struct Corpus {
-    states: BTreeMap<u64, State>,
-    hazards: Lots,
-    others: Lots,
+    states: BTreeMap<u64, CorpusEntry>,
+    hazards: CumulativeWeights,
+    others: CumulativeWeights,
 }
 
 impl Corpus {
@@ -79,7 +79,7 @@ impl Corpus {
                 let trials = self.states.get(&visit.state).map_or(0, |known| known.trials);
                 self.states.insert(
                     visit.state,
-                    State { trunk: Arc::clone(&trunk), visit: *visit, trials, tried: 0 },
+                    CorpusEntry { trunk: Arc::clone(&trunk), visit: *visit, trials, tried: 0 },
                 );
             }
         }
@@ -100,23 +100,23 @@ impl Corpus {
     /// A state gets a share of the processor time that is inverse to the number of its trials, and to the cost of one.
     pub(super) fn weigh(&mut self) {
         (self.hazards, self.others) = Default::default();
-        for State { visit, trials, .. } in self.states.values() {
-            let (lots, worth) = match visit.nearness {
+        for CorpusEntry { visit, trials, .. } in self.states.values() {
+            let (weights, worth) = match visit.nearness {
                 Nearness::Unknown => (&mut self.others, 1.0),
                 Nearness::Hazardous => (&mut self.hazards, 1.0),
                 Nearness::Alarming => (&mut self.hazards, ALARMING),
             };
             let cost = (visit.events + FUTURE) as f64;
             let weight = worth / (f64::from(*trials).max(1.0) * cost * cost);
-            lots.push((lots.last().map_or(0.0, |(sum, _)| *sum) + weight, visit.state));
+            weights.push((weights.last().map_or(0.0, |(sum, _)| *sum) + weight, visit.state));
         }
     }
 
     pub(super) fn pick(&self, rng: &mut impl Rng) -> Option<(&Trunk, &Visit)> {
         let is_hazard = rng.random_bool(HAZARDS) && !self.hazards.is_empty();
-        let lots = if is_hazard { &self.hazards } else { &self.others };
-        let drawn = rng.random::<f64>() * lots.last()?.0;
-        let state = &self.states[&lots[lots.partition_point(|(sum, _)| *sum < drawn)].1];
+        let weights = if is_hazard { &self.hazards } else { &self.others };
+        let drawn = rng.random::<f64>() * weights.last()?.0;
+        let state = &self.states[&weights[weights.partition_point(|(sum, _)| *sum < drawn)].1];
         Some((&state.trunk, &state.visit))
     }
 }

@@ -154,7 +154,8 @@ impl<'a> Hunt<'a> {
                 (Trunk { seed: spec.seed, strikes: strikes(&report.fired, spec.branches()), tactics }, visits)
             });
         } else if matches!(report.verdict, Verdict::Violation(_)) {
-            // The run may have ended early. What counts is the verdict that a replay will have.
+            // Coverage collection can end a run early. Repeat the run without it to get the verdict that a replay will
+            // have.
             report = run_spec_within(spec, RunContext::default(), exceeded)?.report;
         }
         (trial.verdict, trial.digest, trial.events) = (report.verdict, report.digest, report.world.events);
@@ -209,7 +210,7 @@ impl<'a> Hunt<'a> {
         let tactics = burst::tactics(picked.map_or(&[], |(trunk, _)| &trunk.tactics), rng);
         let (trunk, visit) = match picked {
             Some((trunk, visit)) if !rng.random_bool(ELSEWHERE) => (trunk, Some(visit)),
-            // Good tactics are also tried in other worlds.
+            // Start from a new seed. Inherited tactics are kept, so they are also tried on other configurations.
             _ => (&fresh, None),
         };
         let origin = visit.map_or(Origin::Root, |visit| Origin::State(visit.state));
@@ -224,13 +225,14 @@ impl<'a> Hunt<'a> {
         rng: &mut ChaCha8Rng,
     ) -> Result<RunSpec, ScenarioError> {
         let mut spec = self.scenario.spec(trunk.seed, self.bug)?;
-        // Before or after the faults of that very moment.
+        // Add 0 or 1 ns, to branch either before or after the faults that fire at the time of the visit.
         let at = visit.map_or(Time::ZERO, |visit| Time(visit.at.0 + rng.random_range(0..2)));
         let (whole, tail) = (spec.quiet_from.since(Time::ZERO), spec.until.since(spec.quiet_from));
         let swarm = self.scenario.swarm.as_ref();
         let siege = swarm.filter(|_| rng.random_bool(SIEGES));
         let is_relapse = swarm.is_some() && siege.is_none() && rng.random_bool(RELAPSES);
-        // A new world needs time to get anywhere. A rare state is soon gone.
+        // A run from a new seed needs a long fault period to reach rare states. A branch at a rare state needs only a
+        // short one.
         let length = match (siege, visit) {
             (Some(swarm), _) => swarm.lasts.max(),
             (None, Some(_)) => spread(whole / 16, whole / 3, rng),
@@ -238,7 +240,7 @@ impl<'a> Hunt<'a> {
         };
         spec.quiet_from = spec.quiet_from.min(at + length);
         spec.until = spec.until.min(spec.quiet_from + tail.max(3 * HEALING));
-        // They are about whole runs.
+        // Expectations hold only for full-length runs, and this run is shortened.
         spec.expectations.clear();
         let mut past = past(&trunk.strikes, at);
         let mut branch = Branch { at, seed: Seed(rng.random::<u32>().into()), pace: 1.0 };
@@ -251,14 +253,15 @@ impl<'a> Hunt<'a> {
                 None => burst.draw(tactics, &mut past, rng),
             });
         }
-        // Only a busy node has writes in flight when it crashes.
+        // Lower the client rate to save events, unless the faults need writes in flight (relapses and crashes during a
+        // flush).
         if !is_relapse && !future.iter().any(burst::interrupts_flush) {
             let rate: f64 = spec.workloads.iter().map(|workload| workload.rate).sum();
-            let operations = OPERATIONS.choose(rng).expect("there are some");
+            let operations = OPERATIONS.choose(rng).expect("OPERATIONS is not empty");
             branch.pace =
                 nano((operations / (rate * spec.quiet_from.since(at).as_secs_f64())).clamp(1e-6, 1.0));
         }
-        // The nemesis ends all other faults in time, but it does not know the fault points of programs.
+        // End a program's fault points before the quiet tail. The nemesis does this for all other faults.
         let quiet_from = spec.quiet_from;
         for point in spec.faults_mut() {
             let left = quiet_from.since(due(point));

@@ -4,8 +4,8 @@ use contract::Time;
 use serde::{Deserialize, Serialize};
 use sim::rng::Keys;
 
-use super::Choices;
-use super::schedule::Faults;
+use super::RandomStreams;
+use super::schedule::FaultPlanner;
 use crate::plan::{Branch, Kind, PlannedFault, Trigger};
 use crate::registry;
 use crate::report::Fired;
@@ -20,8 +20,8 @@ pub(crate) struct Strike {
     pub(crate) entry: ScheduleEntry,
 }
 
-/// Turns the entries of a report that had an effect into schedule entries. `branches` are those of the report's run, and
-/// `trigger` chooses each fault's trigger.
+/// Turns the entries of a report that had an effect into schedule entries. `branches` are those of the report's run,
+/// and `trigger` chooses each fault's trigger.
 pub(crate) fn reschedule(
     fired: &[Fired],
     mut branches: impl Iterator<Item = Branch>,
@@ -30,7 +30,7 @@ pub(crate) fn reschedule(
     let strike = |fired: &Fired| {
         let action = fired.action.clone()?;
         let entry = match action.kind {
-            // A report lists the branches in the order of the schedule.
+            // The report and the schedule list branches in the same order, so take the next one.
             Kind::Branch => branches.next()?.into(),
             _ => PlannedFault { id: 0, name: fired.name.clone(), trigger: trigger(fired), action }.into(),
         };
@@ -39,8 +39,8 @@ pub(crate) fn reschedule(
     fired.iter().filter_map(strike).collect()
 }
 
-/// The trigger that repeats a fault exactly. A time would not do for a fault with a cause: a node can restart and reach a
-/// condition in the same instant.
+/// The trigger that repeats a fault exactly. A time would not do for a fault with a cause: a node can restart and reach
+/// a condition in the same instant.
 pub(crate) fn exact_trigger(fired: &Fired) -> Trigger {
     fired.cause.clone().map_or(Trigger::At(fired.at), Trigger::Nth)
 }
@@ -104,10 +104,11 @@ impl Scenario {
         swarm: Option<&SwarmSpec>,
     ) -> Vec<PlannedFault> {
         let nodes = spec.world.nodes;
-        let (choices, versions) = (Choices(Keys::new(branch.seed)), registry::versions(&spec.system));
-        let planner = Faults { choices, nodes, zones: &spec.zones, quiet_from: spec.quiet_from, versions };
+        let (choices, versions) = (RandomStreams(Keys::new(branch.seed)), registry::versions(&spec.system));
+        let planner =
+            FaultPlanner { choices, nodes, zones: &spec.zones, quiet_from: spec.quiet_from, versions };
         let mut rules = self.faults.clone();
-        // A shrunk plan may have fewer nodes than its scenario.
+        // A shrunk spec may have fewer nodes than its scenario.
         rules.retain(|rule| {
             rule.action.aim.targets().iter().all(|it| it.node().is_none_or(|node| node.0 <= nodes))
         });

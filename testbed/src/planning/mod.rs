@@ -17,7 +17,7 @@ use run::cost::COSTS;
 use sim::config::{self, Bandwidth, CpuConfig, DiskConfig, LinkRule, Machine, NetConfig, WorldConfig};
 use sim::rng::{Keys, Purpose};
 
-use schedule::Faults;
+use schedule::FaultPlanner;
 
 use crate::measure::Expectation;
 use crate::plan::{
@@ -26,7 +26,7 @@ use crate::plan::{
 use crate::plan::{Draw, Drawable, nano};
 use crate::registry::{self, STABILITY};
 use crate::scenario::latency::Latency;
-use crate::scenario::scalar::{Drawn, Share};
+use crate::scenario::scalar::{DrawField, Share};
 use crate::scenario::sections::{Cluster, Workload};
 use crate::scenario::{Scenario, ScenarioError, numbered};
 use crate::spec::{EngineSpec, RunSpec, SystemSpec};
@@ -34,11 +34,11 @@ use crate::workload::{own_operations, transactions};
 
 const PURPOSE: Purpose = Purpose::new("plan");
 
-/// The random streams of one plan.
+/// The random streams of one spec.
 #[derive(Clone, Copy)]
-pub(super) struct Choices(Keys);
+pub(super) struct RandomStreams(Keys);
 
-impl Choices {
+impl RandomStreams {
     pub(super) fn stream(self, path: &str, position: u64) -> ChaCha8Rng {
         let mut stream = self.0.stream(PURPOSE, hash(path));
         stream.set_stream(position);
@@ -57,13 +57,14 @@ pub(super) fn hash(text: &str) -> u64 {
 }
 
 impl Scenario {
-    /// The run of one seed, with a bug planted if one is named. The same scenario, seed and bug always give the same spec.
+    /// The run of one seed, with a bug planted if one is named. The same scenario, seed and bug always give the same
+    /// spec.
     ///
     /// # Errors
     /// If the protocol refuses the options that this seed draws.
     pub fn spec(&self, seed: Seed, bug: Option<Bug>) -> Result<RunSpec, ScenarioError> {
         let file = &self.file;
-        let choices = Choices(Keys::new(seed));
+        let choices = RandomStreams(Keys::new(seed));
         let cluster = &file.cluster;
         let nodes = choices.make("cluster.nodes", &cluster.nodes.value);
         let founders = founders(cluster, nodes, choices);
@@ -91,7 +92,8 @@ impl Scenario {
         monitors.extend(file.check.stability.then(|| STABILITY.to_owned()));
         let zones = self.zones();
         let net = self.net(choices);
-        let between = config::net_profile(file.net.between_zones.text).expect("a known profile");
+        let between = config::net_profile(file.net.between_zones.text)
+            .expect("the profile name was validated during parsing");
         let between = NetConfig { latency: between.latency, ..net };
         let transactions = self.transactions(choices);
         let promised = transactions.as_ref().map_or("linearizable", |store| store.isolation.promises());
@@ -143,23 +145,26 @@ impl Scenario {
             let message = "there is no version to which a node could be upgraded";
             return Err(self.error_at(&fault.span, message));
         }
-        let faults = Faults { choices, nodes, zones: &spec.zones, quiet_from, versions };
+        let faults = FaultPlanner { choices, nodes, zones: &spec.zones, quiet_from, versions };
         spec.schedule = faults.plan(&self.faults, self.swarm.as_ref()).into_iter().map(Into::into).collect();
         Ok(spec)
     }
 
     /// Draws a share of the options that the scenario leaves open. A value that conflicts with others is skipped.
-    fn vary(&self, system: &mut SystemSpec, voters: usize, choices: Choices) {
+    fn vary(&self, system: &mut SystemSpec, voters: usize, choices: RandomStreams) {
         let Some(swarm) = &self.file.swarm else { return };
         let (share, protocol) =
             (choices.make("swarm.options", &swarm.value.options).0, self.file.cluster.protocol.text);
-        for (name, values) in registry::find(protocol).expect("a known name").ranges {
+        for (name, values) in
+            registry::find(protocol).expect("the protocol name was validated during parsing").ranges
+        {
             let rng = &mut choices.stream(&format!("swarm.options.{name}"), 0);
             if system.options.get(name).is_some() || !rng.random_bool(share) {
                 continue;
             }
-            let values: Vec<serde_json::Value> = serde_json::from_str(values)
-                .unwrap_or_else(|error| panic!("the range of {protocol}'s {name} is a JSON array: {error}"));
+            let values: Vec<serde_json::Value> = serde_json::from_str(values).unwrap_or_else(|error| {
+                panic!("the range of {protocol}'s {name} must be a JSON array: {error}")
+            });
             let Some(value) = values.choose(rng) else { continue };
             let mut varied = system.clone();
             varied.options[name] = value.clone();
@@ -169,7 +174,7 @@ impl Scenario {
         }
     }
 
-    fn engine(&self, choices: Choices) -> EngineSpec {
+    fn engine(&self, choices: RandomStreams) -> EngineSpec {
         let given = &self.file.engine;
         let sizes = [
             ("engine.page", &given.page),
@@ -189,7 +194,7 @@ impl Scenario {
         engine
     }
 
-    fn machine(&self, choices: Choices) -> Option<Machine> {
+    fn machine(&self, choices: RandomStreams) -> Option<Machine> {
         let given = &self.file.machine.as_ref()?.value;
         let mut machine = Machine::new(choices.make("machine.cores", &given.cores.value));
         let costs = [
@@ -210,13 +215,17 @@ impl Scenario {
         Some(machine)
     }
 
-    fn transactions(&self, choices: Choices) -> Option<TransactionPlan> {
+    fn transactions(&self, choices: RandomStreams) -> Option<TransactionPlan> {
         let given = &self.file.transactions.as_ref()?.value;
         let workloads = self.workloads(choices);
         Some(TransactionPlan {
             shards: choices.make("transactions.shards", &given.shards.value),
             spares: choices.make("transactions.spares", &given.spares),
-            keys: workloads.iter().map(|workload| workload.keys).max().expect("there is a workload"),
+            keys: workloads
+                .iter()
+                .map(|workload| workload.keys)
+                .max()
+                .expect("a validated scenario has at least one workload"),
             mode: choices.make("transactions.commit", &given.commit),
             isolation: choices.make("transactions.isolation", &given.isolation),
             lock_ttl: choices.make("transactions.lock-ttl", &given.lock_ttl),
@@ -240,13 +249,14 @@ impl Scenario {
         })
     }
 
-    fn net(&self, choices: Choices) -> NetConfig {
+    fn net(&self, choices: RandomStreams) -> NetConfig {
         let net = &self.file.net;
-        let mut config = config::net_profile(net.profile.text).expect("a known profile");
+        let mut config =
+            config::net_profile(net.profile.text).expect("the profile name was validated during parsing");
         if let Some(given) = &net.latency {
             config.latency = latency("net.latency", &given.value, choices);
         }
-        let shares: [(&str, &Option<Drawn<Share>>, &mut f64); 4] = [
+        let shares: [(&str, &Option<DrawField<Share>>, &mut f64); 4] = [
             ("net.loss", &net.loss, &mut config.loss),
             ("net.duplicate", &net.duplicate, &mut config.duplicate),
             ("net.corrupt", &net.corrupt, &mut config.corrupt),
@@ -277,7 +287,7 @@ impl Scenario {
         let zones = self.file.net.zones.iter().flat_map(|zones| &zones.value);
         let node = |target: &Target| match target {
             Target::Node(node) => *node,
-            other => unreachable!("{other} was refused as a member of a zone"),
+            other => unreachable!("validation allows only nodes in a zone, but found {other}"),
         };
         zones.map(|zone| zone.value.iter().map(|at| node(&at.value)).collect()).collect()
     }
@@ -288,7 +298,7 @@ impl Scenario {
         given.map(|some| Sometimes { situation: some.situation.to_owned(), share: some.share.0 }).collect()
     }
 
-    fn expectations(&self, choices: Choices, end: Time) -> Vec<Expectation> {
+    fn expectations(&self, choices: RandomStreams, end: Time) -> Vec<Expectation> {
         let expected = self.file.expectations.iter().map(|at| &at.value).map(|expected| {
             let name = &expected.name.value;
             let at = |field, draw| Time::ZERO + choices.make(&format!("expect.{name}.{field}"), draw);
@@ -302,8 +312,9 @@ impl Scenario {
         expected.chain(self.budgets(choices, end)).collect()
     }
 
-    /// Budgets are learnt from one scenario, and say nothing about a changed one.
-    fn budgets(&self, choices: Choices, end: Time) -> impl Iterator<Item = Expectation> {
+    /// The cost budgets. They were measured for the unchanged scenario, so overrides disable them unless one sets a
+    /// budget.
+    fn budgets(&self, choices: RandomStreams, end: Time) -> impl Iterator<Item = Expectation> {
         let set = &self.source().set;
         let hold = set.is_empty() || set.iter().any(|set| set.starts_with("check.cost"));
         let given = &self.file.check.cost;
@@ -313,16 +324,19 @@ impl Scenario {
         })
     }
 
-    fn workloads(&self, choices: Choices) -> Vec<WorkloadPlan> {
+    fn workloads(&self, choices: RandomStreams) -> Vec<WorkloadPlan> {
         let given = self.file.workloads.iter().map(|workload| &workload.value);
         let names = numbered(given.clone().map(|workload| (None, workload.kind.value.text)));
-        let serves = registry::find(self.file.cluster.protocol.text).expect("a known name").operations;
+        let serves = registry::find(self.file.cluster.protocol.text)
+            .expect("the protocol name was validated during parsing")
+            .operations;
         names.iter().zip(given).map(|(name, given)| workload(name, given, serves, choices)).collect()
     }
 
-    fn disk(&self, choices: Choices) -> DiskConfig {
+    fn disk(&self, choices: RandomStreams) -> DiskConfig {
         let disk = &self.file.disk;
-        let mut config = config::disk_profile(disk.profile.text).expect("a known profile");
+        let mut config =
+            config::disk_profile(disk.profile.text).expect("the profile name was validated during parsing");
         let fields = [
             ("disk.read", &disk.read, &mut config.read),
             ("disk.write", &disk.write, &mut config.write),
@@ -336,20 +350,20 @@ impl Scenario {
         }
         if let Some(given) = &disk.torn_unit {
             let unit = choices.make("disk.torn-unit", &given.value).0;
-            config.torn_unit = u16::try_from(unit).expect("a checked torn unit is small");
+            config.torn_unit = u16::try_from(unit).expect("a validated torn unit is at most 4KiB");
         }
         let known = config::SUBMISSIONS.iter().find(|(name, _)| *name == disk.submission.text);
-        config.submission = known.expect("a known name").1;
+        config.submission = known.expect("the submission mode was validated during parsing").1;
         if let Some(given) = &disk.persistence {
             let known = config::PERSISTENCES.iter().find(|(name, _)| *name == given.text);
-            config.persistence = known.expect("a known name").1;
+            config.persistence = known.expect("the persistence mode was validated during parsing").1;
         }
         config
     }
 }
 
 /// The initial membership. `None` means that all nodes are voters.
-fn founders(cluster: &Cluster, nodes: u16, choices: Choices) -> Option<Membership> {
+fn founders(cluster: &Cluster, nodes: u16, choices: RandomStreams) -> Option<Membership> {
     let make = |name: &str, draw: &Draw<u16>| choices.make(&format!("cluster.{name}"), draw);
     let spares = make("spares", &cluster.spares.value);
     let learners = make("learners", &cluster.learners.value);
@@ -370,10 +384,12 @@ fn founders(cluster: &Cluster, nodes: u16, choices: Choices) -> Option<Membershi
 
 /// Spells begin at whole milliseconds.
 fn whole_millis(spell: Duration) -> Duration {
-    Duration::from_millis(u64::try_from(spell.as_millis()).expect("durations fit").max(1))
+    Duration::from_millis(
+        u64::try_from(spell.as_millis()).expect("a validated duration in milliseconds fits in u64").max(1),
+    )
 }
 
-fn latency(path: &str, given: &Latency, choices: Choices) -> config::Latency {
+fn latency(path: &str, given: &Latency, choices: RandomStreams) -> config::Latency {
     let make = |bound: &str, draw| choices.make(&format!("{path}.{bound}"), draw);
     match given {
         Latency::Constant(draw) => config::Latency::Constant(make("constant", draw)),
@@ -393,13 +409,13 @@ fn latency(path: &str, given: &Latency, choices: Choices) -> config::Latency {
 fn usual_weights(serves: &[&str]) -> [f64; 7] {
     const USUAL: [f64; 7] = [0.4, 0.3, 0.1, 0.1, 0.05, 0.05, 0.0];
     let of = |weight: &dyn Fn(usize) -> f64| {
-        std::array::from_fn(|place| if serves.contains(&Op::NAMES[place]) { weight(place) } else { 0.0 })
+        std::array::from_fn(|index| if serves.contains(&Op::NAMES[index]) { weight(index) } else { 0.0 })
     };
-    let usual: [f64; 7] = of(&|place| USUAL[place]);
+    let usual: [f64; 7] = of(&|index| USUAL[index]);
     if usual.iter().sum::<f64>() > 0.0 { usual } else { of(&|_| 1.0) }
 }
 
-fn workload(name: &str, given: &Workload, serves: &[&str], choices: Choices) -> WorkloadPlan {
+fn workload(name: &str, given: &Workload, serves: &[&str], choices: RandomStreams) -> WorkloadPlan {
     let path = |field: &str| format!("workload.{name}.{field}");
     let transactional = transactions::kind(given.kind.value.text).is_some();
     let weights = match &given.mix {
@@ -409,7 +425,7 @@ fn workload(name: &str, given: &Workload, serves: &[&str], choices: Choices) -> 
         None => usual_weights(own_operations(given.kind.value.text).unwrap_or(serves)),
     };
     let sum: f64 = weights.iter().sum();
-    assert!(sum > 0.0, "a mix has an operation in it");
+    assert!(sum > 0.0, "the weights of a workload mix must not sum to 0");
     let mix = KvMix::of(weights.map(|weight| nano(weight / sum)));
     let value_size = choices.make(&path("value-size"), &given.value_size.value).0;
     WorkloadPlan {
@@ -419,7 +435,7 @@ fn workload(name: &str, given: &Workload, serves: &[&str], choices: Choices) -> 
         mix,
         timeout: choices.make(&path("timeout"), &given.timeout.value),
         retry_after: (given.retry_after.value.min(), given.retry_after.value.max()),
-        value_size: usize::try_from(value_size).expect("a value fits an address space"),
+        value_size: usize::try_from(value_size).expect("a validated value size fits in usize"),
         actions: if transactional { (given.actions.value.min(), given.actions.value.max()) } else { (0, 0) },
         reads: if transactional { choices.make(&path("reads"), &given.reads).0 } else { 0.0 },
     }

@@ -12,7 +12,7 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Choices, hash};
+use super::{RandomStreams, hash};
 use crate::plan::{
     Action, Cast, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, Scope, Shape,
     Target, Targets, Trigger,
@@ -32,8 +32,8 @@ pub(crate) const MOMENTS: [Event; 5] = [
 ];
 
 /// The inputs for planning faults.
-pub(super) struct Faults<'a> {
-    pub(super) choices: Choices,
+pub(super) struct FaultPlanner<'a> {
+    pub(super) choices: RandomStreams,
     pub(super) nodes: u16,
     pub(super) zones: &'a [Vec<NodeId>],
     pub(super) quiet_from: Time,
@@ -41,13 +41,13 @@ pub(super) struct Faults<'a> {
     pub(super) versions: usize,
 }
 
-impl Faults<'_> {
+impl FaultPlanner<'_> {
     pub(super) fn plan(&self, specs: &[FaultSpec], swarm: Option<&SwarmSpec>) -> Vec<PlannedFault> {
         let mut faults: Vec<PlannedFault> = specs.iter().flat_map(|spec| self.occurrences(spec)).collect();
         if let Some(swarm) = swarm {
             faults.extend(self.swarm(swarm));
         }
-        // State-aware faults last; at equal times the scenario's order.
+        // Sort by time, with state-aware faults last. The sort is stable, so ties keep the scenario's order.
         faults.sort_by_key(|fault| match fault.trigger {
             Trigger::At(time) => time,
             Trigger::When { .. } | Trigger::Nth(_) => Time::FAR,
@@ -156,7 +156,7 @@ impl Faults<'_> {
             }
         }
         let mut faults = thinned(faults, Vec::new(), at_once);
-        // Each point is enabled independently.
+        // One entry covers all fault points of a program. Each point is then enabled independently.
         if on > 0.0 && spec.kinds.contains(&Kind::Chance) {
             faults.push(PlannedFault::all_points(self.quiet_from));
         }
@@ -165,11 +165,13 @@ impl Faults<'_> {
 
     fn state_aware(&self, kind: Kind, name: &str, spec: &SwarmSpec) -> Option<PlannedFault> {
         let rng = &mut self.choices.stream(&format!("{name}.when"), 0);
-        // Only a swarm with extremes waits for flushes, so other scenarios draw the same plans as in 0.1.0.
+        // Trigger on flushes only if `swarm.extreme` is set, so that other scenarios draw the same faults as in 0.1.0.
         let is_open = |moment: &Event| *moment != Event::EngineFlushPending || spec.extreme.max().0 > 0.0;
         let moments: Vec<Event> = MOMENTS.into_iter().filter(is_open).collect();
         let trigger = Trigger::When {
-            condition: Predicate::Event(*moments.choose(rng).expect("there are events")),
+            condition: Predicate::Event(
+                *moments.choose(rng).expect("MOMENTS has events other than the flush"),
+            ),
             probability: f64::between(0.05, 0.5, rng),
             at_most: rng.random_range(1..=5),
         };
@@ -182,22 +184,23 @@ impl Faults<'_> {
 pub(crate) fn usual(kind: Kind, lasts: &Draw<Duration>, state_aware: bool, rng: &mut ChaCha8Rng) -> Action {
     let info = kind.info();
     let one = if state_aware { Target::Subject } else { Target::Random };
-    let someone = *[one, one, Target::Leader, Target::Follower].choose(rng).expect("there is someone");
+    let someone =
+        *[one, one, Target::Leader, Target::Follower].choose(rng).expect("the list of targets is not empty");
     let aim = match info.scope {
         Scope::Groups => match rng.random_range(0..10) {
             0..=2 => Targets::Groups(Vec::new()),
             3 | 4 => Targets::Groups(vec![vec![someone], vec![Target::Rest]]),
             _ => Targets::Shape(
-                Shape::ALL.choose(rng).expect("there are shapes").1,
+                Shape::ALL.choose(rng).expect("Shape::ALL is not empty").1,
                 vec![someone, Target::Rest],
             ),
         },
         Scope::Links if rng.random_bool(0.5) => Targets::Nodes(vec![Target::Rest]),
         Scope::Links => Targets::Nodes(vec![someone]),
         // Several nodes go down at once when a rack loses its power.
-        Scope::Nodes if info.length == Length::Restart && rng.random_bool(0.2) => {
-            Targets::Nodes(vec![*[Target::Minority, Target::Majority].choose(rng).expect("there are two")])
-        }
+        Scope::Nodes if info.length == Length::Restart && rng.random_bool(0.2) => Targets::Nodes(vec![
+            *[Target::Minority, Target::Majority].choose(rng).expect("the list of targets is not empty"),
+        ]),
         Scope::Nodes => Targets::Nodes(vec![someone]),
     };
     let word = |(setting, words): &(_, &'static [_])| (*setting, Draw::OneOf(words.to_vec()));
@@ -211,7 +214,7 @@ pub(crate) fn usual(kind: Kind, lasts: &Draw<Duration>, state_aware: bool, rng: 
 /// Takes a slowdown far beyond its usual range. Other faults stay as they are.
 pub(crate) fn make_extreme(action: &mut Action) {
     let (measure, min, max) = match action.kind {
-        // Late enough for a log to be compacted in the meantime.
+        // Delay messages long enough for a log to be compacted before they arrive.
         Kind::Reorder => (Measure::By, 0.2, 2.0),
         // Followers commit without the leader's disk, so the leader applies far behind its commit index.
         Kind::SlowDisk => (Measure::Factor, 50.0, 500.0),

@@ -8,7 +8,6 @@ use contract::FailureModel;
 use contract::kv::Op;
 #[cfg(feature = "explore")]
 use explore::{Exploration, Explored};
-pub use run::Named;
 use run::limit::{Ask, Unfinished};
 use run::programs::{self, Testbed};
 use run::spec::SystemSpec;
@@ -19,6 +18,7 @@ pub use self::names::{HISTORY_CHECKS, MONITORS, WORKLOADS};
 #[cfg(feature = "built-in")]
 pub use self::protocols::{ENGINES, PROTOCOLS, protocol};
 pub use crate::compat::{by_name, run_plan as run, run_within};
+pub use run::Named;
 
 mod names;
 #[cfg(feature = "built-in")]
@@ -107,7 +107,7 @@ static INVITED: Once = Once::new();
 /// # Panics
 /// If it was called before, or if a name is already taken.
 pub fn invite(guests: Vec<Protocol>) {
-    assert!(!INVITED.is_completed(), "guests are invited once");
+    assert!(!INVITED.is_completed(), "registry::invite must be called only once");
     INVITED.call_once(|| guests.into_iter().for_each(enlist));
 }
 
@@ -117,7 +117,7 @@ pub fn invite(guests: Vec<Protocol>) {
 /// If the name is already taken, because a name's meaning must not change.
 pub fn enlist(guest: Protocol) {
     let name = guest.named.name;
-    assert!(try_enlist(guest), "a name stands for one protocol: {name}");
+    assert!(try_enlist(guest), "duplicate protocol name {name}");
 }
 
 /// Registers a guest, unless its name is taken. Returns whether it did.

@@ -30,7 +30,7 @@ pub const HISTORY_CHECKS: &[Named] = &[
     Named { name: "strict-serializable", about: "serializable, and consistent with real-time order" },
 ];
 
-/// The monitor that runs only on request, because not every protocol promises its law.
+/// The monitor that runs only on request, because not every protocol guarantees its invariant.
 pub(crate) const STABILITY: &str = "stability";
 
 /// The invariants that are monitored during a run.

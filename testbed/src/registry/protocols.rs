@@ -4,9 +4,10 @@ use contract::{Answers, ProtocolOptions, Replica};
 use protocols::any::BuiltIn;
 use run::Named;
 use runner::cluster;
-pub use runner::engine::ENGINES;
 
 use super::{CheckFn, Protocol, RunFn, system};
+
+pub use runner::engine::ENGINES;
 
 /// The built-in protocols.
 pub const PROTOCOLS: &[Protocol] = &protocols::map_protocols!(built_in);

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use sim::config::Machine;
 
-use super::decode::At;
+use super::decode::WithSpan;
 use super::diagnostic::Problems;
 use super::fault::{self, FaultSpec, SwarmSpec};
 use super::latency::Latency;
-use super::scalar::{Drawn, Factor, Scalar, Size};
+use super::scalar::{DrawField, Factor, Scalar, Size};
 use super::sections::{Cluster, File, Workload};
 use crate::Recorded;
 use crate::limits::{self, Load};
@@ -79,10 +79,10 @@ pub(super) fn check(file: &File, problems: &mut Problems) -> (Vec<FaultSpec>, Op
     }
     check_load(file, problems);
     check_transactions(file, problems);
-    check_parts(&file.cluster, problems);
+    check_roles(&file.cluster, problems);
     let fewest_clients = usize::from(file.cluster.clients.value.min());
     match file.workloads.get(fewest_clients) {
-        // Clients take the workloads in turn.
+        // Workloads are assigned to clients round-robin, so each workload needs at least one client.
         Some(workload) if fewest_clients > 0 => {
             let message = format!("there is no client for this workload, `clients` is {fewest_clients}");
             problems.add::<()>(workload.span.clone(), message);
@@ -117,7 +117,7 @@ pub(super) fn check(file: &File, problems: &mut Problems) -> (Vec<FaultSpec>, Op
     (fault::check(&file.faults, bounds, problems), swarm)
 }
 
-fn is_power_of_two(size: &At<Drawn<Size>>, within: RangeInclusive<usize>) -> bool {
+fn is_power_of_two(size: &WithSpan<DrawField<Size>>, within: RangeInclusive<usize>) -> bool {
     let fits =
         |size: &Size| size.0.is_power_of_two() && size.0.try_into().is_ok_and(|it| within.contains(&it));
     match &size.value.0 {
@@ -164,7 +164,7 @@ fn check_load(file: &File, problems: &mut Problems) {
                 .map(|workload| &workload.value.value_size.span),
             _ => file.swarm.as_ref().map(|swarm| &swarm.value.every.span),
         };
-        let span = span.expect("what is too much stands somewhere").clone();
+        let span = span.expect("an exceeded limit refers to a section that the scenario has").clone();
         problems.add_with_help::<()>(span, message, "lower one of these numbers");
     }
 }
@@ -190,20 +190,25 @@ fn check_zones(file: &File, nodes: u16, problems: &mut Problems) {
     }
 }
 
-fn at_least<T: Scalar>(field: &At<Drawn<T>>, least: T, law: &str, problems: &mut Problems) {
+fn at_least<T: Scalar>(field: &WithSpan<DrawField<T>>, least: T, message: &str, problems: &mut Problems) {
     if field.value.min() < least {
-        problems.add::<()>(field.span.clone(), law);
+        problems.add::<()>(field.span.clone(), message);
     }
 }
 
-fn within<T: Scalar>(given: &At<Drawn<T>>, allowed: RangeInclusive<T>, law: &str, problems: &mut Problems) {
+fn within<T: Scalar>(
+    given: &WithSpan<DrawField<T>>,
+    allowed: RangeInclusive<T>,
+    message: &str,
+    problems: &mut Problems,
+) {
     if !allowed.contains(&given.value.min()) || !allowed.contains(&given.value.max()) {
-        problems.add::<()>(given.span.clone(), law);
+        problems.add::<()>(given.span.clone(), message);
     }
 }
 
 fn check_machine(file: &File, problems: &mut Problems) {
-    let Some(At { value: given, span }) = &file.machine else { return };
+    let Some(WithSpan { value: given, span }) = &file.machine else { return };
     if registry::is_program(file.cluster.protocol.text) {
         let help = "remove [machine]; [cpu] gives a program's messages a cost";
         problems.add_with_help::<()>(span.clone(), "only protocols can share a machine", help);
@@ -223,7 +228,7 @@ fn check_machine(file: &File, problems: &mut Problems) {
     given.wake_up.iter().for_each(|latency| check_latency(latency, problems));
 }
 
-fn check_latency(latency: &At<Latency>, problems: &mut Problems) {
+fn check_latency(latency: &WithSpan<Latency>, problems: &mut Problems) {
     let message = match &latency.value {
         Latency::Uniform(uniform) if uniform.min.max() > uniform.max.min() => "`min` is above `max`",
         Latency::LogNormal(log_normal) if log_normal.median.max() > log_normal.p99.min() => {
@@ -238,12 +243,13 @@ fn check_latency(latency: &At<Latency>, problems: &mut Problems) {
 }
 
 /// Checks that at least one voter keeps the state.
-fn check_parts(cluster: &Cluster, problems: &mut Problems) {
+fn check_roles(cluster: &Cluster, problems: &mut Problems) {
     let nodes = cluster.nodes.value.min();
     let aside = [&cluster.spares, &cluster.learners, &cluster.witnesses];
     let most: u32 = aside.iter().map(|part| u32::from(part.value.max())).sum();
     if most >= u32::from(nodes) && most > 0 {
-        let part = aside.into_iter().find(|part| part.value.max() > 0).expect("the sum is above 0");
+        let part =
+            aside.into_iter().find(|part| part.value.max() > 0).expect("a positive sum has a positive term");
         let message = format!("of {nodes} nodes, none is a voter that keeps the state");
         problems.add_with_help::<()>(part.span.clone(), message, "raise `nodes`, or lower this number");
     }
@@ -254,9 +260,9 @@ fn check_transactions(file: &File, problems: &mut Problems) {
     let transactional = |kind: &str| transactions::kind(kind).is_some();
     let workloads = file.workloads.iter().map(|workload| (&workload.span, workload.value.kind.value.text));
     let protocol = file.cluster.protocol.text;
-    let known = registry::find(protocol).expect("a known name");
+    let known = registry::find(protocol).expect("the protocol name was validated during decoding");
     let of_program = known.transacts();
-    let Some(At { value: given, span }) = &file.transactions else {
+    let Some(WithSpan { value: given, span }) = &file.transactions else {
         if of_program == Some(true) {
             let message = format!("the clients of {protocol} run transactions");
             problems.add_with_help::<()>(0..0, message, "add a table [transactions]");
@@ -315,7 +321,8 @@ fn check_workload(workload: &Workload, protocol: &str, problems: &mut Problems) 
     at_least(&workload.keys, 1, "a workload needs at least one key", problems);
     at_least(&workload.retry_after, Duration::from_millis(1), "a client waits at least 1ms", problems);
     at_least(&workload.timeout, Duration::from_nanos(1), "a timeout is more than 0", problems);
-    let serves = registry::find(protocol).expect("a known name").operations;
+    let serves =
+        registry::find(protocol).expect("the protocol name was validated during decoding").operations;
     if let Some(needed) = own_operations(workload.kind.value.text) {
         if !needed.iter().all(|needed| serves.contains(needed)) {
             let message = format!("{protocol} does not serve {}", needed.join(" and "));
@@ -328,7 +335,7 @@ fn check_workload(workload: &Workload, protocol: &str, problems: &mut Problems) 
         }
         return;
     }
-    let Some(At { value: mix, span }) = &workload.mix else { return };
+    let Some(WithSpan { value: mix, span }) = &workload.mix else { return };
     let weights = mix.weights();
     if weights.iter().all(|(_, weight)| weight.min().0 == 0.0) {
         let message = "the weights of a mix sum to 0";

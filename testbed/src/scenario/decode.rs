@@ -28,14 +28,14 @@ pub(super) trait Decode: Sized {
 
 /// A value with its span, for checks across fields.
 #[derive(Clone, Debug)]
-pub(crate) struct At<T> {
+pub(crate) struct WithSpan<T> {
     /// The value.
     pub(crate) value: T,
     /// The span of the value, or of the enclosing table for a default.
     pub(crate) span: Span,
 }
 
-impl<T: Decode> Decode for At<T> {
+impl<T: Decode> Decode for WithSpan<T> {
     fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
         Some(Self { value: T::decode(node, problems)?, span: node.span() })
     }

@@ -19,7 +19,7 @@ pub enum ScenarioError {
         cause: String,
     },
     /// The text is not a valid scenario. There is at least one diagnostic, and they are in source order.
-    #[error("{}", Rendered(diagnostics))]
+    #[error("{}", DiagnosticList(diagnostics))]
     Invalid {
         /// What is wrong.
         diagnostics: Vec<Diagnostic>,
@@ -89,9 +89,9 @@ impl fmt::Display for Diagnostic {
     }
 }
 
-struct Rendered<'a>(&'a [Diagnostic]);
+struct DiagnosticList<'a>(&'a [Diagnostic]);
 
-impl fmt::Display for Rendered<'_> {
+impl fmt::Display for DiagnosticList<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (i, diagnostic) in self.0.iter().enumerate() {
             write!(f, "{}{diagnostic}", if i > 0 { "\n" } else { "" })?;
@@ -130,7 +130,7 @@ impl Sources {
             }
             base += text.len() + 1;
         }
-        unreachable!("a span lies in one of the texts it was made from")
+        unreachable!("the span lies outside all source texts")
     }
 }
 
@@ -169,7 +169,7 @@ impl Problems {
     /// # Panics
     /// If nothing is wrong.
     pub(super) fn into_error(mut self, sources: &Sources) -> ScenarioError {
-        assert!(!self.found.is_empty(), "an error says what is wrong");
+        assert!(!self.found.is_empty(), "into_error called without any recorded problem");
         self.found.sort_by_key(|(span, ..)| span.start);
         self.found.dedup();
         // An error whose span encloses another error is probably caused by it.
@@ -190,7 +190,7 @@ impl Problems {
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let distance = |candidate: &&str| strsim::damerau_levenshtein(&name.to_lowercase(), candidate);
     let best = known.into_iter().min_by_key(distance)?;
-    // A third of the letters allows a typo or two, but not a different word.
+    // Allow an edit distance of a third of the length: enough for a typo or two, but not for a different word.
     (distance(&best) <= (name.chars().count().max(best.len()) / 3).max(1)).then_some(best)
 }
 

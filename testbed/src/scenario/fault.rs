@@ -6,11 +6,11 @@ use std::time::Duration;
 use contract::NodeId;
 
 use super::check::Bounds;
-use super::decode::At;
+use super::decode::WithSpan;
 use super::diagnostic::{Problems, Span};
 use super::names::{Faults, Name};
 use super::numbered;
-use super::scalar::{Drawn, Share};
+use super::scalar::{DrawField, Share};
 use super::sections::{Fault, Swarm};
 use super::target::Groups;
 use crate::plan::{
@@ -60,20 +60,20 @@ pub(crate) struct SwarmSpec {
 }
 
 /// Returns the valid faults, and reports errors for the others.
-pub(super) fn check(faults: &[At<Fault>], bounds: Bounds, problems: &mut Problems) -> Vec<FaultSpec> {
-    let names = numbered(faults.iter().map(|At { value: fault, .. }| {
+pub(super) fn check(faults: &[WithSpan<Fault>], bounds: Bounds, problems: &mut Problems) -> Vec<FaultSpec> {
+    let names = numbered(faults.iter().map(|WithSpan { value: fault, .. }| {
         (fault.name.as_ref().map(|name| name.value.as_str()), fault.kind.value.text)
     }));
     let mut taken = BTreeSet::new();
     let mut specs = Vec::new();
-    for (At { value: fault, span }, name) in faults.iter().zip(names) {
+    for (WithSpan { value: fault, span }, name) in faults.iter().zip(names) {
         let place = fault.name.as_ref().map_or(span, |name| &name.span);
         check_name(&name, place, problems);
         if !taken.insert(name.clone()) {
             problems.add::<()>(place.clone(), format!("another fault is named `{name}` too"));
         }
         let info = kind(&fault.kind.value).info();
-        check_strangers(fault, info, problems);
+        check_inapplicable_keys(fault, info, problems);
         check_program(&fault.kind, bounds, problems);
         if info.kind == Kind::Chance {
             check_point(fault, span, problems);
@@ -117,8 +117,8 @@ pub fn keys(info: &KindInfo) -> Vec<&'static str> {
 }
 
 /// Reports keys that do not apply to the fault's kind or schedule.
-fn check_strangers(fault: &Fault, info: &KindInfo, problems: &mut Problems) {
-    fn place<T>(field: &Option<At<T>>) -> Option<Span> {
+fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut Problems) {
+    fn place<T>(field: &Option<WithSpan<T>>) -> Option<Span> {
         field.as_ref().map(|at| at.span.clone())
     }
     let own = keys(info);
@@ -150,7 +150,7 @@ fn check_strangers(fault: &Fault, info: &KindInfo, problems: &mut Problems) {
 }
 
 /// Reports a program-only fault in a cluster that runs a protocol.
-fn check_program(name: &At<Name<Faults>>, bounds: Bounds, problems: &mut Problems) {
+fn check_program(name: &WithSpan<Name<Faults>>, bounds: Bounds, problems: &mut Problems) {
     if kind(&name.value).is_of_programs() && !bounds.programs {
         let message = format!("`{}` is for programs, and this cluster runs a protocol", name.value.text);
         problems.add_with_help::<()>(name.span.clone(), message, "name a program by `cluster.program`");
@@ -218,7 +218,11 @@ fn schedule(fault: &Fault, span: &Span, bounds: Bounds, problems: &mut Problems)
                 every.as_ref().map(|at| &at.span),
                 when.as_ref().map(|at| &at.span),
             ];
-            let last = spans.into_iter().flatten().max_by_key(|span| span.start).expect("two are given");
+            let last = spans
+                .into_iter()
+                .flatten()
+                .max_by_key(|span| span.start)
+                .expect("this arm has at least two of `at`, `every` and `when`");
             problems.add_with_help(
                 last.clone(),
                 "the fault says more than once when it strikes",
@@ -239,7 +243,12 @@ fn in_time(first: Duration, span: &Span, bounds: Bounds, problems: &mut Problems
 }
 
 /// Reports a fault that would always outlast the run, which indicates a mistake.
-fn check_end(fault: &Fault, at: &At<Drawn<Duration>>, bounds: Bounds, problems: &mut Problems) -> Option<()> {
+fn check_end(
+    fault: &Fault,
+    at: &WithSpan<DrawField<Duration>>,
+    bounds: Bounds,
+    problems: &mut Problems,
+) -> Option<()> {
     let Some(lasts) = &fault.lasts else { return Some(()) };
     let end = at.value.min() + lasts.value.min();
     if end <= bounds.end {
@@ -251,7 +260,11 @@ fn check_end(fault: &Fault, at: &At<Drawn<Duration>>, bounds: Bounds, problems: 
 }
 
 fn kind(name: &Name<Faults>) -> Kind {
-    KINDS.iter().find(|info| info.name == name.text).expect("a known name").kind
+    KINDS
+        .iter()
+        .find(|info| info.name == name.text)
+        .expect("the fault kind was validated during decoding")
+        .kind
 }
 
 fn action(
@@ -322,7 +335,7 @@ fn targets(fault: &Fault, info: &KindInfo, bounds: Bounds, problems: &mut Proble
             *one
         }
         (_, target) => {
-            let span = target.as_ref().expect("it is given").span.clone();
+            let span = target.as_ref().expect("the first arm handles a missing `target`").span.clone();
             return problems.add(span, "a partition's `target` must be one node");
         }
     };
@@ -343,7 +356,7 @@ fn targets(fault: &Fault, info: &KindInfo, bounds: Bounds, problems: &mut Proble
 }
 
 fn check_targets(
-    targets: &[At<Target>],
+    targets: &[WithSpan<Target>],
     span: &Span,
     state_aware: bool,
     bounds: Bounds,
@@ -376,7 +389,7 @@ fn no_such_node<T>(node: NodeId, span: &Span, bounds: Bounds, problems: &mut Pro
 }
 
 fn check_target(
-    target: &At<Target>,
+    target: &WithSpan<Target>,
     state_aware: bool,
     bounds: Bounds,
     problems: &mut Problems,
@@ -398,7 +411,7 @@ fn check_target(
 }
 
 fn groups(
-    listed: &[At<Vec<At<Target>>>],
+    listed: &[WithSpan<Vec<WithSpan<Target>>>],
     span: &Span,
     state_aware: bool,
     bounds: Bounds,
@@ -432,8 +445,12 @@ fn groups(
 }
 
 /// Validates the swarm.
-pub(super) fn check_swarm(swarm: &At<Swarm>, bounds: Bounds, problems: &mut Problems) -> Option<SwarmSpec> {
-    let At { value: swarm, .. } = swarm;
+pub(super) fn check_swarm(
+    swarm: &WithSpan<Swarm>,
+    bounds: Bounds,
+    problems: &mut Problems,
+) -> Option<SwarmSpec> {
+    let WithSpan { value: swarm, .. } = swarm;
     swarm.kinds.iter().flatten().for_each(|name| check_program(name, bounds, problems));
     if swarm.every.value.min() < Duration::from_millis(1) {
         return problems.add(swarm.every.span.clone(), "an interval is at least 1ms");

@@ -8,7 +8,7 @@ use sim::config::Quantiles;
 
 use super::decode::{Decode, Fields, Node, mismatch};
 use super::diagnostic::Problems;
-use super::scalar::{Drawn, Share, looks_drawn};
+use super::scalar::{DrawField, Share, looks_drawn};
 use super::sections::{LogNormalLatency, UniformLatency};
 
 const LATENCIES: [&str; 5] = ["constant", "uniform", "log-normal", "exponential", "table"];
@@ -16,25 +16,25 @@ const LATENCIES: [&str; 5] = ["constant", "uniform", "log-normal", "exponential"
 /// A distribution of delays.
 #[derive(Clone, Debug)]
 pub(crate) enum Latency {
-    Constant(Drawn<Duration>),
+    Constant(DrawField<Duration>),
     Uniform(UniformLatency),
     LogNormal(LogNormalLatency),
-    Exponential(Drawn<Duration>),
+    Exponential(DrawField<Duration>),
     Table(Quantiles),
 }
 
 impl Decode for Latency {
     fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
         if !node.get_ref().is_table() || looks_drawn(node) {
-            return Drawn::decode(node, problems).map(Self::Constant);
+            return DrawField::decode(node, problems).map(Self::Constant);
         }
         let fields = Fields::of(node, &LATENCIES, problems)?;
         let given: Vec<_> = LATENCIES.iter().filter_map(|name| Some((*name, fields.get(name)?))).collect();
         match given[..] {
-            [("constant", node)] => Drawn::decode(node, problems).map(Self::Constant),
+            [("constant", node)] => DrawField::decode(node, problems).map(Self::Constant),
             [("uniform", node)] => UniformLatency::decode(node, problems).map(Self::Uniform),
             [("log-normal", node)] => LogNormalLatency::decode(node, problems).map(Self::LogNormal),
-            [("exponential", node)] => Drawn::decode(node, problems).map(Self::Exponential),
+            [("exponential", node)] => DrawField::decode(node, problems).map(Self::Exponential),
             [("table", node)] => quantiles(node, problems).map(Self::Table),
             _ => problems.add_with_help(
                 node.span(),
@@ -69,7 +69,7 @@ impl JsonSchema for Latency {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let constant = generator.subschema_for::<Drawn<Duration>>();
+        let constant = generator.subschema_for::<DrawField<Duration>>();
         let uniform = generator.subschema_for::<UniformLatency>();
         let log_normal = generator.subschema_for::<LogNormalLatency>();
         let table = json_schema!({

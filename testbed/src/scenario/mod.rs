@@ -25,7 +25,7 @@ mod decode;
 mod diagnostic;
 pub(crate) mod fault;
 pub(crate) mod latency;
-mod most;
+mod maxima;
 mod names;
 pub(crate) mod options;
 mod parameters;
@@ -45,12 +45,6 @@ use contract::Seed;
 use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, DeValue};
 
-pub use diagnostic::{Diagnostic, ScenarioError, nearest, suggest};
-pub use fault::keys;
-pub use names::profiles;
-pub use reference::reference;
-pub use seeds::{Seeds, SeedsError};
-
 use decode::Decode;
 use diagnostic::{Problems, Sources, Span};
 use fault::{FaultSpec, SwarmSpec};
@@ -58,6 +52,12 @@ use sections::{File, Row};
 
 use crate::limits::{LIMITS, Limit};
 use crate::registry;
+
+pub use diagnostic::{Diagnostic, ScenarioError, nearest, suggest};
+pub use fault::keys;
+pub use names::profiles;
+pub use reference::reference;
+pub use seeds::{Seeds, SeedsError};
 
 /// A validated scenario.
 #[derive(Clone, Debug)]
@@ -167,7 +167,7 @@ impl Scenario {
             set::apply(root.get_mut(), text, base, &mut problems);
         }
         if !problems.is_empty() {
-            // The tree of a malformed text is unreliable, so its fields are not checked.
+            // Stop here: after a syntax error the TOML tree is unreliable, so field checks would mislead.
             return Err(problems.into_error(&sources));
         }
         let later_versions = take_program(root.get_mut(), text.len(), &mut problems);
@@ -179,7 +179,7 @@ impl Scenario {
         problems.programs = protocol
             .and_then(|name| name.get_ref().as_str())
             .is_some_and(|name| registry::by_name(name).is_none_or(registry::Protocol::is_program));
-        most::check(root.get_mut(), &mut problems);
+        maxima::check(root.get_mut(), &mut problems);
         let root = toml::Spanned::new(0..0, DeValue::Table(root.into_inner()));
         let decoded = File::decode(&root, &mut problems);
         let faults = decoded.as_ref().map(|file| check::check(file, &mut problems));
@@ -227,7 +227,7 @@ impl Scenario {
         let expectations = self.file.expectations.iter().map(|expected| &expected.value.name);
         let failed = expectations.filter(|name| signature.strip_prefix("expect/") == Some(&name.value));
         let mut names = failed.chain(self.row().map(|row| &row.name)).chain([&self.file.name]);
-        // A name from `--set` lies beyond the file's text.
+        // Skip names that came from `--set`: their spans lie beyond the end of the file.
         let before = names.find_map(|name| self.source.text.get(..name.span.start));
         before.unwrap_or_default().matches('\n').count() + 1
     }
@@ -334,10 +334,10 @@ pub fn schema() -> serde_json::Value {
 
 /// Adds a field's limit to the schema. The limit also covers draws, which a schema cannot express beside a reference.
 fn limited(schema: &mut serde_json::Value, limit: &Limit) {
-    let (section, key) = limit.field.split_once('.').expect("a field is in a section");
+    let (section, key) = limit.field.split_once('.').expect("a limit's field has the form section.key");
     let name = section[..1].to_uppercase() + &section[1..];
     let field = &mut schema["$defs"][name]["properties"][key];
-    let about = field["description"].as_str().expect("a limited field is described");
+    let about = field["description"].as_str().expect("a field with a limit has a description in the schema");
     field["description"] = format!("{about} At most {}.", limit.shown()).into();
     if let Ok(most) = limit.most.parse::<u64>() {
         field["maximum"] = most.into();

@@ -100,16 +100,17 @@ impl JsonSchema for Programs {
 /// The category, name and figures of every profile.
 pub fn profiles() -> Vec<(&'static str, &'static str, String)> {
     let net = config::NET_PROFILES.iter().map(|(name, net)| {
-        ("net", *name, format!("latency {}, {} % lost", told(net.latency), net.loss * 100.0))
+        ("net", *name, format!("latency {}, {} % lost", format_latency(net.latency), net.loss * 100.0))
     });
     let disk = config::DISK_PROFILES.iter().map(|(name, disk)| {
-        let (read, write, flush) = (told(disk.read), told(disk.write), told(disk.flush));
+        let (read, write, flush) =
+            (format_latency(disk.read), format_latency(disk.write), format_latency(disk.flush));
         ("disk", *name, format!("read {read}, write {write}, flush {flush}"))
     });
     net.chain(disk).collect()
 }
 
-fn told(latency: Latency) -> String {
+fn format_latency(latency: Latency) -> String {
     match latency {
         Latency::Constant(time) => format_duration(time),
         Latency::Uniform { min, max } => format!("{} to {}", format_duration(min), format_duration(max)),
@@ -179,7 +180,7 @@ sets! {
     Monitors, "monitor", of(registry::MONITORS);
     /// Fault kinds.
     Faults, "fault", KINDS.iter().map(|info| info.name).collect();
-    /// Fault budgets.
+    /// Fault limits.
     LimitNames, "limit of faults", vec!["survivable", "any"];
     /// The nodes that heal in the quiet tail.
     Cores, "core", vec!["all", "majority"];

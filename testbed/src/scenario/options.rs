@@ -11,7 +11,7 @@ use serde::Deserialize;
 use toml::de::{DeString, DeTable, DeValue, ValueDeserializer};
 use toml::{Spanned, Value};
 
-use super::decode::{At, Decode, Node, mismatch};
+use super::decode::{Decode, Node, WithSpan, mismatch};
 use super::diagnostic::{Problems, suggest};
 use crate::plan::Drawable;
 use crate::spec::SystemSpec;
@@ -19,7 +19,7 @@ use crate::{registry, units};
 
 /// A table for the protocol, with draws not yet made.
 #[derive(Clone, Debug)]
-pub(crate) struct Options(pub(crate) At<Value>);
+pub(crate) struct Options(pub(crate) WithSpan<Value>);
 
 impl Decode for Options {
     fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
@@ -27,7 +27,7 @@ impl Decode for Options {
             return mismatch(node, "a table", problems);
         }
         match Value::deserialize(ValueDeserializer::from(node.clone())) {
-            Ok(value) => Some(Self(At { value, span: node.span() })),
+            Ok(value) => Some(Self(WithSpan { value, span: node.span() })),
             Err(error) => problems.add(error.span().unwrap_or(node.span()), error.message()),
         }
     }
@@ -68,13 +68,14 @@ impl Options {
                 }
             }
         }
-        serde_json::to_value(drawn(&own, "cluster.options", stream)).expect("options are plain data")
+        serde_json::to_value(drawn(&own, "cluster.options", stream))
+            .expect("TOML options always convert to JSON")
     }
 }
 
 /// Validates the options for the selected protocol, and for each protocol that has a subtable.
 pub(super) fn check(protocol: &str, later_versions: &[String], node: &Node<'_>, problems: &mut Problems) {
-    let table = node.get_ref().as_table().expect("options are a table");
+    let table = node.get_ref().as_table().expect("decoding verified that the options are a table");
     let names = registry::protocols();
     let is_protocol = |key: &str| names.iter().any(|known| known.name == key);
     let own = |key: &str| table.iter().find(|(known, _)| known.get_ref() == key).map(|(_, options)| options);
@@ -90,14 +91,14 @@ pub(super) fn check(protocol: &str, later_versions: &[String], node: &Node<'_>, 
 }
 
 fn check_one(protocol: &str, later_versions: &[String], node: &Node<'_>, problems: &mut Problems) {
-    let told = |node: &Node<'_>| {
+    let error_of = |node: &Node<'_>| {
         let options = serde_json::Value::deserialize(ValueDeserializer::from(node.clone())).ok()?;
         let mut system = SystemSpec::new(protocol, options);
         system.later_versions = later_versions.to_vec();
         registry::check_system(&system, None).err()
     };
-    let Some(message) = told(node) else { return };
-    let table = node.get_ref().as_table().expect("options are a table");
+    let Some(message) = error_of(node) else { return };
+    let table = node.get_ref().as_table().expect("decoding verified that the options are a table");
     if let Some((field, known)) = unknown_field(&message) {
         let key = table.keys().find(|key| key.get_ref() == field);
         let span = key.map_or(node.span(), Spanned::span);
@@ -108,11 +109,12 @@ fn check_one(protocol: &str, later_versions: &[String], node: &Node<'_>, problem
         );
         return;
     }
-    // The protocol's error has no span. Point at the option that it starts with, or that causes it alone.
+    // The protocol's error has no span. Blame the option that the message names first, or that reproduces the error
+    // alone.
     let is_culprit = |key: &Spanned<DeString<'_>>, value: &Node<'_>| {
         let alone = DeValue::Table([(key.clone(), value.clone())].into_iter().collect());
         message.starts_with(&format!("{}:", key.get_ref()))
-            || told(&Spanned::new(value.span(), alone)).is_some_and(|told| told == message)
+            || error_of(&Spanned::new(value.span(), alone)).is_some_and(|error| error == message)
     };
     let culprit = table.iter().find(|(key, value)| is_culprit(key, value));
     problems.add::<()>(culprit.map_or(node.span(), |(_, value)| value.span()), message);
@@ -144,7 +146,7 @@ fn drawn<R: Rng>(value: &Value, path: &str, stream: &impl Fn(&str) -> R) -> Valu
             Value::Table(table.iter().map(one).collect())
         }
         Value::Array(items) => {
-            let one = |(place, value): (usize, &Value)| drawn(value, &format!("{path}.{place}"), stream);
+            let one = |(index, value): (usize, &Value)| drawn(value, &format!("{path}.{index}"), stream);
             Value::Array(items.iter().enumerate().map(one).collect())
         }
         scalar => scalar.clone(),

@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
-use super::decode::{At, Decode, Fields, Node};
+use super::decode::{Decode, Fields, Node, WithSpan};
 use super::diagnostic::Problems;
 use super::fault;
-use super::scalar::{BitRate, Drawn, Drift, Factor, Scalar, Share, Size};
+use super::scalar::{BitRate, DrawField, Drift, Factor, Scalar, Share, Size};
 use crate::plan::{Draw, KINDS, KindInfo, Measure, Setting, Unit, Word};
 
 /// The kind-specific values given for one fault.
 #[derive(Clone, Debug)]
 pub(crate) struct Parameters {
-    pub(super) measures: Vec<(Measure, At<Draw<f64>>)>,
-    pub(super) settings: Vec<(Setting, At<Draw<Word>>)>,
+    pub(super) measures: Vec<(Measure, WithSpan<Draw<f64>>)>,
+    pub(super) settings: Vec<(Setting, WithSpan<Draw<Word>>)>,
 }
 
 impl Parameters {
@@ -31,7 +31,10 @@ impl Parameters {
             .flat_map(|measure| given(measure.name()).map(move |node| (measure, node)));
         let measures: Vec<_> = measures
             .map(|(measure, node)| {
-                Some((measure, At { value: number(measure.unit(), node, problems)?, span: node.span() }))
+                Some((
+                    measure,
+                    WithSpan { value: number(measure.unit(), node, problems)?, span: node.span() },
+                ))
             })
             .collect();
         let settings = Setting::ALL
@@ -39,7 +42,7 @@ impl Parameters {
             .flat_map(|setting| given(setting.name()).map(move |node| (setting, node)));
         let settings: Vec<_> = settings
             .map(|(setting, node)| {
-                Some((setting, At { value: Drawn::decode(node, problems)?.0, span: node.span() }))
+                Some((setting, WithSpan { value: DrawField::decode(node, problems)?.0, span: node.span() }))
             })
             .collect();
         Some(Self {
@@ -49,10 +52,10 @@ impl Parameters {
     }
 }
 
-/// Decodes a quantity and converts it to the unit used in plans.
+/// Decodes a quantity and converts it to the unit used in specs.
 fn number(unit: Unit, node: &Node<'_>, problems: &mut Problems) -> Option<Draw<f64>> {
     fn read<T: Scalar>(node: &Node<'_>, problems: &mut Problems, plain: fn(T) -> f64) -> Option<Draw<f64>> {
-        Drawn::decode(node, problems).map(|drawn| drawn.map(plain))
+        DrawField::decode(node, problems).map(|drawn| drawn.map(plain))
     }
     match unit {
         Unit::Share => read(node, problems, |share: Share| share.0),
@@ -78,13 +81,13 @@ impl JsonSchema for Parameters {
         };
         for measure in Measure::ALL {
             let number = match measure.unit() {
-                Unit::Share => generator.subschema_for::<Option<Drawn<Share>>>(),
-                Unit::Times => generator.subschema_for::<Option<Drawn<Factor>>>(),
-                Unit::Seconds => generator.subschema_for::<Option<Drawn<Duration>>>(),
-                Unit::Ppm => generator.subschema_for::<Option<Drawn<Drift>>>(),
-                Unit::BytesPerSecond => generator.subschema_for::<Option<Drawn<BitRate>>>(),
-                Unit::Bytes => generator.subschema_for::<Option<Drawn<Size>>>(),
-                Unit::Count => generator.subschema_for::<Option<Drawn<u32>>>(),
+                Unit::Share => generator.subschema_for::<Option<DrawField<Share>>>(),
+                Unit::Times => generator.subschema_for::<Option<DrawField<Factor>>>(),
+                Unit::Seconds => generator.subschema_for::<Option<DrawField<Duration>>>(),
+                Unit::Ppm => generator.subschema_for::<Option<DrawField<Drift>>>(),
+                Unit::BytesPerSecond => generator.subschema_for::<Option<DrawField<BitRate>>>(),
+                Unit::Bytes => generator.subschema_for::<Option<DrawField<Size>>>(),
+                Unit::Count => generator.subschema_for::<Option<DrawField<u32>>>(),
             };
             add(measure.name(), measure.about(), number);
         }

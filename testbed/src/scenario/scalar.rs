@@ -8,7 +8,7 @@ use rand::Rng;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use toml::de::DeValue;
 
-use super::decode::{At, Decode, Fields, Node, mismatch};
+use super::decode::{Decode, Fields, Node, WithSpan, mismatch};
 use super::diagnostic::{Problems, suggest};
 use crate::plan::{CommitMode, Isolation, Word};
 use crate::plan::{Draw, Drawable, nano};
@@ -286,9 +286,9 @@ pub(super) fn looks_drawn(node: &Node<'_>) -> bool {
 
 /// A draw decoded from a scenario.
 #[derive(Clone, Debug)]
-pub(crate) struct Drawn<T>(pub(crate) Draw<T>);
+pub(crate) struct DrawField<T>(pub(crate) Draw<T>);
 
-impl<T> Deref for Drawn<T> {
+impl<T> Deref for DrawField<T> {
     type Target = Draw<T>;
 
     fn deref(&self) -> &Draw<T> {
@@ -296,7 +296,7 @@ impl<T> Deref for Drawn<T> {
     }
 }
 
-impl<T: Scalar> Decode for Drawn<T> {
+impl<T: Scalar> Decode for DrawField<T> {
     fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
         let Some(table) = node.get_ref().as_table() else {
             return T::decode(node, problems).map(|value| Self(Draw::Fixed(value)));
@@ -326,7 +326,7 @@ impl<T: Scalar> Decode for Drawn<T> {
     }
 }
 
-impl<T: Scalar> JsonSchema for Drawn<T> {
+impl<T: Scalar> JsonSchema for DrawField<T> {
     fn schema_name() -> Cow<'static, str> {
         format!("Draw{}", T::NAME).into()
     }
@@ -354,7 +354,7 @@ impl<T: Scalar> JsonSchema for Drawn<T> {
     }
 }
 
-impl<T: JsonSchema> JsonSchema for At<T> {
+impl<T: JsonSchema> JsonSchema for WithSpan<T> {
     fn schema_name() -> Cow<'static, str> {
         T::schema_name()
     }

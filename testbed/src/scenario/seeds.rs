@@ -35,7 +35,7 @@ impl Seeds {
     /// # Panics
     /// If there are none.
     pub fn range(from: u64, to: u64) -> Self {
-        assert!(from < to, "a sweep has seeds");
+        assert!(from < to, "a range of seeds must not be empty");
         let ranges = iter::once(from..to).collect();
         Self { ranges, salt: None }
     }
@@ -46,38 +46,38 @@ impl Seeds {
         self.ranges.iter().map(|range| range.end - range.start).fold(0, u64::saturating_add)
     }
 
-    /// The seed at index `place`, counted from 0.
+    /// The seed at `index`, counted from 0.
     ///
     /// # Panics
-    /// If the place is not below [`Seeds::len`].
-    pub fn get(&self, place: u64) -> Seed {
-        let number = self.number(place);
+    /// If the index is not below [`Seeds::len`].
+    pub fn get(&self, index: u64) -> Seed {
+        let number = self.number(index);
         match &self.salt {
             None => Seed(number),
             Some(salt) => {
                 let mut key = [0_u8; 32];
                 // Texts longer than a key are folded into it, so that every byte counts.
-                for (place, byte) in salt.bytes().enumerate() {
-                    key[place % 32] = byte ^ key[place % 32].rotate_left(3);
+                for (index, byte) in salt.bytes().enumerate() {
+                    key[index % 32] = byte ^ key[index % 32].rotate_left(3);
                 }
                 let mut stream = ChaCha8Rng::from_seed(key);
                 stream.set_stream(number);
-                // 53 bits: every JSON reader keeps them.
+                // Keep 53 bits, so that JSON readers that use doubles read the seed exactly.
                 Seed(stream.next_u64() >> 11)
             }
         }
     }
 
-    /// The number at a place. Without a [salt](Seeds::salt), it is the seed itself.
+    /// The number at an index. Without a [salt](Seeds::salt), it is the seed itself.
     ///
     /// # Panics
-    /// If the place is not below [`Seeds::len`].
-    pub fn number(&self, place: u64) -> u64 {
-        assert!(place < self.len(), "place {place} of {} seeds", self.len());
-        self.numbers(place..place + 1).next().expect("there is a seed").start
+    /// If the index is not below [`Seeds::len`].
+    pub fn number(&self, index: u64) -> u64 {
+        assert!(index < self.len(), "index {index} is out of range for {} seeds", self.len());
+        self.numbers(index..index + 1).next().expect("an index below the length has a seed").start
     }
 
-    /// The places that have a number. There are several if ranges overlap.
+    /// The indices at which a number occurs. There are several if ranges overlap.
     pub fn places(&self, number: u64) -> impl Iterator<Item = u64> + '_ {
         let mut end = 0_u64;
         self.ranges.iter().filter_map(move |range| {
@@ -99,17 +99,17 @@ impl Seeds {
 
     /// All seeds, in order.
     pub fn iter(&self) -> impl Iterator<Item = Seed> + '_ {
-        (0..self.len()).map(|place| self.get(place))
+        (0..self.len()).map(|index| self.get(index))
     }
 
-    /// The seeds before index `place`, or `None` if there are none.
-    pub fn first(&self, place: u64) -> Option<Self> {
-        self.at(iter::once(0..place))
+    /// The seeds before `index`, or `None` if there are none.
+    pub fn first(&self, index: u64) -> Option<Self> {
+        self.at(iter::once(0..index))
     }
 
-    /// The seeds from index `place` on, for resuming. `None` if there are none.
-    pub fn rest(&self, place: u64) -> Option<Self> {
-        self.at(iter::once(place..u64::MAX))
+    /// The seeds from `index` on, for resuming. `None` if there are none.
+    pub fn rest(&self, index: u64) -> Option<Self> {
+        self.at(iter::once(index..u64::MAX))
     }
 
     /// The seeds in the given ascending index ranges, or `None` if there are none.
@@ -156,7 +156,7 @@ impl FromStr for Seeds {
             _ => numbers.split(',').map(range).collect::<Result<Vec<_>, _>>(),
         };
         let ranges = ranges.map_err(refuse)?;
-        let (_, before) = ranges.split_last().expect("a text has a part");
+        let (_, before) = ranges.split_last().expect("splitting a string yields at least one part");
         if let Some(open) = before.iter().find(|range| range.end == u64::MAX) {
             return Err(refuse(format!("{}.. has no end, so it must be the last", open.start)));
         }
@@ -192,8 +192,8 @@ fn range(text: &str) -> Result<Range<u64>, String> {
 
 impl fmt::Display for Seeds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, range) in self.ranges.iter().enumerate() {
-            if place > 0 {
+        for (index, range) in self.ranges.iter().enumerate() {
+            if index > 0 {
                 f.write_str(",")?;
             }
             write!(f, "{}..", range.start)?;
@@ -210,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_numbers_and_hashes() {
+    fn ranges_numbers_and_salted_counts_parse() {
         let seeds = |text: &str| text.parse::<Seeds>().expect(text);
         assert_eq!(seeds("3..6").iter().map(|seed| seed.0).collect::<Vec<_>>(), [3, 4, 5]);
         assert_eq!(seeds("7").iter().map(|seed| seed.0).collect::<Vec<_>>(), [7]);
@@ -224,43 +224,53 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_reads_back() {
+    fn remaining_seeds_round_trip_through_text() {
         for text in ["0..10000", "5", "10000@abc", "5..", "5..@abc"] {
             let seeds: Seeds = text.parse().expect(text);
             assert_eq!(seeds.to_string().parse(), Ok(seeds.clone()), "{text}");
             assert_eq!(seeds.rest(seeds.len()), None);
         }
-        let rest = "100@abc".parse::<Seeds>().expect("seeds").rest(40).expect("60 are left");
+        let rest = "100@abc"
+            .parse::<Seeds>()
+            .expect("the seed list should parse")
+            .rest(40)
+            .expect("60 seeds should remain");
         assert_eq!(rest.to_string(), "40..100@abc");
-        assert_eq!(rest.get(0), "100@abc".parse::<Seeds>().expect("seeds").get(40));
+        assert_eq!(rest.get(0), "100@abc".parse::<Seeds>().expect("the seed list should parse").get(40));
     }
 
     #[test]
-    fn what_was_left_out_comes_first() {
+    fn selecting_index_ranges_keeps_seed_order() {
         let numbers = |seeds: &Seeds| seeds.iter().map(|seed| seed.0).collect::<Vec<_>>();
-        let seeds: Seeds = "4,7..9,100..103".parse().expect("seeds");
+        let seeds: Seeds = "4,7..9,100..103".parse().expect("the seed list should parse");
         assert_eq!(numbers(&seeds), [4, 7, 8, 100, 101, 102]);
-        let left = seeds.at([1..2, 4..5, 5..u64::MAX].into_iter()).expect("some are left");
+        let left =
+            seeds.at([1..2, 4..5, 5..u64::MAX].into_iter()).expect("the selection should not be empty");
         assert_eq!((left.to_string().as_str(), numbers(&left)), ("7..8,101..103", vec![7, 101, 102]));
-        let open: Seeds = "5..@a,b".parse().expect("a text may have commas");
-        let left = open.at([3..4, 10..u64::MAX].into_iter()).expect("there is no end");
+        let open: Seeds = "5..@a,b".parse().expect("a salt with commas should parse");
+        let left = open.at([3..4, 10..u64::MAX].into_iter()).expect("an open range should have seeds left");
         assert_eq!(left.to_string(), "8..9,15..@a,b");
         assert_eq!(left.to_string().parse(), Ok(left.clone()));
         assert_eq!([left.get(0), left.get(2)], [open.get(3), open.get(11)]);
     }
 
     #[test]
-    fn errors_say_what_to_write() {
-        let told = |text: &str| text.parse::<Seeds>().expect_err(text).to_string();
-        assert_eq!(told("10..5"), "`10..5` names no seeds: it ends before it begins; did you mean 5..10?");
-        assert_eq!(told("5..5"), "`5..5` names no seeds: it is empty; for the seed 5 alone write 5");
+    fn parse_errors_suggest_a_correction() {
+        let error_of = |text: &str| text.parse::<Seeds>().expect_err(text).to_string();
         assert_eq!(
-            told("0..=9"),
+            error_of("10..5"),
+            "`10..5` names no seeds: it ends before it begins; did you mean 5..10?"
+        );
+        assert_eq!(error_of("5..5"), "`5..5` names no seeds: it is empty; for the seed 5 alone write 5");
+        assert_eq!(
+            error_of("0..=9"),
             "`0..=9` names no seeds: a range ends before its second number: write 0..10"
         );
-        assert_eq!(told("all"), "`all` names no seeds: `all` is not a whole number");
-        assert_eq!(told("5..,7"), "`5..,7` names no seeds: 5.. has no end, so it must be the last");
-        assert!(told("5,7..9@abc").ends_with("in a list with `@`, write a single number as a range: 5..6"));
-        assert_eq!(told("9@"), "`9@` names no seeds: give a text after the `@`, such as a commit's hash");
+        assert_eq!(error_of("all"), "`all` names no seeds: `all` is not a whole number");
+        assert_eq!(error_of("5..,7"), "`5..,7` names no seeds: 5.. has no end, so it must be the last");
+        assert!(
+            error_of("5,7..9@abc").ends_with("in a list with `@`, write a single number as a range: 5..6")
+        );
+        assert_eq!(error_of("9@"), "`9@` names no seeds: give a text after the `@`, such as a commit's hash");
     }
 }

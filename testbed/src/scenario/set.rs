@@ -55,7 +55,7 @@ pub(super) fn assign<'i>(
     value: Node<'i>,
     problems: &mut Problems,
 ) {
-    // A table implied by a dotted key or a header has its key's span. It is a path segment, not a value.
+    // A table implied by a dotted key or a header has the same span as its key. Treat such a table as a path segment.
     let is_step = path.last().is_some_and(|(_, span)| *span == value.span());
     let span = value.span();
     match value.into_inner() {
@@ -86,7 +86,7 @@ fn put<'i>(
     value: Node<'i>,
     problems: &mut Problems,
 ) {
-    let ((name, span), rest) = steps.split_first().expect("a path has a step");
+    let ((name, span), rest) = steps.split_first().expect("an override path has at least one segment");
     if name.is_empty() {
         problems.add::<()>(span.clone(), "a path is made of names with dots between them");
         return;
@@ -163,7 +163,7 @@ pub(super) fn value(text: &str) -> Result<Node<'_>, toml::de::Error> {
 
 /// Parses a default value.
 pub(super) fn default(text: &'static str) -> Node<'static> {
-    value(text).expect("defaults are well-formed")
+    value(text).expect("a built-in default value should parse")
 }
 
 /// Maps all spans of a value through `place`.
@@ -187,5 +187,5 @@ pub(super) fn json(text: &'static str) -> serde_json::Value {
     let value: toml::Value =
         serde::Deserialize::deserialize(toml::de::ValueDeserializer::from(default(text)))
             .expect("defaults are TOML values");
-    serde_json::to_value(value).expect("a default is plain data")
+    serde_json::to_value(value).expect("a TOML default always converts to JSON")
 }

@@ -6,7 +6,7 @@ use contract::NodeId;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use toml::de::DeValue;
 
-use super::decode::{At, Decode, Node, mismatch};
+use super::decode::{Decode, Node, WithSpan, mismatch};
 use super::diagnostic::{Problems, suggest};
 use crate::plan::{Shape, Target};
 
@@ -45,13 +45,13 @@ impl JsonSchema for TargetText {
 
 /// One or more targets.
 #[derive(Clone, Debug)]
-pub(crate) struct TargetList(pub(crate) Vec<At<Target>>);
+pub(crate) struct TargetList(pub(crate) Vec<WithSpan<Target>>);
 
 impl Decode for TargetList {
     fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
         match node.get_ref() {
             DeValue::Array(_) => Vec::decode(node, problems).map(Self),
-            _ => At::decode(node, problems).map(|one| Self(vec![one])),
+            _ => WithSpan::decode(node, problems).map(|one| Self(vec![one])),
         }
     }
 }
@@ -73,7 +73,7 @@ pub(crate) enum Groups {
     RandomHalves,
     IsolateOne,
     Shape(Shape),
-    Listed(Vec<At<Vec<At<Target>>>>),
+    Listed(Vec<WithSpan<Vec<WithSpan<Target>>>>),
 }
 
 /// The names of the shapes of a partition.

@@ -19,7 +19,7 @@ pub struct Curves {
 impl Curves {
     /// Empty curves with the given interval.
     pub fn new(interval: Duration) -> Self {
-        let latency = Histogram::new(3).expect("three digits are within the histogram's bounds");
+        let latency = Histogram::new(3).expect("a histogram supports three significant digits");
         Self { interval, latency, available: Vec::new() }
     }
 
@@ -31,7 +31,9 @@ impl Curves {
             *available += u64::from(interval.is_available());
             *runs += 1;
             for took in &interval.latencies {
-                self.latency.record(took.as_micros() as u64).expect("the histogram grows as needed");
+                self.latency
+                    .record(took.as_micros() as u64)
+                    .expect("an auto-resizing histogram accepts any latency");
             }
         }
     }
@@ -47,8 +49,8 @@ impl Curves {
 
     /// The start of each interval, and the percentage of runs in which the cluster was available.
     pub fn availability(&self) -> impl Iterator<Item = (Duration, f64)> {
-        (0..).zip(&self.available).map(|(place, (available, runs))| {
-            (self.interval * place, 100.0 * *available as f64 / *runs as f64)
+        (0..).zip(&self.available).map(|(index, (available, runs))| {
+            (self.interval * index, 100.0 * *available as f64 / *runs as f64)
         })
     }
 }

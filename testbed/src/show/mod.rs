@@ -4,15 +4,16 @@ mod curves;
 
 use contract::Bug;
 use run::limit::{Ask, Unfinished};
-pub use run::observe::{BadFilter, Filter, Logging};
 use run::{RunContext, RunResult, RunSpec};
 use timeline::{Keep, Recorder, Timeline};
 use view::page::{Chapter, Tone};
 
-pub use self::curves::Curves;
-pub use crate::compat::{Recording, chapter};
 use crate::registry::{self, run_spec_within};
 use crate::report::{Report, Verdict};
+
+pub use self::curves::Curves;
+pub use crate::compat::{Recording, chapter};
+pub use run::observe::{BadFilter, Filter, Logging};
 
 /// Carries out a run and records it. Recording changes neither the run nor its digest.
 ///

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use contract::Time;
 
-use super::fault_steps::as_struck;
+use super::fault_reductions::as_struck;
 use super::search::Search;
 use crate::plan::Trigger;
 use crate::spec::RunSpec;
@@ -33,7 +33,7 @@ impl Search<'_> {
         if !self.needs_whole_run()
             && let Some(liveness) = &mut self.best.spec.checks.liveness
         {
-            // No event depends on this number, so the best run stays as it is.
+            // No rerun is needed: the required operation count affects only the final check.
             liveness.operations = 0;
         }
         let mut spec = self.best.spec.clone();
@@ -79,8 +79,8 @@ impl Search<'_> {
                     put(&mut spec, rest);
                     spec
                 });
-                let Some(place) = self.first(shorter) else { break };
-                from = starts[place];
+                let Some(index) = self.first(shorter) else { break };
+                from = starts[index];
                 list.drain(from..(from + chunk).min(list.len()));
             }
             chunk /= 2;
@@ -88,7 +88,7 @@ impl Search<'_> {
     }
 }
 
-/// Truncates a plan at `end`.
+/// Truncates a spec at `end`.
 pub(super) fn ending(spec: &RunSpec, end: Time) -> RunSpec {
     let mut spec = spec.clone();
     (spec.until, spec.quiet_from) = (end, spec.quiet_from.min(end));

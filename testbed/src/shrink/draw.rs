@@ -11,9 +11,9 @@ use rand_chacha::ChaCha8Rng;
 use sim::config::{Latency, NetConfig};
 use sim::rng::{Keys, Purpose};
 
-use super::fault_steps::{isolated, with_nodes};
-use super::search::Best;
-use super::steps::{PLAIN_LATENCY, with_clients};
+use super::fault_reductions::{isolated, with_nodes};
+use super::reductions::{PLAIN_LATENCY, with_clients};
+use super::search::Candidate;
 use super::weight::ideal_disk;
 use crate::plan::nano;
 use crate::plan::{Action, Cause, Draw, Event, Kind, PlannedFault, Predicate, Target, Targets, Trigger};
@@ -21,33 +21,33 @@ use crate::report::Fired;
 use crate::spec::RunSpec;
 
 const PURPOSE: Purpose = Purpose::new("shrink");
-/// The maximum number of faults in a drawn plan.
+/// The maximum number of faults in a drawn spec.
 const FAULTS: usize = 3;
 /// The share of draws without any fault.
 const WITHOUT_FAULTS: f64 = 0.05;
 /// When the first fault strikes, in milliseconds: around the first elections.
 const BEGIN: Range<u64> = 100..1_200;
-/// How long a plan goes on after its faults, in milliseconds.
+/// How long a spec goes on after its faults, in milliseconds.
 const TAIL: Range<u64> = 200..1_500;
 
-/// The material for small specs: the original plan and every fault that struck.
-pub(super) struct Quarry {
+/// Generates small specs from the original spec and every fault that struck.
+pub(super) struct SpecGenerator {
     original: RunSpec,
-    struck: Vec<Strike>,
+    struck: Vec<FiredAction>,
     keys: Keys,
 }
 
-type Strike = (Fired, Action);
+type FiredAction = (Fired, Action);
 
-impl Quarry {
-    pub(super) fn new(best: &Best) -> Self {
+impl SpecGenerator {
+    pub(super) fn new(best: &Candidate) -> Self {
         Self { original: best.spec.clone(), struck: struck(best), keys: Keys::new(best.spec.seed) }
     }
 
-    /// Generates small specs. Each depends only on its number, the original plan and the best plan so far.
+    /// Generates small specs. Each depends only on its number, the original spec and the best spec so far.
     pub(super) fn small<'a>(
         &'a self,
-        best: &Best,
+        best: &Candidate,
         numbers: Range<u64>,
     ) -> impl Iterator<Item = RunSpec> + use<'a> {
         let (spec, since) = (best.spec.clone(), struck(best));
@@ -61,7 +61,7 @@ impl Quarry {
     }
 }
 
-fn struck(best: &Best) -> Vec<Strike> {
+fn struck(best: &Candidate) -> Vec<FiredAction> {
     let struck = best.report.fired.iter();
     struck
         .filter_map(|fired| {
@@ -70,7 +70,7 @@ fn struck(best: &Best) -> Vec<Strike> {
         .collect()
 }
 
-fn small(base: &RunSpec, struck: &[Strike], most: usize, rng: &mut ChaCha8Rng) -> RunSpec {
+fn small(base: &RunSpec, struck: &[FiredAction], most: usize, rng: &mut ChaCha8Rng) -> RunSpec {
     let mut spec = base.clone();
     (spec.schedule, spec.only) = (Vec::new(), None);
     spec.world.seed = Seed(spec.seed.0.wrapping_add(rng.random::<u32>().into()));
@@ -95,11 +95,15 @@ fn small(base: &RunSpec, struck: &[Strike], most: usize, rng: &mut ChaCha8Rng) -
 }
 
 /// Picks a strike. All faults of the scenario are equally likely, however often each struck.
-fn draw_strike<'a>(struck: &'a [Strike], rng: &mut ChaCha8Rng) -> &'a Strike {
-    let origin = |(fired, _): &Strike| fired.name.split('#').next().unwrap_or_default().to_owned();
+fn draw_strike<'a>(struck: &'a [FiredAction], rng: &mut ChaCha8Rng) -> &'a FiredAction {
+    let origin = |(fired, _): &FiredAction| fired.name.split('#').next().unwrap_or_default().to_owned();
     let origins: BTreeSet<String> = struck.iter().map(origin).collect();
-    let drawn = origins.iter().choose(rng).expect("something struck");
-    struck.iter().filter(|strike| origin(strike) == *drawn).choose(rng).expect("it struck")
+    let drawn = origins.iter().choose(rng).expect("draw_strike needs at least one fired fault");
+    struck
+        .iter()
+        .filter(|strike| origin(strike) == *drawn)
+        .choose(rng)
+        .expect("the chosen origin comes from a fired fault")
 }
 
 fn draw_fault(fired: &Fired, action: &Action, at: Time, nodes: u16, rng: &mut ChaCha8Rng) -> PlannedFault {
@@ -108,7 +112,7 @@ fn draw_fault(fired: &Fired, action: &Action, at: Time, nodes: u16, rng: &mut Ch
     if let Some(Draw::Fixed(lasts)) = &mut action.lasts {
         *lasts = draw_length(*lasts, rng);
     }
-    // A point cannot have a state trigger.
+    // A program's fault point can be triggered only by time.
     let is_point = action.kind == Kind::Chance;
     let trigger = if is_point { Trigger::At(at) } else { draw_trigger(fired, at, nodes, rng) };
     // A fault triggered by a node's state usually targets that node.
@@ -165,8 +169,9 @@ fn draw_aim(aim: &Targets, nodes: u16, rng: &mut ChaCha8Rng) -> Targets {
     match aim {
         Targets::Nodes(targets) if targets == &[Target::Rest] => aim.clone(),
         Targets::Nodes(_) => {
-            let number =
-                *[1, 1, 1, usize::from(nodes / 2 + 1), usize::from(nodes)].choose(rng).expect("some");
+            let number = *[1, 1, 1, usize::from(nodes / 2 + 1), usize::from(nodes)]
+                .choose(rng)
+                .expect("the list of counts is not empty");
             let all: Vec<u16> = (1..=nodes).collect();
             let mut some: Vec<u16> = all.choose_multiple(rng, number).copied().collect();
             some.sort_unstable();
@@ -187,14 +192,14 @@ fn draw_trigger(fired: &Fired, at: Time, nodes: u16, rng: &mut ChaCha8Rng) -> Tr
             Trigger::Nth(Cause { condition: cause.condition.clone(), node, nth })
         }
         _ if rng.random_bool(0.3) => {
-            let condition = Predicate::Event(*STATES.choose(rng).expect("some"));
+            let condition = Predicate::Event(*STATES.choose(rng).expect("STATES is not empty"));
             Trigger::Nth(Cause { condition, node, nth })
         }
         _ => Trigger::At(at),
     }
 }
 
-/// Draws a light load for the plan's duration, possibly with no operations.
+/// Draws a light load for the spec's duration, possibly with no operations.
 fn draw_operations(spec: &mut RunSpec, rng: &mut ChaCha8Rng) {
     let seconds = spec.until.as_secs_f64();
     let number = match rng.random_range(0..3) {

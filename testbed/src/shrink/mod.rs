@@ -1,8 +1,8 @@
-//! Shrinking: from a plan that fails to a small one that still fails in the same way.
+//! Shrinking: from a spec that fails to a small one that still fails in the same way.
 //!
 //! Two specs fail in the same way if their findings have the same signature. Size is a weight that estimates reading
 //! effort: faults count most, then operations, nodes, clients, time and irregularities of the world. Three kinds of
-//! change alternate until none finds a lighter plan:
+//! change alternate until none finds a lighter spec:
 //!
 //! 1. *Cuts* remove unneeded faults, operations and the time after the failure. Lists are cut by delta debugging
 //!    (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, 2002). Every draw is keyed, so a
@@ -11,29 +11,29 @@
 //!    a time or a node state, and has its original targets or new ones. These runs have few or no operations and a new
 //!    world seed. Thousands of them cost no more than the original run, and any that fails in the same way is an
 //!    equally good witness.
-//! 3. *Steps* simplify one thing: they merge two faults, reduce a shape to one isolated node, halve a duration, or use
-//!    an ideal disk or one key. Each step is tried with the current world seed, then with others. A smaller plan is
-//!    useful even if it fails for only one world seed in a hundred.
+//! 3. *Reductions* simplify one thing: they merge two faults, reduce a shape to one isolated node, halve a duration, or
+//!    use an ideal disk or one key. Each reduction is tried with the current world seed, then with others. A smaller
+//!    spec is useful even if it fails for only one world seed in a hundred.
 //!
-//! The result is an ordinary plan with its own digest. Effort is counted in runs and events, never in time. Among specs
-//! tried in parallel, the first success in order wins. The result therefore depends only on the plan and the effort,
+//! The result is an ordinary spec with its own digest. Effort is counted in runs and events, never in time. Among specs
+//! tried in parallel, the first success in order wins. The result therefore depends only on the spec and the effort,
 //! not on the number of threads.
 
 mod cut;
 mod draw;
-mod fault_steps;
+mod fault_reductions;
+mod reductions;
 mod search;
-mod steps;
 mod weight;
 mod workers;
 
 use contract::Time;
 
-pub use crate::compat::{Shrunk, shrink};
 use crate::report::{Report, Verdict};
 use crate::spec::RunSpec;
-use search::{Best, Search};
+use search::{Candidate, Search};
 
+pub use crate::compat::{Shrunk, shrink};
 pub use workers::{InTurn, Shared, Workers};
 
 /// How much work shrinking may cost.
@@ -52,10 +52,10 @@ impl Default for Effort {
     }
 }
 
-/// How large a failing plan is.
+/// How large a failing spec is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Size {
-    /// Faults of the plan; those that wait for a state count as often as they struck.
+    /// Faults of the spec; those that wait for a state count as often as they struck.
     pub faults: usize,
     /// Operations invoked until it fails.
     pub operations: usize,
@@ -72,20 +72,20 @@ pub struct Size {
 pub struct Progress {
     /// Runs tried so far.
     pub runs: u64,
-    /// The smallest failing plan so far.
+    /// The smallest failing spec so far.
     pub size: Size,
 }
 
 /// The result of shrinking.
 #[non_exhaustive]
 pub struct ShrunkRun {
-    /// The smallest plan that was found.
+    /// The smallest spec that was found.
     pub spec: RunSpec,
     /// The report of its run.
     pub report: Report,
-    /// The size of the original plan.
+    /// The size of the original spec.
     pub before: Size,
-    /// The size of the shrunk plan.
+    /// The size of the shrunk spec.
     pub after: Size,
     /// Runs tried.
     pub runs: u64,
@@ -93,7 +93,7 @@ pub struct ShrunkRun {
     pub cut_short: bool,
 }
 
-/// The plan does not fail, so there is nothing to shrink.
+/// The spec does not fail, so there is nothing to shrink.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the plan does not fail: its verdict is {verdict}")]
 pub struct DoesNotFail {
@@ -101,18 +101,18 @@ pub struct DoesNotFail {
     pub verdict: Verdict,
 }
 
-/// Shrinks a failing plan on `workers`. `proceed` receives the progress every few runs. If it returns `false`,
-/// shrinking stops and returns the best plan so far.
+/// Shrinks a failing spec on `workers`. `proceed` receives the progress every few runs. If it returns `false`,
+/// shrinking stops and returns the best spec so far.
 ///
 /// # Errors
-/// If the plan does not fail.
+/// If the spec does not fail.
 pub fn shrink_spec(
     spec: &RunSpec,
     effort: Effort,
     workers: &dyn Workers,
     mut proceed: impl FnMut(Progress) -> bool,
 ) -> Result<ShrunkRun, DoesNotFail> {
-    let first = Best::of(spec.clone());
+    let first = Candidate::of(spec.clone());
     let Verdict::Violation(finding) = &first.report.verdict else {
         return Err(DoesNotFail { verdict: first.report.verdict });
     };
@@ -122,7 +122,7 @@ pub fn shrink_spec(
     search.exhaust();
     let after = search.best.size();
     let Search { best, runs, stopped: cut_short, .. } = search;
-    assert!(matches!(best.report.verdict, Verdict::Violation(_)), "only what fails is ever the best");
+    assert!(matches!(best.report.verdict, Verdict::Violation(_)), "the shrunk run must still fail");
     Ok(ShrunkRun { spec: best.spec, report: best.report, before, after, runs, cut_short })
 }
 
@@ -130,39 +130,39 @@ pub fn shrink_spec(
 const FIRST_DRAWS: u64 = 40_000;
 /// The maximum number of consecutive unsuccessful draws after that.
 const MORE_DRAWS: u64 = 4_000;
-/// The number of world seeds tried for each step.
+/// The number of world seeds tried for each reduction.
 const SALTS: usize = 24;
 
 impl Search<'_> {
     fn exhaust(&mut self) {
-        let quarry = draw::Quarry::new(&self.best);
+        let generator = draw::SpecGenerator::new(&self.best);
         self.cut();
-        let drawn = self.draw(&quarry, 0, FIRST_DRAWS);
+        let drawn = self.draw(&generator, 0, FIRST_DRAWS);
         self.descend();
-        // Draw again, because earlier draws were only compared with the old best plan.
-        self.draw(&quarry, drawn, MORE_DRAWS);
+        // Draw again: draws are partly based on the best spec, which the reductions may have changed.
+        self.draw(&generator, drawn, MORE_DRAWS);
         self.descend();
     }
 
-    /// Draws until `in_vain` draws in a row are unsuccessful. Returns the number of the next draw.
-    fn draw(&mut self, quarry: &draw::Quarry, mut from: u64, mut in_vain: u64) -> u64 {
+    /// Draws until `misses_max` draws in a row are unsuccessful. Returns the number of the next draw.
+    fn draw(&mut self, generator: &draw::SpecGenerator, mut from: u64, mut misses_max: u64) -> u64 {
         while !self.needs_whole_run() {
-            let drawn = quarry.small(&self.best, from..from + in_vain);
-            let Some(place) = self.first(drawn) else { return from + in_vain };
-            (from, in_vain) = (from + place as u64 + 1, MORE_DRAWS);
+            let drawn = generator.small(&self.best, from..from + misses_max);
+            let Some(index) = self.first(drawn) else { return from + misses_max };
+            (from, misses_max) = (from + index as u64 + 1, MORE_DRAWS);
             self.cut();
         }
         from
     }
 
-    /// Applies steps until none succeeds with the current world seed or with others.
+    /// Applies reductions until none succeeds with the current world seed or with others.
     fn descend(&mut self) {
         while !self.stopped {
-            let steps = steps::steps(&self.best, self.needs_whole_run());
-            if self.first(steps.iter().cloned()).is_some() {
+            let reductions = reductions::reductions(&self.best, self.needs_whole_run());
+            if self.first(reductions.iter().cloned()).is_some() {
                 continue;
             }
-            let worlds = (0..SALTS).flat_map(|_| &steps);
+            let worlds = (0..SALTS).flat_map(|_| &reductions);
             let salted: Vec<RunSpec> = worlds.map(|spec| self.salted(spec.clone())).collect();
             if self.first(salted).is_none() {
                 return;
@@ -170,8 +170,8 @@ impl Search<'_> {
         }
     }
 
-    /// Whether this is a failure of liveness or cost. The workload and the quiet tail must then stay unchanged, or any plan would
-    /// fail.
+    /// Whether this is a failure of liveness or cost. The workload and the quiet tail must then stay unchanged, or any
+    /// spec would fail.
     fn needs_whole_run(&self) -> bool {
         self.signature == "liveness" || self.signature.starts_with("cost/")
     }

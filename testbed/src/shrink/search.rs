@@ -1,4 +1,4 @@
-//! The search state: the lightest failing plan so far, and the effort spent.
+//! The search state: the lightest failing spec so far, and the effort spent.
 
 use std::sync::OnceLock;
 
@@ -14,16 +14,16 @@ use crate::report::{Report, Verdict};
 /// in order counts.
 const BATCH: usize = 32;
 
-/// A plan that reproduces the failure, and its run.
-pub(super) struct Best {
+/// A spec that reproduces the failure, and its run.
+pub(super) struct Candidate {
     pub(super) spec: RunSpec,
     pub(super) report: Report,
     pub(super) invoked: Vec<(ClientId, u64)>,
     weight: u64,
 }
 
-impl Best {
-    /// Runs and weighs a plan.
+impl Candidate {
+    /// Runs and weighs a spec.
     pub(super) fn of(spec: RunSpec) -> Self {
         let run = registry::run_spec(&spec, RunContext::default());
         let struck = run.report.fired.iter().filter(|fired| fired.action.is_some()).count();
@@ -52,14 +52,14 @@ impl Best {
     }
 }
 
-/// The result of a trial: its event count, and the plan with its run if it is the new best.
-struct Outcome {
+/// The result of a trial: its event count, and the spec with its run if it is the new best.
+struct AttemptResult {
     events: u64,
-    better: Option<Box<Best>>,
+    better: Option<Box<Candidate>>,
 }
 
 pub(super) struct Search<'a> {
-    pub(super) best: Best,
+    pub(super) best: Candidate,
     pub(super) signature: String,
     pub(super) stopped: bool,
     pub(super) runs: u64,
@@ -75,7 +75,7 @@ pub(super) struct Search<'a> {
 
 impl<'a> Search<'a> {
     pub(super) fn new(
-        best: Best,
+        best: Candidate,
         signature: String,
         effort: Effort,
         workers: &'a dyn Workers,
@@ -100,7 +100,7 @@ impl<'a> Search<'a> {
         self.first([spec]).is_some()
     }
 
-    /// Tries specs in order. The first lighter plan that fails in the same way becomes the best. Returns its index.
+    /// Tries specs in order. The first lighter spec that fails in the same way becomes the best. Returns its index.
     pub(super) fn first(&mut self, specs: impl IntoIterator<Item = RunSpec>) -> Option<usize> {
         let mut specs = specs.into_iter();
         let mut before = 0;
@@ -109,8 +109,8 @@ impl<'a> Search<'a> {
             if batch.is_empty() {
                 return None;
             }
-            if let Some(place) = self.batch(&batch) {
-                return Some(before + place);
+            if let Some(index) = self.batch(&batch) {
+                return Some(before + index);
             }
             before += batch.len();
         }
@@ -118,23 +118,24 @@ impl<'a> Search<'a> {
     }
 
     fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
-        let outcomes: Vec<OnceLock<Option<Outcome>>> = specs.iter().map(|_| OnceLock::new()).collect();
+        let outcomes: Vec<OnceLock<Option<AttemptResult>>> = specs.iter().map(|_| OnceLock::new()).collect();
         let (signature, lighter, bug_decides) = (&self.signature, self.best.weight, self.bug_decides);
-        self.workers.until(specs.len(), &|place| {
-            let outcome = attempt(&specs[place], signature, lighter, bug_decides);
+        self.workers.until(specs.len(), &|index| {
+            let outcome = attempt(&specs[index], signature, lighter, bug_decides);
             let better = outcome.as_ref().is_some_and(|outcome| outcome.better.is_some());
-            assert!(outcomes[place].set(outcome).is_ok(), "each job is done once");
+            assert!(outcomes[index].set(outcome).is_ok(), "a worker ran the same job twice");
             better
         });
         let mut found = None;
-        for (place, outcome) in outcomes.into_iter().enumerate() {
-            let outcome = outcome.into_inner().expect("all jobs up to the first success are done");
+        for (index, outcome) in outcomes.into_iter().enumerate() {
+            let outcome =
+                outcome.into_inner().expect("workers must finish every job up to the first success");
             let Some(outcome) = outcome else { continue };
             self.runs += 1;
             self.events += outcome.events;
             if let Some(better) = outcome.better {
                 self.best = *better;
-                found = Some(place);
+                found = Some(index);
                 break;
             }
         }
@@ -144,7 +145,7 @@ impl<'a> Search<'a> {
         found
     }
 
-    /// The same plan with a new world seed.
+    /// The same spec with a new world seed.
     pub(super) fn salted(&mut self, mut spec: RunSpec) -> RunSpec {
         self.salts += 1;
         spec.world.seed = Seed(spec.seed.0.wrapping_add(self.salts));
@@ -152,22 +153,22 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Whether the plan has no violation once its planted bug is removed.
+/// Whether the spec has no violation once its planted bug is removed.
 fn passes_without_its_bug(spec: &RunSpec) -> bool {
     let mut healthy = spec.clone();
     healthy.bugs = Bugs::NONE;
     !matches!(registry::run_spec(&healthy, RunContext::default()).report.verdict, Verdict::Violation(_))
 }
 
-/// Tries a plan. Returns `None` without running it if its minimum weight is too high.
-fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> Option<Outcome> {
+/// Tries a spec. Returns `None` without running it if its minimum weight is too high.
+fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> Option<AttemptResult> {
     if least(spec) >= lighter {
         return None;
     }
-    let best = Best::of(spec.clone());
+    let best = Candidate::of(spec.clone());
     let events = best.report.world.events;
     let better =
         best.fails_as(signature) && best.weight < lighter && (!bug_decides || passes_without_its_bug(spec));
     let better = better.then(|| Box::new(best));
-    Some(Outcome { events, better })
+    Some(AttemptResult { events, better })
 }

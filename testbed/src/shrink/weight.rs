@@ -1,6 +1,6 @@
-//! The weight of a failing plan: an estimate of the effort to understand it.
+//! The weight of a failing spec: an estimate of the effort to understand it.
 //!
-//! The search accepts only lighter specs, so it terminates and never makes a plan worse. The weights are heuristic. Ten
+//! The search accepts only lighter specs, so it terminates and never makes a spec worse. The weights are heuristic. Ten
 //! operations weigh as much as one fault. Global effects such as loss and jitter weigh less than one operation.
 
 use std::time::Duration;
@@ -28,7 +28,7 @@ const ALL_POINTS: u64 = 10_000 * FAULT;
 /// One second of a run. One second of a fault weighs an eighth of this.
 const SECOND: u64 = 4_000;
 
-/// The weight of a plan, given the results of its run.
+/// The weight of a spec, given the results of its run.
 pub(super) fn weight(spec: &RunSpec, struck: usize, operations: usize, simulated: Time) -> u64 {
     // A state-aware fault counts as often as it strikes.
     let more = struck.saturating_sub(spec.schedule.len()) as u64;
@@ -69,7 +69,7 @@ fn faults(spec: &RunSpec) -> u64 {
         }
         let targets = match &fault.action.aim {
             Targets::Nodes(targets) | Targets::Shape(_, targets) => targets.len(),
-            // The largest group is implied, so it does not count.
+            // Do not count the largest group: a reader sees it as "all other nodes".
             Targets::Groups(groups) => {
                 let largest = groups.iter().map(Vec::len).max().unwrap_or(0);
                 groups.iter().map(Vec::len).sum::<usize>() - largest

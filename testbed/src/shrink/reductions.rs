@@ -1,4 +1,4 @@
-//! Steps: each makes one thing about a plan simpler.
+//! Reductions: each makes one thing about a spec simpler.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use contract::Time;
 use sim::config::{CpuConfig, Latency, NetConfig};
 
 use super::cut::ending;
-use super::fault_steps::{fault_steps, with_nodes};
-use super::search::Best;
+use super::fault_reductions::{fault_reductions, with_nodes};
+use super::search::Candidate;
 use super::weight::ideal_disk;
 use crate::plan::nano;
 use crate::plan::{CommitMode, Isolation, KvMix, TransactionPlan};
@@ -23,18 +23,18 @@ pub(super) const PLAIN_LATENCY: Duration = Duration::from_millis(1);
 
 /// All specs that are simpler in one way, largest gains first. For a liveness failure, the clients and the quiet tail
 /// stay unchanged.
-pub(super) fn steps(best: &Best, liveness: bool) -> Vec<RunSpec> {
-    let mut steps = fault_steps(best);
+pub(super) fn reductions(best: &Candidate, liveness: bool) -> Vec<RunSpec> {
+    let mut reductions = fault_reductions(best);
     if !liveness {
-        steps.extend(operations(best));
-        steps.extend(times(best));
-        steps.extend(clients(best));
+        reductions.extend(operations(best));
+        reductions.extend(times(best));
+        reductions.extend(clients(best));
     }
-    steps.extend(store(&best.spec));
-    steps.extend(cluster(&best.spec));
-    steps.extend(world(&best.spec));
-    steps.retain(|spec| *spec != best.spec);
-    steps
+    reductions.extend(store(&best.spec));
+    reductions.extend(cluster(&best.spec));
+    reductions.extend(world(&best.spec));
+    reductions.retain(|spec| *spec != best.spec);
+    reductions
 }
 
 fn changed(spec: &RunSpec, change: impl FnOnce(&mut RunSpec)) -> RunSpec {
@@ -43,7 +43,7 @@ fn changed(spec: &RunSpec, change: impl FnOnce(&mut RunSpec)) -> RunSpec {
     spec
 }
 
-fn operations(best: &Best) -> Vec<RunSpec> {
+fn operations(best: &Candidate) -> Vec<RunSpec> {
     let (spec, invoked) = (&best.spec, &best.invoked);
     let only = |only| changed(spec, |spec| spec.only = Some(only));
     let slower = |factor: f64| {
@@ -51,31 +51,31 @@ fn operations(best: &Best) -> Vec<RunSpec> {
             spec.workloads.iter_mut().for_each(|workload| workload.rate = nano(workload.rate * factor))
         })
     };
-    let mut steps = vec![only(Vec::new())];
+    let mut reductions = vec![only(Vec::new())];
     if spec.only.is_none() {
-        steps.extend([slower(0.25), slower(0.5), slower(0.8)]);
+        reductions.extend([slower(0.25), slower(0.5), slower(0.8)]);
     }
     let piece = invoked.len().div_ceil(PIECES).max(1);
     for start in (0..invoked.len()).step_by(piece) {
         let mut rest = invoked.clone();
         rest.drain(start..(start + piece).min(invoked.len()));
-        steps.push(only(rest));
+        reductions.push(only(rest));
     }
-    steps.push(only(invoked.clone()));
-    steps
+    reductions.push(only(invoked.clone()));
+    reductions
 }
 
-fn times(best: &Best) -> Vec<RunSpec> {
+fn times(best: &Candidate) -> Vec<RunSpec> {
     let (spec, end) = (&best.spec, best.report.simulated);
-    let mut steps = vec![ending(spec, end + Duration::from_nanos(1))];
+    let mut reductions = vec![ending(spec, end + Duration::from_nanos(1))];
     for eighths in [4, 6, 7] {
-        steps.push(ending(spec, Time(spec.until.0 / 8 * eighths)));
+        reductions.push(ending(spec, Time(spec.until.0 / 8 * eighths)));
     }
     if let Some(first) = spec.schedule.iter().filter_map(ScheduleEntry::time).min() {
         let most = first.since(Time::ZERO + WARM_UP);
-        steps.extend([most, most / 2, most / 4].map(|by| sooner(spec, by)));
+        reductions.extend([most, most / 2, most / 4].map(|by| sooner(spec, by)));
     }
-    steps
+    reductions
 }
 
 /// Moves all timed faults and the end earlier.
@@ -90,37 +90,37 @@ fn sooner(spec: &RunSpec, by: Duration) -> RunSpec {
     spec
 }
 
-fn clients(best: &Best) -> Vec<RunSpec> {
+fn clients(best: &Candidate) -> Vec<RunSpec> {
     let spec = &best.spec;
-    let mut steps = Vec::new();
+    let mut reductions = Vec::new();
     let needed = best.invoked.iter().map(|(client, _)| client.0).max().unwrap_or(1);
     for clients in [1, needed, needed.saturating_sub(1)] {
         if clients >= 1 && clients < spec.world.clients && usize::from(clients) >= spec.workloads.len() {
-            steps.push(with_clients(spec, clients));
+            reductions.push(with_clients(spec, clients));
         }
     }
-    for place in 0..spec.workloads.len() {
-        let workload = &spec.workloads[place];
+    for index in 0..spec.workloads.len() {
+        let workload = &spec.workloads[index];
         for keys in [1, workload.keys / 2, workload.keys - 1] {
             if keys >= 1 && keys < workload.keys {
-                steps.push(changed(spec, |spec| spec.workloads[place].keys = keys));
+                reductions.push(changed(spec, |spec| spec.workloads[index].keys = keys));
             }
         }
         for mix in simpler_mixes(&workload.mix) {
-            steps.push(changed(spec, |spec| spec.workloads[place].mix = mix));
+            reductions.push(changed(spec, |spec| spec.workloads[index].mix = mix));
         }
-        steps.push(changed(spec, |spec| spec.workloads[place].value_size = 1));
+        reductions.push(changed(spec, |spec| spec.workloads[index].value_size = 1));
     }
-    steps
+    reductions
 }
 
-/// The plan with fewer clients, each at its previous rate.
+/// The spec with fewer clients, each at its previous rate.
 pub(super) fn with_clients(spec: &RunSpec, clients: u16) -> RunSpec {
     let mut few = spec.clone();
     few.world.clients = clients;
-    for place in 0..spec.workloads.len() {
-        let share = few.clients_of(place) as f64 / spec.clients_of(place) as f64;
-        few.workloads[place].rate = nano(spec.workloads[place].rate * share);
+    for index in 0..spec.workloads.len() {
+        let share = few.clients_of(index) as f64 / spec.clients_of(index) as f64;
+        few.workloads[index].rate = nano(spec.workloads[index].rate * share);
     }
     few
 }
@@ -128,20 +128,20 @@ pub(super) fn with_clients(spec: &RunSpec, clients: u16) -> RunSpec {
 /// The mixes with one kind of operation removed.
 fn simpler_mixes(mix: &KvMix) -> Vec<KvMix> {
     let shares = mix.shares();
-    let without = |place: usize| {
+    let without = |index: usize| {
         let mut shares = shares;
-        shares[place] = 0.0;
+        shares[index] = 0.0;
         let sum: f64 = shares.iter().sum();
         (sum > 0.0).then(|| KvMix::of(shares.map(|share| nano(share / sum))))
     };
-    (0..shares.len()).filter(|place| shares[*place] > 0.0).filter_map(without).collect()
+    (0..shares.len()).filter(|index| shares[*index] > 0.0).filter_map(without).collect()
 }
 
-/// Plans with fewer shards or keys, or simpler transaction settings.
+/// Specs with fewer shards or keys, or simpler transaction settings.
 fn store(spec: &RunSpec) -> Vec<RunSpec> {
     let Some(store) = &spec.transactions else { return Vec::new() };
     if registry::is_program(&spec.system.name) {
-        // A program has its own store.
+        // A program implements its own store, so these settings do not affect it.
         return Vec::new();
     }
     let keys = [store.keys / 2, store.keys - 1].into_iter().filter(|keys| *keys >= store.shards.max(1));
@@ -161,7 +161,7 @@ fn store(spec: &RunSpec) -> Vec<RunSpec> {
     let plainer = plainer.into_iter().chain(fewer_shards).chain(fewer_keys);
     let with = |store: TransactionPlan| {
         changed(spec, |spec| {
-            // Check the level that the new settings guarantee.
+            // Check the history against the isolation level that the new settings guarantee.
             spec.checks.history = store.isolation.promises().to_owned();
             spec.transactions = Some(store);
         })
@@ -171,18 +171,18 @@ fn store(spec: &RunSpec) -> Vec<RunSpec> {
 
 fn cluster(spec: &RunSpec) -> Vec<RunSpec> {
     let fewer = [3, 5].into_iter().filter(|nodes| *nodes < spec.world.nodes);
-    let mut steps: Vec<RunSpec> = fewer.filter_map(|nodes| with_nodes(spec, nodes)).collect();
+    let mut reductions: Vec<RunSpec> = fewer.filter_map(|nodes| with_nodes(spec, nodes)).collect();
     let options =
         spec.system.options.as_object().map_or(Vec::new(), |options| options.keys().cloned().collect());
     for name in options {
         let mut plain = spec.clone();
-        plain.system.options.as_object_mut().expect("it was one").remove(&name);
+        plain.system.options.as_object_mut().expect("options with keys are a JSON object").remove(&name);
         let voters = plain.founders().voters.len();
         if registry::check_system(&plain.system, Some(voters)).is_ok() {
-            steps.push(plain);
+            reductions.push(plain);
         }
     }
-    steps
+    reductions
 }
 
 fn world(spec: &RunSpec) -> Vec<RunSpec> {
@@ -198,12 +198,12 @@ fn world(spec: &RunSpec) -> Vec<RunSpec> {
         NetConfig { bandwidth: None, ..net },
         NetConfig { weather: None, ..net },
     ];
-    let mut steps: Vec<RunSpec> = nets.map(|net| changed(spec, |spec| spec.world.net = net)).into();
-    steps.extend(ideal_disk(&spec.world.disk).map(|disk| changed(spec, |spec| spec.world.disk = disk)));
-    steps.push(changed(spec, |spec| (spec.zones, spec.world.links) = (Vec::new(), Vec::new())));
-    steps.push(changed(spec, |spec| spec.world.clock_skew = Duration::ZERO));
-    steps.push(changed(spec, |spec| spec.world.clock_drift_ppm = 0));
-    steps.push(changed(spec, |spec| spec.world.cpu = CpuConfig::default()));
-    steps.push(changed(spec, |spec| spec.settings.machine = None));
-    steps
+    let mut reductions: Vec<RunSpec> = nets.map(|net| changed(spec, |spec| spec.world.net = net)).into();
+    reductions.extend(ideal_disk(&spec.world.disk).map(|disk| changed(spec, |spec| spec.world.disk = disk)));
+    reductions.push(changed(spec, |spec| (spec.zones, spec.world.links) = (Vec::new(), Vec::new())));
+    reductions.push(changed(spec, |spec| spec.world.clock_skew = Duration::ZERO));
+    reductions.push(changed(spec, |spec| spec.world.clock_drift_ppm = 0));
+    reductions.push(changed(spec, |spec| spec.world.cpu = CpuConfig::default()));
+    reductions.push(changed(spec, |spec| spec.settings.machine = None));
+    reductions
 }

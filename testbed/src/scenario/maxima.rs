@@ -19,15 +19,15 @@ fn fields(path: &str, table: &mut DeTable<'_>, problems: &mut Problems) {
     for (key, node) in table.iter_mut().filter(|(key, _)| !TEXTS.contains(&&**key.get_ref())) {
         let name = key.get_ref();
         let path = if path.is_empty() { name.to_string() } else { format!("{path}.{name}") };
-        look(&path, node, problems);
+        check_value(&path, node, problems);
     }
 }
 
-fn look(path: &str, node: &mut Node<'_>, problems: &mut Problems) {
+fn check_value(path: &str, node: &mut Node<'_>, problems: &mut Problems) {
     let span = node.span();
     let amount = match node.get_mut() {
         DeValue::Table(table) => return fields(path, table, problems),
-        DeValue::Array(items) => return items.iter_mut().for_each(|item| look(path, item, problems)),
+        DeValue::Array(items) => return items.iter_mut().for_each(|item| check_value(path, item, problems)),
         // A protocol option may use a huge integer to mean "unlimited".
         DeValue::Integer(_) if path.starts_with("cluster.options") => return,
         DeValue::Integer(integer) => {

@@ -1,10 +1,10 @@
-//! Steps that make the faults of a plan simpler.
+//! Reductions that make the faults of a spec simpler.
 
 use std::time::Duration;
 
 use contract::{NodeId, Time};
 
-use super::search::Best;
+use super::search::Candidate;
 use crate::plan::{Action, Draw, PlannedFault, Target, Targets, Trigger};
 use crate::planning::branch::{exact_trigger, reschedule};
 use crate::registry;
@@ -18,7 +18,7 @@ const MILLISECOND: u64 = 1_000_000;
 
 /// Replaces the schedule with one concrete entry per strike, without draws or roles. `trigger` chooses each fault's
 /// trigger. Other events at the same time still run first, as in the original run.
-pub(super) fn as_struck(best: &Best, trigger: impl Fn(&Fired) -> Trigger) -> RunSpec {
+pub(super) fn as_struck(best: &Candidate, trigger: impl Fn(&Fired) -> Trigger) -> RunSpec {
     let strikes = reschedule(&best.report.fired, best.spec.branches(), trigger);
     let mut spec = best.spec.clone();
     spec.schedule = strikes.into_iter().map(|strike| strike.entry).collect();
@@ -28,26 +28,26 @@ pub(super) fn as_struck(best: &Best, trigger: impl Fn(&Fired) -> Trigger) -> Run
 }
 
 /// All specs that simplify the schedule in one way.
-pub(super) fn fault_steps(best: &Best) -> Vec<RunSpec> {
+pub(super) fn fault_reductions(best: &Candidate) -> Vec<RunSpec> {
     let spec = &best.spec;
     let indices = 0..spec.schedule.len();
-    let mut steps: Vec<RunSpec> = indices.clone().map(|index| without(spec, index)).collect();
+    let mut reductions: Vec<RunSpec> = indices.clone().map(|index| without(spec, index)).collect();
     if spec.faults().any(|fault| matches!(fault.trigger, Trigger::When { .. })) {
-        steps.push(as_struck(best, exact_trigger));
-        steps.push(as_struck(best, |fired| Trigger::At(fired.at)));
+        reductions.push(as_struck(best, exact_trigger));
+        reductions.push(as_struck(best, |fired| Trigger::At(fired.at)));
     }
     for index in indices.clone() {
-        steps.extend(indices.clone().filter_map(|other| merged(spec, index, other)));
+        reductions.extend(indices.clone().filter_map(|other| merged(spec, index, other)));
     }
     for index in indices {
         if let Some(PlannedFault { action, .. }) = spec.schedule[index].fault() {
             let simpler =
                 aims(&action.aim, spec.world.nodes).into_iter().map(|aim| Action { aim, ..action.clone() });
-            steps.extend(simpler.chain(shorter(action)).map(|action| with_action(spec, index, action)));
+            reductions.extend(simpler.chain(shorter(action)).map(|action| with_action(spec, index, action)));
         }
-        steps.push(rounded(spec, index));
+        reductions.push(rounded(spec, index));
     }
-    steps
+    reductions
 }
 
 /// Rounds an entry's time and duration up to whole milliseconds.
@@ -98,9 +98,9 @@ fn merged(spec: &RunSpec, index: usize, other: usize) -> Option<RunSpec> {
 fn aims(aim: &Targets, nodes: u16) -> Vec<Targets> {
     match aim {
         Targets::Nodes(targets) if targets.len() > 1 => {
-            let without = |place: usize| {
+            let without = |index: usize| {
                 let mut targets = targets.clone();
-                targets.remove(place);
+                targets.remove(index);
                 Targets::Nodes(targets)
             };
             (0..targets.len()).map(without).collect()
@@ -128,8 +128,8 @@ fn shorter(action: &Action) -> impl Iterator<Item = Action> {
         .map(|lasts| Action { lasts: Some(Draw::Fixed(lasts)), ..action.clone() })
 }
 
-/// The plan with fewer nodes. `None` if a fault would lose all its targets, the membership is custom, the run has a branch, or the protocol's
-/// options need more nodes.
+/// The spec with fewer nodes. `None` if a fault would lose all its targets, the membership is custom, the run has a
+/// branch, or the protocol's options need more nodes.
 pub(super) fn with_nodes(spec: &RunSpec, nodes: u16) -> Option<RunSpec> {
     let suits = registry::check_system(&spec.system, Some(usize::from(nodes))).is_ok();
     if spec.founders.is_some() || spec.branches().next().is_some() || !suits {
