@@ -31,8 +31,6 @@ pub(crate) const IMPOSSIBLE: &str = "check.liveness.operations=1_000_000";
 /// A test's own working directory, which starts with `SCENARIO` as `small.toml`.
 pub(crate) struct TestDir(pub(crate) PathBuf);
 
-pub(crate) type Place = TestDir;
-
 impl TestDir {
     pub(crate) fn new(name: &str) -> Self {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);

@@ -3,20 +3,20 @@
 use std::fs;
 use std::path::Path;
 
-use crate::command::Place;
+use crate::command::TestDir;
 
 const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 #[test]
 fn crate_name_replaces_the_template_name() {
-    let place = Place::new("crates");
+    let dir = TestDir::new("crates");
     for (kind, token) in
         [("--program", "one-value"), ("--protocol", "short-raft"), ("--workload", "ticket-office")]
     {
         let name = format!("my{kind}");
-        let output = place.run(&["new", &name, kind]).exits(0).out;
+        let output = dir.run(&["new", &name, kind]).exits(0).out;
         assert!(output.starts_with(&format!("wrote {name}; run its test with\n  cd {name} && cargo test\n")));
-        let manifest = place.read(&format!("{name}/Cargo.toml"));
+        let manifest = dir.read(&format!("{name}/Cargo.toml"));
         assert!(manifest.contains(&format!("name = \"{name}\"")), "{manifest}");
         let (_, path) =
             manifest.split_once("seedbed = { path = \"").expect("the manifest should depend on the checkout");
@@ -27,9 +27,9 @@ fn crate_name_replaces_the_template_name() {
         );
         assert!(manifest.contains("required-features = [\"cli\"]"), "{manifest}");
         assert_eq!(manifest.contains("features = [\"built-in\"]"), kind == "--protocol", "{manifest}");
-        assert!(place.read(&format!("{name}/scenario.toml")).contains(&name));
+        assert!(dir.read(&format!("{name}/scenario.toml")).contains(&name));
         for file in ["README.md", "scenario.toml", "src/lib.rs", "src/main.rs"] {
-            let text = place.read(&format!("{name}/{file}"));
+            let text = dir.read(&format!("{name}/{file}"));
             assert!(!text.contains(token) && !text.contains(&token.replace('-', "_")), "{file}:\n{text}");
         }
     }
@@ -37,9 +37,9 @@ fn crate_name_replaces_the_template_name() {
 
 #[test]
 fn unknown_program_error_points_to_the_crate_binary() {
-    let place = Place::new("elsewhere");
-    place.run(&["new", "mine", "--program"]).exits(0);
-    let refused = place.run(&["run", "mine/scenario.toml"]).exits(2).err;
+    let dir = TestDir::new("elsewhere");
+    dir.run(&["new", "mine", "--program"]).exits(0);
+    let refused = dir.run(&["run", "mine/scenario.toml"]).exits(2).err;
     assert!(
         refused.contains("your own crate, use its binary: cargo run --features cli -- run SCENARIO"),
         "{refused}"
@@ -48,14 +48,14 @@ fn unknown_program_error_points_to_the_crate_binary() {
 
 #[test]
 fn existing_folders_and_invalid_arguments_are_refused() {
-    let place = Place::new("refused");
-    fs::create_dir(place.0.join("mine")).expect("creating a folder should succeed");
-    let refused = |args: &[&str]| place.run(&[&["new"], args].concat()).exits(2).err;
+    let dir = TestDir::new("refused");
+    fs::create_dir(dir.0.join("mine")).expect("creating a folder should succeed");
+    let refused = |args: &[&str]| dir.run(&[&["new"], args].concat()).exits(2).err;
     assert_eq!(
         refused(&["mine", "--program"]),
         "error: mine: it already exists\n  help: nothing was written; choose another name\n"
     );
-    assert_eq!(fs::read_dir(place.0.join("mine")).expect("the folder should still exist").count(), 0);
+    assert_eq!(fs::read_dir(dir.0.join("mine")).expect("the folder should still exist").count(), 0);
     assert_eq!(
         refused(&["of/2nd try", "--program"]),
         "error: of/2nd try: a crate name may contain letters, digits, `-` and `_`, but no ` `\n  \
@@ -69,15 +69,15 @@ fn existing_folders_and_invalid_arguments_are_refused() {
     assert!(
         refused(&["x", "--program", "--seedbed", "mine"]).starts_with("error: mine: the crate `seedbed` is")
     );
-    assert!(!place.0.join("x").exists() && !place.0.join("of").exists());
+    assert!(!dir.0.join("x").exists() && !dir.0.join("of").exists());
 }
 
 #[test]
 fn seedbed_flag_sets_the_dependency_source() {
-    let place = Place::new("sources");
+    let dir = TestDir::new("sources");
     let manifest = |name: &str, source: &str| {
-        place.run(&["new", name, "--program", "--seedbed", source]).exits(0);
-        place.read(&format!("{name}/Cargo.toml"))
+        dir.run(&["new", name, "--program", "--seedbed", source]).exits(0);
+        dir.read(&format!("{name}/Cargo.toml"))
     };
     assert!(manifest("near", CHECKOUT).contains("/../seedbed\", default-features = false }"));
     let url = "https://example.org/seedbed.git";
