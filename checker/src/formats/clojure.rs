@@ -31,7 +31,7 @@ pub(super) struct EdnReader<'t> {
 }
 
 /// A name: a keyword, a symbol or a string.
-pub(super) type Name<'t> = Cow<'t, str>;
+pub(super) type EdnName<'t> = Cow<'t, str>;
 
 impl<'t> EdnReader<'t> {
     pub(super) fn new(text: &'t str, line: usize) -> Self {
@@ -97,7 +97,8 @@ impl<'t> EdnReader<'t> {
                     self.at += 2;
                     self.inside(Self::skip)?;
                 }
-                // A tag. Any other form that starts with `#` is a value.
+                // `#` followed by a name is an EDN tag, such as `#inst`, and is skipped. Other `#` forms, such as sets,
+                // are values.
                 Some(byte) if byte.is_ascii_alphabetic() || byte == b':' || byte >= 0x80 => {
                     self.at += 1;
                     self.token();
@@ -109,7 +110,7 @@ impl<'t> EdnReader<'t> {
 
     /// The next key of an open map. At the end of the map, consumes the brace and returns `None`. A key that is not a
     /// name is returned as an empty name.
-    pub(super) fn key(&mut self) -> Result<Option<Name<'t>>, SyntaxError> {
+    pub(super) fn key(&mut self) -> Result<Option<EdnName<'t>>, SyntaxError> {
         self.skip_prefixes()?;
         match self.peek() {
             None => Err(self.broken("a } at the end of a map")),
@@ -122,7 +123,7 @@ impl<'t> EdnReader<'t> {
     }
 
     /// Consumes a value and returns it if it is a name.
-    pub(super) fn name(&mut self) -> Result<Option<Name<'t>>, SyntaxError> {
+    pub(super) fn name(&mut self) -> Result<Option<EdnName<'t>>, SyntaxError> {
         self.skip_prefixes()?;
         match self.peek() {
             Some(b':') => Ok(Some(Cow::Borrowed(self.token().trim_start_matches(':')))),
@@ -199,7 +200,8 @@ impl<'t> EdnReader<'t> {
         self.inside(|reader| {
             let mut items = Vec::new();
             loop {
-                // Skip prefixes before testing for the end, because the last form in the list may be discarded.
+                // Skip tags and discarded forms (`#_ x`) first, because the closing bracket may come directly after a
+                // discarded form.
                 reader.skip_prefixes()?;
                 if reader.eat(end) {
                     return Ok(Value::Array(items));
@@ -251,7 +253,7 @@ impl<'t> EdnReader<'t> {
         token
     }
 
-    fn string(&mut self) -> Result<Name<'t>, SyntaxError> {
+    fn string(&mut self) -> Result<EdnName<'t>, SyntaxError> {
         let (start, line) = (self.at + 1, self.line);
         let has_escapes = self.end_of_string()?;
         let raw = &self.text[start..self.at - 1];
@@ -277,7 +279,8 @@ impl<'t> EdnReader<'t> {
                     // long.
                     self.at += 1;
                 }
-                // Clojure escapes newlines, so this string was truncated and another event starts here.
+                // Clojure never prints a raw newline inside a string. A raw newline followed by `{` or `#` therefore
+                // means that the string was cut off and the next event starts here.
                 b'\n' if matches!(self.bytes().get(self.at), Some(b'{' | b'#')) => break,
                 b'\n' => self.line += 1,
                 _ => {}
@@ -292,7 +295,8 @@ impl<'t> EdnReader<'t> {
         let Some(first) = self.rest().chars().next() else { return Err(self.broken("a character")) };
         let start = self.at;
         self.at += first.len_utf8();
-        // A letter or digit may start a name such as `\newline`. Any other character, even a bracket, stands alone.
+        // After the backslash, a letter or digit may start a longer name, as in `\newline`. Any other character, even a
+        // bracket, is the whole literal.
         if first.is_alphanumeric() {
             self.token();
         }

@@ -14,7 +14,7 @@ impl<'t> JsonObjects<'t> {
     pub(super) fn of(text: &'t str) -> Self {
         let first = text.trim_start();
         let is_in_array = first.starts_with('[');
-        // Reading by line gives better errors, so multi-line parsing is used only where the text needs it.
+        // If the first line is a complete JSON object, assume one object per line, which gives better error messages.
         let is_by_line = !is_in_array && object(first.lines().next().unwrap_or_default()).is_some();
         let mut documents = Self { rest: text, line: 1, is_by_line, is_in_array };
         if is_in_array {

@@ -24,7 +24,7 @@
 use serde_json::Value;
 
 use super::clojure::{EdnReader, SyntaxError};
-use super::jepsen::{Event, EventConverter, kind, process};
+use super::jepsen::{JepsenEvent, RecordingBuilder, kind, process};
 use super::{FormatError, Recording, line_error, require_events};
 
 pub use super::edn_writer::write;
@@ -37,7 +37,7 @@ pub(super) const CLIENT: &str = "seedbed/client";
 /// # Errors
 /// [`FormatError`] names the first line that is not in the format, or says that there is no event.
 pub fn read(text: &str) -> Result<Recording, FormatError> {
-    let mut events = EventConverter::default();
+    let mut events = RecordingBuilder::default();
     let mut reader = EdnReader::new(text, 1);
     let mut end = None;
     loop {
@@ -52,7 +52,7 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
                 reader.eat(byte);
                 end = Some(if byte == b'[' { b']' } else { b')' });
             }
-            // Keep reading: a history may have been written in several parts.
+            // The list of events is closed, but keep reading: the file may hold several lists in a row.
             (Some(byte), Some(before)) if byte == before => {
                 reader.eat(byte);
                 end = None;
@@ -61,7 +61,8 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
                 let begin = reader.rest();
                 match event(&mut reader) {
                     Ok(event) => events.add(event)?,
-                    // A nemesis event is not an operation, and may hold anything that Java prints.
+                    // A nemesis (fault injection) event may hold printed Java objects that are not valid EDN. The
+                    // checker does not need the event, so skip its line.
                     Err(_) if is_of_nemesis(begin) => {
                         reader = EdnReader::new(begin, line);
                         reader.skip_line();
@@ -76,9 +77,9 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
 }
 
 /// The event that begins here.
-fn event(reader: &mut EdnReader<'_>) -> Result<Event, FormatError> {
+fn event(reader: &mut EdnReader<'_>) -> Result<JepsenEvent, FormatError> {
     let line = reader.line();
-    // A truncated event is detected only at the next event or at the end, so report its own line.
+    // The parser notices a truncated event only on a later line. Report the error at the line where the event starts.
     let inside = |SyntaxError { line: noticed, expected }: SyntaxError| {
         let location = if noticed == line { String::new() } else { format!(" (line {noticed})") };
         line_error(line, format!("a map for an event, with {expected}{location}"))
@@ -87,7 +88,7 @@ fn event(reader: &mut EdnReader<'_>) -> Result<Event, FormatError> {
         let found = reader.value().map_err(unlike)?;
         return Err(line_error(line, format!("a map for an event, found {}", crate::explain::short(&found))));
     }
-    let mut event = Event { line, ..Event::default() };
+    let mut event = JepsenEvent { line, ..JepsenEvent::default() };
     let mut client = None;
     while let Some(key) = reader.key().map_err(inside)? {
         match &*key {

@@ -23,13 +23,13 @@ use crate::collections::sorted_map::SortedMap;
 
 /// An event as parsed from the text.
 #[derive(Debug, Default)]
-pub(super) struct Event {
+pub(super) struct JepsenEvent {
     /// The line number.
     pub(super) line: usize,
     /// In nanoseconds.
     pub(super) time: Option<u64>,
     /// The process, if given.
-    pub(super) process: Option<Process>,
+    pub(super) process: Option<JepsenProcess>,
     /// What happened.
     pub(super) kind: Option<Kind>,
     /// The operation's name.
@@ -44,7 +44,7 @@ pub(super) struct Event {
 
 /// The kind of process that caused an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Process {
+pub(super) enum JepsenProcess {
     /// A client.
     Client(u64),
     /// The nemesis.
@@ -54,13 +54,13 @@ pub(super) enum Process {
 }
 
 /// Parses a process. Jepsen writes the nemesis as a negative number in numeric histories.
-pub(super) fn process(value: &Value) -> Option<Process> {
+pub(super) fn process(value: &Value) -> Option<JepsenProcess> {
     let number = || value.as_u64().or_else(|| value.as_str()?.parse().ok());
     match value {
         Value::Null => None,
-        Value::String(name) if name.trim_start_matches(':') == "nemesis" => Some(Process::Nemesis),
-        _ if value.is_i64() && !value.is_u64() => Some(Process::Nemesis),
-        _ => Some(number().map_or(Process::Other, Process::Client)),
+        Value::String(name) if name.trim_start_matches(':') == "nemesis" => Some(JepsenProcess::Nemesis),
+        _ if value.is_i64() && !value.is_u64() => Some(JepsenProcess::Nemesis),
+        _ => Some(number().map_or(JepsenProcess::Other, JepsenProcess::Client)),
     }
 }
 
@@ -75,9 +75,9 @@ pub(super) fn kind(name: &str) -> Option<Kind> {
     }
 }
 
-/// Makes a recording of events.
+/// Builds a [`Recording`] from Jepsen events.
 #[derive(Debug, Default)]
-pub(super) struct EventConverter {
+pub(super) struct RecordingBuilder {
     recorder: Recorder,
     /// Completed operations, as long as nothing was invoked.
     completed: Vec<Record>,
@@ -85,7 +85,7 @@ pub(super) struct EventConverter {
     names_process: Option<bool>,
 }
 
-impl EventConverter {
+impl RecordingBuilder {
     /// Starts a recording in a format that implies the model.
     pub(super) fn of_model(model: &str) -> Self {
         Self { recorder: Recorder::new(Some(model.to_owned()), Value::Null), ..Self::default() }
@@ -102,15 +102,16 @@ impl EventConverter {
     }
 
     /// Adds the next event.
-    pub(super) fn add(&mut self, event: Event) -> Result<(), FormatError> {
-        let Event { line, time, process, f, key, mut value, .. } = event;
+    pub(super) fn add(&mut self, event: JepsenEvent) -> Result<(), FormatError> {
+        let JepsenEvent { line, time, process, f, key, mut value, .. } = event;
         let process = match process {
-            Some(Process::Client(process)) => Some(process),
-            // Only clients invoke, succeed or fail, so this event is a client's with a malformed process.
-            Some(Process::Other) if event.kind.is_some_and(|kind| kind != Kind::Info) => {
+            Some(JepsenProcess::Client(process)) => Some(process),
+            // Only clients emit `:invoke`, `:ok` and `:fail`. This event is therefore from a client, and its
+            // non-numeric process id is an error.
+            Some(JepsenProcess::Other) if event.kind.is_some_and(|kind| kind != Kind::Info) => {
                 return Err(line_error(line, "a whole number as the process of a client"));
             }
-            Some(Process::Nemesis | Process::Other) => {
+            Some(JepsenProcess::Nemesis | JepsenProcess::Other) => {
                 self.skip_nemesis(line);
                 return Ok(());
             }
@@ -125,7 +126,8 @@ impl EventConverter {
         let f = match f {
             Some(f) => f,
             None if is_transaction(&value) => TXN.to_owned(),
-            // The recorder copies a return's missing name from its invocation.
+            // A return may omit the operation's name. Leave the name empty, and the recorder copies it from the
+            // invocation.
             None if kind != Kind::Invoke && !is_complete => String::new(),
             None => return Err(line_error(line, "`f`, the operation's name")),
         };
@@ -176,7 +178,8 @@ impl EventConverter {
                 record.key.clone_from(keys.get_or_default(record.process));
             }
             match record.kind {
-                // A value of `false` means that the cas did not swap. Any other value echoes the argument.
+                // Turn the result of a cas into a boolean. Jepsen reports success by echoing the argument, so every
+                // value but `false` means that the cas swapped.
                 Kind::Ok if record.f == "cas" => {
                     record.value = Value::Bool(record.value != Value::Bool(false))
                 }
@@ -194,15 +197,16 @@ impl EventConverter {
         let completed = std::mem::take(&mut self.completed);
         match &completed[..] {
             [] => return Ok(()),
-            // A single return is a fragment of a history, not a list of completed operations.
+            // A file with only one return is more likely a truncated history than a list of completed operations, so
+            // reject it.
             [Record { line, process, .. }] => {
                 return Err(FormatError::NotInvoked { line: *line, process: *process });
             }
             _ => {}
         }
         let first = completed.iter().map(|record| record.time).min().unwrap_or_default();
-        // Link each operation to the next one of its process. The backward pass leaves each process's first operation
-        // in the map.
+        // `next[i]` is the index of the same process's next operation after `i`. After the loop, `earliest` holds the
+        // index of each process's first operation.
         let mut next = vec![None; completed.len()];
         let mut earliest: SortedMap<u64, Option<usize>> = SortedMap::default();
         for (index, record) in completed.iter().enumerate().rev() {
@@ -210,13 +214,14 @@ impl EventConverter {
         }
         let invocation = |index: usize, time| {
             let record: &Record = &completed[index];
-            // A completed read holds its result, which must not become the invocation's argument.
+            // The invocation is rebuilt from the completed record. A read's record holds the result, but its invocation
+            // takes no argument.
             let is_read = record.f == "read" && record.value.as_array().is_none_or(|list| list.len() != 2);
             let value = if is_read { Value::Null } else { record.value.clone() };
             Record { time, kind: Kind::Invoke, value, ..record.clone() }
         };
         for (_, index) in earliest.iter() {
-            let index = index.expect("each process in the map has a first operation");
+            let index = index.expect("every process seen should have a first operation");
             self.record(invocation(index, first))?;
         }
         for (index, record) in completed.iter().enumerate() {
@@ -267,7 +272,8 @@ fn take_pair(value: &mut Value) -> Option<(Value, Value)> {
 /// Whether values are `[key value]`.
 fn is_independent(records: &[Record]) -> bool {
     let mut invoked = records.iter().filter(|record| record.kind == Kind::Invoke);
-    // Versioned registers write `[nil value]`, so a pair that starts with nil has no key.
+    // A pair that starts with nil is not `[key value]`: histories of versioned registers use `[nil value]` for an
+    // unknown version.
     let has_key = |record: &Record| pair(&record.value).is_some_and(|(key, _)| !key.is_null());
     invoked.clone().any(has_key)
         && records.iter().all(|record| record.key.is_null())

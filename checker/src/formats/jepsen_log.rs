@@ -21,7 +21,7 @@
 use serde_json::{Value, json};
 
 use super::clojure::EdnReader;
-use super::jepsen::{Event, EventConverter, Process, kind, process};
+use super::jepsen::{JepsenEvent, JepsenProcess, RecordingBuilder, kind, process};
 use super::{FormatError, Kind, Recording, line_error, require_events};
 
 const EVENTS: &str = ":invoke, :ok, :fail or :info of a :read, :write or :cas";
@@ -37,7 +37,7 @@ const MODEL: &str = "cas-register";
 /// # Errors
 /// [`FormatError`] names the first line that is not in the format, or says that there is no event.
 pub fn read(text: &str) -> Result<Recording, FormatError> {
-    let mut events = EventConverter::of_model(MODEL);
+    let mut events = RecordingBuilder::of_model(MODEL);
     for (line, content) in (1..).zip(text.lines()) {
         let logged = content.split_once(LOGGER).map(|(_, rest)| rest);
         let event = match logged.and_then(|rest| rest.strip_prefix(" - ")) {
@@ -69,7 +69,7 @@ pub(super) fn is_event(line: &str) -> bool {
     line.contains(LOGGER) || parse_current(1, line).is_some()
 }
 
-fn parse_current(line: usize, operation: &str) -> Option<Event> {
+fn parse_current(line: usize, operation: &str) -> Option<JepsenEvent> {
     let mut fields = EdnReader::new(operation, line);
     // Most log lines are not events. Reject those by their first character, before parsing.
     if !fields.peek()?.is_ascii_digit() && !operation.trim_start().starts_with([':', '-']) {
@@ -77,28 +77,28 @@ fn parse_current(line: usize, operation: &str) -> Option<Event> {
     }
     let process = process(&fields.value().ok()?);
     let kind = if fields.peek()? == b':' { kind(&fields.name().ok()??)? } else { return None };
-    let mut event = Event { line, process, kind: Some(kind), ..Event::default() };
-    if let Some(Process::Client(_)) = process {
+    let mut event = JepsenEvent { line, process, kind: Some(kind), ..JepsenEvent::default() };
+    if let Some(JepsenProcess::Client(_)) = process {
         event.f = Some(fields.name().ok()??.into_owned());
-        // A plain-text error may follow the value.
+        // Read only the value, and ignore any error message after it on the line.
         event.value = fields.value().ok()?;
     }
     Some(event)
 }
 
-fn parse_2014(line: usize, operation: &str) -> Result<Option<Event>, FormatError> {
+fn parse_2014(line: usize, operation: &str) -> Result<Option<JepsenEvent>, FormatError> {
     let (process, rest) = field(operation);
     let (name, rest) = field(rest);
     let (f, value) = field(rest);
-    // An error may follow the value.
+    // Drop the error message that may follow the value after a tab.
     let value = value.split('\t').next().unwrap_or_default().trim_end();
     let process = match process.parse() {
-        Ok(process) => Process::Client(process),
-        Err(_) if process.starts_with(':') && kind(name).is_some() => Process::Nemesis,
+        Ok(process) => JepsenProcess::Client(process),
+        Err(_) if process.starts_with(':') && kind(name).is_some() => JepsenProcess::Nemesis,
         Err(_) => return Ok(None),
     };
-    let mut event = Event { line, process: Some(process), ..Event::default() };
-    if process == Process::Nemesis {
+    let mut event = JepsenEvent { line, process: Some(process), ..JepsenEvent::default() };
+    if process == JepsenProcess::Nemesis {
         return Ok(Some(event));
     }
     if value.is_empty() {

@@ -21,7 +21,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::documents::JsonObjects;
-use super::jepsen::{Event, EventConverter, Process, kind, process};
+use super::jepsen::{JepsenEvent, JepsenProcess, RecordingBuilder, kind, process};
 use super::recording::time_of_line;
 use super::{FormatError, Kind, Record, Recorder, Recording, line_error, require_events};
 use crate::collections::sorted_map::SortedMap;
@@ -30,6 +30,7 @@ use crate::explain::short;
 /// The version of the format.
 const VERSION: u32 = 1;
 
+/// The first line of a history file: the format version, the model and the initial state.
 #[derive(Serialize, Deserialize)]
 struct Header {
     history: u32,
@@ -58,7 +59,7 @@ struct NativeEvent {
     id: Option<u64>,
     client: u64,
     #[serde(rename = "type")]
-    kind: NativeKind,
+    kind: NativeEventType,
     f: Option<String>,
     #[serde(default)]
     key: Value,
@@ -69,7 +70,7 @@ struct NativeEvent {
 
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum NativeKind {
+enum NativeEventType {
     Invoke,
     Ok,
     Fail,
@@ -101,17 +102,17 @@ impl<'de> Deserialize<'de> for LenientEvent {
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<LenientEvent, A::Error> {
                 let mut read = LenientEvent::default();
-                while let Some(FieldName(field)) = map.next_key()? {
+                while let Some(EventFieldKey(field)) = map.next_key()? {
                     match field {
-                        Field::Id => read.id = map.next_value()?,
-                        Field::Client => read.client = map.next_value()?,
-                        Field::Process => read.process = map.next_value()?,
-                        Field::Type => read.kind = Some(map.next_value::<KindField>()?.0),
-                        Field::F => read.f = map.next_value()?,
-                        Field::Key => read.key = map.next_value()?,
-                        Field::Value => read.value = map.next_value()?,
-                        Field::Time => read.time = map.next_value()?,
-                        Field::Other => drop(map.next_value::<IgnoredAny>()?),
+                        EventField::Id => read.id = map.next_value()?,
+                        EventField::Client => read.client = map.next_value()?,
+                        EventField::Process => read.process = map.next_value()?,
+                        EventField::Type => read.kind = Some(map.next_value::<EventTypeValue>()?.0),
+                        EventField::F => read.f = map.next_value()?,
+                        EventField::Key => read.key = map.next_value()?,
+                        EventField::Value => read.value = map.next_value()?,
+                        EventField::Time => read.time = map.next_value()?,
+                        EventField::Other => drop(map.next_value::<IgnoredAny>()?),
                     }
                 }
                 Ok(read)
@@ -121,7 +122,7 @@ impl<'de> Deserialize<'de> for LenientEvent {
     }
 }
 
-enum Field {
+enum EventField {
     Id,
     Client,
     Process,
@@ -134,10 +135,10 @@ enum Field {
 }
 
 /// The name of a field.
-struct FieldName(Field);
+struct EventFieldKey(EventField);
 
 /// The value of `type`.
-struct KindField(Kind);
+struct EventTypeValue(Kind);
 
 /// Reads a text without keeping it.
 struct StrVisitor<T>(fn(&str) -> Result<T, String>);
@@ -154,26 +155,26 @@ impl<T> Visitor<'_> for StrVisitor<T> {
     }
 }
 
-impl<'de> Deserialize<'de> for FieldName {
+impl<'de> Deserialize<'de> for EventFieldKey {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let field = |name: &str| {
             Ok(Self(match name.strip_prefix(':').unwrap_or(name) {
-                "id" => Field::Id,
-                "client" => Field::Client,
-                "process" => Field::Process,
-                "type" => Field::Type,
-                "f" => Field::F,
-                "key" => Field::Key,
-                "value" => Field::Value,
-                "time" => Field::Time,
-                _ => Field::Other,
+                "id" => EventField::Id,
+                "client" => EventField::Client,
+                "process" => EventField::Process,
+                "type" => EventField::Type,
+                "f" => EventField::F,
+                "key" => EventField::Key,
+                "value" => EventField::Value,
+                "time" => EventField::Time,
+                _ => EventField::Other,
             }))
         };
         deserializer.deserialize_identifier(StrVisitor(field))
     }
 }
 
-impl<'de> Deserialize<'de> for KindField {
+impl<'de> Deserialize<'de> for EventTypeValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let of = |name: &str| {
             let unknown =
@@ -205,7 +206,7 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
             }
             None => None,
         };
-    let (mut own, mut of_jepsen) = (Recorder::default(), EventConverter::default());
+    let (mut own, mut of_jepsen) = (Recorder::default(), RecordingBuilder::default());
     // The first event decides whether the file has Seedbed's events or Jepsen's.
     let mut is_own = None;
     for document in documents {
@@ -242,17 +243,17 @@ impl LenientEvent {
 
     /// Converts to Seedbed's form. `None` for a nemesis event.
     fn own(self, line: usize, recorder: &mut Recorder) -> Result<Option<NativeEvent>, FormatError> {
-        if self.client.is_string() && process(&self.client) == Some(Process::Nemesis) {
+        if self.client.is_string() && process(&self.client) == Some(JepsenProcess::Nemesis) {
             recorder.skip_nemesis(line);
             return Ok(None);
         }
         let client = number(line, "client", &self.client)?;
         let kind =
             match self.kind.ok_or_else(|| line_error(line, "`type`, one of invoke, ok, fail and info"))? {
-                Kind::Invoke => NativeKind::Invoke,
-                Kind::Ok => NativeKind::Ok,
-                Kind::Fail => NativeKind::Fail,
-                Kind::Info => NativeKind::Info,
+                Kind::Invoke => NativeEventType::Invoke,
+                Kind::Ok => NativeEventType::Ok,
+                Kind::Fail => NativeEventType::Fail,
+                Kind::Info => NativeEventType::Info,
             };
         Ok(Some(NativeEvent {
             id: number(line, "id", &self.id)?,
@@ -265,27 +266,27 @@ impl LenientEvent {
         }))
     }
 
-    fn of_jepsen(self, line: usize) -> Result<Event, FormatError> {
+    fn of_jepsen(self, line: usize) -> Result<JepsenEvent, FormatError> {
         // Jepsen writes -1 for a missing time.
         let time = if self.time.as_i64() == Some(-1) { None } else { number(line, "time", &self.time)? };
         let process = process(&self.process);
         let (kind, f, key, value) = (self.kind, plain(self.f), self.key, self.value);
-        Ok(Event { line, time, process, kind, f, key, value, is_refused: false })
+        Ok(JepsenEvent { line, time, process, kind, f, key, value, is_refused: false })
     }
 }
 
 fn record(event: NativeEvent, line: usize, recorder: &mut Recorder) -> Result<(), FormatError> {
     let kind = match event.kind {
-        NativeKind::Invoke => Kind::Invoke,
-        NativeKind::Ok => Kind::Ok,
-        NativeKind::Fail => Kind::Fail,
-        NativeKind::Info => Kind::Info,
+        NativeEventType::Invoke => Kind::Invoke,
+        NativeEventType::Ok => Kind::Ok,
+        NativeEventType::Fail => Kind::Fail,
+        NativeEventType::Info => Kind::Info,
     };
     let f = plain(event.f);
     if kind == Kind::Invoke && f.is_none() {
         return Err(line_error(line, "`f`, the operation's name"));
     }
-    // A missing time is derived from the line, but never precedes the previous event.
+    // An event without a time gets one from its line number, raised if necessary to the time of the previous event.
     let time = event.time.map_or_else(|| time_of_line(line).max(recorder.now()), Time);
     let value = if matches!(kind, Kind::Invoke | Kind::Ok) { event.value } else { Value::Null };
     let (process, f, key) = (event.client, f.unwrap_or_default(), event.key);
@@ -317,7 +318,7 @@ fn is_head(line: &str) -> bool {
 fn parsed<'l, T: Deserialize<'l>>(line: usize, content: &'l str, what: &str) -> Result<T, FormatError> {
     serde_json::from_str(content).map_err(|error| {
         let why = error.to_string();
-        // The parser's position is relative to this event, not to the file.
+        // Cut serde's "at line N" off the message, because N counts from the start of this event, not of the file.
         let why = why.split(" at line ").next().unwrap_or_default().to_owned();
         line_error(
             line + error.line().saturating_sub(1),

@@ -30,7 +30,8 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
         let value = string(":value ");
         let some_value = || value.ok_or_else(|| line_error(line, ":value and a string"));
         let (kind, f) = (field(":type ").unwrap_or_default(), field(":f ").unwrap_or_default());
-        // A return inherits the name of its invocation, which may have been rewritten.
+        // Returns of writes get an empty name, so that the recorder copies the name from the invocation. The invocation
+        // may have been renamed: a put of "" is recorded as a delete.
         let (kind, f, value) = match (kind, f) {
             (_, ":append") if value == Some("") => continue,
             (":invoke", ":get") => (Kind::Invoke, "get", Value::Null),

@@ -55,7 +55,7 @@ mod tests {
     use super::NameInterner;
 
     #[test]
-    fn interned_names_are_restored_in_sentences() {
+    fn messages_show_original_names_instead_of_interned_ids() {
         let mut names = NameInterner::default();
         let numbers = names.numbered(&json!([7, "x", null, -1, "x", true]));
         let [seven, x, null, minus, again, yes] =

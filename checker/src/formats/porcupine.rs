@@ -57,14 +57,14 @@ pub(crate) fn export_by<S: Spec + Display>(
     let outlines = outlines(&history, &start)?;
     let mut times: Vec<Time> = history.events().iter().map(|event| event.time).collect();
     times.dedup();
-    let layout = Layout { end, times, lanes: lanes(&history) };
+    let layout = TimelineLayout { end, times, lanes: lanes(&history) };
     let partitions: Vec<Value> =
         outlines.iter().map(|outline| partition(outline.part(), &start, &layout, budget)).collect();
     Ok(json!({ "Partitions": partitions, "Annotations": [] }))
 }
 
 /// The layout of the picture.
-struct Layout {
+struct TimelineLayout {
     /// The time of the last event.
     end: Time,
     /// The times of all events, in order.
@@ -73,7 +73,7 @@ struct Layout {
     lanes: Vec<usize>,
 }
 
-impl Layout {
+impl TimelineLayout {
     fn coordinate(&self, time: Time) -> usize {
         100 * self.times.partition_point(|before| *before < time)
     }
@@ -98,7 +98,12 @@ fn lanes<O, R>(history: &History<O, R>) -> Vec<usize> {
     lives.iter().map(|life| all.partition_point(|before| before < life)).collect()
 }
 
-fn partition<S: Spec + Display>(part: &Part<'_, S>, start: &S, layout: &Layout, budget: Budget) -> Value {
+fn partition<S: Spec + Display>(
+    part: &Part<'_, S>,
+    start: &S,
+    layout: &TimelineLayout,
+    budget: Budget,
+) -> Value {
     let mut search = Search::new(part, start);
     search.run(budget.steps);
     let mut state = start.clone();
@@ -115,7 +120,11 @@ fn partition<S: Spec + Display>(part: &Part<'_, S>, start: &S, layout: &Layout, 
 }
 
 /// One entry of `Partitions`. `order` holds the index of each placed operation, and the state after it.
-fn partition_json(operations: &[DisplayOperation<'_>], order: &[(usize, String)], layout: &Layout) -> Value {
+fn partition_json(
+    operations: &[DisplayOperation<'_>],
+    order: &[(usize, String)],
+    layout: &TimelineLayout,
+) -> Value {
     let entry = |operation: &DisplayOperation<'_>| {
         let answer = operation.ret.map_or_else(|| "unknown".to_owned(), ToString::to_string);
         let returned = operation.returned.min(layout.end);
@@ -135,7 +144,7 @@ fn partition_json(operations: &[DisplayOperation<'_>], order: &[(usize, String)]
     let step =
         |(index, state): &(usize, String)| json!({ "Index": index, "StateDescription": escaped(state) });
     let order: Vec<Value> = order.iter().map(step).collect();
-    // The viewer assumes that an order is not empty.
+    // Porcupine's viewer cannot handle an empty linearization, so pass no linearization in that case.
     let orders = if order.is_empty() { json!([]) } else { json!([order]) };
     json!({ "History": history, "PartialLinearizations": orders, "Largest": largest })
 }

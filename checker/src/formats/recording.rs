@@ -267,12 +267,12 @@ impl Recording {
 pub struct Recorder {
     recording: Recording,
     /// Per process, its latest event.
-    last: SortedMap<u64, Option<LastEvent>>,
+    last: SortedMap<u64, Option<LastProcessEvent>>,
     ids: BTreeSet<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum LastEvent {
+enum LastProcessEvent {
     /// `index` is the position of the invocation among the records.
     Invoked {
         line: usize,
@@ -303,29 +303,29 @@ impl Recorder {
         }
         let last = self.last.get_or_default(process);
         if record.kind == Kind::Invoke {
-            if let Some(LastEvent::Invoked { line: open, .. }) = *last {
+            if let Some(LastProcessEvent::Invoked { line: open, .. }) = *last {
                 return Err(FormatError::StillOpen { line, process, open });
             }
             if let Some(id) = id.filter(|id| !self.ids.insert(*id)) {
                 return Err(FormatError::InvokedTwice { line, id });
             }
             let index = self.recording.records.len();
-            *last = Some(LastEvent::Invoked { line, id, index });
+            *last = Some(LastProcessEvent::Invoked { line, id, index });
         } else {
             match *last {
                 None => return Err(FormatError::NotInvoked { line, process }),
-                Some(LastEvent::Returned { line: first }) => {
+                Some(LastProcessEvent::Returned { line: first }) => {
                     return Err(FormatError::ReturnsTwice { line, process, first });
                 }
-                Some(LastEvent::Invoked { id: Some(open), .. }) if id.is_some_and(|id| id != open) => {
-                    let id = id.expect("the match guard found an id");
+                Some(LastProcessEvent::Invoked { id: Some(open), .. }) if id.is_some_and(|id| id != open) => {
+                    let id = id.expect("the match guard checked that `id` is Some");
                     return Err(FormatError::OtherOperation { line, process, id, open });
                 }
-                Some(LastEvent::Invoked { index, .. }) => {
+                Some(LastProcessEvent::Invoked { index, .. }) => {
                     self.recording.records[index].completes(&mut record)?;
                 }
             }
-            *last = Some(LastEvent::Returned { line });
+            *last = Some(LastProcessEvent::Returned { line });
         }
         self.recording.records.push(record);
         Ok(())

@@ -17,7 +17,8 @@ pub(super) fn forget<'e>(events: impl Iterator<Item = (u64, Kind, &'e str, &'e m
         match kind {
             Kind::Invoke => asked.get_or_default(process).clone_from(value),
             Kind::Ok if *value == *asked.get_or_default(process) || value.is_null() => answers.push(value),
-            // This answer is a real offset, so the earlier matches were offsets too.
+            // This append returned something other than its argument, so appends in this history return offsets. An
+            // earlier result that equalled its argument was an offset too, not an echo.
             Kind::Ok => return,
             Kind::Fail | Kind::Info => {}
         }

@@ -47,7 +47,7 @@ pub fn decode(mut bytes: Vec<u8>, whole: impl Fn(io::Error) -> FormatError) -> R
         let read = MultiGzDecoder::new(&bytes[..]).read_to_end(&mut unpacked);
         read.map_err(|error| invalid(&format!("the file is compressed by gzip and damaged: {error}")))?;
         bytes = unpacked;
-        // Unpack only once: a gzip file can contain itself.
+        // Reject nested gzip instead of decompressing in a loop: a crafted file can decompress to itself forever.
         if bytes.starts_with(GZIP) {
             return Err(invalid("the file is compressed by gzip twice: unpack it"));
         }
@@ -58,7 +58,8 @@ pub fn decode(mut bytes: Vec<u8>, whole: impl Fn(io::Error) -> FormatError) -> R
     let text = match bytes[..] {
         [0xff, 0xfe, ..] => from_utf16(&bytes[2..], u16::from_le_bytes),
         [0xfe, 0xff, ..] => from_utf16(&bytes[2..], u16::from_be_bytes),
-        // Every format starts with an ASCII character, which reveals the byte order.
+        // UTF-16 without a byte order mark. Every supported format starts with an ASCII character, so the position of
+        // the zero byte gives the byte order.
         [1..=0x7f, 0, ..] => from_utf16(&bytes, u16::from_le_bytes),
         [0, 1..=0x7f, ..] => from_utf16(&bytes, u16::from_be_bytes),
         _ => from_utf8(bytes),

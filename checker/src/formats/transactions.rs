@@ -158,8 +158,9 @@ impl Recording {
             events.push((transaction.invoked, Kind::Invoke, number));
             events.extend(kind.map(|kind| (transaction.returned.unwrap_or(end), kind, number)));
         }
-        // At equal times invocations precede returns, so the transactions are concurrent. The exception is a process
-        // that continues immediately: it returns first.
+        // Among events with the same time, put invocations before returns, so that their transactions count as
+        // concurrent. Exception: if a process returns and invokes again at the same time, its return stays before that
+        // invocation.
         sorting::cold_sort_by_key(&mut events, |(time, kind, number)| {
             (*time, *number, *kind != Kind::Invoke)
         });
@@ -308,7 +309,8 @@ fn actions<A: RecordedAction>(
         let Some(f) = name(f).filter(|_| !key.is_null() && !key.is_array()) else {
             return Err(instead(action));
         };
-        // The value of a read in an invocation is meaningless.
+        // A read has no result yet when it is invoked, so ignore its value there. A read of the initial value also
+        // becomes null.
         let tells_nothing = f == READ && (record.kind == Kind::Invoke || start.is_it(key, value));
         let value = if tells_nothing { Value::Null } else { names.numbered(value) };
         let key = number("a key", &names.numbered(key)).map_err(unlike)?;

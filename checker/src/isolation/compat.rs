@@ -136,19 +136,22 @@ mod tests {
 
     /// Each enum derives its serialised names from its own variants, so a wrong arm of the conversion shows there.
     #[test]
-    fn conversion_keeps_name_order_and_default() {
+    fn converting_to_isolation_level_preserves_names_ordering_and_the_default() {
         for level in Level::ALL {
             let converted = IsolationLevel::from(level);
             assert_eq!(serde_json::json!(converted), serde_json::json!(level));
             assert_eq!(IsolationLevel::named(level.name()), Some(converted));
             assert_eq!(Level::among(&[converted]), [level]);
         }
-        assert!(Level::ALL.map(IsolationLevel::from).is_sorted(), "the conversion reorders levels");
+        assert!(
+            Level::ALL.map(IsolationLevel::from).is_sorted(),
+            "converting Level to IsolationLevel should preserve the levels' order"
+        );
         assert_eq!(IsolationLevel::from(Level::default()), IsolationLevel::default());
     }
 
     #[test]
-    fn level_listed_as_undecided_has_no_verdict() {
+    fn undecided_isolation_level_is_neither_satisfied_nor_violated() {
         let decision = Decision { undecided: vec![Level::Serializable], ..Decision::default() };
         assert_eq!(decision.satisfies(IsolationLevel::Serializable), None);
         assert_eq!(decision.satisfies(IsolationLevel::ReadCommitted), Some(true));

@@ -11,7 +11,7 @@
 //! A [`CycleQuery`] defines which dependencies may follow each other. To detect adjacent anti-dependencies (`rw`), each
 //! transaction counts as two *vertices*, one of them for arriving by an `rw`. The search finds cycles among vertices.
 
-use super::graph::{Edge, Graph, KindSet};
+use super::graph::{DependencyGraph, DependencyKinds, Edge};
 
 const NONE: u32 = u32::MAX;
 /// The average visits allowed per dependency when searching a component for its shortest cycle.
@@ -27,9 +27,9 @@ const SHORT_PIVOTS: usize = 16;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CycleQuery {
     /// The dependencies that it may contain.
-    pub(super) kinds: KindSet,
+    pub(super) kinds: DependencyKinds,
     /// It must contain one of these.
-    pub(super) through: KindSet,
+    pub(super) through: DependencyKinds,
     /// The constraint on its `rw` dependencies.
     pub(super) reads: RwConstraint,
 }
@@ -48,27 +48,30 @@ pub(super) enum RwConstraint {
 impl CycleQuery {
     /// The vertex that an edge leads to, if the query allows the edge from `vertex`.
     fn step(&self, vertex: u32, edge: &Edge) -> Option<u32> {
-        if edge.why.kind() == KindSet::ON {
-            // An edge out of a gate continues the dependency that entered the gate, so keep the `rw` flag.
+        if edge.why.kind() == DependencyKinds::ON {
+            // This edge leaves an auxiliary node (see `FanOut`) and only continues the previous dependency. Carry over
+            // the vertex's low bit, which records whether the path has taken an anti-dependency (`rw`).
             return Some(2 * edge.to + vertex % 2);
         }
         if !self.kinds.has(edge.why.kind()) {
             return None;
         }
-        let is_rw = KindSet::READS.has(edge.why.kind());
+        let is_rw = DependencyKinds::READS.has(edge.why.kind());
         match self.reads {
             RwConstraint::Free => Some(2 * edge.to),
             RwConstraint::Apart | RwConstraint::Single if is_rw && vertex % 2 == 1 => None,
             RwConstraint::Apart => Some(2 * edge.to + u32::from(is_rw)),
-            // No second `rw` may follow the first.
+            // Once the path has taken an anti-dependency (`rw`), the vertex's low bit stays set, which rules out a
+            // second one.
             RwConstraint::Single => Some(2 * edge.to + u32::from(is_rw || vertex % 2 == 1)),
         }
     }
 }
 
 /// The shortest cycle of each cyclic component among `members`, within the work limit.
-pub(super) fn shortest_cycles(graph: &Graph, query: CycleQuery, members: &[u32]) -> Vec<Vec<Edge>> {
-    // A path with a single `rw` never returns to its first vertex, so compute the components for any number of `rw`.
+pub(super) fn shortest_cycles(graph: &DependencyGraph, query: CycleQuery, members: &[u32]) -> Vec<Vec<Edge>> {
+    // Under `Single`, a path that takes an anti-dependency (`rw`) moves to the odd vertices for good, so no such cycle
+    // shows up as a strongly connected component. Compute the components under the looser `Apart` instead.
     let loose = match query.reads {
         RwConstraint::Single => CycleQuery { reads: RwConstraint::Apart, ..query },
         RwConstraint::Free | RwConstraint::Apart => query,
@@ -78,7 +81,7 @@ pub(super) fn shortest_cycles(graph: &Graph, query: CycleQuery, members: &[u32])
     for (number, component) in (0..).zip(&components) {
         component.iter().for_each(|vertex| component_of[*vertex as usize] = number);
     }
-    let reached = vec![BfsEntry::default(); component_of.len()];
+    let reached = vec![BfsVisit::default(); component_of.len()];
     let mut search = CycleSearch { graph, query, reached, round: 0, visits: 0 };
     let mut spare = VISITS_SPARE;
     let mut found = Vec::new();
@@ -95,17 +98,17 @@ pub(super) fn shortest_cycles(graph: &Graph, query: CycleQuery, members: &[u32])
     found
 }
 
-/// A dependency that the cycle must pass through, and the vertex that it leads to.
-type Pivot = (Edge, u32);
+/// An edge from which the search for a cycle starts (a *pivot*), and the vertex that it leads to.
+type CycleStartEdge = (Edge, u32);
 
 /// The dependencies of a component that a cycle may pass through.
 fn pivots(
-    graph: &Graph,
+    graph: &DependencyGraph,
     query: CycleQuery,
     loose: CycleQuery,
     component: &[u32],
     is_in: impl Fn(u32) -> bool,
-) -> Vec<Pivot> {
+) -> Vec<CycleStartEdge> {
     let mut pivots = Vec::new();
     for vertex in component {
         for edge in graph.from(vertex / 2).iter().filter(|edge| query.through.has(edge.why.kind())) {
@@ -113,21 +116,21 @@ fn pivots(
             pivots.extend(after.map(|after| (*edge, after)));
         }
     }
-    // Both vertices of a transaction may yield the same pivot.
+    // Each transaction has two vertices in the search graph, so the loop above may have added the same edge twice.
     pivots.sort_unstable();
     pivots.dedup();
     pivots
 }
 
 #[derive(Clone, Copy, Default)]
-struct BfsEntry {
+struct BfsVisit {
     round: u32,
     /// The previous vertex, and the index of the edge taken from it.
     before: (u32, u32),
 }
 
 /// The result of a search.
-enum SearchResult {
+enum CycleSearchResult {
     Found(Vec<Edge>),
     /// No cycle passes through the dependency.
     Nowhere,
@@ -136,9 +139,9 @@ enum SearchResult {
 }
 
 struct CycleSearch<'g> {
-    graph: &'g Graph,
+    graph: &'g DependencyGraph,
     query: CycleQuery,
-    reached: Vec<BfsEntry>,
+    reached: Vec<BfsVisit>,
     round: u32,
     /// How many dependencies were examined.
     visits: u64,
@@ -148,7 +151,7 @@ impl CycleSearch<'_> {
     /// The shortest cycle through a pivot, or just a short one if `visits` runs out.
     fn shortest(
         &mut self,
-        pivots: &[Pivot],
+        pivots: &[CycleStartEdge],
         visits: u64,
         is_open: impl Fn(u32) -> bool,
     ) -> Option<Vec<Edge>> {
@@ -163,9 +166,9 @@ impl CycleSearch<'_> {
                     break;
                 }
                 match self.cycle(pivot, most, &is_open) {
-                    SearchResult::Found(cycle) => shortest = Some(cycle),
-                    SearchResult::Nowhere => {}
-                    SearchResult::Longer => is_all = false,
+                    CycleSearchResult::Found(cycle) => shortest = Some(cycle),
+                    CycleSearchResult::Nowhere => {}
+                    CycleSearchResult::Longer => is_all = false,
                 }
             }
             if shortest.is_some() || (is_all && self.visits < end) {
@@ -173,7 +176,8 @@ impl CycleSearch<'_> {
             }
             most *= 2;
         }
-        // The visits ran out before a cycle was found. Try a sample of the pivots, without a limit on the length.
+        // The work limit was reached before any cycle was found. Search for a cycle of any length, starting from only a
+        // sample of the candidate edges (`pivots`).
         let mut shortest: Option<Vec<Edge>> = None;
         let spread = pivots.iter().step_by(pivots.len().div_ceil(PIVOTS_MAX).max(1));
         for (tried, pivot) in spread.enumerate() {
@@ -181,7 +185,7 @@ impl CycleSearch<'_> {
                 break;
             }
             let most = shortest.as_ref().map_or(usize::MAX, |shortest| shortest.len() - 1);
-            if let SearchResult::Found(cycle) = self.cycle(pivot, most, &is_open) {
+            if let CycleSearchResult::Found(cycle) = self.cycle(pivot, most, &is_open) {
                 shortest = Some(cycle);
             }
         }
@@ -189,19 +193,25 @@ impl CycleSearch<'_> {
     }
 
     /// A shortest cycle that starts with the pivot and has at most `most` dependencies.
-    fn cycle(&mut self, (pivot, after): &Pivot, most: usize, is_open: impl Fn(u32) -> bool) -> SearchResult {
+    fn cycle(
+        &mut self,
+        (pivot, after): &CycleStartEdge,
+        most: usize,
+        is_open: impl Fn(u32) -> bool,
+    ) -> CycleSearchResult {
         self.round += 1;
-        let pivot_is_rw = KindSet::READS.has(pivot.why.kind());
+        let pivot_is_rw = DependencyKinds::READS.has(pivot.why.kind());
         let mut open = vec![*after];
-        self.reached[*after as usize] = BfsEntry { round: self.round, before: (NONE, 0) };
-        // `length` counts the dependencies up to the current level, including the pivot.
+        self.reached[*after as usize] = BfsVisit { round: self.round, before: (NONE, 0) };
+        // Breadth-first search. `length` is the number of edges on the paths being extended, counting the start edge
+        // `pivot`.
         let (mut next, mut length, mut length_ends) = (0, 1, 1);
         while next < open.len() {
             if next == length_ends {
                 (length, length_ends) = (length + 1, open.len());
             }
             if length == most {
-                return SearchResult::Longer;
+                return CycleSearchResult::Longer;
             }
             let vertex = open[next];
             next += 1;
@@ -212,25 +222,26 @@ impl CycleSearch<'_> {
                 let closes = edge.to == pivot.from
                     && match self.query.reads {
                         RwConstraint::Free => true,
-                        // Reject a closing `rw` next to the pivot's `rw`, even if a gate lies between them.
+                        // The cycle's last edge is adjacent to its first edge, `pivot`, so they must not both be
+                        // anti-dependencies (`rw`). An odd `to` means that the last one is.
                         RwConstraint::Apart => !(pivot_is_rw && to % 2 == 1),
-                        RwConstraint::Single => !(pivot_is_rw && KindSet::READS.has(edge.why.kind())),
+                        RwConstraint::Single => !(pivot_is_rw && DependencyKinds::READS.has(edge.why.kind())),
                     };
                 if closes {
-                    return SearchResult::Found(self.way(pivot, vertex, *edge));
+                    return CycleSearchResult::Found(self.way(pivot, vertex, *edge));
                 }
                 if is_open(to) && self.reached[to as usize].round != self.round {
-                    self.reached[to as usize] = BfsEntry { round: self.round, before: (vertex, number) };
+                    self.reached[to as usize] = BfsVisit { round: self.round, before: (vertex, number) };
                     open.push(to);
                 }
             }
         }
-        SearchResult::Nowhere
+        CycleSearchResult::Nowhere
     }
 
     fn way(&self, pivot: &Edge, mut vertex: u32, last: Edge) -> Vec<Edge> {
         let mut way = vec![last];
-        while let BfsEntry { before: (before, number), .. } = self.reached[vertex as usize]
+        while let BfsVisit { before: (before, number), .. } = self.reached[vertex as usize]
             && before != NONE
         {
             way.push(self.graph.from(before / 2)[number as usize]);
@@ -243,7 +254,7 @@ impl CycleSearch<'_> {
 }
 
 /// The transactions that are on a cycle, sorted.
-pub(super) fn members(graph: &Graph, query: CycleQuery) -> Vec<u32> {
+pub(super) fn members(graph: &DependencyGraph, query: CycleQuery) -> Vec<u32> {
     let vertices = components(graph, query, None).into_iter().flatten();
     let mut members: Vec<u32> = vertices.map(|vertex| vertex / 2).collect();
     members.sort_unstable();
@@ -252,7 +263,7 @@ pub(super) fn members(graph: &Graph, query: CycleQuery) -> Vec<u32> {
 }
 
 /// The strongly connected components that have more than one vertex, each sorted.
-fn components(graph: &Graph, query: CycleQuery, members: Option<&[u32]>) -> Vec<Vec<u32>> {
+fn components(graph: &DependencyGraph, query: CycleQuery, members: Option<&[u32]>) -> Vec<Vec<u32>> {
     let vertices = 2 * graph.nodes();
     let mut tarjan = TarjanSearch {
         graph,
@@ -277,7 +288,7 @@ fn components(graph: &Graph, query: CycleQuery, members: Option<&[u32]>) -> Vec<
 }
 
 struct TarjanSearch<'g> {
-    graph: &'g Graph,
+    graph: &'g DependencyGraph,
     query: CycleQuery,
     number: Vec<u32>,
     low: Vec<u32>,

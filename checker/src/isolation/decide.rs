@@ -5,10 +5,10 @@
 
 use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
 use super::compat::Level;
-use super::history::Span;
+use super::history::TransactionSpan;
 use super::level::IsolationLevel;
 use super::reason;
-use super::search::{OrderProblem, OrderRules, SearchResult, search};
+use super::search::{OrderConstraints, OrderSearchResult, TransactionsToOrder, search};
 use crate::judge::{Budget, Exhausted, Resource};
 
 /// The anomalies found, and the levels left undecided.
@@ -39,24 +39,27 @@ fn lists_level(levels: &[Level], level: IsolationLevel) -> bool {
 }
 
 /// The levels that depend on the version order, weakest first.
-const LEVELS: [(IsolationLevel, OrderRules); 5] = [
-    (IsolationLevel::SnapshotIsolation, OrderRules { is_serial: false, order: Order::Data }),
-    (IsolationLevel::StrongSessionSnapshotIsolation, OrderRules { is_serial: false, order: Order::Process }),
-    (IsolationLevel::StrongSnapshotIsolation, OrderRules { is_serial: false, order: Order::RealTime }),
-    (IsolationLevel::Serializable, OrderRules { is_serial: true, order: Order::Data }),
-    (IsolationLevel::StrictSerializable, OrderRules { is_serial: true, order: Order::RealTime }),
+const LEVELS: [(IsolationLevel, OrderConstraints); 5] = [
+    (IsolationLevel::SnapshotIsolation, OrderConstraints { is_serial: false, order: Order::Data }),
+    (
+        IsolationLevel::StrongSessionSnapshotIsolation,
+        OrderConstraints { is_serial: false, order: Order::Process },
+    ),
+    (IsolationLevel::StrongSnapshotIsolation, OrderConstraints { is_serial: false, order: Order::RealTime }),
+    (IsolationLevel::Serializable, OrderConstraints { is_serial: true, order: Order::Data }),
+    (IsolationLevel::StrictSerializable, OrderConstraints { is_serial: true, order: Order::RealTime }),
 ];
 
-/// The levels that the known dependencies leave open.
+/// The isolation levels that only a search for a transaction order can decide.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum OpenLevels {
+pub(super) enum LevelsToSearch {
     /// All that they do not forbid.
     All,
     /// Only the snapshot levels.
     Snapshots,
 }
 
-impl OrderRules {
+impl OrderConstraints {
     /// Whether an order that keeps this promise keeps the other.
     fn includes(self, other: Self) -> bool {
         (self.is_serial || !other.is_serial) && self.order >= other.order
@@ -66,20 +69,21 @@ impl OrderRules {
 /// Decides the levels that a report leaves open.
 pub(super) fn decide(
     mut report: Report,
-    problem: &OrderProblem,
-    spans: &[Span],
-    open: OpenLevels,
+    problem: &TransactionsToOrder,
+    spans: &[TransactionSpan],
+    open: LevelsToSearch,
     wrote: &str,
     budget: Budget,
 ) -> Decision {
-    // Try the strictest level first: it usually holds and implies the rest. Then go up from the weakest.
+    // Try the strictest isolation level first: it usually holds, and then all others hold too. Otherwise check the
+    // levels from weakest to strictest.
     let strictest = LEVELS[4];
     let order = [strictest]
         .into_iter()
         .chain(LEVELS)
-        .filter(|(_, promise)| open == OpenLevels::All || !promise.is_serial);
-    let mut holding: Vec<OrderRules> = Vec::new();
-    let mut known: Vec<(OrderRules, SearchResult)> = Vec::new();
+        .filter(|(_, promise)| open == LevelsToSearch::All || !promise.is_serial);
+    let mut holding: Vec<OrderConstraints> = Vec::new();
+    let mut known: Vec<(OrderConstraints, OrderSearchResult)> = Vec::new();
     let (mut undecided, mut exhausted) = (Vec::new(), None);
     for (index, (level, promise)) in order.enumerate() {
         if !report.satisfies(level) || holding.iter().any(|other| other.includes(promise)) {
@@ -91,16 +95,16 @@ pub(super) fn decide(
         let answer = answer.unwrap_or_else(|| search(problem, spans, promise, &mut steps));
         known.push((promise, answer));
         match answer {
-            SearchResult::Order => holding.push(promise),
-            // Report no failure of the first probe: a weaker level may fail too, and the strictest level comes again
-            // last.
+            OrderSearchResult::Order => holding.push(promise),
+            // The early try of the strictest level did not succeed. Report nothing yet: the loop goes on from the
+            // weakest level, and reaches the strictest again at the end.
             _ if is_first => {}
-            SearchResult::Unknown { placed: linearized } => {
+            OrderSearchResult::Unknown { placed: linearized } => {
                 undecided.push(level);
                 let (what, steps, operations) = (Resource::Steps, budget.steps / 8, problem.accesses.len());
                 exhausted = Some(Exhausted { what, steps, linearized, operations });
             }
-            SearchResult::NoOrder { furthest } => {
+            OrderSearchResult::NoOrder { furthest } => {
                 let mut steps = budget.steps / 8;
                 let core = core(problem, spans, promise, furthest, &mut steps);
                 report.anomalies.push(anomaly(&core, spans, promise, wrote));
@@ -121,15 +125,17 @@ pub(super) fn decide(
 
 /// Minimises a history that has no order, as far as `steps` allows.
 fn core(
-    problem: &OrderProblem,
-    spans: &[Span],
-    promise: OrderRules,
+    problem: &TransactionsToOrder,
+    spans: &[TransactionSpan],
+    promise: OrderConstraints,
     furthest: usize,
     steps: &mut u64,
-) -> OrderProblem {
-    let mut is_broken =
-        |part: &OrderProblem| matches!(search(part, spans, promise, steps), SearchResult::NoOrder { .. });
-    // The culprits are usually close together, just before the point where the search got stuck.
+) -> TransactionsToOrder {
+    let mut is_broken = |part: &TransactionsToOrder| {
+        matches!(search(part, spans, promise, steps), OrderSearchResult::NoOrder { .. })
+    };
+    // The transactions that cause the violation usually lie just before the index where the search got stuck. Try
+    // windows of doubling size that end at that index.
     let end = furthest + 1;
     let windows = (3..).map(|size| end.saturating_sub(1 << size)).take_while(|from| *from > 0);
     let mut windows = windows.map(|from| problem.part(|index| (from..end).contains(&index)));
@@ -159,7 +165,12 @@ const PARTS_MAX: usize = 1 << 12;
 const MADE_MAX: usize = 1 << 21;
 
 /// Describes the anomaly in a part of a history that has no order.
-fn anomaly(core: &OrderProblem, spans: &[Span], promise: OrderRules, wrote: &str) -> Anomaly {
+fn anomaly(
+    core: &TransactionsToOrder,
+    spans: &[TransactionSpan],
+    promise: OrderConstraints,
+    wrote: &str,
+) -> Anomaly {
     let kind = if promise.is_serial { AnomalyKind::G2Item } else { AnomalyKind::GSingle };
     let (transactions, sentence) = reason::of(core, spans, promise, wrote).unwrap_or_else(|| {
         let transactions: Vec<u32> = core.accesses.iter().map(|accesses| accesses.number).collect();

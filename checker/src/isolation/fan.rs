@@ -9,7 +9,7 @@ use super::graph::{Dependency, Edge, EdgeList};
 /// Up to this many members get direct edges, which are easier to follow.
 const FEW: usize = 4;
 
-/// Many transactions that are reached together.
+/// The targets of a one-to-many dependency. Large groups are reached through auxiliary nodes, to save edges.
 pub(super) struct FanOut {
     /// The transactions, sorted by number, each with the value it wrote.
     members: Vec<(u32, u64)>,

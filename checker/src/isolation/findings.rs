@@ -2,13 +2,13 @@
 
 use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
 use super::graph::{Dependency, Edge, EdgeList};
-use super::history::{Outcome, Span, Transaction};
+use super::history::{Outcome, Transaction, TransactionSpan};
 use super::order::report;
-use super::search::{OrderProblem, ReadWriteSet};
+use super::search::{ReadWriteSet, TransactionsToOrder};
 
-/// The judge's knowledge so far.
-pub(super) struct Findings {
-    spans: Vec<Span>,
+/// The anomalies found so far, and which transactions are known to have taken effect.
+pub(super) struct AnomalyCollector {
+    spans: Vec<TransactionSpan>,
     /// Per transaction, whether it took effect even under a level that allows dirty reads.
     is_certain: Vec<bool>,
     /// Per transaction, whether it took effect.
@@ -16,7 +16,7 @@ pub(super) struct Findings {
     anomalies: Vec<Anomaly>,
 }
 
-impl Findings {
+impl AnomalyCollector {
     pub(super) fn new<A>(transactions: &[Transaction<A>]) -> Self {
         let spans = transactions.iter().map(Transaction::span).collect();
         let is_certain: Vec<bool> = transactions.iter().map(|t| t.outcome == Outcome::Committed).collect();
@@ -67,12 +67,12 @@ impl Findings {
     }
 
     /// The transactions that took effect, in invocation order, with their reads and writes.
-    pub(super) fn problem(&self, mut accesses: Vec<ReadWriteSet>) -> OrderProblem {
+    pub(super) fn problem(&self, mut accesses: Vec<ReadWriteSet>) -> TransactionsToOrder {
         assert_eq!(accesses.len(), self.spans.len(), "each transaction needs one read-write set");
         (0..).zip(&mut accesses).for_each(|(number, accesses)| accesses.number = number);
         accesses.retain(|accesses| self.is_committed[accesses.number as usize]);
         accesses.sort_by_key(|accesses| self.spans[accesses.number as usize].invoked);
-        OrderProblem { accesses }
+        TransactionsToOrder { accesses }
     }
 
     /// Keeps the pairs of writer and value whose writer took effect.
@@ -84,7 +84,7 @@ impl Findings {
         self.is_committed[transaction as usize]
     }
 
-    pub(super) fn spans(&self) -> &[Span] {
+    pub(super) fn spans(&self) -> &[TransactionSpan] {
         &self.spans
     }
 

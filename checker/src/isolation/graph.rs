@@ -48,16 +48,16 @@ pub(super) enum Dependency {
 
 impl Dependency {
     /// Which set of kinds this one is in.
-    pub(super) fn kind(self) -> KindSet {
+    pub(super) fn kind(self) -> DependencyKinds {
         match self {
-            Self::Ww { .. } => KindSet::WW,
-            Self::Wr { .. } => KindSet::WR,
-            Self::Rw { .. } => KindSet::RW,
-            Self::RwInTime { in_process: true, .. } => KindSet::RW_PROCESS,
-            Self::RwInTime { in_process: false, .. } => KindSet::RW_REAL_TIME,
-            Self::Process => KindSet::PROCESS,
-            Self::RealTime => KindSet::REAL_TIME,
-            Self::On { .. } => KindSet::ON,
+            Self::Ww { .. } => DependencyKinds::WW,
+            Self::Wr { .. } => DependencyKinds::WR,
+            Self::Rw { .. } => DependencyKinds::RW,
+            Self::RwInTime { in_process: true, .. } => DependencyKinds::RW_PROCESS,
+            Self::RwInTime { in_process: false, .. } => DependencyKinds::RW_REAL_TIME,
+            Self::Process => DependencyKinds::PROCESS,
+            Self::RealTime => DependencyKinds::REAL_TIME,
+            Self::On { .. } => DependencyKinds::ON,
         }
     }
 
@@ -66,16 +66,16 @@ impl Dependency {
         match self {
             Self::Ww { key, .. } => Self::Ww { key, value },
             Self::Rw { key, .. } => Self::Rw { key, value },
-            other => unreachable!("a {other:?} dependency cannot lead to a gate"),
+            other => unreachable!("only ww and rw edges may enter an auxiliary fan-out node, got {other:?}"),
         }
     }
 }
 
 /// A set of kinds of dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct KindSet(u8);
+pub(super) struct DependencyKinds(u8);
 
-impl KindSet {
+impl DependencyKinds {
     pub(super) const NONE: Self = Self(0);
     pub(super) const WW: Self = Self(1);
     pub(super) const WR: Self = Self(2);
@@ -123,7 +123,9 @@ impl Edge {
             }
             Dependency::Process => format!("T{from} came before T{to} in its process"),
             Dependency::RealTime => format!("T{from} had returned when T{to} was invoked"),
-            Dependency::On { .. } => unreachable!("gate edges must be merged before a cycle is described"),
+            Dependency::On { .. } => {
+                unreachable!("auxiliary fan-out nodes must be removed from a cycle before it is printed")
+            }
         }
     }
 }
@@ -137,13 +139,13 @@ pub(super) struct EdgeList {
 }
 
 /// All dependencies, indexed by their source transaction or gate.
-pub(super) struct Graph {
+pub(super) struct DependencyGraph {
     edges: Vec<Edge>,
     /// The index of each node's first edge, plus an end marker.
     starts: Vec<u32>,
 }
 
-impl Graph {
+impl DependencyGraph {
     /// `nodes` counts transactions and gates.
     pub(super) fn new(nodes: usize, mut edges: Vec<Edge>) -> Self {
         edges.sort_unstable();

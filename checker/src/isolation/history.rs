@@ -17,15 +17,15 @@ pub struct Transaction<A> {
 
 /// A transaction's process and times, without its actions.
 #[derive(Clone, Copy)]
-pub(super) struct Span {
+pub(super) struct TransactionSpan {
     pub(super) process: u32,
     pub(super) invoked: u64,
     pub(super) returned: Option<u64>,
 }
 
 impl<A> Transaction<A> {
-    pub(super) fn span(&self) -> Span {
-        Span { process: self.process, invoked: self.invoked, returned: self.returned }
+    pub(super) fn span(&self) -> TransactionSpan {
+        TransactionSpan { process: self.process, invoked: self.invoked, returned: self.returned }
     }
 }
 

@@ -4,9 +4,9 @@
 //! read of a key gives its version order. Unread elements follow in an unknown order.
 
 use super::anomaly::{AnomalyKind, Report};
-use super::decide::{Decision, OpenLevels, decide as decide_orders};
+use super::decide::{Decision, LevelsToSearch, decide as decide_orders};
 use super::fan::FanOut;
-use super::findings::Findings;
+use super::findings::AnomalyCollector;
 use super::graph::{Dependency, EdgeList};
 use super::history::{self, Malformed, Outcome, Transaction};
 use super::search::ReadWriteSet;
@@ -53,12 +53,13 @@ pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<De
     lists.check_reads();
     let edges = lists.dependencies();
     let report = lists.findings.report(edges, WROTE);
-    // Only the order of unread elements is open. The serial levels accept any such order.
+    // The reads fix the order of all appends except those that nobody read. Only snapshot isolation can depend on the
+    // order of those, so search only if there are such appends and serializability has already failed.
     if report.anomalies.is_empty() || !lists.has_open_order() {
         return Ok(Decision { report, ..Decision::default() });
     }
     let problem = lists.findings.problem(lists.accesses());
-    Ok(decide_orders(report, &problem, lists.findings.spans(), OpenLevels::Snapshots, WROTE, budget))
+    Ok(decide_orders(report, &problem, lists.findings.spans(), LevelsToSearch::Snapshots, WROTE, budget))
 }
 
 /// The verb for a write.
@@ -66,7 +67,7 @@ const WROTE: &str = "appended";
 
 /// An appended element, with its writer.
 #[derive(Clone, Copy, Debug)]
-struct Element {
+struct AppendedElement {
     key: u64,
     value: u64,
     writer: u32,
@@ -93,7 +94,7 @@ struct ExternalRead<'h> {
 type ListRead<'h> = (u64, u32, &'h [u64]);
 
 /// A transaction's own view of one list.
-struct LocalView<'h> {
+struct TransactionListView<'h> {
     key: u64,
     /// What it read last.
     read: Option<&'h [u64]>,
@@ -111,9 +112,9 @@ struct VersionOrder<'h> {
 
 struct ListAnalysis<'h> {
     transactions: &'h [Transaction<Action>],
-    findings: Findings,
+    findings: AnomalyCollector,
     /// By key and value.
-    elements: Vec<Element>,
+    elements: Vec<AppendedElement>,
     seen: Vec<ExternalRead<'h>>,
     /// By key.
     versions: Vec<VersionOrder<'h>>,
@@ -126,17 +127,24 @@ impl<'h> ListAnalysis<'h> {
             let first = elements.len();
             for action in &transaction.actions {
                 let Action::Append { key, value } = *action else { continue };
-                let own: &mut [Element] = &mut elements[first..];
+                let own: &mut [AppendedElement] = &mut elements[first..];
                 let mut is_next = false;
                 for other in own.iter_mut().filter(|other| other.key == key) {
                     (other.is_replaced, is_next) = (true, true);
                 }
-                elements.push(Element { key, value, writer, is_replaced: false, is_next, position: None });
+                elements.push(AppendedElement {
+                    key,
+                    value,
+                    writer,
+                    is_replaced: false,
+                    is_next,
+                    position: None,
+                });
             }
         }
         elements.sort_by_key(|element| (element.key, element.value));
         history::written_once(elements.iter().map(|element| (element.key, element.value, element.writer)))?;
-        let findings = Findings::new(transactions);
+        let findings = AnomalyCollector::new(transactions);
         Ok(Self { transactions, findings, elements, seen: Vec::new(), versions: Vec::new() })
     }
 
@@ -150,14 +158,19 @@ impl<'h> ListAnalysis<'h> {
             if transaction.outcome != Outcome::Committed {
                 continue;
             }
-            let mut known: Vec<LocalView<'h>> = Vec::new();
+            let mut known: Vec<TransactionListView<'h>> = Vec::new();
             for (position, action) in transaction.actions.iter().enumerate() {
                 let (Action::Append { key, .. } | Action::Read { key, .. }) = *action;
                 let at = known.iter().position(|other| other.key == key).unwrap_or_else(|| {
-                    known.push(LocalView { key, read: None, own: Vec::new(), own_before: Vec::new() });
+                    known.push(TransactionListView {
+                        key,
+                        read: None,
+                        own: Vec::new(),
+                        own_before: Vec::new(),
+                    });
                     known.len() - 1
                 });
-                let LocalView { read, own, own_before, .. } = &mut known[at];
+                let TransactionListView { read, own, own_before, .. } = &mut known[at];
                 match action {
                     Action::Append { value, .. } => {
                         let shows = |action: &Action| matches!(action, Action::Read { key: other, values } if *other == key && values.contains(value));
@@ -209,7 +222,8 @@ impl<'h> ListAnalysis<'h> {
             }
         }
         reads.sort_by_key(|(key, ..)| *key);
-        // Keep only the longest read of a key if all others are its prefixes. Otherwise keep all reads.
+        // If every read of a key is a prefix of the longest read, keep only the longest. Otherwise keep all reads of
+        // the key.
         let (mut kept, mut dirty) = (Vec::new(), Vec::new());
         for of_key in reads.chunk_by_mut(|a, b| a.0 == b.0) {
             let longest = *of_key
@@ -221,7 +235,8 @@ impl<'h> ListAnalysis<'h> {
                 kept.push(vec![longest]);
                 continue;
             }
-            // Aborted appends are undone eventually, so a read is a prefix only up to the first of them.
+            // An append by an aborted transaction is rolled back later, so other reads will not show it. Cut each read
+            // off at its first aborted element before comparing the reads.
             for (key, reader, values) in of_key.iter_mut() {
                 if let Some(aborted) = self.first_aborted(*key, values) {
                     dirty.push((*key, *reader, *values, aborted));
@@ -244,7 +259,7 @@ impl<'h> ListAnalysis<'h> {
     fn longest(&mut self, of_key: &[ListRead<'h>]) -> ListRead<'h> {
         let lasting = |(key, _, values): &ListRead<'h>| self.certain(*key, values);
         let length = |read: &&ListRead<'h>| (lasting(read).len(), read.2.len());
-        let longest = *of_key.iter().max_by_key(length).expect("each key in the list has at least one read");
+        let longest = *of_key.iter().max_by_key(length).expect("a key's group of reads cannot be empty");
         // Compare only elements of committed transactions. Any other element may disappear in a rollback.
         let order = lasting(&longest);
         let contradicts = |other: &&ListRead<'h>| !order.starts_with(&lasting(other));
@@ -254,7 +269,7 @@ impl<'h> ListAnalysis<'h> {
                 let all = of_key
                     .iter()
                     .max_by_key(|(.., values)| values.len())
-                    .expect("each key in the list has at least one read");
+                    .expect("a key's group of reads cannot be empty");
                 let other = of_key.iter().find(|(.., other)| !all.2.starts_with(other));
                 (AnomalyKind::G1a, other.map(|other| (*all, *other)))
             }
@@ -286,13 +301,13 @@ impl<'h> ListAnalysis<'h> {
     /// Reports a read whose first aborted element is at index `from`.
     fn report_dirty_read(&mut self, key: u64, reader: u32, values: &[u64], from: usize) {
         let element = |value: &u64| self.element(key, *value).map(|at| self.elements[at]);
-        let Some(Element { value, writer: aborted, .. }) = element(&values[from]) else { return };
-        let survives = |element: &Element| self.findings.is_certain(element.writer);
+        let Some(AppendedElement { value, writer: aborted, .. }) = element(&values[from]) else { return };
+        let survives = |element: &AppendedElement| self.findings.is_certain(element.writer);
         let behind = values[from..].iter().filter_map(element).find(survives);
         let sentence =
             format!("T{reader} read of {key} that T{aborted}, which aborted, had appended {value}");
         self.findings.found(AnomalyKind::G1a, vec![aborted, reader], sentence);
-        if let Some(Element { value, writer, .. }) = behind {
+        if let Some(AppendedElement { value, writer, .. }) = behind {
             let sentence =
                 format!("T{writer} appended {value} to {key} behind what T{aborted}, which aborted, had");
             self.findings.found(AnomalyKind::DirtyUpdate, vec![aborted, writer], sentence);
@@ -306,7 +321,7 @@ impl<'h> ListAnalysis<'h> {
                 self.findings.found(AnomalyKind::GarbageRead, vec![reader], sentence);
                 continue;
             };
-            let Element { writer, is_next, .. } = self.elements[at];
+            let AppendedElement { writer, is_next, .. } = self.elements[at];
             self.findings.was_read(writer);
             if is_next {
                 let of_key =
@@ -317,13 +332,13 @@ impl<'h> ListAnalysis<'h> {
                 let before = of_key
                     .take_while(|other| other != value)
                     .last()
-                    .expect("is_next implies an earlier append by the same transaction");
+                    .expect("the writer should have appended to this key earlier, since `is_next` is set");
                 if self.element(key, before).is_none_or(|before| self.elements[before].position.is_none()) {
                     let sentence = format!(
                         "T{reader} read {value} of {key} without {before}, which T{writer} had appended before"
                     );
-                    // If the writer may have aborted, the read may have seen a partial rollback, which is only a dirty
-                    // read.
+                    // The read shows a transaction's later append without its earlier one. If that transaction may have
+                    // aborted, it may have been half rolled back, so report only a dirty read (G1a).
                     let is_certain = self.findings.is_certain(writer);
                     let kind = if is_certain { AnomalyKind::IncompatibleOrder } else { AnomalyKind::G1a };
                     self.findings.found(kind, vec![writer, reader], sentence);
@@ -350,7 +365,7 @@ impl<'h> ListAnalysis<'h> {
             if self.seen[at].is_first && self.transactions[reader as usize].actions.iter().any(appends) {
                 replaced.push((key, values.len(), reader));
             }
-            if let Some(Element { value, writer, .. }) = half {
+            if let Some(AppendedElement { value, writer, .. }) = half {
                 let sentence = format!(
                     "T{reader} read {key} when T{writer} had appended {value} to it, and it appended more later"
                 );
@@ -365,12 +380,13 @@ impl<'h> ListAnalysis<'h> {
     fn dependencies(&self) -> EdgeList {
         let mut edges = EdgeList { all: Vec::new(), nodes: self.transactions.len() as u32 };
         let element = |key, value| self.element(key, value).map(|at| self.elements[at]);
-        // Per key, the writers of its unread elements. The indices match `self.versions`.
+        // Per key, the transactions that appended an element that no read returned. Indexed like `self.versions`.
         let mut unread: Vec<FanOut> = Vec::new();
         for VersionOrder { key, values } in &self.versions {
             let writers = values.iter().filter_map(|value| element(*key, *value));
-            // Track the previous element, and the previous element whose writer certainly committed.
-            let (mut last, mut lasting): (Option<Element>, Option<Element>) = (None, None);
+            // `last` is the previous element of the list. `lasting` is the latest element whose writer is known to have
+            // committed.
+            let (mut last, mut lasting): (Option<AppendedElement>, Option<AppendedElement>) = (None, None);
             for next in writers {
                 let why = Dependency::Ww { key: *key, value: next.value };
                 let is_certain = self.findings.is_certain(next.writer);
@@ -418,7 +434,7 @@ impl<'h> ListAnalysis<'h> {
     }
 
     /// The elements of a key.
-    fn of_key(&self, key: u64) -> &[Element] {
+    fn of_key(&self, key: u64) -> &[AppendedElement] {
         let from = self.elements.partition_point(|element| element.key < key);
         let count = self.elements[from..].partition_point(|element| element.key == key);
         &self.elements[from..from + count]
@@ -441,7 +457,7 @@ impl<'h> ListAnalysis<'h> {
         for ExternalRead { key, reader, values, .. } in self.seen.iter().filter(|seen| seen.is_first) {
             accesses[*reader as usize].reads.push((*key, values.last().copied()));
         }
-        for Element { key, value, writer, position, .. } in
+        for AppendedElement { key, value, writer, position, .. } in
             self.elements.iter().filter(|element| !element.is_replaced)
         {
             accesses[*writer as usize].writes.push((*key, *value, *position));

@@ -2,13 +2,13 @@
 
 use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
 use super::cycles::{CycleQuery, RwConstraint, members, shortest_cycles};
-use super::graph::{Dependency, Edge, EdgeList, Graph, KindSet};
-use super::history::Span;
+use super::graph::{Dependency, DependencyGraph, DependencyKinds, Edge, EdgeList};
+use super::history::TransactionSpan;
 
 /// Adds the dependency cycles to `anomalies`. `is_certain` marks transactions that certainly took effect, and
 /// `is_committed` those that did if dirty reads are forbidden. `wrote` is the verb for a write.
 pub(super) fn report(
-    transactions: &[Span],
+    transactions: &[TransactionSpan],
     (is_certain, is_committed): (&[bool], &[bool]),
     mut edges: EdgeList,
     mut anomalies: Vec<Anomaly>,
@@ -16,21 +16,26 @@ pub(super) fn report(
 ) -> Report {
     edges.all.extend(in_processes(transactions, is_committed));
     edges.all.extend(in_real_time(transactions, is_committed));
-    anomalies.extend(cycle_anomalies(&Graph::new(edges.nodes as usize, edges.all), is_certain, wrote));
+    anomalies.extend(cycle_anomalies(
+        &DependencyGraph::new(edges.nodes as usize, edges.all),
+        is_certain,
+        wrote,
+    ));
     let mut report = Report { anomalies };
     report.sort();
     report
 }
 
 /// Edges from each transaction of a process to the next.
-fn in_processes(transactions: &[Span], is_committed: &[bool]) -> Vec<Edge> {
+fn in_processes(transactions: &[TransactionSpan], is_committed: &[bool]) -> Vec<Edge> {
     let mut order: Vec<u32> = (0..transactions.len() as u32).filter(|t| is_committed[*t as usize]).collect();
     order.sort_by_key(|t| (transactions[*t as usize].process, transactions[*t as usize].invoked));
     let mut edges = Vec::new();
     for process in
         order.chunk_by(|a, b| transactions[*a as usize].process == transactions[*b as usize].process)
     {
-        // A transaction of unknown outcome never returns, so the edge starts at the last one that did return.
+        // `last` is the process's latest transaction that returned. Edges start only there, because a transaction that
+        // never returned may take effect after later ones.
         let mut last: Option<u32> = None;
         for pair in process.windows(2) {
             let [before, to] = *pair else { unreachable!("windows(2) yields pairs") };
@@ -45,7 +50,7 @@ fn in_processes(transactions: &[Span], is_committed: &[bool]) -> Vec<Edge> {
 }
 
 /// Edges from each transaction to those invoked after it returned, without transitive edges.
-fn in_real_time(transactions: &[Span], is_committed: &[bool]) -> Vec<Edge> {
+fn in_real_time(transactions: &[TransactionSpan], is_committed: &[bool]) -> Vec<Edge> {
     let mut events: Vec<(u64, bool, u32)> = Vec::new();
     for (number, transaction) in (0..).zip(transactions) {
         if is_committed[number as usize] {
@@ -72,11 +77,12 @@ fn in_real_time(transactions: &[Span], is_committed: &[bool]) -> Vec<Edge> {
     edges
 }
 
-const DATA: KindSet = KindSet::WW.and(KindSet::WR).and(KindSet::RW);
+const DATA: DependencyKinds = DependencyKinds::WW.and(DependencyKinds::WR).and(DependencyKinds::RW);
 
 /// The cycles as anomalies, one of each kind per component.
-fn cycle_anomalies(graph: &Graph, is_certain: &[bool], wrote: &str) -> Vec<Anomaly> {
-    let everything = DATA.and(KindSet::READS).and(KindSet::PROCESS).and(KindSet::REAL_TIME);
+fn cycle_anomalies(graph: &DependencyGraph, is_certain: &[bool], wrote: &str) -> Vec<Anomaly> {
+    let everything =
+        DATA.and(DependencyKinds::READS).and(DependencyKinds::PROCESS).and(DependencyKinds::REAL_TIME);
     let all = CycleQuery { kinds: everything, through: everything, reads: RwConstraint::Free };
     let members = members(graph, all);
     if members.is_empty() {
@@ -92,27 +98,32 @@ fn cycle_anomalies(graph: &Graph, is_certain: &[bool], wrote: &str) -> Vec<Anoma
             found.push(anomaly);
         }
     };
-    // If dirty reads are allowed, a transaction of unknown outcome may have aborted although its write was read.
+    // Under read uncommitted, reading a write does not prove that its transaction committed. So look for write cycles
+    // (G0) separately, among only the transactions known to have committed.
     let takes_part = |node: &u32| is_certain.get(*node as usize).is_none_or(|is_certain| *is_certain);
     let certain: Vec<u32> = members.iter().copied().filter(takes_part).collect();
     if certain.len() < members.len() {
-        let query = CycleQuery { kinds: KindSet::WW, through: KindSet::WW, reads: RwConstraint::Free };
+        let query = CycleQuery {
+            kinds: DependencyKinds::WW,
+            through: DependencyKinds::WW,
+            reads: RwConstraint::Free,
+        };
         shortest_cycles(graph, query, &certain).iter().for_each(|cycle| add(cycle, Order::Data));
     }
     for (order, extra, reads_in_order) in [
-        (Order::Data, KindSet::NONE, KindSet::NONE),
-        (Order::Process, KindSet::PROCESS, KindSet::RW_PROCESS),
-        (Order::RealTime, KindSet::REAL_TIME, KindSet::RW_REAL_TIME),
+        (Order::Data, DependencyKinds::NONE, DependencyKinds::NONE),
+        (Order::Process, DependencyKinds::PROCESS, DependencyKinds::RW_PROCESS),
+        (Order::RealTime, DependencyKinds::REAL_TIME, DependencyKinds::RW_REAL_TIME),
     ] {
         let tiers = [
-            (KindSet::WW, KindSet::WW, RwConstraint::Free),
-            (KindSet::WW.and(KindSet::WR), KindSet::WR, RwConstraint::Free),
-            (DATA, KindSet::RW, RwConstraint::Single),
-            (DATA, KindSet::RW, RwConstraint::Apart),
-            (DATA, KindSet::RW, RwConstraint::Free),
+            (DependencyKinds::WW, DependencyKinds::WW, RwConstraint::Free),
+            (DependencyKinds::WW.and(DependencyKinds::WR), DependencyKinds::WR, RwConstraint::Free),
+            (DATA, DependencyKinds::RW, RwConstraint::Single),
+            (DATA, DependencyKinds::RW, RwConstraint::Apart),
+            (DATA, DependencyKinds::RW, RwConstraint::Free),
         ];
         for (kinds, through, reads) in tiers {
-            let extra = if kinds.has(KindSet::RW) { extra.and(reads_in_order) } else { extra };
+            let extra = if kinds.has(DependencyKinds::RW) { extra.and(reads_in_order) } else { extra };
             let through = if order == Order::Data { through } else { extra };
             let query = CycleQuery { kinds: kinds.and(extra), through, reads };
             shortest_cycles(graph, query, &members).iter().for_each(|cycle| add(cycle, order));
@@ -124,10 +135,10 @@ fn cycle_anomalies(graph: &Graph, is_certain: &[bool], wrote: &str) -> Vec<Anoma
 /// Classifies a cycle.
 fn named(cycle: &[Edge], order: Order, is_certain: &[bool], wrote: &str) -> Anomaly {
     let cycle = without_gates(cycle, is_certain.len());
-    let is_rw = |edge: &Edge| KindSet::READS.has(edge.why.kind());
+    let is_rw = |edge: &Edge| DependencyKinds::READS.has(edge.why.kind());
     let reads = cycle.iter().filter(|edge| is_rw(edge)).count();
     let next = cycle.iter().cycle().skip(1);
-    let needs_reads = |edge: &Edge| edge.why.kind() == KindSet::WR || !is_certain[edge.from as usize];
+    let needs_reads = |edge: &Edge| edge.why.kind() == DependencyKinds::WR || !is_certain[edge.from as usize];
     let kind = match reads {
         0 if cycle.iter().any(needs_reads) => AnomalyKind::G1c,
         0 => AnomalyKind::G0,
@@ -146,7 +157,8 @@ fn without_gates(cycle: &[Edge], transactions: usize) -> Vec<Edge> {
     for edge in cycle {
         match edge.why {
             Dependency::On { value } => {
-                let before = merged.last_mut().expect("a cycle must not start at a gate");
+                let before =
+                    merged.last_mut().expect("a cycle must start at a transaction, not at an auxiliary node");
                 (before.to, before.why) = (edge.to, before.why.on_to(value));
             }
             _ => merged.push(*edge),
@@ -154,7 +166,7 @@ fn without_gates(cycle: &[Edge], transactions: usize) -> Vec<Edge> {
     }
     assert!(
         merged.iter().all(|edge| (edge.to as usize) < transactions),
-        "an edge still ends at a gate after the gates were merged"
+        "every edge must end at a transaction once the auxiliary nodes are removed"
     );
     merged
 }

@@ -5,36 +5,41 @@
 
 use super::anomaly::Order;
 use super::cycles::{CycleQuery, RwConstraint, shortest_cycles};
-use super::graph::{Dependency, Edge, Graph, KindSet};
-use super::history::Span;
-use super::search::{OrderProblem, OrderRules};
+use super::graph::{Dependency, DependencyGraph, DependencyKinds, Edge};
+use super::history::TransactionSpan;
+use super::search::{OrderConstraints, TransactionsToOrder};
 
 /// The most transactions that can get a reason. Each needs two bits of a word.
 const MAX: usize = 32;
 
 /// The transactions of a cycle, in cycle order, and its description. `None` if no single choice is forced.
 pub(super) fn of(
-    core: &OrderProblem,
-    spans: &[Span],
-    promise: OrderRules,
+    core: &TransactionsToOrder,
+    spans: &[TransactionSpan],
+    promise: OrderConstraints,
     wrote: &str,
 ) -> Option<(Vec<u32>, String)> {
     let count = core.accesses.len();
     if count > MAX {
         return None;
     }
-    let mut known = KnownOrder { promise, after: [0; 2 * MAX], edges: Vec::new() };
+    let mut known = PrecedenceRelation { promise, after: [0; 2 * MAX], edges: Vec::new() };
     for t in (0..count).filter(|_| !promise.is_serial) {
         known.add_way(known.begin(t), known.commit(t));
     }
     known.orders(core, spans);
     known.data(core);
-    // Prefer orders forced by writes, which are easier to follow than those forced by readers.
+    // Keep ordering pairs of writes that have only one possible order, until a cycle appears. Try first without using
+    // the readers of those writes, which gives a simpler explanation.
     while !known.has_cycle() && (known.choose(core, false) || known.choose(core, true)) {}
     let transactions = (0..count as u32).collect::<Vec<_>>();
-    let all = KindSet::WW.and(KindSet::WR).and(KindSet::RW).and(KindSet::PROCESS).and(KindSet::REAL_TIME);
+    let all = DependencyKinds::WW
+        .and(DependencyKinds::WR)
+        .and(DependencyKinds::RW)
+        .and(DependencyKinds::PROCESS)
+        .and(DependencyKinds::REAL_TIME);
     let reads = if promise.is_serial { RwConstraint::Free } else { RwConstraint::Apart };
-    let graph = Graph::new(count, known.edges);
+    let graph = DependencyGraph::new(count, known.edges);
     let found = shortest_cycles(&graph, CycleQuery { kinds: all, through: all, reads }, &transactions);
     let cycle = found.into_iter().min_by_key(Vec::len)?;
     let name = |position: u32| core.accesses[position as usize].number;
@@ -44,14 +49,15 @@ pub(super) fn of(
     Some((cycle.iter().map(|edge| edge.from).collect(), sentences.join("; ")))
 }
 
-struct KnownOrder {
-    promise: OrderRules,
+/// The transitive "must come before" relation on the begins and commits of transactions.
+struct PrecedenceRelation {
+    promise: OrderConstraints,
     /// Per moment, the set of later moments.
     after: [u64; 2 * MAX],
     edges: Vec<Edge>,
 }
 
-impl KnownOrder {
+impl PrecedenceRelation {
     /// The moment at which a transaction reads.
     fn begin(&self, t: usize) -> usize {
         2 * t
@@ -90,7 +96,7 @@ impl KnownOrder {
         }
     }
 
-    fn orders(&mut self, core: &OrderProblem, spans: &[Span]) {
+    fn orders(&mut self, core: &TransactionsToOrder, spans: &[TransactionSpan]) {
         let span = |t: usize| &spans[core.accesses[t].number as usize];
         for (a, b) in (0..core.accesses.len()).flat_map(|a| (0..core.accesses.len()).map(move |b| (a, b))) {
             let is_before = span(a).returned.is_some_and(|returned| returned < span(b).invoked);
@@ -105,7 +111,7 @@ impl KnownOrder {
     }
 
     /// Adds the dependencies implied by single reads and by known version positions.
-    fn data(&mut self, core: &OrderProblem) {
+    fn data(&mut self, core: &TransactionsToOrder) {
         for (reader, accesses) in core.accesses.iter().enumerate() {
             for (key, version) in &accesses.reads {
                 for (writer, value, _) in writers(core, *key) {
@@ -129,7 +135,7 @@ impl KnownOrder {
     }
 
     /// One transaction wrote a key before another.
-    fn follow(&mut self, core: &OrderProblem, key: u64, first: usize, (second, value): (usize, u64)) {
+    fn follow(&mut self, core: &TransactionsToOrder, key: u64, first: usize, (second, value): (usize, u64)) {
         self.add(first, second, Dependency::Ww { key, value });
         for reader in readers(core, key, first) {
             self.add(reader, second, Dependency::Rw { key, value });
@@ -138,7 +144,7 @@ impl KnownOrder {
 
     /// Orders one pair of writes whose order is forced, also by their readers if `by_readers`. Returns whether it found
     /// a pair.
-    fn choose(&mut self, core: &OrderProblem, by_readers: bool) -> bool {
+    fn choose(&mut self, core: &TransactionsToOrder, by_readers: bool) -> bool {
         for (first, accesses) in core.accesses.iter().enumerate() {
             for (key, value, _) in &accesses.writes {
                 for (second, ..) in writers(core, *key).filter(|(other, ..)| *other != first) {
@@ -152,7 +158,8 @@ impl KnownOrder {
                     if is_known(first, second) || is_known(second, first) {
                         continue;
                     }
-                    // The second must write first if the opposite order would close a cycle.
+                    // If "`first` writes the key before `second`" would create a cycle, then `second` must have written
+                    // before `first`.
                     let too_early = |reader: usize| {
                         reader != second && self.is_after(self.commit(second), self.begin(reader))
                     };
@@ -170,7 +177,7 @@ impl KnownOrder {
 }
 
 /// The writers of a key, with their values and version positions.
-fn writers(core: &OrderProblem, key: u64) -> impl Iterator<Item = (usize, u64, Option<u32>)> {
+fn writers(core: &TransactionsToOrder, key: u64) -> impl Iterator<Item = (usize, u64, Option<u32>)> {
     core.accesses.iter().enumerate().flat_map(move |(writer, accesses)| {
         let of_key = accesses.writes.iter().filter(move |(other, ..)| *other == key);
         of_key.map(move |(_, value, position)| (writer, *value, *position))
@@ -178,7 +185,7 @@ fn writers(core: &OrderProblem, key: u64) -> impl Iterator<Item = (usize, u64, O
 }
 
 /// The readers of the value that `writer` wrote to a key.
-fn readers(core: &OrderProblem, key: u64, writer: usize) -> impl Iterator<Item = usize> {
+fn readers(core: &TransactionsToOrder, key: u64, writer: usize) -> impl Iterator<Item = usize> {
     let written =
         core.accesses[writer].writes.iter().find(|(other, ..)| *other == key).map(|(_, value, _)| *value);
     let reads = move |accesses: &super::search::ReadWriteSet| {

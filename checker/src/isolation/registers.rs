@@ -5,11 +5,11 @@
 //! one. Beyond that, a level holds if a search finds a version order that fits.
 
 use super::anomaly::{AnomalyKind, Report};
-use super::decide::{Decision, OpenLevels, decide as decide_orders};
+use super::decide::{Decision, LevelsToSearch, decide as decide_orders};
 use super::fan::FanOut;
-use super::findings::Findings;
+use super::findings::AnomalyCollector;
 use super::graph::{Dependency, EdgeList};
-use super::history::{self, Malformed, Outcome, Span, Transaction};
+use super::history::{self, Malformed, Outcome, Transaction, TransactionSpan};
 use super::search::ReadWriteSet;
 use crate::judge::Budget;
 
@@ -74,7 +74,7 @@ pub(crate) fn decide_from(
     let edges = registers.dependencies();
     let report = registers.findings.report(edges, WROTE);
     let problem = registers.findings.problem(registers.accesses());
-    Ok(decide_orders(report, &problem, registers.findings.spans(), OpenLevels::All, WROTE, budget))
+    Ok(decide_orders(report, &problem, registers.findings.spans(), LevelsToSearch::All, WROTE, budget))
 }
 
 /// The verb for a write.
@@ -82,7 +82,7 @@ const WROTE: &str = "wrote";
 
 /// A written value, with its writer.
 #[derive(Clone, Copy, Debug)]
-struct Version {
+struct RegisterVersion {
     key: u64,
     value: u64,
     writer: u32,
@@ -108,16 +108,16 @@ struct ExternalRead {
 
 struct RegisterAnalysis<'h> {
     transactions: &'h [Transaction<Action>],
-    findings: Findings,
+    findings: AnomalyCollector,
     /// By key and value.
-    versions: Vec<Version>,
+    versions: Vec<RegisterVersion>,
     seen: Vec<ExternalRead>,
     start: InitialState,
 }
 
 impl<'h> RegisterAnalysis<'h> {
     fn new(transactions: &'h [Transaction<Action>]) -> Result<Self, Malformed> {
-        let mut versions: Vec<Version> = Vec::new();
+        let mut versions: Vec<RegisterVersion> = Vec::new();
         for (writer, transaction) in (0..).zip(transactions) {
             let first = versions.len();
             let mut read: Vec<(u64, Option<u64>)> = Vec::new();
@@ -135,20 +135,21 @@ impl<'h> RegisterAnalysis<'h> {
                         let own = versions[first..].iter_mut().filter(|own| own.key == key);
                         own.for_each(|own| own.is_replaced = true);
                         let after = read.iter().find(|(other, _)| *other == key).map(|(_, value)| *value);
-                        versions.push(Version { key, value, writer, is_replaced: false, after });
+                        versions.push(RegisterVersion { key, value, writer, is_replaced: false, after });
                     }
                 }
             }
         }
         versions.sort_by_key(|version| (version.key, version.value));
         history::written_once(versions.iter().map(|version| (version.key, version.value, version.writer)))?;
-        let mut findings = Findings::new(transactions);
-        // Only reads reveal the order of register writes, so no cycle can break a level that allows dirty reads.
+        let mut findings = AnomalyCollector::new(transactions);
+        // The order of register writes is inferred from reads, and read uncommitted promises nothing about reads. Mark
+        // all transactions as uncertain, so that no cycle counts as a violation of that level.
         findings.mark_all_uncertain();
         Ok(Self { transactions, findings, versions, seen: Vec::new(), start: InitialState::Empty })
     }
 
-    fn version(&self, key: u64, value: u64) -> Option<Version> {
+    fn version(&self, key: u64, value: u64) -> Option<RegisterVersion> {
         let at = self.versions.binary_search_by_key(&(key, value), |version| (version.key, version.value));
         at.ok().map(|at| self.versions[at])
     }
@@ -232,7 +233,7 @@ impl<'h> RegisterAnalysis<'h> {
         }
         for at in 0..self.seen.len() {
             let ExternalRead { key, value: Some(value), reader, .. } = self.seen[at] else { continue };
-            let Some(Version { writer, is_replaced, .. }) = self.version(key, value) else {
+            let Some(RegisterVersion { writer, is_replaced, .. }) = self.version(key, value) else {
                 self.seen[at].is_version = false;
                 let sentence = format!("T{reader} read {value} of {key}, which nobody wrote");
                 self.findings.found(AnomalyKind::GarbageRead, vec![reader], sentence);
@@ -267,14 +268,15 @@ impl<'h> RegisterAnalysis<'h> {
     /// The data dependencies.
     fn dependencies(&self) -> EdgeList {
         let mut edges = EdgeList { all: Vec::new(), nodes: self.transactions.len() as u32 };
-        // The known successors of versions: key, version, next writer, next value.
+        // Each entry says that one write overwrote another: (key, old value, overwriting transaction, new value).
         let mut following: Vec<(u64, u64, u32, u64)> = Vec::new();
-        // Per key, all its writers. Each of them follows the initial version.
+        // Per key, all transactions that wrote it. A transaction that read the key's initial value must precede all of
+        // them.
         let mut writers: Vec<(u64, FanOut)> = Vec::new();
-        let mut in_time = WriterTimes::default();
+        let mut in_time = WritersInTimeOrder::default();
         for of_key in self.versions.chunk_by(|a, b| a.key == b.key) {
             let last = of_key.iter().filter(|version| !version.is_replaced);
-            for Version { key, value, writer, after, .. } in last.clone() {
+            for RegisterVersion { key, value, writer, after, .. } in last.clone() {
                 let Some(before) = after.flatten().and_then(|before| self.version(*key, before)) else {
                     continue;
                 };
@@ -324,7 +326,8 @@ impl<'h> RegisterAnalysis<'h> {
         for ExternalRead { key, value, reader, .. } in self.seen.iter().filter(|seen| seen.is_first) {
             accesses[*reader as usize].reads.push((*key, *value));
         }
-        for Version { key, value, writer, .. } in self.versions.iter().filter(|version| !version.is_replaced)
+        for RegisterVersion { key, value, writer, .. } in
+            self.versions.iter().filter(|version| !version.is_replaced)
         {
             accesses[*writer as usize].writes.push((*key, *value, None));
         }
@@ -334,22 +337,28 @@ impl<'h> RegisterAnalysis<'h> {
 
 /// The real-time order of each key's writers. A read of an earlier version precedes a later write.
 #[derive(Default)]
-struct WriterTimes {
+struct WritersInTimeOrder {
     /// Per key, its writers in the order of their invocations, each with what it wrote.
     real: Vec<(u64, Vec<(u32, u64)>)>,
 }
 
-impl WriterTimes {
-    fn add(&mut self, key: u64, writers: &[(u32, u64)], spans: &[Span]) {
+impl WritersInTimeOrder {
+    fn add(&mut self, key: u64, writers: &[(u32, u64)], spans: &[TransactionSpan]) {
         let mut writers = writers.to_vec();
         writers.sort_by_key(|(writer, _)| spans[*writer as usize].invoked);
         self.real.push((key, writers));
     }
 
     /// Calls `each` for the next writers of a key after `first` returned. Their own successors are omitted.
-    fn replace(&self, key: u64, first: u32, spans: &[Span], mut each: impl FnMut(u32, Dependency)) {
+    fn replace(
+        &self,
+        key: u64,
+        first: u32,
+        spans: &[TransactionSpan],
+        mut each: impl FnMut(u32, Dependency),
+    ) {
         let Ok(at) = self.real.binary_search_by_key(&key, |(key, _)| *key) else { return };
-        let Span { returned: Some(returned), process, .. } = spans[first as usize] else { return };
+        let TransactionSpan { returned: Some(returned), process, .. } = spans[first as usize] else { return };
         let writers = &self.real[at].1;
         let later =
             &writers[writers.partition_point(|(other, _)| spans[*other as usize].invoked <= returned)..];

@@ -15,12 +15,12 @@
 //! transaction may write its written keys in between.
 
 use super::anomaly::Order;
-use super::history::Span;
+use super::history::TransactionSpan;
 use crate::collections::hash_table::IndexTable;
 
 /// The transactions to order: those that took effect, with their external reads and final writes.
 #[derive(Clone, Default)]
-pub(super) struct OrderProblem {
+pub(super) struct TransactionsToOrder {
     pub(super) accesses: Vec<ReadWriteSet>,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct ReadWriteSet {
     pub(super) writes: Vec<(u64, u64, Option<u32>)>,
 }
 
-impl OrderProblem {
+impl TransactionsToOrder {
     /// A subset of the transactions, by index. Reads of writes outside the subset are dropped.
     pub(super) fn part(&self, is_in: impl Fn(usize) -> bool) -> Self {
         let accesses = self.accesses.iter().enumerate().filter(|(position, _)| is_in(*position));
@@ -54,7 +54,7 @@ impl OrderProblem {
 
 /// The constraints on an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct OrderRules {
+pub(super) struct OrderConstraints {
     /// Whether each transaction reads and writes at one moment, or may read an earlier one.
     pub(super) is_serial: bool,
     /// The order to respect besides data dependencies.
@@ -63,7 +63,7 @@ pub(super) struct OrderRules {
 
 /// The result of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SearchResult {
+pub(super) enum OrderSearchResult {
     /// There is such an order.
     Order,
     /// There is no order. The dead ends lie among the transactions up to `furthest`.
@@ -84,46 +84,47 @@ const AHEAD: usize = 64;
 
 /// Looks for an order of the transactions, which come in the order of their invocations.
 pub(super) fn search(
-    problem: &OrderProblem,
-    spans: &[Span],
-    promise: OrderRules,
+    problem: &TransactionsToOrder,
+    spans: &[TransactionSpan],
+    promise: OrderConstraints,
     steps: &mut u64,
-) -> SearchResult {
-    // Charge the set-up to the budget too.
+) -> OrderSearchResult {
+    // Building the search state takes time too, so charge the budget one step per transaction.
     *steps = steps.saturating_sub(problem.accesses.len() as u64);
     if *steps == 0 && !problem.accesses.is_empty() {
-        return SearchResult::Unknown { placed: 0 };
+        return OrderSearchResult::Unknown { placed: 0 };
     }
-    let mut search = Search::new(problem, spans, promise);
+    let mut search = OrderSearch::new(problem, spans, promise);
     let answer = search.run(steps);
     assert!(
-        answer != SearchResult::Order || search.left == 0,
-        "the search reported an order with transactions left over"
+        answer != OrderSearchResult::Order || search.left == 0,
+        "a successful search must have ordered every transaction"
     );
     answer
 }
 
 /// One list per transaction, stored contiguously.
-struct FlatLists<T> {
+struct PerTransactionLists<T> {
     starts: Vec<u32>,
     all: Vec<T>,
 }
 
-impl<T> FlatLists<T> {
+impl<T> PerTransactionLists<T> {
     fn of(&self, list: u32) -> std::ops::Range<usize> {
         self.starts[list as usize] as usize..self.starts[list as usize + 1] as usize
     }
 }
 
-struct Write {
+struct VersionWrite {
     key: u32,
     version: u32,
     /// Its position among the problem's ordered writes of the key. `NONE` if it follows them all.
     position: u32,
 }
 
+/// One extension of the order being built: a transaction begins, commits, or does both.
 #[derive(Clone, Copy)]
-struct Move {
+struct SearchMove {
     transaction: u32,
     begins: bool,
     commits: bool,
@@ -131,12 +132,12 @@ struct Move {
     is_safe: bool,
 }
 
-struct Search<'s> {
-    spans: Vec<&'s Span>,
-    promise: OrderRules,
+struct OrderSearch<'s> {
+    spans: Vec<&'s TransactionSpan>,
+    promise: OrderConstraints,
     /// Per transaction the keys and versions that it read.
-    reads: FlatLists<(u32, u32)>,
-    writes: FlatLists<Write>,
+    reads: PerTransactionLists<(u32, u32)>,
+    writes: PerTransactionLists<VersionWrite>,
     /// Per transaction the one of its process that had returned before it, or none.
     before: Vec<u32>,
     /// The transactions that returned, by return time.
@@ -162,17 +163,17 @@ struct Search<'s> {
     /// The versions that commits replaced, for undoing them.
     replaced: Vec<u32>,
     sum: u128,
-    visited: VisitedSets,
+    visited: VisitedStates,
     furthest: (usize, usize),
 }
 
-impl<'s> Search<'s> {
-    fn new(problem: &OrderProblem, spans: &'s [Span], promise: OrderRules) -> Self {
+impl<'s> OrderSearch<'s> {
+    fn new(problem: &TransactionsToOrder, spans: &'s [TransactionSpan], promise: OrderConstraints) -> Self {
         let count = problem.accesses.len();
-        let spans: Vec<&Span> =
+        let spans: Vec<&TransactionSpan> =
             problem.accesses.iter().map(|accesses| &spans[accesses.number as usize]).collect();
         assert!(spans.is_sorted_by_key(|span| span.invoked), "transactions must be sorted by invocation");
-        let names = DenseIds::new(problem);
+        let names = KeyVersionIds::new(problem);
         let (reads, writes) = (names.reads(problem), names.writes(problem));
         let mut readers_left = vec![0; names.versions()];
         reads.all.iter().for_each(|(_, version)| readers_left[*version as usize] += 1);
@@ -208,25 +209,26 @@ impl<'s> Search<'s> {
             readers_left,
             replaced: Vec::new(),
             sum: 0,
-            visited: VisitedSets::default(),
+            visited: VisitedStates::default(),
             furthest: (0, 0),
         }
     }
 
-    fn run(&mut self, steps: &mut u64) -> SearchResult {
-        let mut way: Vec<Move> = Vec::new();
+    fn run(&mut self, steps: &mut u64) -> OrderSearchResult {
+        let mut way: Vec<SearchMove> = Vec::new();
         let head = self.spans.len() as u32;
-        // The first untried transaction.
+        // The first transaction not yet tried as the next one in the order.
         let mut from = self.next[head as usize];
         let mut is_new = true;
         while self.left > 0 {
             if *steps == 0 {
                 let placed = self.spans.len() - self.left;
-                return SearchResult::Unknown { placed: placed.max(self.furthest.0) };
+                return OrderSearchResult::Unknown { placed: placed.max(self.furthest.0) };
             }
             if let Some(next) = self.choose(from, is_new, steps) {
                 self.make(next);
-                // This set of moves has already led to a dead end, so try the next transaction.
+                // The search has been in this state (the same transactions begun and committed) before and failed, so
+                // try the next transaction.
                 if !next.is_safe && !self.visited.add(self.sum) {
                     self.undo(next);
                     (from, is_new) = (self.next[next.transaction as usize], false);
@@ -236,10 +238,11 @@ impl<'s> Search<'s> {
                 (from, is_new) = (self.next[head as usize], true);
                 continue;
             }
-            // Dead end. Undo moves up to the last unsafe one, because a safe move has no alternative worth trying.
+            // Dead end: backtrack to the last move that had alternatives. A move marked `is_safe` blocks no other move,
+            // so its alternatives are not worth trying.
             loop {
                 let Some(last) = way.pop() else {
-                    return SearchResult::NoOrder { furthest: self.furthest.1 };
+                    return OrderSearchResult::NoOrder { furthest: self.furthest.1 };
                 };
                 self.undo(last);
                 *steps = steps.saturating_sub(1);
@@ -249,14 +252,14 @@ impl<'s> Search<'s> {
                 }
             }
         }
-        SearchResult::Order
+        OrderSearchResult::Order
     }
 
     /// The next move, starting at transaction `from`. Prefers a nearby safe move.
-    fn choose(&mut self, from: u32, is_new: bool, steps: &mut u64) -> Option<Move> {
+    fn choose(&mut self, from: u32, is_new: bool, steps: &mut u64) -> Option<SearchMove> {
         if is_new && let Some(open) = self.open.iter().position(|t| self.may_commit(*t, false)) {
             let transaction = self.open[open];
-            return Some(Move { transaction, begins: false, commits: true, is_safe: true });
+            return Some(SearchMove { transaction, begins: false, commits: true, is_safe: true });
         }
         let head = self.spans.len() as u32;
         let (mut at, mut possible, mut ahead) = (from, None, 0);
@@ -292,14 +295,14 @@ impl<'s> Search<'s> {
             || first.is_none_or(|returned| returned >= self.spans[transaction as usize].invoked)
     }
 
-    fn try_to_begin(&self, transaction: u32) -> Option<Move> {
+    fn try_to_begin(&self, transaction: u32) -> Option<SearchMove> {
         let before = self.before[transaction as usize];
         if before != NONE && !self.has_committed[before as usize] {
             return None;
         }
         let reads = &self.reads.all[self.reads.of(transaction)];
         let writes = &self.writes.all[self.writes.of(transaction)];
-        let is_free = |write: &Write| {
+        let is_free = |write: &VersionWrite| {
             let (there, all) = self.placed[write.key as usize];
             !self.is_locked[write.key as usize]
                 && there == if write.position == NONE { all } else { write.position }
@@ -313,12 +316,12 @@ impl<'s> Search<'s> {
         if !commits && self.promise.is_serial {
             return None;
         }
-        let is_harmless = |write: &Write| {
+        let is_harmless = |write: &VersionWrite| {
             self.writers_left[write.key as usize] == 1
                 || (commits && self.readers_left[write.version as usize] == 0)
         };
         let is_safe = writes.iter().all(is_harmless);
-        Some(Move { transaction, begins: true, commits, is_safe })
+        Some(SearchMove { transaction, begins: true, commits, is_safe })
     }
 
     /// Whether the versions that a transaction replaces have no other pending readers. If it `begins` now, its own
@@ -332,7 +335,7 @@ impl<'s> Search<'s> {
         })
     }
 
-    fn make(&mut self, next: Move) {
+    fn make(&mut self, next: SearchMove) {
         let t = next.transaction as usize;
         if next.begins {
             let (previous, after) = (self.previous[t], self.next[t]);
@@ -352,7 +355,7 @@ impl<'s> Search<'s> {
                 self.lock(next.transaction, false);
             }
             for write in self.writes.of(next.transaction) {
-                let Write { key, version, position } = self.writes.all[write];
+                let VersionWrite { key, version, position } = self.writes.all[write];
                 self.replaced.push(std::mem::replace(&mut self.newest[key as usize], version));
                 self.writers_left[key as usize] -= 1;
                 self.placed[key as usize].0 += u32::from(position != NONE);
@@ -367,13 +370,15 @@ impl<'s> Search<'s> {
         }
     }
 
-    fn undo(&mut self, last: Move) {
+    fn undo(&mut self, last: SearchMove) {
         let t = last.transaction as usize;
         if last.commits {
             for write in self.writes.of(last.transaction).rev() {
-                let Write { key, position, .. } = self.writes.all[write];
-                self.newest[key as usize] =
-                    self.replaced.pop().expect("undoing a write needs the version that it replaced");
+                let VersionWrite { key, position, .. } = self.writes.all[write];
+                self.newest[key as usize] = self
+                    .replaced
+                    .pop()
+                    .expect("the undo stack should hold the version that this write replaced");
                 self.writers_left[key as usize] += 1;
                 self.placed[key as usize].0 -= u32::from(position != NONE);
             }
@@ -397,8 +402,8 @@ impl<'s> Search<'s> {
                 self.readers_left[self.reads.all[read].1 as usize] += 1;
             }
             self.sum = self.sum.wrapping_sub(mark(last.transaction, 0));
-            // Relink the transaction. Its stored neighbours are still valid, because all later removals from the ring
-            // are undone.
+            // Put the transaction back into the linked list of transactions that have not begun. Its own links are
+            // still valid, because removals are undone in reverse order.
             let (previous, after) = (self.previous[t], self.next[t]);
             (self.next[previous as usize], self.previous[after as usize]) =
                 (last.transaction, last.transaction);
@@ -413,7 +418,7 @@ impl<'s> Search<'s> {
 }
 
 /// Per transaction the last of its process that had returned when it was invoked.
-fn in_processes(spans: &[&Span]) -> Vec<u32> {
+fn in_processes(spans: &[&TransactionSpan]) -> Vec<u32> {
     let mut order: Vec<u32> = (0..spans.len() as u32).collect();
     order.sort_by_key(|t| spans[*t as usize].process);
     let mut before = vec![NONE; spans.len()];
@@ -435,13 +440,13 @@ fn in_processes(spans: &[&Span]) -> Vec<u32> {
 }
 
 /// Dense numbers for keys and versions. The initial versions come first, one per key.
-struct DenseIds {
+struct KeyVersionIds {
     keys: Vec<u64>,
     versions: Vec<(u64, u64)>,
 }
 
-impl DenseIds {
-    fn new(problem: &OrderProblem) -> Self {
+impl KeyVersionIds {
+    fn new(problem: &TransactionsToOrder) -> Self {
         let accesses = || problem.accesses.iter();
         let read = accesses().flat_map(|accesses| accesses.reads.iter().map(|(key, _)| *key));
         let written = accesses().flat_map(|accesses| accesses.writes.iter().map(|(key, ..)| *key));
@@ -470,13 +475,13 @@ impl DenseIds {
                 let at = self
                     .versions
                     .binary_search(&(key, version))
-                    .expect("a version was read that no transaction in the problem wrote");
+                    .expect("every version read must be written by one of the transactions being ordered");
                 (self.keys.len() + at) as u32
             }
         }
     }
 
-    fn reads(&self, problem: &OrderProblem) -> FlatLists<(u32, u32)> {
+    fn reads(&self, problem: &TransactionsToOrder) -> PerTransactionLists<(u32, u32)> {
         flat_lists(problem, |accesses| {
             accesses
                 .reads
@@ -486,8 +491,9 @@ impl DenseIds {
         })
     }
 
-    fn writes(&self, problem: &OrderProblem) -> FlatLists<Write> {
-        // Renumber the positions, because a subset of the history may omit some writes.
+    fn writes(&self, problem: &TransactionsToOrder) -> PerTransactionLists<VersionWrite> {
+        // Each write's position in its key's version order must be free of gaps. The problem may hold only some of the
+        // history's transactions, so renumber the positions.
         let mut placed: Vec<(u64, u32)> = Vec::new();
         for accesses in &problem.accesses {
             placed.extend(accesses.writes.iter().filter_map(|(key, _, position)| Some((*key, (*position)?))));
@@ -498,7 +504,7 @@ impl DenseIds {
             (placed.partition_point(|other| *other < (key, position)) - first) as u32
         };
         flat_lists(problem, |accesses| {
-            let write = |(key, version, position): &(u64, u64, Option<u32>)| Write {
+            let write = |(key, version, position): &(u64, u64, Option<u32>)| VersionWrite {
                 key: self.key(*key),
                 version: self.version(*key, Some(*version)),
                 position: position.map_or(NONE, |position| count(*key, position)),
@@ -508,8 +514,11 @@ impl DenseIds {
     }
 }
 
-fn flat_lists<T>(problem: &OrderProblem, list: impl Fn(&ReadWriteSet) -> Vec<T>) -> FlatLists<T> {
-    let mut flat_lists = FlatLists { starts: vec![0], all: Vec::new() };
+fn flat_lists<T>(
+    problem: &TransactionsToOrder,
+    list: impl Fn(&ReadWriteSet) -> Vec<T>,
+) -> PerTransactionLists<T> {
+    let mut flat_lists = PerTransactionLists { starts: vec![0], all: Vec::new() };
     for accesses in &problem.accesses {
         flat_lists.all.extend(list(accesses));
         flat_lists.starts.push(flat_lists.all.len() as u32);
@@ -529,14 +538,14 @@ fn mark(transaction: u32, commits: u64) -> u128 {
     u128::from(half(0x5851_f42d_4c95_7f2d)) << 64 | u128::from(half(0x1405_7b7e_f767_814f))
 }
 
-/// Sets of moves that were tried.
+/// The hashes of the search states already visited. A state is the set of moves made.
 #[derive(Default)]
-struct VisitedSets {
+struct VisitedStates {
     table: Option<IndexTable>,
     sums: Vec<u128>,
 }
 
-impl VisitedSets {
+impl VisitedStates {
     /// Adds a set and returns whether it is new.
     fn add(&mut self, sum: u128) -> bool {
         let table = self.table.get_or_insert_with(IndexTable::new);

@@ -11,7 +11,7 @@ use super::any_of::AnyOf;
 use super::bank::{self, Bank};
 use super::consensus::{self, Consensus};
 use super::counter::{self, Counter};
-use super::erased::{self, ErasableModel, Object};
+use super::erased::{ErasableModel, ErasedOp, ErasedRet, ErasedState};
 use super::keyed::{self, Keyed};
 use super::lock::{self, Lock};
 use super::log::{self, Log};
@@ -110,11 +110,11 @@ fn answer<O, R: Clone>(event: &contract::Event<O, R>) -> Option<(OpId, R)> {
 }
 
 /// An operation, its answer, and the events between which it took effect.
-type OracleOperation<'h, O, R> = (&'h O, Option<&'h R>, usize, usize);
+type TimedOperation<'h, O, R> = (&'h O, Option<&'h R>, usize, usize);
 
 /// Whether some order explains all answers.
 pub(super) fn has_order<S: Spec>(history: &History<S::Op, S::Ret>, initial: &S) -> bool {
-    let mut operations: Vec<OracleOperation<'_, S::Op, S::Ret>> = Vec::new();
+    let mut operations: Vec<TimedOperation<'_, S::Op, S::Ret>> = Vec::new();
     for (at, event) in history.events().iter().enumerate() {
         match &event.kind {
             EventKind::Invoke(op) => operations.push((op, None, at, usize::MAX)),
@@ -128,11 +128,12 @@ pub(super) fn has_order<S: Spec>(history: &History<S::Op, S::Ret>, initial: &S) 
     can_go_on(initial, &operations)
 }
 
-fn can_go_on<S: Spec>(state: &S, left: &[OracleOperation<'_, S::Op, S::Ret>]) -> bool {
+fn can_go_on<S: Spec>(state: &S, left: &[TimedOperation<'_, S::Op, S::Ret>]) -> bool {
     if left.iter().all(|(_, ret, ..)| ret.is_none()) {
         return true;
     }
-    let first_end = left.iter().map(|(.., end)| *end).min().expect("an answered operation is still unplaced");
+    let first_end =
+        left.iter().map(|(.., end)| *end).min().expect("at least one operation should remain to be ordered");
     (0..left.len()).filter(|next| left[*next].2 < first_end).any(|next| {
         let (op, ret, ..) = left[next];
         state.step(op, ret).is_some_and(|after| {
@@ -145,9 +146,9 @@ fn can_go_on<S: Spec>(state: &S, left: &[OracleOperation<'_, S::Op, S::Ret>]) ->
 /// Converts a history to the type-erased model.
 fn erase<O, R>(
     history: &History<O, R>,
-    hide_op: impl Fn(&O) -> erased::Op,
-    hide_ret: impl Fn(&O, &R) -> erased::Ret,
-) -> History<erased::Op, erased::Ret> {
+    hide_op: impl Fn(&O) -> ErasedOp,
+    hide_ret: impl Fn(&O, &R) -> ErasedRet,
+) -> History<ErasedOp, ErasedRet> {
     let mut asked = Vec::new();
     let mut erased = History::default();
     for event in history.events() {
@@ -178,12 +179,9 @@ fn agree<S>(
     S: ErasableModel<Op: Clone, Ret: Clone>,
 {
     agree_by(initial, ask, serve, |history| {
-        let erased = erase(
-            history,
-            |op| erased::Op::of::<S>(op.clone()),
-            |op, ret| erased::Ret::of::<S>(op, ret.clone()),
-        );
-        judge(&erased, &Object::of(initial.clone()), Budget::default())
+        let erased =
+            erase(history, |op| ErasedOp::of::<S>(op.clone()), |op, ret| ErasedRet::of::<S>(op, ret.clone()));
+        judge(&erased, &ErasedState::of(initial.clone()), Budget::default())
     });
 }
 
@@ -206,11 +204,14 @@ fn agree_by<S>(
             (true, Verdict::Ok) => {}
             (false, Verdict::Violation(_)) if seed % 2 == 1 => broken += 1,
             (expected, verdict) => {
-                panic!("seed {seed}: brute force says {expected}, the judge says {verdict}{}", shown())
+                panic!("seed {seed}: brute force says {expected}, the checker says {verdict}{}", shown())
             }
         }
     }
-    assert!(broken > HISTORIES / 20, "only {broken} histories were invalid");
+    assert!(
+        broken > HISTORIES / 20,
+        "the generator should produce more invalid histories, got only {broken}"
+    );
 }
 
 /// The object's own answer.
@@ -263,16 +264,16 @@ fn keyed_registers_agree_with_brute_force() {
             register::Op::Cas { .. } => vec![register::Ret::Swapped(true), register::Ret::Swapped(false)],
         };
         let mut possible = rets.into_iter().filter_map(|ret| Some((objects.step(op, Some(&ret))?, ret)));
-        let (after, ret) = possible.next().expect("the register should accept one of the candidate answers");
+        let (after, ret) =
+            possible.next().expect("one of the candidate results should be legal for the register");
         *objects = after;
         ret
     };
     agree_by(&Keyed::all(Register(Some(1))), ask, serve, |history| {
-        let hide = |op: &keyed::Op<register::Op>| {
-            erased::Op::of_key(op.key.clone(), erased::Op::of::<Register>(op.op))
-        };
-        let erased = erase(history, hide, |op, ret| erased::Ret::of::<Register>(&op.op, *ret));
-        judge(&erased, &Object::by_key(Object::of(Register(Some(1)))), Budget::default())
+        let hide =
+            |op: &keyed::Op<register::Op>| ErasedOp::of_key(op.key.clone(), ErasedOp::of::<Register>(op.op));
+        let erased = erase(history, hide, |op, ret| ErasedRet::of::<Register>(&op.op, *ret));
+        judge(&erased, &ErasedState::by_key(ErasedState::of(Register(Some(1)))), Budget::default())
     });
 }
 
@@ -324,7 +325,8 @@ fn unordered_queue_agrees_with_brute_force() {
         rets.extend(items.into_iter().map(|item| Answer::Value(Some(item))));
         rets.rotate_left(draw.below(5) as usize);
         let mut possible = rets.into_iter().filter_map(|ret| Some((queue.step(op, Some(&ret))?, ret)));
-        let (after, ret) = possible.next().expect("the queue should accept one of the candidate answers");
+        let (after, ret) =
+            possible.next().expect("one of the candidate results should be legal for the queue");
         *queue = after;
         ret
     };
@@ -357,7 +359,8 @@ fn log_model_agrees_with_brute_force() {
 /// The first of these answers that the object can give.
 fn possible<S: Spec>(object: &mut S, op: &S::Op, rets: Vec<S::Ret>) -> S::Ret {
     let mut possible = rets.into_iter().filter_map(|ret| Some((object.step(op, Some(&ret))?, ret)));
-    let (after, ret) = possible.next().expect("the object should accept one of the candidate answers");
+    let (after, ret) =
+        possible.next().expect("one of the candidate results should be legal in the model's state");
     *object = after;
     ret
 }

@@ -57,7 +57,8 @@ impl Datum {
     pub(super) fn mixed(&self) -> u64 {
         const PRIME: u64 = 0x0000_0100_0000_01b3;
         let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(PRIME);
-        // FNV-1a (Fowler, Noll & Vo). Texts and numbers use different offsets, so that equal bytes hash differently.
+        // FNV-1a (Fowler, Noll & Vo). Strings and integers start from different seeds, so that they hash differently
+        // even if their bytes are equal.
         match self {
             Self::Int(number) => number.to_le_bytes().iter().fold(0xcbf2_9ce4_8422_2325, mix),
             Self::Text(text) => text.as_bytes().iter().fold(0x9e37_79b9_7f4a_7c15, mix),

@@ -88,7 +88,8 @@ impl Spec for Bank {
             (Op::Transfer { from, to, amount }, None | Some(Ret::Done)) => {
                 let mut after = self.clone();
                 let moved = after.add(from, amount.checked_neg()?).and_then(|()| after.add(to, *amount));
-                // A transfer of unknown outcome may be impossible, and then has no effect.
+                // If the transfer cannot be applied, a reported success is a contradiction, whereas an unknown outcome
+                // just leaves the state unchanged.
                 if moved.is_none() { ret.is_none().then(|| self.clone()) } else { Some(after) }
             }
             _ => None,

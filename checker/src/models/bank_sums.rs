@@ -8,8 +8,8 @@ use crate::explain::{describe, format_time};
 use crate::parts::{Operation, Part};
 use crate::spec::{Decided, Reason, Spec};
 
-/// The accounts and total that the first balances fix for all others.
-struct Baseline {
+/// The accounts and the total balance that every read must show, taken from the initial state or the first read.
+struct ExpectedTotals {
     /// The read that showed them. `None` if they come from the initial state.
     by: Option<(OpId, String)>,
     total: i128,
@@ -23,7 +23,7 @@ pub(super) fn decided<S: Spec>(
     ret: impl for<'a> Fn(&'a S::Ret) -> &'a Ret,
 ) -> Option<Decided> {
     let accounts = |balances: &[(Datum, i64)]| balances.iter().map(|(account, _)| account.clone()).collect();
-    let mut known = initial.known().map(|balances| Baseline {
+    let mut known = initial.known().map(|balances| ExpectedTotals {
         by: None,
         total: total(balances),
         accounts: accounts(balances),
@@ -36,7 +36,7 @@ pub(super) fn decided<S: Spec>(
             (Ok(balances), None) => {
                 let Operation { id, client, returned, .. } = operation;
                 let by = Some((*id, format!("{client} had been told at {}", format_time(*returned))));
-                known = Some(Baseline { by, total: total(&balances), accounts: accounts(&balances) });
+                known = Some(ExpectedTotals { by, total: total(&balances), accounts: accounts(&balances) });
                 None
             }
         };
@@ -49,10 +49,11 @@ pub(super) fn decided<S: Spec>(
     None
 }
 
-type Discrepancy = (&'static str, String);
+/// A violation's label and description.
+type BalanceViolation = (&'static str, String);
 
 /// The balances, if every account has one that is not below zero.
-fn whole(seen: &[(Datum, Option<i64>)]) -> Result<Vec<(Datum, i64)>, Discrepancy> {
+fn whole(seen: &[(Datum, Option<i64>)]) -> Result<Vec<(Datum, i64)>, BalanceViolation> {
     let balance = |(account, balance): &(Datum, Option<i64>)| match balance {
         None => Err(("no-balance", format!("account {account} must have a balance"))),
         Some(balance) if *balance < 0 => {
@@ -74,8 +75,8 @@ fn total(balances: &[(Datum, i64)]) -> i128 {
     balances.iter().map(|(_, balance)| i128::from(*balance)).sum()
 }
 
-impl Baseline {
-    fn contradicts(&self, balances: &[(Datum, i64)]) -> Option<(Discrepancy, Option<OpId>)> {
+impl ExpectedTotals {
+    fn contradicts(&self, balances: &[(Datum, i64)]) -> Option<(BalanceViolation, Option<OpId>)> {
         let (named, since) = match &self.by {
             Some((id, since)) => (Some(*id), since.as_str()),
             None => (None, "there were at the start"),

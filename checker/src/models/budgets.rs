@@ -5,7 +5,7 @@ use std::cell::Cell;
 
 use serde_json::{Value, json};
 
-use super::{MODELS, ObjectKind};
+use super::{MODELS, StateRepresentation};
 use crate::formats::{Kind, Record, Recorder, Recording};
 use crate::weak::{Consistency, judge_weak};
 use crate::{Budget, Verdict};
@@ -20,10 +20,10 @@ pub(super) fn count() {
 }
 
 /// An operation's name, argument and answer. Without an answer, the outcome is unknown.
-type Request = (&'static str, Value, Option<Value>);
+type ScriptedOperation = (&'static str, Value, Option<Value>);
 
 /// Records the `at_once` operations concurrently, and the `then` operations one after the other.
-fn recording(at_once: Vec<Request>, then: Vec<Request>) -> Recording {
+fn recording(at_once: Vec<ScriptedOperation>, then: Vec<ScriptedOperation>) -> Recording {
     let mut recorder = Recorder::default();
     let mut line = 0;
     let mut add = |kind, process, f: &str, value| {
@@ -50,7 +50,7 @@ fn recording(at_once: Vec<Request>, then: Vec<Request>) -> Recording {
 fn hard(model: &str, count: i64) -> Recording {
     let (done, no) = (|| Some(Value::Null), || Some(json!(false)));
     // Every third operation has an unknown outcome.
-    let ask = |f: &'static str, value: &dyn Fn(i64) -> Value| -> Vec<Request> {
+    let ask = |f: &'static str, value: &dyn Fn(i64) -> Value| -> Vec<ScriptedOperation> {
         let answer = |number: i64| if number % 3 == 0 { None } else { Some(Value::Null) };
         (0..count).map(|number| (f, value(number), answer(number))).collect()
     };
@@ -104,7 +104,7 @@ fn hard(model: &str, count: i64) -> Recording {
                 vec![("read", json!(null), Some(json!({"0": 5, "1": 1, "2": 0})))],
             )
         }
-        other => panic!("the test has no hard history for the model {other}"),
+        other => panic!("no expensive-to-check test history is defined for the model {other}"),
     }
 }
 
@@ -114,15 +114,17 @@ fn allowed(operations: u64, steps: u64) -> u64 {
 }
 
 #[test]
-fn budget_bounds_the_work_of_every_model() {
+fn step_budget_limits_the_checkers_work_for_every_model() {
     let mut unknown = 0;
     for model in MODELS {
-        let ObjectKind::Erased(reader) = model.objects else { continue };
+        let StateRepresentation::Erased(reader) = model.objects else { continue };
         for (size, steps) in [(30, 0), (30, 10_000), (300, 10_000), (300, 100_000), (3_000, 100_000)] {
             for promise in [Consistency::Linearizable, Consistency::Sequential] {
                 let recording = hard(model.name, size);
                 let reader = reader(&recording);
-                let located = recording.history_by(&reader).expect("the hard history should fit its model");
+                let located = recording
+                    .history_by(&reader)
+                    .expect("the generated history should parse as operations of its model");
                 let initial = recording.start_by(&reader).expect("the default initial state should parse");
                 WORK.set(0);
                 let verdict = judge_weak(&located.history, &initial, promise, Budget { steps });
@@ -138,5 +140,5 @@ fn budget_bounds_the_work_of_every_model() {
             }
         }
     }
-    assert!(unknown > 40, "only {unknown} histories exhausted their budget");
+    assert!(unknown > 40, "over 40 checks should run out of search budget, but only {unknown} did");
 }

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-/// The sequence.
+/// An immutable linked list whose clones share their nodes.
 #[derive(Debug)]
-pub(super) struct SharedList<T>(Option<Arc<Link<T>>>);
+pub(super) struct SharedList<T>(Option<Arc<ListNode<T>>>);
 
 #[derive(Debug)]
-struct Link<T> {
+struct ListNode<T> {
     item: T,
     hash: u64,
     len: u32,
@@ -31,7 +31,7 @@ impl<T> Default for SharedList<T> {
 impl<T> SharedList<T> {
     /// This sequence with one item more, and the hash of the whole.
     pub(super) fn with(&self, item: T, hash: u64) -> Self {
-        Self(Some(Arc::new(Link { item, hash, len: self.len() + 1, before: self.clone() })))
+        Self(Some(Arc::new(ListNode { item, hash, len: self.len() + 1, before: self.clone() })))
     }
 
     pub(super) fn len(&self) -> u32 {
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_shared_list_compares_and_drops_without_overflow() {
+    fn comparing_or_dropping_a_long_list_does_not_overflow_the_stack() {
         let mut chain = SharedList::default();
         for item in 0..1_000_000 {
             chain = chain.with(item, 0);

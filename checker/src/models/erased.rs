@@ -1,7 +1,7 @@
 //! Type erasure for models.
 //!
 //! The judges are compiled once per type of object, and recorded histories have too many models to justify that. They
-//! all share the type [`Object`]. Only the underlying model can interpret its states, operations and answers.
+//! all share the type [`ErasedState`]. Only the underlying model can interpret its states, operations and answers.
 
 use std::any::Any;
 use std::fmt::{self, Display};
@@ -25,22 +25,22 @@ use crate::spec::{Content, Decided, Helpers, Keys, Reason, RegisterOp, Spec, Who
 
 /// A state of some model.
 #[derive(Clone)]
-pub(crate) struct Object(Rc<dyn DynState>);
+pub(crate) struct ErasedState(Rc<dyn DynState>);
 
 /// An operation of some model.
-pub(crate) struct Op(Box<OpParts<dyn DynOp>>);
+pub(crate) struct ErasedOp(Box<OpWithMetadata<dyn DynOp>>);
 
-struct OpParts<A: ?Sized> {
-    keys: Keys<Key>,
+struct OpWithMetadata<A: ?Sized> {
+    keys: Keys<ErasedKey>,
     /// Whether it leaves the state unchanged for any answer.
     is_read: bool,
     asked: A,
 }
 
 /// An answer of some model.
-pub(crate) struct Ret(Box<RetParts<dyn DynRet>>);
+pub(crate) struct ErasedRet(Box<RetWithMetadata<dyn DynRet>>);
 
-struct RetParts<T: ?Sized> {
+struct RetWithMetadata<T: ?Sized> {
     /// Whether the operation leaves the state unchanged with this answer.
     is_read: bool,
     recorded: T,
@@ -48,25 +48,25 @@ struct RetParts<T: ?Sized> {
 
 /// A key of some model.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Key {
+pub(crate) enum ErasedKey {
     Whole,
     Of(Datum),
 }
 
 trait DynState: Any + Display {
-    fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Object>;
-    fn register(&self, key: &Key) -> Option<Content<'_>>;
-    fn bytes_beyond(&self, before: &Object) -> usize;
+    fn step(&self, op: &ErasedOp, ret: Option<&ErasedRet>) -> Option<ErasedState>;
+    fn register(&self, key: &ErasedKey) -> Option<Content<'_>>;
+    fn bytes_beyond(&self, before: &ErasedState) -> usize;
     fn is_plain(&self) -> bool;
-    fn effort(&self, op: &Op, ret: Option<&Ret>) -> usize;
-    fn is(&self, other: &Object) -> bool;
+    fn effort(&self, op: &ErasedOp, ret: Option<&ErasedRet>) -> usize;
+    fn is(&self, other: &ErasedState) -> bool;
     fn hash(&self, hasher: &mut dyn Hasher);
 }
 
 trait DynOp: Any + Display {
-    fn ret(&self, value: &Value) -> Result<Ret, Expected>;
-    fn register_op<'a>(&'a self, ret: Option<&'a Ret>) -> Option<RegisterOp<'a>>;
-    fn is(&self, other: &Op) -> bool;
+    fn ret(&self, value: &Value) -> Result<ErasedRet, Expected>;
+    fn register_op<'a>(&'a self, ret: Option<&'a ErasedRet>) -> Option<RegisterOp<'a>>;
+    fn is(&self, other: &ErasedOp) -> bool;
     fn hash(&self, hasher: &mut dyn Hasher);
 }
 
@@ -79,7 +79,7 @@ fn downcast<T: 'static>(any: &dyn Any) -> &T {
     any.downcast_ref().expect("a history must not mix values of different models")
 }
 
-/// A model that an [`Object`] can wrap.
+/// A model that an [`ErasedState`] can wrap.
 pub(crate) trait ErasableModel:
     Recorded<Op: 'static, Ret: 'static, Key: ErasableKey> + 'static
 {
@@ -87,38 +87,38 @@ pub(crate) trait ErasableModel:
 
 impl<S: Recorded<Op: 'static, Ret: 'static, Key: ErasableKey> + 'static> ErasableModel for S {}
 
-/// A key that a [`Key`] can wrap.
+/// A key that an [`ErasedKey`] can wrap.
 pub(crate) trait ErasableKey {
-    fn key(&self) -> Key;
-    fn seen(key: &Key) -> Option<&Self>;
+    fn key(&self) -> ErasedKey;
+    fn seen(key: &ErasedKey) -> Option<&Self>;
 }
 
 impl ErasableKey for Whole {
-    fn key(&self) -> Key {
-        Key::Whole
+    fn key(&self) -> ErasedKey {
+        ErasedKey::Whole
     }
 
-    fn seen(key: &Key) -> Option<&Self> {
-        (*key == Key::Whole).then_some(&Self)
+    fn seen(key: &ErasedKey) -> Option<&Self> {
+        (*key == ErasedKey::Whole).then_some(&Self)
     }
 }
 
 impl ErasableKey for Datum {
-    fn key(&self) -> Key {
-        Key::Of(self.clone())
+    fn key(&self) -> ErasedKey {
+        ErasedKey::Of(self.clone())
     }
 
-    fn seen(key: &Key) -> Option<&Self> {
-        if let Key::Of(datum) = key { Some(datum) } else { None }
+    fn seen(key: &ErasedKey) -> Option<&Self> {
+        if let ErasedKey::Of(datum) = key { Some(datum) } else { None }
     }
 }
 
-impl RecordParser<Object> {
+impl RecordParser<ErasedState> {
     /// A reader for one object of a model.
     pub(crate) fn of_one<S: ErasableModel>() -> Self {
         Self {
-            initial: |value| S::initial(value).map(Object::of),
-            op: |f, key, value| S::op(f, key, value).map(Op::of::<S>),
+            initial: |value| S::initial(value).map(ErasedState::of),
+            op: |f, key, value| S::op(f, key, value).map(ErasedOp::of::<S>),
             ret: |op, value| op.0.asked.ret(value),
         }
     }
@@ -126,17 +126,17 @@ impl RecordParser<Object> {
     /// A reader for one object per key.
     pub(crate) fn of_many<S: ErasableModel>() -> Self {
         Self {
-            initial: |value| S::initial(value).map(|initial| Object::by_key(Object::of(initial))),
+            initial: |value| S::initial(value).map(|initial| ErasedState::by_key(ErasedState::of(initial))),
             op: |f, key, value| {
                 let key = keyed::read(key)?;
-                Ok(Op::of_key(key, Op::of::<S>(S::op(f, &Value::Null, value)?)))
+                Ok(ErasedOp::of_key(key, ErasedOp::of::<S>(S::op(f, &Value::Null, value)?)))
             },
             ret: |op, value| op.0.asked.ret(value),
         }
     }
 }
 
-impl Object {
+impl ErasedState {
     pub(super) fn of<S: ErasableModel>(state: S) -> Self {
         Self(Rc::new(state))
     }
@@ -147,27 +147,27 @@ impl Object {
     }
 
     /// The concrete state of the object under these keys, if it is a single object.
-    fn alone(&self, keys: &[Key]) -> Option<&dyn Any> {
+    fn alone(&self, keys: &[ErasedKey]) -> Option<&dyn Any> {
         let state: &dyn Any = &*self.0;
         match (state.downcast_ref::<Keyed<Self>>(), keys) {
             (None, _) => Some(state),
-            (Some(objects), [Key::Of(key)]) => Some(&*objects.object(key).0),
+            (Some(objects), [ErasedKey::Of(key)]) => Some(&*objects.object(key).0),
             _ => None,
         }
     }
 }
 
 impl<S: ErasableModel> DynState for S {
-    fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Object> {
+    fn step(&self, op: &ErasedOp, ret: Option<&ErasedRet>) -> Option<ErasedState> {
         let TypedOp::<S>(op) = downcast(&op.0.asked);
-        Spec::step(self, op, answer::<S>(ret)).map(Object::of)
+        Spec::step(self, op, answer::<S>(ret)).map(ErasedState::of)
     }
 
-    fn register(&self, key: &Key) -> Option<Content<'_>> {
+    fn register(&self, key: &ErasedKey) -> Option<Content<'_>> {
         Spec::register(self, ErasableKey::seen(key)?)
     }
 
-    fn bytes_beyond(&self, before: &Object) -> usize {
+    fn bytes_beyond(&self, before: &ErasedState) -> usize {
         Spec::bytes_beyond(self, downcast(&*before.0))
     }
 
@@ -175,12 +175,12 @@ impl<S: ErasableModel> DynState for S {
         Spec::is_plain(self)
     }
 
-    fn effort(&self, op: &Op, ret: Option<&Ret>) -> usize {
+    fn effort(&self, op: &ErasedOp, ret: Option<&ErasedRet>) -> usize {
         let TypedOp::<S>(op) = downcast(&op.0.asked);
         Spec::effort(self, op, answer::<S>(ret))
     }
 
-    fn is(&self, other: &Object) -> bool {
+    fn is(&self, other: &ErasedState) -> bool {
         self == downcast::<S>(&*other.0)
     }
 
@@ -189,17 +189,17 @@ impl<S: ErasableModel> DynState for S {
     }
 }
 
-impl DynState for Keyed<Object> {
-    fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Object> {
-        let keyed::Op { key, op } = downcast::<keyed::Op<Op>>(&op.0.asked);
-        self.after(key, op, ret).map(|after| Object(Rc::new(after)))
+impl DynState for Keyed<ErasedState> {
+    fn step(&self, op: &ErasedOp, ret: Option<&ErasedRet>) -> Option<ErasedState> {
+        let keyed::Op { key, op } = downcast::<keyed::Op<ErasedOp>>(&op.0.asked);
+        self.after(key, op, ret).map(|after| ErasedState(Rc::new(after)))
     }
 
-    fn register(&self, key: &Key) -> Option<Content<'_>> {
-        Spec::register(self.object(ErasableKey::seen(key)?), &Key::Whole)
+    fn register(&self, key: &ErasedKey) -> Option<Content<'_>> {
+        Spec::register(self.object(ErasableKey::seen(key)?), &ErasedKey::Whole)
     }
 
-    fn bytes_beyond(&self, _before: &Object) -> usize {
+    fn bytes_beyond(&self, _before: &ErasedState) -> usize {
         self.bytes()
     }
 
@@ -207,12 +207,12 @@ impl DynState for Keyed<Object> {
         false
     }
 
-    fn effort(&self, op: &Op, ret: Option<&Ret>) -> usize {
-        let keyed::Op { key, op } = downcast::<keyed::Op<Op>>(&op.0.asked);
+    fn effort(&self, op: &ErasedOp, ret: Option<&ErasedRet>) -> usize {
+        let keyed::Op { key, op } = downcast::<keyed::Op<ErasedOp>>(&op.0.asked);
         self.effort_of(key, op, ret)
     }
 
-    fn is(&self, other: &Object) -> bool {
+    fn is(&self, other: &ErasedState) -> bool {
         self == downcast::<Self>(&*other.0)
     }
 
@@ -224,24 +224,24 @@ impl DynState for Keyed<Object> {
 /// An operation that knows its model.
 struct TypedOp<S: Spec>(S::Op);
 
-impl Op {
+impl ErasedOp {
     pub(super) fn of<S: ErasableModel>(op: S::Op) -> Self {
         let keys = match S::keys(&op) {
             Keys::One(key) => Keys::One(key.key()),
             Keys::Range { from, to } => Keys::Range { from: from.key(), to: to.key() },
             Keys::All => Keys::All,
         };
-        Self(Box::new(OpParts { keys, is_read: S::is_read(&op, None), asked: TypedOp::<S>(op) }))
+        Self(Box::new(OpWithMetadata { keys, is_read: S::is_read(&op, None), asked: TypedOp::<S>(op) }))
     }
 
     /// An operation on the object of a key.
     pub(super) fn of_key(key: Datum, op: Self) -> Self {
         let (keys, is_read) = (Keys::One(key.key()), op.0.is_read);
-        Self(Box::new(OpParts { keys, is_read, asked: keyed::Op { key, op } }))
+        Self(Box::new(OpWithMetadata { keys, is_read, asked: keyed::Op { key, op } }))
     }
 }
 
-impl Op {
+impl ErasedOp {
     /// The concrete operation, without its key.
     fn asked<S: ErasableModel>(&self) -> &S::Op {
         let asked: &dyn Any = &self.0.asked;
@@ -252,26 +252,26 @@ impl Op {
     }
 }
 
-impl Ret {
+impl ErasedRet {
     pub(super) fn of<S: ErasableModel>(op: &S::Op, ret: S::Ret) -> Self {
-        Self(Box::new(RetParts { is_read: S::is_read(op, Some(&ret)), recorded: ret }))
+        Self(Box::new(RetWithMetadata { is_read: S::is_read(op, Some(&ret)), recorded: ret }))
     }
 }
 
-fn answer<S: ErasableModel>(ret: Option<&Ret>) -> Option<&S::Ret> {
+fn answer<S: ErasableModel>(ret: Option<&ErasedRet>) -> Option<&S::Ret> {
     ret.map(|ret| downcast(&ret.0.recorded))
 }
 
 impl<S: ErasableModel> DynOp for TypedOp<S> {
-    fn ret(&self, value: &Value) -> Result<Ret, Expected> {
-        S::ret(&self.0, value).map(|ret| Ret::of::<S>(&self.0, ret))
+    fn ret(&self, value: &Value) -> Result<ErasedRet, Expected> {
+        S::ret(&self.0, value).map(|ret| ErasedRet::of::<S>(&self.0, ret))
     }
 
-    fn register_op<'a>(&'a self, ret: Option<&'a Ret>) -> Option<RegisterOp<'a>> {
+    fn register_op<'a>(&'a self, ret: Option<&'a ErasedRet>) -> Option<RegisterOp<'a>> {
         S::register_op(&self.0, answer::<S>(ret))
     }
 
-    fn is(&self, other: &Op) -> bool {
+    fn is(&self, other: &ErasedOp) -> bool {
         self.0 == downcast::<Self>(&other.0.asked).0
     }
 
@@ -286,16 +286,16 @@ impl<S: Spec> Display for TypedOp<S> {
     }
 }
 
-impl DynOp for keyed::Op<Op> {
-    fn ret(&self, value: &Value) -> Result<Ret, Expected> {
+impl DynOp for keyed::Op<ErasedOp> {
+    fn ret(&self, value: &Value) -> Result<ErasedRet, Expected> {
         self.op.0.asked.ret(value)
     }
 
-    fn register_op<'a>(&'a self, ret: Option<&'a Ret>) -> Option<RegisterOp<'a>> {
+    fn register_op<'a>(&'a self, ret: Option<&'a ErasedRet>) -> Option<RegisterOp<'a>> {
         self.op.0.asked.register_op(ret)
     }
 
-    fn is(&self, other: &Op) -> bool {
+    fn is(&self, other: &ErasedOp) -> bool {
         self == downcast::<Self>(&other.0.asked)
     }
 
@@ -304,18 +304,18 @@ impl DynOp for keyed::Op<Op> {
     }
 }
 
-impl Spec for Object {
-    type Op = Op;
-    type Ret = Ret;
-    type Key = Key;
+impl Spec for ErasedState {
+    type Op = ErasedOp;
+    type Ret = ErasedRet;
+    type Key = ErasedKey;
 
-    fn step(&self, op: &Op, ret: Option<&Ret>) -> Option<Self> {
+    fn step(&self, op: &ErasedOp, ret: Option<&ErasedRet>) -> Option<Self> {
         #[cfg(test)]
         super::budgets::count();
         self.0.step(op, ret)
     }
 
-    fn keys(op: &Op) -> Keys<&Key> {
+    fn keys(op: &ErasedOp) -> Keys<&ErasedKey> {
         match &op.0.keys {
             Keys::One(key) => Keys::One(key),
             Keys::Range { from, to } => Keys::Range { from, to },
@@ -323,7 +323,7 @@ impl Spec for Object {
         }
     }
 
-    fn is_read(op: &Op, ret: Option<&Ret>) -> bool {
+    fn is_read(op: &ErasedOp, ret: Option<&ErasedRet>) -> bool {
         ret.map_or(op.0.is_read, |ret| ret.0.is_read)
     }
 
@@ -335,7 +335,7 @@ impl Spec for Object {
         self.0.is_plain()
     }
 
-    fn effort(&self, op: &Op, ret: Option<&Ret>) -> usize {
+    fn effort(&self, op: &ErasedOp, ret: Option<&ErasedRet>) -> usize {
         self.0.effort(op, ret)
     }
 
@@ -354,13 +354,13 @@ impl Spec for Object {
         bank_sums::decided(part, snapshots.or_else(|| state.downcast_ref())?, |ret| downcast(&ret.0.recorded))
     }
 
-    fn register_op<'a>(op: &'a Op, ret: Option<&'a Ret>) -> Option<RegisterOp<'a>> {
+    fn register_op<'a>(op: &'a ErasedOp, ret: Option<&'a ErasedRet>) -> Option<RegisterOp<'a>> {
         #[cfg(test)]
         super::budgets::count();
         op.0.asked.register_op(ret)
     }
 
-    fn register(&self, key: &Key) -> Option<Content<'_>> {
+    fn register(&self, key: &ErasedKey) -> Option<Content<'_>> {
         self.0.register(key)
     }
 
@@ -374,57 +374,57 @@ impl Spec for Object {
 
     fn helpers(part: &Part<'_, Self>, target: usize) -> Helpers {
         match part.keys[..] {
-            [Key::Whole] => register_helpers::helpers(part, target),
+            [ErasedKey::Whole] => register_helpers::helpers(part, target),
             _ => Helpers::all(part),
         }
     }
 }
 
-impl PartialEq for Object {
+impl PartialEq for ErasedState {
     fn eq(&self, other: &Self) -> bool {
         self.0.is(other)
     }
 }
 
-impl Eq for Object {}
+impl Eq for ErasedState {}
 
-impl Hash for Object {
+impl Hash for ErasedState {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.0.hash(hasher);
     }
 }
 
-impl Display for Object {
+impl Display for ErasedState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-impl PartialEq for Op {
+impl PartialEq for ErasedOp {
     fn eq(&self, other: &Self) -> bool {
         self.0.asked.is(other)
     }
 }
 
-impl Hash for Op {
+impl Hash for ErasedOp {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.0.asked.hash(hasher);
     }
 }
 
-impl Display for Op {
+impl Display for ErasedOp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.asked.fmt(f)
     }
 }
 
-impl Display for Ret {
+impl Display for ErasedRet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.recorded.fmt(f)
     }
 }
 
-impl Display for Key {
+impl Display for ErasedKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Whole => Whole.fmt(f),

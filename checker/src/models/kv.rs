@@ -208,7 +208,8 @@ impl Spec for Kv {
             (Op::Decide { value, .. }, Some(Ret::Value(Some(decided)))) if decided != value => {
                 Some(RegisterOp::Read(content(Some(decided))))
             }
-            // A decide that returns its own value may have found that value or nothing.
+            // A `Decide` that returns the value it proposed either wrote that value or found it already there, so no
+            // single register operation describes it.
             _ => None,
         }
     }

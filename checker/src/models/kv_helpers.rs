@@ -66,7 +66,8 @@ pub(super) fn helpers(part: &Part<'_, Kv>, target: usize) -> Helpers {
         (Op::Append { key, .. }, Some(Ret::Done)) => {
             helpers.each = writes(part, key).filter(|write| !part.is_blind(*write)).collect();
         }
-        // An overwrite needs no helper, and no helper can explain an impossible answer.
+        // No write of unknown outcome needs to be tried before this operation. A put or delete succeeds in any state,
+        // and an answer of the wrong type is wrong in any state.
         _ => {}
     }
     helpers
@@ -212,11 +213,12 @@ fn contains(value: &[u8], piece: &[u8]) -> bool {
 
 /// Per operation of unknown outcome, whether it is blind.
 pub(super) fn blind(part: &Part<'_, Kv>) -> Vec<bool> {
-    let goals = part.goals().expect("blind() needs the goals, which an open continuation leaves unknown");
+    let goals = part.goals().expect("finding unobserved writes requires a complete history");
     let is_blind = |write: &KvOperation<'_>| match write.op {
         Op::Put { key, value } | Op::Append { key, value } | Op::Cas { key, value, .. } => {
             let is_piece = |goal: &(&Bytes, Content<'_>)| matches!(goal, (other, Content::Bytes(goal)) if *other == key && contains(goal, value));
-            // Moving a cas can change whether it swaps, so a cas is blind only if no cas on its key was refused.
+            // The search may move or drop a "blind" write, one whose value no operation observed. Moving a cas can
+            // change whether it swaps, so a cas qualifies only if no cas on its key failed to swap.
             let may_move = !matches!(write.op, Op::Cas { .. }) || !goals.refused.contains(&key);
             may_move && !value.is_empty() && !goals.found.iter().any(is_piece)
         }

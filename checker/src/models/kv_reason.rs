@@ -7,7 +7,7 @@ use contract::Bytes;
 use contract::kv::{Op, Ret};
 
 use super::kv::Kv;
-use super::latest::LatestReturns;
+use super::latest::LatestReturnTimes;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{Operation, Part};
 use crate::spec::Reason;
@@ -26,16 +26,18 @@ pub(super) fn reason(part: &Part<'_, Kv>, initial: &Kv, failing: usize) -> Optio
     let reader_description = describe(&reader.shown());
     match (reader.op, reader.ret?) {
         (Op::Get { key }, Ret::Value(value)) => {
-            Claim { part, initial, reader, key, value: value.as_ref() }.disproof(&reader_description)
+            ObservedValue { part, initial, reader, key, value: value.as_ref() }.disproof(&reader_description)
         }
         (Op::Decide { key, value: own }, Ret::Value(decided)) if decided.as_ref() != Some(own) => {
-            Claim { part, initial, reader, key, value: decided.as_ref() }.disproof(&reader_description)
+            ObservedValue { part, initial, reader, key, value: decided.as_ref() }
+                .disproof(&reader_description)
         }
         (Op::Cas { key, expected, .. }, Ret::Swapped(true)) => {
-            Claim { part, initial, reader, key, value: expected.as_ref() }.disproof(&reader_description)
+            ObservedValue { part, initial, reader, key, value: expected.as_ref() }
+                .disproof(&reader_description)
         }
         (Op::Cas { key, expected, .. }, Ret::Swapped(false)) => {
-            let claim = Claim { part, initial, reader, key, value: expected.as_ref() };
+            let claim = ObservedValue { part, initial, reader, key, value: expected.as_ref() };
             claim.proof().map(|(because, named)| Reason {
                 kind: "refused".to_owned(),
                 sentence: format!("{reader_description}, but {because}"),
@@ -56,15 +58,15 @@ pub(super) fn reason(part: &Part<'_, Kv>, initial: &Kv, failing: usize) -> Optio
                 };
                 let Operation { op, client, returned, .. } = reader;
                 let description = format!("{op} by {client} returned {what} at {}", format_time(*returned));
-                Claim { part, initial, reader, key, value }.disproof(&description)
+                ObservedValue { part, initial, reader, key, value }.disproof(&description)
             })
         }
         _ => None,
     }
 }
 
-/// The claim that a key had a value at some moment during an operation.
-struct Claim<'c, 'h> {
+/// The value that an operation saw in a key. The key must have held it at some moment during the operation.
+struct ObservedValue<'c, 'h> {
     part: &'c Part<'h, Kv>,
     initial: &'c Kv,
     reader: &'c KvOperation<'h>,
@@ -72,7 +74,7 @@ struct Claim<'c, 'h> {
     value: Option<&'c Bytes>,
 }
 
-impl<'c, 'h> Claim<'c, 'h> {
+impl<'c, 'h> ObservedValue<'c, 'h> {
     /// Why the claim is wrong.
     fn disproof(&self, reader_description: &str) -> Option<Reason> {
         let found = self.no_source().or_else(|| self.overwritten()).or_else(|| self.lost_append());
@@ -131,7 +133,7 @@ impl<'c, 'h> Claim<'c, 'h> {
     /// The value lacks an earlier append that nothing can have overwritten.
     fn lost_append(&self) -> Option<(&'static str, String, Vec<contract::OpId>)> {
         let overwrites = |m: &&KvOperation<'h>| !matches!(m.op, Op::Append { .. });
-        let overwriting = LatestReturns::of(self.before_the_return().filter(overwrites));
+        let overwriting = LatestReturnTimes::of(self.before_the_return().filter(overwrites));
         let mut appends = self.answered_before().filter(|o| overwriting.precedes(o));
         let mut bytes = 0;
         let lost = appends.find(|o| match o.op {
@@ -168,14 +170,14 @@ impl<'c, 'h> Claim<'c, 'h> {
         })?;
         let because =
             format!("{} by {} was invoked once, and that is there twice", short(append.op), append.client);
-        // Saved replays have the kind `no-order` for this violation, so it must not change.
+        // Keep the label `no-order`: saved replay files identify this violation by that label.
         Some(("no-order", because, vec![append.id]))
     }
 
     /// Why the key certainly had the value all the time.
     fn proof(&self) -> Option<(String, Vec<contract::OpId>)> {
         let key = self.key;
-        let mutations = LatestReturns::of(self.before_the_return());
+        let mutations = LatestReturnTimes::of(self.before_the_return());
         let evidence = self.answered_before().filter(|o| mutations.precedes(o) && self.shows_it(o));
         if let Some(shown) = evidence.max_by_key(|o| (is_write(o), o.end)) {
             let what = match (is_write(shown), shown.ret) {
@@ -206,7 +208,7 @@ impl<'c, 'h> Claim<'c, 'h> {
     /// The others that may change the key.
     fn mutations(&self) -> impl Iterator<Item = &'c KvOperation<'h>> {
         let Self { part, key, reader, .. } = *self;
-        // In a part with one key, every operation is on that key.
+        // If this partition of the history has only one key, there is no need to check each operation's key.
         let is_only = part.keys.len() == 1 && part.keys[0] == *key;
         part.operations
             .iter()
@@ -314,7 +316,8 @@ fn may_leave(op: &Op, left: Option<&Bytes>) -> bool {
         Op::Put { value, .. } | Op::Cas { value, .. } => left == Some(value),
         Op::Append { value, .. } => left.is_some_and(|left| left.ends_with(value)),
         Op::Delete { .. } => left.is_none(),
-        // A decide keeps any earlier value, so it can leave any value.
+        // `Decide` does not overwrite an existing value, so the key may hold any value afterwards, but cannot be
+        // missing.
         Op::Decide { .. } => left.is_some(),
         Op::Get { .. } | Op::Scan { .. } => false,
     }

@@ -4,14 +4,14 @@ use contract::OpId;
 
 use crate::parts::Operation;
 
-/// The last two returns of the set, counted from 1.
+/// When the last two operations of a set returned, as event positions counted from 1.
 #[derive(Clone, Copy, Default)]
-pub(super) struct LatestReturns {
+pub(super) struct LatestReturnTimes {
     last: (u64, Option<OpId>),
     second: u64,
 }
 
-impl LatestReturns {
+impl LatestReturnTimes {
     pub(super) fn of<'o, 'h: 'o, O: 'h, R: 'h>(
         operations: impl Iterator<Item = &'o Operation<'h, O, R>>,
     ) -> Self {

@@ -134,7 +134,8 @@ impl Recorded for Log {
 
     fn ret(op: &Op, value: &Value) -> Result<Answer, Expected> {
         match op {
-            // A number is an offset, even if it equals the element. A string that echoes the element gives no offset.
+            // An append that returns null, or echoes its element as a string, reports no offset. A numeric result is
+            // always taken as an offset, even if it equals the element.
             Op::Append(item) if value.is_null() || value.as_str().is_some_and(|text| item.is_text(text)) => {
                 Ok(Answer::Done)
             }

@@ -2,7 +2,7 @@
 
 use super::answer::{Answer, Datum};
 use super::log::{Log, Op};
-use super::log_reason::{self, LogView};
+use super::log_reason::{self, LogHistoryView};
 use crate::collections::interner::ContentInterner;
 use crate::parts::{Operation, Part};
 use crate::polynomial::append_only_log::{LogHistory, LogOp};
@@ -27,7 +27,7 @@ pub(super) fn decided<S: Spec>(
                 LogOp::Append(values.number(element.content()), None)
             }
             (Op::Append(element), Some(Answer::Value(Some(Datum::Int(offset))))) => {
-                // An invalid offset maps to one that no element can have.
+                // A negative or oversized offset becomes `u32::MAX`, which matches no element.
                 let offset = u32::try_from(*offset).unwrap_or(u32::MAX);
                 LogOp::Append(values.number(element.content()), Some(offset))
             }
@@ -63,6 +63,6 @@ pub(super) fn reason<'h, S: Spec>(
     };
     let operations: Vec<Operation<'h, Op, Answer>> = part.operations.iter().map(&logged).collect();
     let failed = || part.failed().iter().map(&logged).collect();
-    let logged = LogView { operations: &operations, initial: &initial.items(), failed: &failed };
+    let logged = LogHistoryView { operations: &operations, initial: &initial.items(), failed: &failed };
     log_reason::reason(&logged, failing)
 }

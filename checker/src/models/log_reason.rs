@@ -12,10 +12,11 @@ use crate::parts::Operation;
 use crate::spec::Reason;
 
 type LogOperation<'h> = Operation<'h, Op, Answer>;
-type Explanation = (&'static str, String, Option<OpId>);
+/// A violation's label, its description, and the other operation involved.
+type ViolationReason = (&'static str, String, Option<OpId>);
 
 /// The history of a log, with the answered operations first.
-pub(super) struct LogView<'l, 'h> {
+pub(super) struct LogHistoryView<'l, 'h> {
     pub(super) operations: &'l [LogOperation<'h>],
     pub(super) initial: &'l [Datum],
     /// Returns the failed operations.
@@ -23,7 +24,7 @@ pub(super) struct LogView<'l, 'h> {
 }
 
 /// [`Spec::reason`](crate::Spec::reason) for an object that is a log.
-pub(super) fn reason(logged: &LogView<'_, '_>, failing: usize) -> Option<Reason> {
+pub(super) fn reason(logged: &LogHistoryView<'_, '_>, failing: usize) -> Option<Reason> {
     let operation = &logged.operations[failing];
     let found = match (operation.op, operation.ret?) {
         (Op::Append(_), Answer::Value(Some(Datum::Int(offset)))) => logged.offset(operation, *offset),
@@ -41,7 +42,7 @@ pub(super) fn reason(logged: &LogView<'_, '_>, failing: usize) -> Option<Reason>
     Some(Reason { kind: kind.to_owned(), sentence, named: named.into_iter().collect() })
 }
 
-impl<'l, 'h> LogView<'l, 'h> {
+impl<'l, 'h> LogHistoryView<'l, 'h> {
     /// The other appends that were invoked before `until` returned.
     fn appends(
         &self,
@@ -55,14 +56,19 @@ impl<'l, 'h> LogView<'l, 'h> {
     }
 
     /// An append was given another's offset, or one that cannot have been its own.
-    fn offset(&self, append: &'l LogOperation<'h>, offset: i64) -> Option<Explanation> {
+    fn offset(&self, append: &'l LogOperation<'h>, offset: i64) -> Option<ViolationReason> {
         let Op::Append(element) = append.op else { return None };
         let other = || self.other(append, element, u32::try_from(offset).ok()?);
         other().or_else(|| self.end(append, offset)).or_else(|| self.beyond(append, offset))
     }
 
     /// An earlier answer showed another element at this offset.
-    fn other(&self, operation: &'l LogOperation<'h>, element: &Datum, offset: u32) -> Option<Explanation> {
+    fn other(
+        &self,
+        operation: &'l LogOperation<'h>,
+        element: &Datum,
+        offset: u32,
+    ) -> Option<ViolationReason> {
         let before = self.operations.iter().filter(|o| o.end < operation.end);
         let mut shown = before.filter_map(|o| Some((o, shown_at(o, offset)?)));
         let (o, other) = shown.find(|(_, other)| *other != element)?;
@@ -70,7 +76,7 @@ impl<'l, 'h> LogView<'l, 'h> {
     }
 
     /// The log was longer than `length` when the operation was invoked.
-    fn end(&self, operation: &'l LogOperation<'h>, length: i64) -> Option<Explanation> {
+    fn end(&self, operation: &'l LogOperation<'h>, length: i64) -> Option<ViolationReason> {
         let before = self.appends(operation).filter(|(append, _)| append.precedes(operation));
         let (mut count, mut last) = (self.initial.len() as i64, None);
         for (append, _) in before {
@@ -85,14 +91,14 @@ impl<'l, 'h> LogView<'l, 'h> {
     }
 
     /// The log was shorter than `length` until the operation returned.
-    fn beyond(&self, operation: &'l LogOperation<'h>, length: i64) -> Option<Explanation> {
+    fn beyond(&self, operation: &'l LogOperation<'h>, length: i64) -> Option<ViolationReason> {
         let most = self.initial.len() + self.appends(operation).count();
         let because = format!("no more than {} can have been there", elements(most as i64));
         (length > most as i64).then_some(("beyond-the-end", because, None))
     }
 
     /// No operation can have appended the element before the reader returned.
-    fn source(&self, reader: &'l LogOperation<'h>, element: &Datum) -> Option<Explanation> {
+    fn source(&self, reader: &'l LogOperation<'h>, element: &Datum) -> Option<ViolationReason> {
         if self.initial.contains(element) || self.appends(reader).any(|(_, appended)| appended == element) {
             return None;
         }
@@ -111,9 +117,10 @@ impl<'l, 'h> LogView<'l, 'h> {
     }
 
     /// A read shows too much, too little, or not what another read shows.
-    fn elements(&self, reader: &'l LogOperation<'h>, items: &'h [Datum]) -> Option<Explanation> {
+    fn elements(&self, reader: &'l LogOperation<'h>, items: &'h [Datum]) -> Option<ViolationReason> {
         let mut shown: Vec<&Datum> = items.iter().collect();
-        // The elements that may have been present, each with its append.
+        // The elements that the read could have returned, each with the operation that appended it (`None` for an
+        // initial element).
         let mut there: Vec<(&Datum, Option<&LogOperation<'h>>)> =
             self.initial.iter().map(|element| (element, None)).collect();
         there.extend(self.appends(reader).map(|(append, element)| (element, Some(append))));
@@ -183,7 +190,7 @@ fn reordered<'l, 'h>(
     let mut first: Option<&LogOperation<'h>> = None;
     for item in items.iter().rev() {
         let low = there.partition_point(|(element, _)| *element < item);
-        // Equal elements cannot be matched to their appends.
+        // Skip an element that was appended more than once, because it is unknown which append this copy came from.
         let [(_, Some(append))] = there[low..].chunk_by(|(a, _), (b, _)| a == b).next()? else { continue };
         if *there[low].0 != *item {
             continue;

@@ -64,7 +64,7 @@ use bank::Bank;
 use bank_snapshots::Snapshots;
 use consensus::Consensus;
 use counter::Counter;
-use erased::{ErasableModel, Object};
+use erased::{ErasableModel, ErasedState};
 pub use kv::Kv;
 use lock::Lock;
 use log::Log;
@@ -81,7 +81,7 @@ pub const MODELS: &[Model] = &[
     Model {
         name: "kv",
         about: "keys with values: get, put, append, delete, cas, scan",
-        objects: ObjectKind::Store,
+        objects: StateRepresentation::Store,
     },
     Model::single::<Register>("register", "one value: read, write"),
     Model::single::<Register>("cas-register", "one value: read, write, cas"),
@@ -149,16 +149,16 @@ pub struct Model {
     pub name: &'static str,
     /// One line about it, with its operations.
     pub about: &'static str,
-    objects: ObjectKind,
+    objects: StateRepresentation,
 }
 
-/// The type of object that judges a model's histories.
+/// The state type with which a model's histories are checked.
 #[derive(Clone, Copy, Debug)]
-enum ObjectKind {
+enum StateRepresentation {
     /// The key-value store itself, which simulations use too.
     Store,
     /// The type-erased object, for all other models.
-    Erased(fn(&Recording) -> RecordParser<Object>),
+    Erased(fn(&Recording) -> RecordParser<ErasedState>),
 }
 
 impl Model {
@@ -169,7 +169,7 @@ impl Model {
 
     /// One object, or one per key where the history has keys.
     const fn single<S: ErasableModel>(name: &'static str, about: &'static str) -> Self {
-        Self { name, about, objects: ObjectKind::Erased(reader::<S>) }
+        Self { name, about, objects: StateRepresentation::Erased(reader::<S>) }
     }
 
     /// Judges whether a recorded history is linearizable.
@@ -191,8 +191,8 @@ impl Model {
         budget: Budget,
     ) -> Result<Judged, FormatError> {
         match self.objects {
-            ObjectKind::Store => recording.judge_as::<Kv>(promise, budget),
-            ObjectKind::Erased(reader) => recording.judge_by(&reader(recording), promise, budget),
+            StateRepresentation::Store => recording.judge_as::<Kv>(promise, budget),
+            StateRepresentation::Erased(reader) => recording.judge_by(&reader(recording), promise, budget),
         }
     }
 
@@ -202,12 +202,14 @@ impl Model {
     /// [`FormatError`] if a record is not an operation or answer of this model.
     pub fn porcupine(&self, recording: &Recording, budget: Budget) -> Result<Value, FormatError> {
         match self.objects {
-            ObjectKind::Store => porcupine::export::<Kv>(recording, budget),
-            ObjectKind::Erased(reader) => porcupine::export_by(recording, &reader(recording), budget),
+            StateRepresentation::Store => porcupine::export::<Kv>(recording, budget),
+            StateRepresentation::Erased(reader) => {
+                porcupine::export_by(recording, &reader(recording), budget)
+            }
         }
     }
 }
 
-fn reader<S: ErasableModel>(recording: &Recording) -> RecordParser<Object> {
+fn reader<S: ErasableModel>(recording: &Recording) -> RecordParser<ErasedState> {
     if recording.has_keys() { RecordParser::of_many::<S>() } else { RecordParser::of_one::<S>() }
 }

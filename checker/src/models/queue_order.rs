@@ -30,7 +30,8 @@ pub(super) fn decided<S: Spec>(
             }
             (Op::Dequeue, Some(Answer::Value(None))) => QueueOp::Empty,
             (Op::Dequeue, None) => QueueOp::Unseen,
-            // The answer has the wrong type for its operation, so leave the part to the search.
+            // The answer has the wrong type for its operation. Give up on this fast check, so that the general search
+            // runs instead.
             _ => return None,
         });
     }

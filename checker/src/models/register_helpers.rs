@@ -8,12 +8,12 @@ use crate::spec::{Content, Helpers, RegisterOp, Spec};
 pub(super) fn helpers<S: Spec>(part: &Part<'_, S>, target: usize) -> Helpers {
     let Operation { op, ret, .. } = part.operations[target];
     let each = match S::register_op(op, ret) {
-        // No operation empties the register, so no helper can explain an empty read.
+        // No operation clears the register, so no earlier write can explain a read that found it empty.
         Some(RegisterOp::Read(Content::Nothing)) => Vec::new(),
         Some(RegisterOp::Read(seen) | RegisterOp::Swap { old: seen, .. }) => towards(part, seen),
-        // A write hides all earlier writes.
+        // A write succeeds in any state and overwrites it, so nothing needs to be tried before it.
         Some(RegisterOp::Write(_)) => Vec::new(),
-        // Any write that changes the content may help, and such writes are not interchangeable.
+        // Any earlier write could affect this operation's result, so try every operation of unknown outcome.
         Some(RegisterOp::Refused { .. } | RegisterOp::Append(_)) | None => return Helpers::all(part),
     };
     Helpers { each, alike: Vec::new() }

@@ -7,7 +7,7 @@ use std::fmt;
 
 use contract::OpId;
 
-use super::latest::LatestReturns;
+use super::latest::LatestReturnTimes;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{Operation, Part};
 use crate::spec::{Content, Reason, RegisterOp, Spec};
@@ -18,7 +18,7 @@ pub(super) fn reason<S: Spec>(part: &Part<'_, S>, initial: Content<'_>, failing:
     reader.ret?;
     match S::register_op(reader.op, reader.ret)? {
         RegisterOp::Read(seen) | RegisterOp::Swap { old: seen, .. } => {
-            let claim = Claim { part, initial, reader, seen };
+            let claim = ObservedValue { part, initial, reader, seen };
             let (kind, because, named) = claim.no_source().or_else(|| claim.overwritten())?;
             Some(Reason {
                 kind: kind.to_owned(),
@@ -27,7 +27,7 @@ pub(super) fn reason<S: Spec>(part: &Part<'_, S>, initial: Content<'_>, failing:
             })
         }
         RegisterOp::Refused { old } => {
-            let claim = Claim { part, initial, reader, seen: old };
+            let claim = ObservedValue { part, initial, reader, seen: old };
             let (because, named) = claim.proof()?;
             let sentence = format!("{}, but {because}", describe(&reader.shown()));
             Some(Reason { kind: "refused".to_owned(), sentence, named })
@@ -36,19 +36,20 @@ pub(super) fn reason<S: Spec>(part: &Part<'_, S>, initial: Content<'_>, failing:
     }
 }
 
-/// The claim that the register held `seen` at some moment during an operation.
-struct Claim<'c, 'h, S: Spec> {
+/// The value that an operation saw. The register must have held it at some moment during the operation.
+struct ObservedValue<'c, 'h, S: Spec> {
     part: &'c Part<'h, S>,
     initial: Content<'c>,
     reader: &'c Operation<'h, S::Op, S::Ret>,
     seen: Content<'c>,
 }
 
-type Explanation = (&'static str, String, Vec<OpId>);
+/// A violation's label, its description, and the other operations involved.
+type ViolationReason = (&'static str, String, Vec<OpId>);
 
-impl<'c, 'h, S: Spec> Claim<'c, 'h, S> {
+impl<'c, 'h, S: Spec> ObservedValue<'c, 'h, S> {
     /// No operation invoked before the return can have written the content.
-    fn no_source(&self) -> Option<Explanation> {
+    fn no_source(&self) -> Option<ViolationReason> {
         if self.initial == self.seen || self.sources().any(|source| source.call < self.reader.end) {
             return None;
         }
@@ -65,7 +66,7 @@ impl<'c, 'h, S: Spec> Claim<'c, 'h, S> {
     }
 
     /// Only a failed operation wrote the content.
-    fn failed(&self) -> Option<Explanation> {
+    fn failed(&self) -> Option<ViolationReason> {
         let left = |o: &Operation<'h, S::Op, S::Ret>| self.left(o) == Some(self.seen);
         let write = self.part.failed().into_iter().find(left)?;
         let rest = format!("nothing that took effect wrote {}", DisplayContent(self.seen));
@@ -73,7 +74,7 @@ impl<'c, 'h, S: Spec> Claim<'c, 'h, S> {
     }
 
     /// An operation that shows another content follows all possible writers and precedes the reader.
-    fn overwritten(&self) -> Option<Explanation> {
+    fn overwritten(&self) -> Option<ViolationReason> {
         let sources = self.sources().filter(|source| source.call < self.reader.end);
         let last_end = sources.map(|source| source.end).max();
         let before = self.answered_before().filter(|o| last_end.is_none_or(|end| end < o.call));
@@ -87,7 +88,7 @@ impl<'c, 'h, S: Spec> Claim<'c, 'h, S> {
 
     /// Why the register certainly held the content all the time.
     fn proof(&self) -> Option<(String, Vec<OpId>)> {
-        let writers = LatestReturns::of(self.writers().filter(|writer| !self.reader.precedes(writer)));
+        let writers = LatestReturnTimes::of(self.writers().filter(|writer| !self.reader.precedes(writer)));
         let holds = |o: &&Operation<'h, S::Op, S::Ret>| writers.precedes(o) && self.shows_it(o);
         let evidence = self.answered_before().filter(holds);
         if let Some(shown) = evidence.max_by_key(|o| (self.left(o).is_some(), o.end)) {

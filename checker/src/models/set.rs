@@ -16,12 +16,12 @@ use crate::spec::{Decided, Deterministic, Keys, Spec};
 /// A set, stored as the log of its changes.
 #[derive(Clone, Debug, Default)]
 pub struct Set {
-    changes: SharedList<(Datum, Change)>,
+    changes: SharedList<(Datum, MembershipChange)>,
     len: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Change {
+enum MembershipChange {
     Added,
     Removed,
 }
@@ -42,23 +42,23 @@ pub enum Op {
 impl Set {
     fn contains(&self, element: &Datum) -> bool {
         let latest = self.changes.backwards().find(|(changed, _)| changed == element);
-        latest.is_some_and(|(_, change)| *change == Change::Added)
+        latest.is_some_and(|(_, change)| *change == MembershipChange::Added)
     }
 
     /// Adds or removes an element, and returns whether the set changed.
-    fn change(&mut self, element: &Datum, change: Change) -> bool {
-        if self.contains(element) == (change == Change::Added) {
+    fn change(&mut self, element: &Datum, change: MembershipChange) -> bool {
+        if self.contains(element) == (change == MembershipChange::Added) {
             return false;
         }
         let (before, mixed) = (self.changes.hash(), element.mixed());
         // Sum the elements' hashes, so that their order does not matter.
         let hash = match change {
-            Change::Added => before.wrapping_add(mixed),
-            Change::Removed => before.wrapping_sub(mixed),
+            MembershipChange::Added => before.wrapping_add(mixed),
+            MembershipChange::Removed => before.wrapping_sub(mixed),
         };
         match change {
-            Change::Added => self.len += 1,
-            Change::Removed => self.len -= 1,
+            MembershipChange::Added => self.len += 1,
+            MembershipChange::Removed => self.len -= 1,
         }
         self.changes = self.changes.with((element.clone(), change), hash);
         true
@@ -72,14 +72,14 @@ impl Set {
 }
 
 /// How much more often an element was added than removed.
-type Balance<'s> = (&'s Datum, i64);
+type NetAdditions<'s> = (&'s Datum, i64);
 
-fn balance((element, change): &(Datum, Change), sign: i64) -> Balance<'_> {
-    (element, if *change == Change::Added { sign } else { -sign })
+fn balance((element, change): &(Datum, MembershipChange), sign: i64) -> NetAdditions<'_> {
+    (element, if *change == MembershipChange::Added { sign } else { -sign })
 }
 
 /// The balance of each element, sorted.
-fn balances(mut changes: Vec<Balance<'_>>) -> Vec<Balance<'_>> {
+fn balances(mut changes: Vec<NetAdditions<'_>>) -> Vec<NetAdditions<'_>> {
     changes.sort_unstable();
     let of_one = changes.chunk_by(|(a, _), (b, _)| a == b);
     of_one.map(|of_one| (of_one[0].0, of_one.iter().map(|(_, balance)| balance).sum())).collect()
@@ -95,7 +95,8 @@ impl PartialEq for Set {
         let mut changes = Vec::new();
         while !own.is_shared_with(others) {
             let (side, sign) = if own.len() >= others.len() { (&mut own, 1) } else { (&mut others, -1) };
-            let (change, before) = side.last().expect("the longer change log cannot be empty");
+            let (change, before) =
+                side.last().expect("the longer of two different change logs cannot be empty");
             changes.push(balance(change, sign));
             *side = before;
         }
@@ -112,8 +113,8 @@ impl Hash for Set {
 impl Deterministic for Set {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
-            Op::Add(element) => Answer::Flag(self.change(element, Change::Added)),
-            Op::Remove(element) => Answer::Flag(self.change(element, Change::Removed)),
+            Op::Add(element) => Answer::Flag(self.change(element, MembershipChange::Added)),
+            Op::Remove(element) => Answer::Flag(self.change(element, MembershipChange::Removed)),
             Op::Contains(element) => Answer::Flag(self.contains(element)),
             Op::Read => Answer::Items(self.items().into_iter().cloned().collect()),
         }
@@ -162,7 +163,7 @@ impl Recorded for Set {
     fn initial(value: &Value) -> Result<Self, Expected> {
         let mut set = Self::default();
         for item in initial_items(value)? {
-            set.change(&item, Change::Added);
+            set.change(&item, MembershipChange::Added);
         }
         Ok(set)
     }
@@ -218,14 +219,14 @@ mod tests {
 
     #[test]
     fn set_equality_ignores_the_order_of_changes() {
-        let changed = |set: &Set, changes: &[(i64, Change)]| {
+        let changed = |set: &Set, changes: &[(i64, MembershipChange)]| {
             let mut set = set.clone();
             for (element, change) in changes {
                 set.change(&Datum::Int(*element), *change);
             }
             set
         };
-        use Change::{Added, Removed};
+        use MembershipChange::{Added, Removed};
         let base = changed(&Set::default(), &[(1, Added), (2, Added)]);
         let a = changed(&base, &[(3, Added), (1, Removed), (4, Added)]);
         let b = changed(&base, &[(5, Added), (4, Added), (3, Added), (5, Removed), (1, Removed)]);

@@ -26,7 +26,7 @@ pub(super) fn decided<S: Spec>(
         values.number(element.content());
     }
     let start = elements.len();
-    // The first read that shows an element twice. No set can give that answer.
+    // The first read that returned a duplicate element, which is impossible for a set.
     let mut twice: Option<(usize, &Datum)> = None;
     let mut operations = Vec::with_capacity(part.operations.len());
     for (index, operation) in part.operations.iter().enumerate() {

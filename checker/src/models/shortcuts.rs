@@ -48,7 +48,7 @@ where
                 Some(Decided::Ordered(order)) => {
                     assert!(
                         part.is_explained(&initial, &order),
-                        "seed {seed}: the order {order:?} is invalid{}",
+                        "seed {seed}: the fast check returned the invalid linearization {order:?}{}",
                         shown()
                     );
                 }
@@ -60,13 +60,13 @@ where
                     assert_eq!(
                         search.run(u64::MAX),
                         Status::Refuted,
-                        "seed {seed}: the search does not confirm the refutation: {}{}",
+                        "seed {seed}: the full search should confirm the fast check's violation: {}{}",
                         sentence,
                         shown()
                     );
                     assert!(
                         failing >= search.front(),
-                        "seed {seed}: the blamed operation has a valid order: {}{}",
+                        "seed {seed}: the fast check blamed an operation that the full search can linearize: {}{}",
                         sentence,
                         shown()
                     );
@@ -120,19 +120,19 @@ fn start(draw: &mut Draw) -> Queue {
 }
 
 #[test]
-fn queues_of_distinct_elements_need_no_search() {
+fn queue_histories_with_distinct_elements_are_checked_without_backtracking() {
     let ask = |draw: &mut Draw| match draw.below(2) {
         0 => queue::Op::Dequeue,
         _ => queue::Op::Enqueue(another(draw)),
     };
     let (broken, left) = compared(start, ask, served, is_queue_kind);
-    assert!(broken > count() / 20, "only {broken} histories were invalid");
-    assert_eq!(left, 0, "no history should need a search");
+    assert!(broken > count() / 20, "the generator should produce more invalid histories, got only {broken}");
+    assert_eq!(left, 0, "the fast check should decide every history without the full search");
 }
 
 /// With equal elements, the algorithm still finds most valid orders.
 #[test]
-fn queues_with_duplicates_sometimes_need_a_search() {
+fn queue_histories_with_duplicates_sometimes_fall_back_to_backtracking() {
     let ask = |draw: &mut Draw| match draw.below(2) {
         0 => queue::Op::Dequeue,
         _ => queue::Op::Enqueue(Datum::Int(i64::from(draw.below(2)))),
@@ -140,12 +140,12 @@ fn queues_with_duplicates_sometimes_need_a_search() {
     let (broken, left) = compared(|_| Queue::default(), ask, served, is_queue_kind);
     assert!(
         left > 0 && left < count() / 4,
-        "expected a few searches, got {left}; {broken} histories are invalid"
+        "some histories, but under a quarter, should need the full search; {left} did ({broken} were invalid)"
     );
 }
 
 #[test]
-fn grow_only_sets_need_no_search() {
+fn grow_only_set_histories_are_checked_without_backtracking() {
     let ask = |draw: &mut Draw| match draw.below(2) {
         0 => set::Op::Read,
         _ => set::Op::Add(Datum::Int(i64::from(draw.below(5)))),
@@ -169,12 +169,12 @@ fn grow_only_sets_need_no_search() {
     let (broken, left) = compared(start, ask, serve, |op, ret| {
         matches!((op, ret), (set::Op::Add(_), Answer::Done) | (set::Op::Read, Answer::Items(_)))
     });
-    assert!(broken > count() / 100, "only {broken} histories were invalid");
-    assert_eq!(left, 0, "no history should need a search");
+    assert!(broken > count() / 100, "the generator should produce more invalid histories, got only {broken}");
+    assert_eq!(left, 0, "the fast check should decide every history without the full search");
 }
 
 #[test]
-fn logs_of_distinct_elements_rarely_need_a_search() {
+fn most_log_histories_with_distinct_elements_are_checked_without_backtracking() {
     let ask = |draw: &mut Draw| match draw.below(5) {
         0 => log::Op::Read,
         1 => log::Op::ReadAt(draw.below(4)),
@@ -196,13 +196,13 @@ fn logs_of_distinct_elements_rarely_need_a_search() {
         Answer::Value(_) => *op != log::Op::Read,
         _ => *op == log::Op::Read,
     });
-    assert!(broken > count() / 20, "only {broken} histories were invalid");
-    assert!(left < count() / 3, "too many histories needed a search: {left}");
+    assert!(broken > count() / 20, "the generator should produce more invalid histories, got only {broken}");
+    assert!(left < count() / 3, "under a third of the histories should need the full search, but {left} did");
 }
 
 /// With a backlog of thousands of elements, a search would have to guess the order of all their enqueues.
 #[test]
-fn long_queue_histories_need_no_search() {
+fn long_queue_histories_are_checked_without_backtracking() {
     let ask = |draw: &mut Draw| match draw.below(5) {
         0 | 1 => queue::Op::Dequeue,
         _ => queue::Op::Enqueue(another(draw)),
@@ -210,8 +210,11 @@ fn long_queue_histories_need_no_search() {
     let judge = |history: &History<queue::Op, Answer>| {
         let initial = Queue::default();
         let parts = split(history, &initial).expect("the history should be well formed");
-        let [part] = &parts[..] else { panic!("a queue's history should form one part") };
-        Queue::decided(part, &initial).expect("a queue of distinct elements should need no search")
+        let [part] = &parts[..] else {
+            panic!("a single queue's history should not be split into partitions")
+        };
+        Queue::decided(part, &initial)
+            .expect("the fast check should decide a queue history of distinct elements")
     };
     for seed in 0..20 {
         let mut draw = Draw(seed);
@@ -223,7 +226,7 @@ fn long_queue_histories_need_no_search() {
             && let Decided::Refuted { reason, .. } = judge(&broken)
         {
             assert!(
-                !reason.expect("a queue's refutation should have a reason").named.is_empty(),
+                !reason.expect("a queue violation should come with an explanation").named.is_empty(),
                 "seed {seed}"
             );
         }

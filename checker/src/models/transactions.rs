@@ -152,7 +152,7 @@ impl RecordedAction for lists::Action {
     fn parse(f: &str, key: u64, value: &Value) -> Result<Self, Expected> {
         match f {
             "append" => Ok(Self::Append { key, value: number("an element, a whole number", value)? }),
-            // Jepsen's stores return nil for a list without appends.
+            // In Jepsen histories, reading a list that was never appended to returns nil.
             READ if value.is_null() => Ok(Self::Read { key, values: Vec::new() }),
             READ => {
                 let what = "a list of whole numbers";
