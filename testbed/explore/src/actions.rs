@@ -5,17 +5,18 @@ use std::sync::Arc;
 
 use contract::{Channel, NodeId, Replica, RequestId, Role};
 
-use crate::bounds::Request;
+use crate::bounds::NodeRequest;
 use crate::model::SystemModel;
 use crate::network::Packet;
-use crate::node::Input;
-use crate::state::{Action, NodeState, State};
+use crate::node::NodeInput;
+use crate::state::{Action, NodeState, SystemState};
 
 impl<R: Replica> SystemModel<R> {
     /// Lists the enabled actions, in an order that depends only on the state.
-    pub(crate) fn enabled_actions(&self, state: &State<R>, actions: &mut Vec<Action<R>>) {
+    pub(crate) fn enabled_actions(&self, state: &SystemState<R>, actions: &mut Vec<Action<R>>) {
         let writing = |node: &NodeId| state.nodes[node.slot()].node.is_writing();
-        // With no overtakes left, a pending write must complete or be lost before anything else happens (rule 8).
+        // `overtakes` limits how often other actions may run while a disk write is pending. Once it is 0, the only
+        // choices are to complete the write or to crash its node (rule 8 in the crate docs).
         if state.remaining.overtakes == 0
             && let Some(node) = self.nodes().find(writing)
         {
@@ -28,18 +29,19 @@ impl<R: Replica> SystemModel<R> {
             self.node_actions(state, node, actions);
         }
         self.request_actions(state, actions);
-        // Interchangeable nodes take their first step in numerical order.
+        // Symmetry reduction: a node may act for the first time only after all lower-numbered nodes have acted.
         if self.bounds.symmetric {
             actions.retain(|action| action.node().is_none_or(|node| node.0 <= state.active_nodes + 1));
         }
-        // After an invisible input, only the same node may act. A crash would merely erase that input (rule 9).
+        // Partial-order reduction (rule 9 in the crate docs): after an input that changed only one node's memory,
+        // only that node may act. Its crash is left out too, because a crash would just undo the input.
         if let Some(invisible) = &state.invisible {
             let crash = |action: &Action<R>| matches!(action, Action::Crash { .. });
             actions.retain(|action| action.node() == Some(invisible.node) && !crash(action));
         }
     }
 
-    fn network_actions(&self, state: &State<R>, actions: &mut Vec<Action<R>>) {
+    fn network_actions(&self, state: &SystemState<R>, actions: &mut Vec<Action<R>>) {
         for index in state.network.next(self.config.profile.channel) {
             let envelope = &state.network.envelopes()[index];
             let (from, to) = (envelope.from, envelope.to);
@@ -60,7 +62,7 @@ impl<R: Replica> SystemModel<R> {
         }
     }
 
-    fn node_actions(&self, state: &State<R>, node: NodeId, actions: &mut Vec<Action<R>>) {
+    fn node_actions(&self, state: &SystemState<R>, node: NodeId, actions: &mut Vec<Action<R>>) {
         let server = &state.nodes[node.slot()].node;
         if server.is_writing() {
             actions.push(Action::Written { node });
@@ -79,7 +81,7 @@ impl<R: Replica> SystemModel<R> {
 
     /// The crash action of a node, if enabled. Without stable storage, no more nodes may be recovering at once than the
     /// protocol tolerates.
-    fn crash(&self, state: &State<R>, node: NodeId) -> Option<Action<R>> {
+    fn crash(&self, state: &SystemState<R>, node: NodeId) -> Option<Action<R>> {
         let recovering = |node_state: &Arc<NodeState<R>>| node_state.view.role == Role::Recovering;
         let is_tolerated =
             self.config.profile.failures.stable_storage || recovering(&state.nodes[node.slot()]) || {
@@ -89,8 +91,9 @@ impl<R: Replica> SystemModel<R> {
         (state.remaining.crashes > 0 && is_tolerated).then_some(Action::Crash { node })
     }
 
-    fn request_actions(&self, state: &State<R>, actions: &mut Vec<Action<R>>) {
-        // Writers are interchangeable, and so are readers. Offer only the first unstarted client of each kind.
+    fn request_actions(&self, state: &SystemState<R>, actions: &mut Vec<Action<R>>) {
+        // All writing clients are interchangeable, and so are all reading clients. Of the clients that have not
+        // started, only the first writer and the first reader may start.
         let mut is_offered = [false; 2];
         let clients = &state.clients.value;
         for (id, request) in (1..).map(RequestId).zip(&self.config.requests) {
@@ -99,8 +102,8 @@ impl<R: Replica> SystemModel<R> {
                 continue;
             }
             let kind = match request {
-                Request::Client(op) => Some(usize::from(op.is_read())),
-                Request::Operator(_) => None,
+                NodeRequest::Client(op) => Some(usize::from(op.is_read())),
+                NodeRequest::Operator(_) => None,
             };
             if let Some(kind) = kind.filter(|_| !again)
                 && std::mem::replace(&mut is_offered[kind], true)
@@ -117,7 +120,7 @@ impl<R: Replica> SystemModel<R> {
     }
 
     /// The successor state, unless the action changes nothing or is pruned.
-    pub(crate) fn successor(&self, state: &State<R>, action: Action<R>) -> Option<State<R>> {
+    pub(crate) fn successor(&self, state: &SystemState<R>, action: Action<R>) -> Option<SystemState<R>> {
         let mut next = state.clone();
         next.depth += 1;
         if let Some(node) = action.node() {
@@ -160,13 +163,13 @@ impl<R: Replica> SystemModel<R> {
         let outcome = self.apply_input(&mut next, node, &input);
         // Do not deliver a datagram that changes nothing: leaving it in flight allows all the same behaviours.
         if outcome.idle
-            && matches!(input, Input::Message(..))
+            && matches!(input, NodeInput::Message(..))
             && self.config.profile.channel == Channel::Datagram
         {
             return None;
         }
         next.invisible = self.pending_invisible(state, node, &input, &outcome).ok()?;
-        // Skip an action that only uses up a bound: it enables no new behaviour.
+        // Skip the action if its only effect is to use up a limit, such as the number of timer firings.
         next.differs(state).then_some(next)
     }
 }

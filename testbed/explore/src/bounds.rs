@@ -98,12 +98,12 @@ const REQUESTS_MAX: usize = 8;
 
 /// A request to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Request {
+pub(crate) enum NodeRequest {
     Client(Op),
     Operator(Control),
 }
 
-impl fmt::Display for Request {
+impl fmt::Display for NodeRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Client(op) => op.fmt(f),
@@ -151,12 +151,12 @@ impl Bounds {
     ///
     /// # Errors
     /// If the bounds conflict, or the protocol does not serve such operations.
-    pub(crate) fn requests(&self, served: &[&str], channel: Channel) -> Result<Vec<Request>, String> {
+    pub(crate) fn requests(&self, served: &[&str], channel: Channel) -> Result<Vec<NodeRequest>, String> {
         self.check(channel)?;
-        let write = |number: u8| -> Result<Request, String> {
+        let write = |number: u8| -> Result<NodeRequest, String> {
             let (key, value) = ("x".into(), number.to_string().as_str().into());
             let serves = |name: &&&str| served.contains(*name);
-            Ok(Request::Client(match ["append", "put", "decide"].iter().find(serves) {
+            Ok(NodeRequest::Client(match ["append", "put", "decide"].iter().find(serves) {
                 Some(&"append") => Op::Append { key, value },
                 Some(&"put") => Op::Put { key, value },
                 Some(_) => Op::Decide { key, value },
@@ -167,8 +167,8 @@ impl Bounds {
         if self.reads > 0 && !served.contains(&"get") {
             return Err("reads: must be 0, because the protocol serves none".to_owned());
         }
-        requests.extend((0..self.reads).map(|_| Request::Client(Op::Get { key: "x".into() })));
-        requests.extend(self.controls.iter().cloned().map(Request::Operator));
+        requests.extend((0..self.reads).map(|_| NodeRequest::Client(Op::Get { key: "x".into() })));
+        requests.extend(self.controls.iter().cloned().map(NodeRequest::Operator));
         Ok(requests)
     }
 }

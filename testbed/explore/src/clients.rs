@@ -12,7 +12,7 @@ use checker::{Budget, Verdict};
 use contract::kv::Ret;
 use contract::{ClientId, History, OpId, Outcome, RequestId, Time};
 
-use crate::bounds::Request;
+use crate::bounds::NodeRequest;
 
 /// The invocation or the return of a request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -78,13 +78,13 @@ impl ClientHistory {
     }
 
     /// Describes the violation if the history is not linearizable.
-    pub(crate) fn judge(&self, requests: &[Request]) -> Option<String> {
+    pub(crate) fn judge(&self, requests: &[NodeRequest]) -> Option<String> {
         let mut history = History::default();
         let mut ids = vec![OpId(0); requests.len()];
         for (second, event) in (1..).zip(&self.events) {
             let (HistoryEvent::Invoke(request) | HistoryEvent::Return(request, _)) = event;
             let slot = usize::try_from(request.0).expect("a request id should fit a usize") - 1;
-            let Request::Client(op) = &requests[slot] else { continue };
+            let NodeRequest::Client(op) = &requests[slot] else { continue };
             let time = Time(second * 1_000_000_000);
             let client = ClientId(u16::try_from(request.0).expect("a request id should fit a client id"));
             match event {

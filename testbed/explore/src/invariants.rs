@@ -12,7 +12,7 @@ use contract::{
 };
 use protocols::KvService;
 
-use crate::node::Output;
+use crate::node::NodeOutput;
 use crate::state::NodeState;
 
 /// A safety property.
@@ -86,7 +86,7 @@ pub(crate) fn violation(invariant: Invariant, message: impl AsRef<str>) -> Viola
 
 /// The history that the invariants need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct InvariantHistory {
+pub(crate) struct LeaderAndCommitHistory {
     /// In order of epochs.
     leaders: Vec<(Epoch, NodeId)>,
     /// The committed entries from index 1, each with the epoch of the node that committed it first.
@@ -95,19 +95,20 @@ pub(crate) struct InvariantHistory {
 
 /// A node's log, including writes in flight.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Log {
+pub(crate) struct NodeLog {
     /// The log begins after this index.
     start: Index,
     entries: Vec<Entry>,
 }
 
-impl Log {
+impl NodeLog {
     /// Rebuilds the log from records. The oldest may have been purged.
     pub(crate) fn of<'a, Rec: JournalRecord + 'a>(records: impl Iterator<Item = &'a Rec>) -> Self {
         let mut log = Self::default();
         for record in records {
             if let Some(start) = record.log_start() {
-                // If the log lacks the new start entry, its entries are stale or conflicting, so drop them all.
+                // This record moves the log's start to the entry `start`. If the log does not contain that entry, the
+                // whole log is stale or conflicting, so clear it.
                 match log.entries.iter().position(|entry| entry.mark == start) {
                     Some(index) => drop(log.entries.drain(..=index)),
                     None => log.entries.clear(),
@@ -164,14 +165,14 @@ fn same(log: LogShape, one: &Entry, other: &Entry) -> bool {
     one.payload == other.payload && (one.mark == other.mark || log != LogShape::Chain)
 }
 
-impl InvariantHistory {
+impl LeaderAndCommitHistory {
     /// How many epochs had a leader.
     pub(crate) fn leader_count(&self) -> usize {
         self.leaders.len()
     }
 
     /// Whether a node's output holds anything to check and record.
-    pub(crate) fn is_affected_by<R: Replica>(out: &Output<R>) -> bool {
+    pub(crate) fn is_affected_by<R: Replica>(out: &NodeOutput<R>) -> bool {
         !(out.view_changes.is_empty() && out.committed.is_empty() && out.installed.is_none())
     }
 
@@ -181,12 +182,14 @@ impl InvariantHistory {
         protocol: &Profile<R::Timer>,
         me: NodeId,
         node_state: &NodeState<R>,
-        out: &Output<R>,
+        out: &NodeOutput<R>,
     ) -> Option<Violation> {
         let log = protocol.log;
-        // Leader completeness is checked against the journal, so skip it for an in-memory log such as VR's.
+        // The leader completeness check reads the log from the on-disk journal. Skip the check for protocols that
+        // keep their log only in memory, such as Viewstamped Replication.
         let journal = (log == LogShape::Chain && protocol.failures.stable_storage).then_some(&node_state.log);
-        // Check a new leader first: it must hold only the entries that were committed before this step.
+        // Check elections before recording the new commits: a new leader is required to hold only the entries that
+        // were committed before this transition.
         let led = out
             .view_changes
             .iter()
@@ -202,7 +205,7 @@ impl InvariantHistory {
         me: NodeId,
         before: &View,
         after: &View,
-        journal: Option<&Log>,
+        journal: Option<&NodeLog>,
     ) -> Option<Violation> {
         if let Some(law) = after.broken {
             return Some(violation(
@@ -230,7 +233,7 @@ impl InvariantHistory {
         }
     }
 
-    fn check_election(&mut self, me: NodeId, epoch: Epoch, journal: Option<&Log>) -> Option<Violation> {
+    fn check_election(&mut self, me: NodeId, epoch: Epoch, journal: Option<&NodeLog>) -> Option<Violation> {
         match self.leaders.binary_search_by_key(&epoch, |(epoch, _)| *epoch) {
             Ok(index) if self.leaders[index].1 != me => {
                 let other = self.leaders[index].1;

@@ -9,16 +9,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use contract::Replica;
 
-use crate::state::{InputOutcome, NodeState};
+use crate::state::{NodeState, NodeTransition};
 
 /// Many small tables keep lock contention low and trees shallow.
 const STRIPES: usize = 1 << 10;
 
-type OutcomeStripe<R> = Mutex<BTreeMap<(u64, u64), Arc<InputOutcome<R>>>>;
+type TransitionCacheStripe<R> = Mutex<BTreeMap<(u64, u64), Arc<NodeTransition<R>>>>;
 
 /// Outcomes, keyed by the fingerprints of node and input, and interned node states, keyed by their fingerprint.
-pub(crate) struct OutcomeCache<R: Replica> {
-    outcomes: Vec<OutcomeStripe<R>>,
+pub(crate) struct TransitionCache<R: Replica> {
+    outcomes: Vec<TransitionCacheStripe<R>>,
     nodes: Vec<Mutex<BTreeMap<u64, Arc<NodeState<R>>>>>,
 }
 
@@ -26,7 +26,7 @@ fn stripe_of(key: u64) -> usize {
     key as usize % STRIPES
 }
 
-impl<R: Replica> OutcomeCache<R> {
+impl<R: Replica> TransitionCache<R> {
     pub(crate) fn new() -> Self {
         let nodes = (0..STRIPES).map(|_| Mutex::default()).collect();
         Self { outcomes: (0..STRIPES).map(|_| Mutex::default()).collect(), nodes }
@@ -36,8 +36,8 @@ impl<R: Replica> OutcomeCache<R> {
     pub(crate) fn outcome(
         &self,
         key: (u64, u64),
-        compute: impl FnOnce() -> InputOutcome<R>,
-    ) -> Arc<InputOutcome<R>> {
+        compute: impl FnOnce() -> NodeTransition<R>,
+    ) -> Arc<NodeTransition<R>> {
         let stripe = &self.outcomes[stripe_of(key.0 ^ key.1.rotate_left(32))];
         let known = stripe.lock().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
         known.unwrap_or_else(|| {

@@ -6,19 +6,19 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use contract::{Bugs, Cluster, NodeId, Replica};
 use stateright::{Model, Property};
 
-use crate::bounds::{Bounds, Request};
+use crate::bounds::{Bounds, NodeRequest};
 use crate::clients::ClientHistory;
-use crate::invariants::{Invariant, InvariantHistory};
-use crate::memo::OutcomeCache;
+use crate::invariants::{Invariant, LeaderAndCommitHistory};
+use crate::memo::TransitionCache;
 use crate::network::{HashedArc, Network, fingerprint};
-use crate::node::{Node, NodeConfig, Output};
-use crate::state::{Action, NodeState, RemainingBounds, State};
+use crate::node::{Node, NodeConfig, NodeOutput};
+use crate::state::{Action, NodeState, RemainingActionCounts, SystemState};
 
 /// A protocol within bounds.
 pub(crate) struct SystemModel<R: Replica> {
     pub(crate) config: NodeConfig<R>,
     pub(crate) bounds: Bounds,
-    pub(crate) memo: OutcomeCache<R>,
+    pub(crate) memo: TransitionCache<R>,
     /// Whether partial-order reduction is on (`reduction.rs`).
     pub(crate) is_reduced: bool,
     /// Set to stop the search.
@@ -43,7 +43,7 @@ pub(crate) const SITUATIONS: [&str; 9] = [
 ];
 
 impl<R: Replica> SystemModel<R> {
-    pub(crate) fn new(options: R::Options, bugs: Bugs, bounds: Bounds, requests: Vec<Request>) -> Self {
+    pub(crate) fn new(options: R::Options, bugs: Bugs, bounds: Bounds, requests: Vec<NodeRequest>) -> Self {
         let cluster = |number| {
             let (me, founders) = (NodeId::new(number), bounds.group());
             Cluster { founders, bugs, ..Cluster::new(me, bounds.nodes, options.clone()) }
@@ -61,7 +61,7 @@ impl<R: Replica> SystemModel<R> {
             // Symmetry reduction and partial-order reduction are not proven sound in combination.
             is_reduced: !bounds.symmetric,
             bounds,
-            memo: OutcomeCache::new(),
+            memo: TransitionCache::new(),
             stop: AtomicBool::new(false),
             reached: AtomicU32::new(0),
             first_violations: Default::default(),
@@ -82,11 +82,11 @@ impl<R: Replica> SystemModel<R> {
     }
 
     /// Whether an invariant holds, or another state broke it first. Only the first violation is reported.
-    fn holds(&self, state: &State<R>, invariant: Invariant) -> bool {
+    fn holds(&self, state: &SystemState<R>, invariant: Invariant) -> bool {
         if state.broken.as_ref().is_none_or(|broken| broken.invariant != invariant) {
             return true;
         }
-        // Set the low bit, because 0 marks an invariant that no state has broken yet.
+        // Make the fingerprint non-zero: in `first_violations`, 0 means that the invariant has not been violated.
         let mine = fingerprint(state) | 1;
         let slot = Invariant::ALL
             .iter()
@@ -100,19 +100,19 @@ impl<R: Replica> SystemModel<R> {
 }
 
 impl<R: Replica> Model for SystemModel<R> {
-    type State = State<R>;
+    type State = SystemState<R>;
     type Action = Action<R>;
 
-    fn init_states(&self) -> Vec<State<R>> {
-        let mut outputs: Vec<Output<R>> = self.nodes().map(|_| Output::default()).collect();
+    fn init_states(&self) -> Vec<SystemState<R>> {
+        let mut outputs: Vec<NodeOutput<R>> = self.nodes().map(|_| NodeOutput::default()).collect();
         let begin = |(me, out)| self.memo.intern(NodeState::new(Node::begin(&self.config, me, out)));
-        let mut state = State {
+        let mut state = SystemState {
             nodes: self.nodes().zip(&mut outputs).map(begin).collect(),
             network: Network::default(),
             clients: HashedArc::new(ClientHistory::default()),
-            remaining: RemainingBounds::of(&self.bounds),
+            remaining: RemainingActionCounts::of(&self.bounds),
             active_nodes: 0,
-            history: HashedArc::new(InvariantHistory::default()),
+            history: HashedArc::new(LeaderAndCommitHistory::default()),
             broken: None,
             invisible: None,
             depth: 0,
@@ -124,14 +124,14 @@ impl<R: Replica> Model for SystemModel<R> {
         vec![state]
     }
 
-    fn actions(&self, state: &State<R>, actions: &mut Vec<Action<R>>) {
+    fn actions(&self, state: &SystemState<R>, actions: &mut Vec<Action<R>>) {
         let too_deep = self.bounds.depth.is_some_and(|depth| state.depth >= depth);
         if !(state.broken.is_some() || too_deep || self.stop.load(Ordering::Relaxed)) {
             self.enabled_actions(state, actions);
         }
     }
 
-    fn next_state(&self, state: &State<R>, action: Action<R>) -> Option<State<R>> {
+    fn next_state(&self, state: &SystemState<R>, action: Action<R>) -> Option<SystemState<R>> {
         self.successor(state, action)
     }
 
@@ -140,7 +140,7 @@ impl<R: Replica> Model for SystemModel<R> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let always = |invariant: Invariant, holds: fn(&Self, &State<R>) -> bool| {
+        let always = |invariant: Invariant, holds: fn(&Self, &SystemState<R>) -> bool| {
             Property::always(invariant.name(), holds)
         };
         vec![
@@ -162,7 +162,7 @@ impl<R: Replica> Model for SystemModel<R> {
         ]
     }
 
-    fn within_boundary(&self, state: &State<R>) -> bool {
+    fn within_boundary(&self, state: &SystemState<R>) -> bool {
         let known = |epoch: u64| state.nodes.iter().all(|node_state| node_state.view.epoch.0 <= epoch);
         self.bounds.epochs.is_none_or(known)
     }

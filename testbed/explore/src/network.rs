@@ -162,7 +162,9 @@ impl<M> Network<M> {
 
     /// Removes an end notice and the earlier messages that it overtakes.
     pub(crate) fn overtake(&mut self, from: NodeId, to: NodeId) {
-        let end = self.first_end_notice(from, to).expect("overtake requires an end notice on the link");
+        let end = self
+            .first_end_notice(from, to)
+            .expect("cannot deliver a close notice early: the link has none in flight");
         let start = self.envelopes.partition_point(|envelope| (envelope.from, envelope.to) < (from, to));
         self.envelopes.drain(start..=end);
     }

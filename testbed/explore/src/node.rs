@@ -1,5 +1,5 @@
 //! One server as a value: a [`Host`] with a journal and a service that advance only when the explorer steps them. It
-//! takes an [`Input`] and produces an [`Output`].
+//! takes a [`NodeInput`] and produces a [`NodeOutput`].
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use contract::{
 use host::{Action, Answer, Driver, Host, Work, Write};
 use protocols::KvService;
 
-use crate::bounds::Request;
+use crate::bounds::NodeRequest;
 use crate::network::HashedArc;
 use crate::service;
 
@@ -24,13 +24,13 @@ pub(crate) struct NodeConfig<R: Replica> {
     /// The protocol's profile.
     pub(crate) profile: Profile<R::Timer>,
     /// The requests, numbered from 1.
-    pub(crate) requests: Vec<Request>,
+    pub(crate) requests: Vec<NodeRequest>,
     pub(crate) slow_service: bool,
     pub(crate) chunk_bytes: usize,
 }
 
 impl<R: Replica> NodeConfig<R> {
-    pub(crate) fn request(&self, request: RequestId) -> &Request {
+    pub(crate) fn request(&self, request: RequestId) -> &NodeRequest {
         &self.requests[usize::try_from(request.0).expect("a request id should fit a usize") - 1]
     }
 
@@ -41,7 +41,7 @@ impl<R: Replica> NodeConfig<R> {
 
 /// An input to a node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Input<R: Replica> {
+pub(crate) enum NodeInput<R: Replica> {
     Message(NodeId, HashedArc<R::Message>),
     Disconnect(NodeId),
     Timer(R::Timer),
@@ -67,7 +67,7 @@ pub(crate) enum PeerOutput<R: Replica> {
 
 /// The visible effects of an input.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Output<R: Replica> {
+pub(crate) struct NodeOutput<R: Replica> {
     /// The outputs to peers, in order.
     pub(crate) sent: Vec<(NodeId, PeerOutput<R>)>,
     pub(crate) answers: Vec<(RequestId, Result<Ret, Rejection>)>,
@@ -93,7 +93,7 @@ pub(crate) enum ReplicaEvent<R: Replica> {
     Durable(Token),
 }
 
-impl<R: Replica> Output<R> {
+impl<R: Replica> NodeOutput<R> {
     fn record(&mut self, event: impl FnOnce() -> ReplicaEvent<R>) {
         if let Some(events) = &mut self.events {
             events.push(event());
@@ -101,7 +101,7 @@ impl<R: Replica> Output<R> {
     }
 }
 
-impl<R: Replica> Default for Output<R> {
+impl<R: Replica> Default for NodeOutput<R> {
     fn default() -> Self {
         Self {
             sent: Vec::new(),
@@ -137,7 +137,7 @@ struct NodeResources<R: Replica> {
 }
 
 /// Carries out the host's actions on a node's resources and output.
-struct NodeDriver<'a, R: Replica>(&'a mut NodeResources<R>, &'a mut Output<R>);
+struct NodeDriver<'a, R: Replica>(&'a mut NodeResources<R>, &'a mut NodeOutput<R>);
 
 impl<R: Replica> Driver<R, ()> for NodeDriver<'_, R> {
     fn act(&mut self, action: Action<R, ()>) {
@@ -179,7 +179,7 @@ fn mark_of(state: &[Entry]) -> Mark {
 
 impl<R: Replica> Node<R> {
     /// Starts on an empty disk.
-    pub(crate) fn begin(config: &NodeConfig<R>, me: NodeId, out: &mut Output<R>) -> Self {
+    pub(crate) fn begin(config: &NodeConfig<R>, me: NodeId, out: &mut NodeOutput<R>) -> Self {
         Self::start(config, me, VecDeque::new(), Vec::new(), out)
     }
 
@@ -188,7 +188,7 @@ impl<R: Replica> Node<R> {
         me: NodeId,
         journal: VecDeque<Arc<[R::Record]>>,
         applied: Vec<Entry>,
-        out: &mut Output<R>,
+        out: &mut NodeOutput<R>,
     ) -> Self {
         let records = journal.iter().flat_map(|write| write.iter().cloned()).collect();
         let found = Recovered { records, applied: mark_of(&applied) };
@@ -239,7 +239,7 @@ impl<R: Replica> Node<R> {
 
     fn with_host<T>(
         &mut self,
-        out: &mut Output<R>,
+        out: &mut NodeOutput<R>,
         event: impl FnOnce(&mut Host<R, ()>, &mut NodeDriver<'_, R>) -> T,
     ) -> T {
         event(&mut self.host, &mut NodeDriver(&mut self.resources, out))
@@ -248,36 +248,38 @@ impl<R: Replica> Node<R> {
     /// Applies an input.
     pub(crate) fn handle(
         self,
-        input: &Input<R>,
+        input: &NodeInput<R>,
         me: NodeId,
         config: &NodeConfig<R>,
-        out: &mut Output<R>,
+        out: &mut NodeOutput<R>,
     ) -> Self {
         let mut node = self;
         match input {
-            Input::Restart => return node.restart(config, me, out),
-            Input::Message(from, message) => {
+            NodeInput::Restart => return node.restart(config, me, out),
+            NodeInput::Message(from, message) => {
                 let message = R::Message::clone(&message.value);
                 node.with_host(out, |host, driver| host.message(*from, message, driver));
             }
-            Input::Disconnect(peer) => node.with_host(out, |host, driver| host.disconnected(*peer, driver)),
-            Input::Timer(timer) => {
+            NodeInput::Disconnect(peer) => {
+                node.with_host(out, |host, driver| host.disconnected(*peer, driver))
+            }
+            NodeInput::Timer(timer) => {
                 assert!(node.resources.timers.remove(timer), "the timer {timer:?} fired but is not armed");
                 node.with_host(out, |host, driver| host.timer(*timer, driver));
             }
-            Input::Written => node.complete_write(out),
-            Input::Worked => node.complete_work(config, out),
-            Input::Flushed => {
+            NodeInput::Written => node.complete_write(out),
+            NodeInput::Worked => node.complete_work(config, out),
+            NodeInput::Flushed => {
                 let (applied, _) = node.host.marks();
                 node.with_host(out, |host, driver| host.flushed(applied, driver));
             }
-            Input::Request(request) => node.request(*request, config, out),
+            NodeInput::Request(request) => node.request(*request, config, out),
         }
         node.settle(config, out);
         node
     }
 
-    fn restart(self, config: &NodeConfig<R>, me: NodeId, out: &mut Output<R>) -> Self {
+    fn restart(self, config: &NodeConfig<R>, me: NodeId, out: &mut NodeOutput<R>) -> Self {
         out.lost_writes = self.is_writing();
         out.forgotten = self.host.waiting().keys().copied().collect();
         let (_, durable) = self.host.marks();
@@ -286,10 +288,10 @@ impl<R: Replica> Node<R> {
         Self::start(config, me, journal, applied, out)
     }
 
-    fn request(&mut self, request: RequestId, config: &NodeConfig<R>, out: &mut Output<R>) {
+    fn request(&mut self, request: RequestId, config: &NodeConfig<R>, out: &mut NodeOutput<R>) {
         let op = match config.request(request) {
-            Request::Client(op) => op.clone(),
-            Request::Operator(control) => {
+            NodeRequest::Client(op) => op.clone(),
+            NodeRequest::Operator(control) => {
                 let control = control.clone();
                 return self.with_host(out, |host, driver| host.control(request, (), control, driver));
             }
@@ -304,7 +306,7 @@ impl<R: Replica> Node<R> {
     }
 
     /// Completes the service's jobs immediately, unless the service is slow.
-    fn settle(&mut self, config: &NodeConfig<R>, out: &mut Output<R>) {
+    fn settle(&mut self, config: &NodeConfig<R>, out: &mut NodeOutput<R>) {
         while !config.slow_service && self.is_working() {
             self.complete_work(config, out);
         }
@@ -312,9 +314,9 @@ impl<R: Replica> Node<R> {
         self.host.renumber();
     }
 
-    fn complete_write(&mut self, out: &mut Output<R>) {
+    fn complete_write(&mut self, out: &mut NodeOutput<R>) {
         let journal = &mut self.resources.journal;
-        match self.resources.writes.pop_front().expect("Input::Written requires a pending write") {
+        match self.resources.writes.pop_front().expect("NodeInput::Written requires a pending write") {
             Write::Records { token, records } => {
                 journal.push_back(records.into());
                 out.record(|| ReplicaEvent::Durable(token));
@@ -330,8 +332,8 @@ impl<R: Replica> Node<R> {
         }
     }
 
-    fn complete_work(&mut self, config: &NodeConfig<R>, out: &mut Output<R>) {
-        match self.resources.work.pop_front().expect("complete_work requires pending service work") {
+    fn complete_work(&mut self, config: &NodeConfig<R>, out: &mut NodeOutput<R>) {
+        match self.resources.work.pop_front().expect("complete_work was called with an empty work queue") {
             Work::Apply(entries) => {
                 for entry in entries {
                     self.apply(entry, config, out);
@@ -339,8 +341,8 @@ impl<R: Replica> Node<R> {
                 self.with_host(out, |host, driver| host.tell_applied(driver));
             }
             Work::Query(request) => {
-                let Request::Client(op) = config.request(request) else {
-                    panic!("the service was queried for {request}, which is an operator request");
+                let NodeRequest::Client(op) = config.request(request) else {
+                    panic!("{request} is an operator request, but was run as a client's read query");
                 };
                 self.host.answered(request);
                 out.answers.push((request, Ok(service::query(op, &self.resources.applied, config.bugs()))));
@@ -352,7 +354,11 @@ impl<R: Replica> Node<R> {
             Work::Install { token, snapshot, state } => {
                 let state: Vec<Entry> = postcard::from_bytes(&state)
                     .expect("the staged snapshot chunks should decode to a list of entries");
-                assert_eq!(mark_of(&state), snapshot, "a snapshot's last entry must match its mark");
+                assert_eq!(
+                    mark_of(&state),
+                    snapshot,
+                    "a snapshot's last entry must have the index and epoch in the snapshot's metadata"
+                );
                 out.installed = Some(state.clone());
                 self.resources.applied = state;
                 self.with_host(out, |host, driver| {
@@ -364,7 +370,7 @@ impl<R: Replica> Node<R> {
         }
     }
 
-    fn apply(&mut self, entry: Entry, config: &NodeConfig<R>, out: &mut Output<R>) {
+    fn apply(&mut self, entry: Entry, config: &NodeConfig<R>, out: &mut NodeOutput<R>) {
         self.host.check_turn(&entry);
         let mark = entry.mark;
         self.resources.applied.push(entry);

@@ -27,18 +27,18 @@ use contract::{Channel, NodeId, Replica};
 
 use crate::model::SystemModel;
 use crate::network::fingerprint;
-use crate::node::{Input, Node, Output, PeerOutput};
-use crate::state::{InputOutcome, NodeState, State};
+use crate::node::{Node, NodeInput, NodeOutput, PeerOutput};
+use crate::state::{NodeState, NodeTransition, SystemState};
 
 /// The invisible inputs to a node since the last visible step.
 #[derive(Clone, Debug)]
-pub(crate) struct InvisibleInputs<R: Replica> {
+pub(crate) struct UnobservableInputs<R: Replica> {
     pub(crate) node: NodeId,
     before: Arc<NodeState<R>>,
-    inputs: Vec<Input<R>>,
+    inputs: Vec<NodeInput<R>>,
 }
 
-impl<R: Replica> Hash for InvisibleInputs<R> {
+impl<R: Replica> Hash for UnobservableInputs<R> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.node.hash(state);
         state.write_u64(self.before.fingerprint);
@@ -46,7 +46,7 @@ impl<R: Replica> Hash for InvisibleInputs<R> {
     }
 }
 
-impl<R: Replica> PartialEq for InvisibleInputs<R> {
+impl<R: Replica> PartialEq for UnobservableInputs<R> {
     fn eq(&self, other: &Self) -> bool {
         (self.node, self.before.fingerprint, &self.inputs)
             == (other.node, other.before.fingerprint, &other.inputs)
@@ -54,34 +54,34 @@ impl<R: Replica> PartialEq for InvisibleInputs<R> {
 }
 
 /// The peer that an input comes from.
-fn peer<R: Replica>(input: &Input<R>) -> Option<NodeId> {
+fn peer<R: Replica>(input: &NodeInput<R>) -> Option<NodeId> {
     match input {
-        Input::Message(from, _) | Input::Disconnect(from) => Some(*from),
+        NodeInput::Message(from, _) | NodeInput::Disconnect(from) => Some(*from),
         _ => None,
     }
 }
 
 /// Whether an input is enabled in this node state.
-fn is_possible<R: Replica>(input: &Input<R>, node: &Node<R>) -> bool {
+fn is_possible<R: Replica>(input: &NodeInput<R>, node: &Node<R>) -> bool {
     match input {
-        Input::Message(..) | Input::Disconnect(_) | Input::Restart => true,
-        Input::Timer(timer) => node.timers().any(|armed| armed == *timer),
-        Input::Written => node.is_writing(),
-        Input::Worked => node.is_working(),
-        Input::Flushed => !node.is_flushed(),
-        Input::Request(request) => !node.waits_for(*request),
+        NodeInput::Message(..) | NodeInput::Disconnect(_) | NodeInput::Restart => true,
+        NodeInput::Timer(timer) => node.timers().any(|armed| armed == *timer),
+        NodeInput::Written => node.is_writing(),
+        NodeInput::Worked => node.is_working(),
+        NodeInput::Flushed => !node.is_flushed(),
+        NodeInput::Request(request) => !node.waits_for(*request),
     }
 }
 
 /// The result of a sequence of inputs: the node's final state and each outcome.
-struct Execution<R: Replica> {
+struct InputSequenceResult<R: Replica> {
     end: Arc<NodeState<R>>,
-    outcomes: Vec<Arc<InputOutcome<R>>>,
+    outcomes: Vec<Arc<NodeTransition<R>>>,
 }
 
-impl<R: Replica> Execution<R> {
+impl<R: Replica> InputSequenceResult<R> {
     fn agrees(&self, other: &Self) -> bool {
-        let same = |one: &Arc<InputOutcome<R>>, two: &Arc<InputOutcome<R>>| {
+        let same = |one: &Arc<NodeTransition<R>>, two: &Arc<NodeTransition<R>>| {
             one.out == two.out && one.wrote == two.wrote
         };
         self.end.fingerprint == other.end.fingerprint
@@ -94,19 +94,20 @@ impl<R: Replica> SystemModel<R> {
     /// The pending invisible inputs after an input with this `outcome`; `Err` if the path is redundant.
     pub(crate) fn pending_invisible(
         &self,
-        state: &State<R>,
+        state: &SystemState<R>,
         me: NodeId,
-        input: &Input<R>,
-        outcome: &InputOutcome<R>,
-    ) -> Result<Option<Arc<InvisibleInputs<R>>>, RedundantPath> {
+        input: &NodeInput<R>,
+        outcome: &NodeTransition<R>,
+    ) -> Result<Option<Arc<UnobservableInputs<R>>>, RedundantPath> {
         let invisible = state.invisible.as_deref();
-        let may_be_delayed = matches!(input, Input::Message(..) | Input::Disconnect(_) | Input::Timer(_));
+        let may_be_delayed =
+            matches!(input, NodeInput::Message(..) | NodeInput::Disconnect(_) | NodeInput::Timer(_));
         if self.is_reduced && may_be_delayed && outcome.is_invisible {
             let mut next = match invisible {
                 Some(invisible) => invisible.clone(),
                 None => {
                     let before = Arc::clone(&state.nodes[me.slot()]);
-                    InvisibleInputs { node: me, before, inputs: Vec::new() }
+                    UnobservableInputs { node: me, before, inputs: Vec::new() }
                 }
             };
             next.inputs.push(input.clone());
@@ -121,7 +122,7 @@ impl<R: Replica> SystemModel<R> {
     }
 
     /// Whether the last two invisible inputs commute, and do not come in the order of their fingerprints.
-    fn is_out_of_order(&self, invisible: &InvisibleInputs<R>) -> bool {
+    fn is_out_of_order(&self, invisible: &UnobservableInputs<R>) -> bool {
         let [before @ .., one, two] = &invisible.inputs[..] else { return false };
         // Two inputs from one stream arrive in a fixed order, so they cannot be swapped.
         if fingerprint(one) <= fingerprint(two)
@@ -129,13 +130,13 @@ impl<R: Replica> SystemModel<R> {
         {
             return false;
         }
-        let execute = |inputs: &[&Input<R>]| {
+        let execute = |inputs: &[&NodeInput<R>]| {
             let before = self.execute(invisible.node, &invisible.before, before.iter())?;
             self.execute(invisible.node, &before.end, inputs.iter().copied())
         };
         match (execute(&[one, two]), execute(&[two, one])) {
             (Some(original), Some(reordered)) => {
-                let silent = |outcome: &Arc<InputOutcome<R>>| outcome.is_invisible;
+                let silent = |outcome: &Arc<NodeTransition<R>>| outcome.is_invisible;
                 original.end.fingerprint == reordered.end.fingerprint && reordered.outcomes.iter().all(silent)
             }
             _ => false,
@@ -145,23 +146,23 @@ impl<R: Replica> SystemModel<R> {
     /// Whether some invisible input could equally come after the closing input.
     fn has_redundant_input(
         &self,
-        invisible: &InvisibleInputs<R>,
-        closing: &Input<R>,
+        invisible: &UnobservableInputs<R>,
+        closing: &NodeInput<R>,
         writes_are_settled: bool,
     ) -> bool {
         let me = invisible.node;
-        let closed = |inputs: &mut dyn Iterator<Item = &Input<R>>| {
+        let closed = |inputs: &mut dyn Iterator<Item = &NodeInput<R>>| {
             let before = self.execute(me, &invisible.before, inputs)?;
             let mut execution = self.execute(me, &before.end, std::iter::once(closing))?;
             while writes_are_settled && execution.end.node.is_writing() {
-                let written = self.execute(me, &execution.end, std::iter::once(&Input::Written))?;
+                let written = self.execute(me, &execution.end, std::iter::once(&NodeInput::Written))?;
                 execution.end = written.end;
                 execution.outcomes.extend(written.outcomes);
             }
             Some(execution)
         };
         let original = closed(&mut invisible.inputs.iter())
-            .expect("inputs that already ran in this order must be enabled");
+            .expect("replaying inputs in their original order should succeed");
         (0..invisible.inputs.len()).any(|index| {
             let late = &invisible.inputs[index];
             if self.config.profile.channel == Channel::Stream
@@ -185,19 +186,19 @@ impl<R: Replica> SystemModel<R> {
     /// closes it, or sends on it after a disconnect.
     fn is_held_by_stream(
         &self,
-        invisible: &InvisibleInputs<R>,
+        invisible: &UnobservableInputs<R>,
         index: usize,
-        closing: &Input<R>,
-        execution: &Execution<R>,
+        closing: &NodeInput<R>,
+        execution: &InputSequenceResult<R>,
     ) -> bool {
         let from = peer(&invisible.inputs[index]);
         let later = invisible.inputs[index + 1..].iter().chain([closing]);
         let concerns = |(to, sent): &(NodeId, PeerOutput<R>)| {
             Some(*to) == from
                 && (matches!(sent, PeerOutput::Close)
-                    || matches!(invisible.inputs[index], Input::Disconnect(_)))
+                    || matches!(invisible.inputs[index], NodeInput::Disconnect(_)))
         };
-        let sends = |out: &Output<R>| out.sent.iter().any(concerns);
+        let sends = |out: &NodeOutput<R>| out.sent.iter().any(concerns);
         from.is_some()
             && (later.map(peer).any(|other| other == from)
                 || execution.outcomes.iter().any(|outcome| outcome.out.as_ref().is_ok_and(sends)))
@@ -208,12 +209,12 @@ impl<R: Replica> SystemModel<R> {
         &self,
         me: NodeId,
         from: &Arc<NodeState<R>>,
-        inputs: impl Iterator<Item = &'a Input<R>>,
-    ) -> Option<Execution<R>>
+        inputs: impl Iterator<Item = &'a NodeInput<R>>,
+    ) -> Option<InputSequenceResult<R>>
     where
         R: 'a,
     {
-        let mut execution = Execution { end: Arc::clone(from), outcomes: Vec::new() };
+        let mut execution = InputSequenceResult { end: Arc::clone(from), outcomes: Vec::new() };
         for input in inputs {
             if !is_possible(input, &execution.end.node) {
                 return None;
@@ -277,16 +278,16 @@ mod tests {
         let (fewer, fewer_states) = visible_states(options, bug, bounds, true);
         assert!(
             all == fewer,
-            "the reduction changed the visible states: {} instead of {} in {bounds:?}",
+            "partial-order reduction should not change the observable states, but found {} instead of {} in {bounds:?}",
             fewer.len(),
             all.len()
         );
-        assert!(all.len() > 1, "the search never left the initial visible state");
+        assert!(all.len() > 1, "the search should reach more than one observable state");
         (states, fewer_states)
     }
 
     #[test]
-    fn partial_order_reduction_preserves_visible_states() {
+    fn partial_order_reduction_finds_the_same_observable_states_as_full_search() {
         let raft = raft::Options { pre_vote: false, check_quorum: false, ..raft::Options::default() };
         let raft = AnyOptions::Raft(raft);
         let multi_paxos = AnyOptions::MultiPaxos(Default::default());
@@ -296,7 +297,8 @@ mod tests {
         let vr = AnyOptions::Vr(Default::default());
         let bounds = Bounds { timers: 1, crashes: 0, ..Bounds::default() };
         let of_one = Bounds { asked: Some(1), timers: 0, ..bounds.clone() };
-        // A rejection is invisible: it only raises the proposer's next ballot. The retry makes that visible.
+        // In Paxos, a rejected ballot changes only the proposer's memory, and other nodes see the effect only when
+        // the proposer retries. These bounds allow such a retry.
         let refused = Bounds { writes: 2, asked: Some(2), depth: Some(11), ..bounds.clone() };
         let five = Bounds { nodes: 5, writes: 0, epochs: Some(1), depth: Some(6), ..bounds.clone() };
         let state_counts = [
@@ -315,7 +317,7 @@ mod tests {
         let (states, fewer) = state_counts[5];
         assert!(
             5 * fewer < states,
-            "the reduction should keep under a fifth of the {states} states, but kept {fewer}"
+            "partial-order reduction should keep under a fifth of the {states} states, but kept {fewer}"
         );
     }
 }

@@ -96,7 +96,7 @@ fn progress<R: Replica>(checker: &impl Checker<SystemModel<R>>) -> Progress {
     Progress {
         states: checker.state_count() as u64,
         unique: checker.unique_state_count() as u64,
-        // stateright's depth counts the states on a path, which is one more than its actions.
+        // stateright measures depth in states, and we report it in actions. A path has one action fewer than states.
         depth: (checker.max_depth() as u64).saturating_sub(1),
     }
 }
@@ -128,7 +128,8 @@ impl<R: Replica, C: Checker<SystemModel<R>>> Running for SearchHandle<R, C> {
         let paths = Invariant::ALL.iter().filter_map(|invariant| checker.discovery(invariant.name()));
         let found = paths.map(|path| path.into_actions()).min_by_key(Vec::len).map(|actions| {
             let mut actions = texts(system, &actions);
-            // Only a single-threaded breadth-first search finds a shortest path by itself.
+            // Only a single-threaded breadth-first search guarantees a shortest counterexample. Shrink the result of
+            // any other search.
             if search != (Search { order: Order::Breadth, threads: 1 }) {
                 actions = shrink(system, actions);
             }

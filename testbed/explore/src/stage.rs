@@ -6,9 +6,9 @@ use contract::{ClientId, GroupId, NodeId, Rejection, Replica, RequestId};
 use run::panics;
 use timeline::{Blame, Outcome, Stage, Timeline, What};
 
-use crate::bounds::Request;
+use crate::bounds::NodeRequest;
 use crate::model::SystemModel;
-use crate::node::{Node, Output, PeerOutput, ReplicaEvent};
+use crate::node::{Node, NodeOutput, PeerOutput, ReplicaEvent};
 use crate::state::Action;
 use crate::trace::{Ending, follow_with};
 
@@ -44,7 +44,7 @@ fn record_action<R: Replica>(stage: &mut Stage, action: &Action<R>) {
             stage.now(|timeline, at| timeline.push(at, None, What::Fault(Rc::new(action.to_string()))));
         }
         Action::Fire { node, timer } => stage.prompt(node, format!("wakes on its timer `{timer:?}`")),
-        // `record_reaction` records the completed write, from the node's own events.
+        // Nothing to add here: `record_reaction` puts the completed write on the timeline.
         Action::Written { .. } => {}
         Action::Worked { node } => stage.prompt(node, "lets its service work"),
         Action::Flushed { node } => stage.prompt(node, "flushes its service"),
@@ -55,10 +55,10 @@ fn record_action<R: Replica>(stage: &mut Stage, action: &Action<R>) {
             stage.step();
             stage.now(|timeline, at| timeline.up(at, node));
         }
-        Action::Ask { request: Request::Operator(ref control), node, .. } => {
+        Action::Ask { request: NodeRequest::Operator(ref control), node, .. } => {
             stage.prompt(node, format!("is asked to {control}"))
         }
-        Action::Ask { id, request: Request::Client(ref op), node, again } => {
+        Action::Ask { id, request: NodeRequest::Client(ref op), node, again } => {
             if !again {
                 stage.now(|timeline, at| timeline.invoke(at, client(id), Rc::new(op.clone())));
             }
@@ -74,9 +74,9 @@ fn record_reaction<R: Replica>(
     stage: &mut Stage,
     system: &SystemModel<R>,
     me: NodeId,
-    act: impl FnOnce(&mut Output<R>) -> Node<R>,
+    act: impl FnOnce(&mut NodeOutput<R>) -> Node<R>,
 ) {
-    let mut out = Output { events: Some(Vec::new()), ..Output::default() };
+    let mut out = NodeOutput { events: Some(Vec::new()), ..NodeOutput::default() };
     // Ignore a panic here: `timeline` reports it as the violation that ends the trace.
     let _ = panics::catch(|| act(&mut out));
     let (replica, log) = ((me, GroupId(0)), system.config.profile.log);
@@ -94,7 +94,7 @@ fn record_reaction<R: Replica>(
     }
     for (id, result) in out.answers {
         let outcome = match (system.config.request(id), &result) {
-            (Request::Operator(_), _) | (_, Err(Rejection::Lost)) => continue,
+            (NodeRequest::Operator(_), _) | (_, Err(Rejection::Lost)) => continue,
             (_, Ok(_)) => Outcome::Answered,
             (_, Err(_)) => Outcome::Failed,
         };

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use contract::{NodeId, Replica, RequestId, View};
 
-use crate::bounds::{Bounds, Request};
+use crate::bounds::{Bounds, NodeRequest};
 use crate::clients::ClientHistory;
-use crate::invariants::{AcceptorState, InvariantHistory, Log, Violation};
+use crate::invariants::{AcceptorState, LeaderAndCommitHistory, NodeLog, Violation};
 use crate::network::{HashedArc, Network, fingerprint};
-use crate::node::{Input, Node, Output};
-use crate::reduction::InvisibleInputs;
+use crate::node::{Node, NodeInput, NodeOutput};
+use crate::reduction::UnobservableInputs;
 
 /// A node, with values derived from it.
 #[derive(Debug)]
@@ -19,13 +19,13 @@ pub(crate) struct NodeState<R: Replica> {
     pub(crate) node: Node<R>,
     pub(crate) fingerprint: u64,
     pub(crate) view: View,
-    pub(crate) log: Log,
+    pub(crate) log: NodeLog,
     pub(crate) acceptor: AcceptorState,
 }
 
 impl<R: Replica> NodeState<R> {
     pub(crate) fn new(node: Node<R>) -> Self {
-        let (log, acceptor) = (Log::of(node.records()), AcceptorState::of(node.records()));
+        let (log, acceptor) = (NodeLog::of(node.records()), AcceptorState::of(node.records()));
         Self { fingerprint: fingerprint(&node), view: node.view(), log, acceptor, node }
     }
 }
@@ -44,7 +44,7 @@ impl<R: Replica> Hash for NodeState<R> {
 
 /// The result of an input to a node.
 #[derive(Debug)]
-pub(crate) struct InputOutcome<R: Replica> {
+pub(crate) struct NodeTransition<R: Replica> {
     /// The node afterwards.
     pub(crate) node_state: Arc<NodeState<R>>,
     /// Whether the node is unchanged, and neither sent nor answered anything.
@@ -54,12 +54,12 @@ pub(crate) struct InputOutcome<R: Replica> {
     /// Whether its journal changed.
     pub(crate) wrote: bool,
     /// The node's output, or the assertion that failed.
-    pub(crate) out: Result<Output<R>, Violation>,
+    pub(crate) out: Result<NodeOutput<R>, Violation>,
 }
 
 /// The unused part of the bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct RemainingBounds {
+pub(crate) struct RemainingActionCounts {
     pub(crate) timers: u8,
     pub(crate) crashes: u8,
     pub(crate) overtakes: u8,
@@ -69,7 +69,7 @@ pub(crate) struct RemainingBounds {
     pub(crate) retries: u8,
 }
 
-impl RemainingBounds {
+impl RemainingActionCounts {
     pub(crate) fn of(bounds: &Bounds) -> Self {
         let Bounds { timers, crashes, overtakes, duplicates, disconnects, flushes, retries, .. } = *bounds;
         Self { timers, crashes, overtakes, duplicates, disconnects, flushes, retries }
@@ -78,21 +78,21 @@ impl RemainingBounds {
 
 /// A state of the system. Equality ignores its depth.
 #[derive(Clone)]
-pub(crate) struct State<R: Replica> {
+pub(crate) struct SystemState<R: Replica> {
     pub(crate) nodes: Vec<Arc<NodeState<R>>>,
     pub(crate) network: Network<R::Message>,
     pub(crate) clients: HashedArc<ClientHistory>,
-    pub(crate) remaining: RemainingBounds,
+    pub(crate) remaining: RemainingActionCounts,
     /// How many nodes have taken a step.
     pub(crate) active_nodes: u16,
-    pub(crate) history: HashedArc<InvariantHistory>,
+    pub(crate) history: HashedArc<LeaderAndCommitHistory>,
     pub(crate) broken: Option<Violation>,
     /// Pending invisible inputs. While there are any, no other node takes a step.
-    pub(crate) invisible: Option<Arc<InvisibleInputs<R>>>,
+    pub(crate) invisible: Option<Arc<UnobservableInputs<R>>>,
     pub(crate) depth: u16,
 }
 
-impl<R: Replica> State<R> {
+impl<R: Replica> SystemState<R> {
     /// Whether the states differ, ignoring the unused bounds and pending invisible inputs.
     pub(crate) fn differs(&self, other: &Self) -> bool {
         let same = |one: &Arc<NodeState<R>>, two: &Arc<NodeState<R>>| one.fingerprint == two.fingerprint;
@@ -105,7 +105,7 @@ impl<R: Replica> State<R> {
     }
 }
 
-impl<R: Replica> PartialEq for State<R> {
+impl<R: Replica> PartialEq for SystemState<R> {
     fn eq(&self, other: &Self) -> bool {
         (self.remaining, self.active_nodes, &self.invisible)
             == (other.remaining, other.active_nodes, &other.invisible)
@@ -113,7 +113,7 @@ impl<R: Replica> PartialEq for State<R> {
     }
 }
 
-impl<R: Replica> Hash for State<R> {
+impl<R: Replica> Hash for SystemState<R> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.nodes.iter().for_each(|node_state| node_state.hash(state));
         self.network.hash(state);
@@ -127,7 +127,7 @@ impl<R: Replica> Hash for State<R> {
 }
 
 /// The text shown to a user who browses states.
-impl<R: Replica> fmt::Debug for State<R> {
+impl<R: Replica> fmt::Debug for SystemState<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(broken) = &self.broken {
             writeln!(f, "BROKEN {broken}")?;
@@ -162,7 +162,7 @@ pub(crate) enum Action<R: Replica> {
     /// A node crashes and restarts.
     Crash { node: NodeId },
     /// A client or an operator asks a node; `again` if another was asked before.
-    Ask { id: RequestId, request: Request, node: NodeId, again: bool },
+    Ask { id: RequestId, request: NodeRequest, node: NodeId, again: bool },
 }
 
 impl<R: Replica> Action<R> {
@@ -172,17 +172,17 @@ impl<R: Replica> Action<R> {
     }
 
     /// The action as an input to its node.
-    pub(crate) fn input(&self) -> Option<Input<R>> {
+    pub(crate) fn input(&self) -> Option<NodeInput<R>> {
         Some(match self {
-            Self::Deliver { from, message, .. } => Input::Message(*from, message.clone()),
-            Self::Hangup { from, .. } => Input::Disconnect(*from),
+            Self::Deliver { from, message, .. } => NodeInput::Message(*from, message.clone()),
+            Self::Hangup { from, .. } => NodeInput::Disconnect(*from),
             Self::Disconnect { .. } => return None,
-            Self::Fire { timer, .. } => Input::Timer(*timer),
-            Self::Written { .. } => Input::Written,
-            Self::Worked { .. } => Input::Worked,
-            Self::Flushed { .. } => Input::Flushed,
-            Self::Crash { .. } => Input::Restart,
-            Self::Ask { id, .. } => Input::Request(*id),
+            Self::Fire { timer, .. } => NodeInput::Timer(*timer),
+            Self::Written { .. } => NodeInput::Written,
+            Self::Worked { .. } => NodeInput::Worked,
+            Self::Flushed { .. } => NodeInput::Flushed,
+            Self::Crash { .. } => NodeInput::Restart,
+            Self::Ask { id, .. } => NodeInput::Request(*id),
         })
     }
 
@@ -221,8 +221,8 @@ impl<R: Replica> fmt::Display for Action<R> {
             Self::Crash { node } => write!(f, "{node} crashes and restarts"),
             Self::Ask { id, request, node, again } => {
                 match request {
-                    Request::Client(_) => write!(f, "{node} < c{} {request}", id.0)?,
-                    Request::Operator(_) => write!(f, "{node} < operator {request}")?,
+                    NodeRequest::Client(_) => write!(f, "{node} < c{} {request}", id.0)?,
+                    NodeRequest::Operator(_) => write!(f, "{node} < operator {request}")?,
                 }
                 f.write_str(if *again { " again" } else { "" })
             }

@@ -10,7 +10,7 @@ use stateright::Model;
 use crate::bounds::Exploration;
 use crate::model::SystemModel;
 use crate::search::Found;
-use crate::state::{Action, State};
+use crate::state::{Action, SystemState};
 use run::saved::{FORMAT, Kind, ReplayError, save};
 
 /// A counterexample that can be replayed.
@@ -101,7 +101,7 @@ impl fmt::Display for Step {
 }
 
 /// The actions of a state, each with a unique text. Equal texts get a number.
-fn labelled_actions<R: Replica>(system: &SystemModel<R>, state: &State<R>) -> Vec<(String, Action<R>)> {
+fn labelled_actions<R: Replica>(system: &SystemModel<R>, state: &SystemState<R>) -> Vec<(String, Action<R>)> {
     let mut actions = Vec::new();
     system.actions(state, &mut actions);
     let mut named: Vec<(String, Action<R>)> = Vec::new();
@@ -114,16 +114,16 @@ fn labelled_actions<R: Replica>(system: &SystemModel<R>, state: &State<R>) -> Ve
     named
 }
 
-fn start<R: Replica>(system: &SystemModel<R>) -> State<R> {
+fn start<R: Replica>(system: &SystemModel<R>) -> SystemState<R> {
     system.init_states().swap_remove(0)
 }
 
 /// Clears the pending invisible inputs, because a user may follow paths that a search prunes.
-fn without_invisible<R: Replica>(state: State<R>) -> State<R> {
-    State { invisible: None, ..state }
+fn without_invisible<R: Replica>(state: SystemState<R>) -> SystemState<R> {
+    SystemState { invisible: None, ..state }
 }
 
-fn step<R: Replica>(action: String, node: Option<NodeId>, after: &State<R>) -> Step {
+fn step<R: Replica>(action: String, node: Option<NodeId>, after: &SystemState<R>) -> Step {
     Step { action, view: node.map(|node| after.nodes[node.slot()].view.to_string()) }
 }
 
@@ -166,7 +166,8 @@ pub(crate) fn shrink<R: Replica>(system: &SystemModel<R>, actions: Vec<String>) 
                 from += size;
             }
         }
-        // After a successful removal, try this size again: removals that failed before may succeed.
+        // If this pass removed any actions, run another pass: a removal that failed earlier may work on the shorter
+        // trace. Otherwise halve the chunk size.
         size = if shorter { size.min(best.len() / 2).max(1) } else { size / 2 };
     }
     best
@@ -200,7 +201,7 @@ pub(crate) fn follow<R: Replica>(system: &SystemModel<R>, actions: &[String]) ->
 pub(crate) fn follow_with<R: Replica>(
     system: &SystemModel<R>,
     actions: &[String],
-    mut show: impl FnMut(&State<R>, &Action<R>),
+    mut show: impl FnMut(&SystemState<R>, &Action<R>),
 ) -> Followed {
     let mut state = start(system);
     let mut steps = Vec::new();

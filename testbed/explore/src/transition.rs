@@ -5,22 +5,22 @@ use std::sync::atomic::Ordering;
 
 use contract::{NodeId, Rejection, Replica, RequestId, Role};
 
-use crate::bounds::Request;
-use crate::invariants::{Invariant, InvariantHistory, check_journals, violation};
+use crate::bounds::NodeRequest;
+use crate::invariants::{Invariant, LeaderAndCommitHistory, check_journals, violation};
 use crate::model::SystemModel;
 use crate::network::fingerprint;
-use crate::node::{Input, Output, PeerOutput};
-use crate::state::{InputOutcome, NodeState, State};
+use crate::node::{NodeInput, NodeOutput, PeerOutput};
+use crate::state::{NodeState, NodeTransition, SystemState};
 use run::panics;
 
 impl<R: Replica> SystemModel<R> {
     /// Applies an input to a node and propagates its output.
     pub(crate) fn apply_input(
         &self,
-        next: &mut State<R>,
+        next: &mut SystemState<R>,
         me: NodeId,
-        input: &Input<R>,
-    ) -> Arc<InputOutcome<R>> {
+        input: &NodeInput<R>,
+    ) -> Arc<NodeTransition<R>> {
         let before = Arc::clone(&next.nodes[me.slot()]);
         let outcome = self.outcome_of(me, &before, input);
         next.nodes[me.slot()] = Arc::clone(&outcome.node_state);
@@ -41,8 +41,8 @@ impl<R: Replica> SystemModel<R> {
         &self,
         me: NodeId,
         node_state: &Arc<NodeState<R>>,
-        input: &Input<R>,
-    ) -> Arc<InputOutcome<R>> {
+        input: &NodeInput<R>,
+    ) -> Arc<NodeTransition<R>> {
         let key = (node_state.fingerprint, fingerprint(&(me, input)));
         self.memo.outcome(key, || self.compute_outcome(node_state, me, input))
     }
@@ -52,10 +52,10 @@ impl<R: Replica> SystemModel<R> {
         &self,
         node_state: &Arc<NodeState<R>>,
         me: NodeId,
-        input: &Input<R>,
-    ) -> InputOutcome<R> {
+        input: &NodeInput<R>,
+    ) -> NodeTransition<R> {
         let done = panics::catch(|| {
-            let mut out = Output::default();
+            let mut out = NodeOutput::default();
             let node = node_state.node.clone().handle(input, me, &self.config, &mut out);
             (NodeState::new(node), out)
         });
@@ -63,11 +63,11 @@ impl<R: Replica> SystemModel<R> {
             Ok((after, out)) => {
                 let wrote = !after.node.records().eq(node_state.node.records());
                 let writes = node_state.node.is_writing() || after.node.is_writing();
-                InputOutcome {
+                NodeTransition {
                     idle: after.fingerprint == node_state.fingerprint
                         && out.sent.is_empty()
                         && out.answers.is_empty(),
-                    is_invisible: !wrote && !writes && out == Output::default(),
+                    is_invisible: !wrote && !writes && out == NodeOutput::default(),
                     wrote,
                     node_state: self.memo.intern(after),
                     out: Ok(out),
@@ -76,7 +76,7 @@ impl<R: Replica> SystemModel<R> {
             Err(caught) => {
                 let message = format!("{me} failed at {}: {}", caught.place, caught.message);
                 let out = Err(violation(Invariant::Asserts, message));
-                InputOutcome {
+                NodeTransition {
                     idle: false,
                     is_invisible: false,
                     wrote: false,
@@ -88,8 +88,14 @@ impl<R: Replica> SystemModel<R> {
     }
 
     /// Applies a node's output to the invariants, the network and the clients.
-    pub(crate) fn propagate(&self, next: &mut State<R>, me: NodeId, before: &NodeState<R>, out: &Output<R>) {
-        if InvariantHistory::is_affected_by(out) {
+    pub(crate) fn propagate(
+        &self,
+        next: &mut SystemState<R>,
+        me: NodeId,
+        before: &NodeState<R>,
+        out: &NodeOutput<R>,
+    ) {
+        if LeaderAndCommitHistory::is_affected_by(out) {
             let node_state = &next.nodes[me.slot()];
             next.broken = next
                 .history
@@ -124,12 +130,18 @@ impl<R: Replica> SystemModel<R> {
     }
 
     /// Records the situations reached.
-    fn record_situations(&self, next: &State<R>, me: NodeId, before: &NodeState<R>, out: &Output<R>) {
+    fn record_situations(
+        &self,
+        next: &SystemState<R>,
+        me: NodeId,
+        before: &NodeState<R>,
+        out: &NodeOutput<R>,
+    ) {
         let leads = |node_state: &Arc<NodeState<R>>| node_state.view.role == Role::Leader;
         let answered = |read: bool| {
             let is_of_kind = |id: &RequestId| match self.config.request(*id) {
-                Request::Client(op) => op.is_read() == read,
-                Request::Operator(_) => false,
+                NodeRequest::Client(op) => op.is_read() == read,
+                NodeRequest::Operator(_) => false,
             };
             out.answers.iter().any(|(request, result)| result.is_ok() && is_of_kind(request))
         };

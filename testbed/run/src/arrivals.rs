@@ -34,7 +34,8 @@ impl Arrivals {
         let mean_gap = spec.clients_of(workload) as f64 / spec.workloads[workload].rate;
         let (mut branches_left, quiet): (Vec<_>, Vec<_>) =
             spec.branches().partition(|it| it.at < spec.quiet_from);
-        // Liveness is checked at the full rate, so a slowed pace ends with the faults.
+        // The liveness check needs the full request rate. If the rate is still reduced when the faults end, restore
+        // it at that time.
         let slowed = branches_left.last().filter(|last| last.pace < 1.0);
         branches_left.extend(slowed.map(|last| Branch {
             at: spec.quiet_from,
@@ -51,7 +52,8 @@ impl Arrivals {
         let mut from = self.latest;
         loop {
             let at = from + exponential_delay(self.mean_gap / self.pace, &mut self.draws);
-            // The process has no memory, so a wait that crosses a branch can start again there.
+            // A `Branch` changes the seed and the rate at a given time. If one comes before the drawn arrival, draw
+            // again from that time. This adds no bias, because Poisson arrivals are memoryless.
             let Some(branch) = self.branches_left.pop_if(|branch| branch.at < at) else {
                 return at.since(std::mem::replace(&mut self.latest, at));
             };

@@ -293,7 +293,9 @@ impl<'a> EnginePlan<'a> {
 impl fmt::Display for EnginePlan<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.to_spec(0).fmt(f)?;
-        let json = |machine| serde_json::to_string(&machine).expect("a machine always serialises to JSON");
+        let json = |machine| {
+            serde_json::to_string(&machine).expect("serialising a machine description to JSON cannot fail")
+        };
         self.machine.map_or(Ok(()), |machine| write!(f, "{MACHINE_PREFIX}{}", json(machine)))
     }
 }

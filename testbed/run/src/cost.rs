@@ -39,7 +39,7 @@ impl Cost {
     pub fn at_most(self, most: u64, until: Time) -> Expectation {
         let that = format!("{} / invoked <= {most}", self.measure)
             .parse()
-            .expect("a cost budget should parse as a claim");
+            .expect("the generated expression `<metric> / invoked <= <limit>` should parse");
         Expectation { name: self.signature(), that, from: Time::ZERO, until }
     }
 }

@@ -149,7 +149,7 @@ pub struct MinorityCounts {
 
 /// How often locks were taken.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct LockCounts {
+pub(crate) struct LockAcquisitionCounts {
     /// Times that a client acquired a lock.
     pub(crate) taken: u64,
     /// Of these, times that another client already held it.
@@ -158,7 +158,7 @@ pub(crate) struct LockCounts {
 
 /// The results of compare-and-sets, as clients saw them.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SwapCounts {
+pub(crate) struct CompareAndSetCounts {
     /// How many succeeded.
     pub(crate) done: u64,
     /// How many found an unexpected value.

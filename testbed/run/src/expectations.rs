@@ -12,11 +12,11 @@ use crate::spec::RunSpec;
 
 /// The samples at the bounds of the expectations' windows.
 #[derive(Default)]
-pub(crate) struct ExpectationSamples {
+pub(crate) struct MetricSnapshots {
     samples: BTreeMap<Time, Sample>,
 }
 
-impl ExpectationSamples {
+impl MetricSnapshots {
     /// Schedules a wake-up at each bound, except the start and the end of the run.
     pub(crate) fn schedule(spec: &RunSpec, system: &impl FaultTarget) -> Self {
         let bounds = spec.expectations.iter().flat_map(|expected| [expected.from, expected.until]);

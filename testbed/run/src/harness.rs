@@ -12,7 +12,7 @@ use timeline::{Blame, Recorder};
 use crate::context::{RunContext, RunResult};
 use crate::counts::Operations;
 use crate::coverage::Coverage;
-use crate::expectations::ExpectationSamples;
+use crate::expectations::MetricSnapshots;
 use crate::judge::{HistoryCheck, liveness};
 use crate::limit::{self, Ask, Exceeded, Unfinished};
 use crate::measure::Sample;
@@ -41,7 +41,7 @@ pub struct Harness<M> {
 }
 
 /// The reason why a run ended before its time.
-enum EarlyEnd {
+enum EarlyStopReason {
     Finding(Finding),
     /// The budget of events ran out. The text says so.
     Budget(String),
@@ -123,7 +123,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let alarms = Rc::clone(&self.alarms);
         let mut nemesis =
             Nemesis::of_spec(&self.spec, model, drift_bound, alarms, self.recorder.clone(), &system);
-        let mut expectations = ExpectationSamples::schedule(&self.spec, &system);
+        let mut expectations = MetricSnapshots::schedule(&self.spec, &system);
         let clock = self.world.clone();
         self.coverage.set_clock(Some(Box::new(move || (clock.now(), clock.stats().events))));
         let end = panics::catch(|| self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded));
@@ -135,20 +135,20 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             Err(_) => Some("An assertion fails"),
         };
         observe::end(&self.recorder, self.world.now(), last_line);
-        let end = end.unwrap_or_else(|panic| Some(EarlyEnd::Finding(system.finding_of_panic(&panic))));
+        let end = end.unwrap_or_else(|panic| Some(EarlyStopReason::Finding(system.finding_of_panic(&panic))));
         let verdict = match end {
-            Some(EarlyEnd::Limit(limit)) => {
+            Some(EarlyStopReason::Limit(limit)) => {
                 system.close();
                 return Err(Unfinished { limit, simulated: self.world.now(), is_over: false });
             }
-            Some(EarlyEnd::Finding(finding)) => Some(Verdict::Violation(finding)),
-            Some(EarlyEnd::Budget(what)) => Some(Verdict::Inconclusive { what }),
-            Some(EarlyEnd::Recovered) => None,
+            Some(EarlyStopReason::Finding(finding)) => Some(Verdict::Violation(finding)),
+            Some(EarlyStopReason::Budget(what)) => Some(Verdict::Inconclusive { what }),
+            Some(EarlyStopReason::Recovered) => None,
             None if system.owes_progress() => {
                 liveness(&self.spec, &self.records.borrow(), || system.describe_nodes())
             }
             None => {
-                // The system promises no progress, so the final read of all keys may stay unanswered.
+                // This system does not guarantee liveness, so do not require the final read of all keys to finish.
                 self.records.borrow_mut().audit_finished = None;
                 None
             }
@@ -160,9 +160,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         &mut self,
         system: &mut S,
         nemesis: &mut Nemesis,
-        expectations: &mut ExpectationSamples,
+        expectations: &mut MetricSnapshots,
         exceeded: &mut Ask<'_>,
-    ) -> Option<EarlyEnd> {
+    ) -> Option<EarlyStopReason> {
         let Self { spec, world, records, recorder, coverage, judge, .. } = self;
         let (spec, world, records): (&RunSpec, &World<M>, &RefCell<Records>) = (spec, world, records);
         system.start();
@@ -177,7 +177,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                         let fault_counts = |nemesis: &Nemesis| (nemesis.fired().len(), world.stats().crashes);
                         let before = fault_counts(nemesis);
                         nemesis.on_wake(wake, system);
-                        // Most alarms fire no fault, so the system need not be notified of them.
+                        // Most `Wake::Alarm` wake-ups inject no fault. Notify the system of one only if the fault
+                        // counts changed.
                         if wake != Wake::Alarm || fault_counts(nemesis) != before {
                             system.on_faults_changed(nemesis);
                         }
@@ -188,17 +189,17 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             if let Some(finding) =
                 system.finding().or_else(|| judge.check_new_events(&mut records.borrow_mut()))
             {
-                return Some(EarlyEnd::Finding(finding));
+                return Some(EarlyStopReason::Finding(finding));
             }
             if let Some((node, stop)) = nemesis.unexplained() {
                 observe::prompt(recorder, world.now(), *node, || "stops by itself".to_owned());
                 let message = format!("{node} stopped by itself: {}", stop.why);
-                return Some(EarlyEnd::Finding(Finding::of_run("node-stopped", message, Vec::new())));
+                return Some(EarlyStopReason::Finding(Finding::of_run("node-stopped", message, Vec::new())));
             }
             events += 1;
             if limit::is_due(events) {
                 if let Some(limit) = exceeded() {
-                    return Some(EarlyEnd::Limit(limit));
+                    return Some(EarlyStopReason::Limit(limit));
                 }
                 if interest.as_ref().is_some_and(|interest| interest.within.contains(&world.now())) {
                     coverage.count_measures(&sample(spec, world, &records.borrow(), system));
@@ -208,11 +209,11 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 .as_ref()
                 .is_some_and(|interest| interest.is_over(world.now(), spec, &records.borrow()))
             {
-                return Some(EarlyEnd::Recovered);
+                return Some(EarlyStopReason::Recovered);
             }
             if events > spec.events {
                 let what = format!("the budget of {} events ended at {}", spec.events, world.now());
-                return Some(EarlyEnd::Budget(what));
+                return Some(EarlyStopReason::Budget(what));
             }
         }
         None
@@ -223,7 +224,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         self,
         mut system: S,
         nemesis: Nemesis,
-        expectations: &ExpectationSamples,
+        expectations: &MetricSnapshots,
         verdict: Option<Verdict>,
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
@@ -239,7 +240,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         fired.extend(system.fired());
         fired.sort_by_key(|fired| fired.at);
         let lost_writes = system.lost_writes();
-        // Free the memory of nodes and disks before the history check, which may need it.
+        // Drop the simulated nodes and disks first, because the history check can use a lot of memory.
         drop((system, nemesis, world));
         let checked = judge.finish(verdict, records, &order, exceeded);
         let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;

@@ -29,17 +29,18 @@ pub(crate) enum HistoryCheck {
     /// Checks transactions against an isolation level after the run.
     Transactions(Level),
     /// Checks operations against a program's own model after the run.
-    Model(ModelCheck, Budget),
+    Model(HistoryCheckFn, Budget),
 }
 
 /// Checks a history that the closure owns.
-pub(crate) type ModelCheck = Box<dyn FnOnce(Budget, &Recorder, &mut Ask<'_>) -> Result<Verdict, Exceeded>>;
+pub(crate) type HistoryCheckFn =
+    Box<dyn FnOnce(Budget, &Recorder, &mut Ask<'_>) -> Result<Verdict, Exceeded>>;
 
 /// Creates the check for a history of operations on an object whose first state is `initial`.
 pub(crate) fn model_check<S: Spec + 'static>(
     history: Rc<RefCell<History<S::Op, S::Ret>>>,
     initial: S,
-) -> ModelCheck {
+) -> HistoryCheckFn {
     Box::new(move |budget, recorder, exceeded| {
         linearizable(&history.borrow(), &initial, budget, &[], recorder, exceeded)
     })
@@ -244,7 +245,7 @@ fn isolation_finding<A: Debug>(
         let blame = Blame::of_anomaly(level.name(), anomaly, index);
         timeline.blame(blame);
     });
-    // The evidence lists the anomaly's sentences, then the transactions that they mention.
+    // The evidence is the anomaly's explanation, one clause per line, followed by the transactions involved.
     let sentences = anomaly.sentence.split("; ").map(str::to_owned);
     let lines = anomaly.transactions.iter().map(|number| line(*number, &transactions[*number as usize]));
     let (kind, among) = (anomaly.kind, anomaly.transactions.len());
@@ -272,7 +273,7 @@ mod tests {
     use crate::records::TransactionActions;
 
     #[test]
-    fn writes_of_open_transactions_may_be_read() {
+    fn reading_a_write_of_an_unfinished_transaction_is_not_a_violation() {
         let append = || TransactionActions::Lists(vec![lists::Action::Append { key: 1, value: 7 }]);
         let read = TransactionActions::Lists(vec![lists::Action::Read { key: 1, values: vec![7] }]);
         let mut records = Records::new(Time::ZERO);
@@ -280,7 +281,7 @@ mod tests {
         records.begin_transaction(Time(20), ClientId(2), 0, TransactionActions::Lists(Vec::new()));
         records.end_transaction(Time(30), ClientId(2), Outcome::Committed, read);
         let Verdict::Violation(finding) = transactions(&mut records, Level::StrongSnapshotIsolation) else {
-            panic!("reading a value without a recorded append should be a violation");
+            panic!("reading a value that no recorded transaction appended should be a violation");
         };
         assert_eq!(finding.signature, "isolation/garbage read");
         records.close();

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn error_names_limit_and_simulated_time() {
+    fn limit_error_message_includes_the_limit_and_the_simulated_time() {
         let message =
             |limit, is_over| Unfinished { limit, simulated: Time(1_500_000_000), is_over }.to_string();
         assert_eq!(

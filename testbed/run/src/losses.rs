@@ -8,31 +8,31 @@ use std::collections::VecDeque;
 use contract::{Effect, Index, JournalRecord, LogShape, NodeId, Replica, Time, Token, View};
 
 /// Tracks the writes that a node must keep, since its start.
-pub(crate) struct LossDetector<R: Replica> {
+pub(crate) struct LostWriteDetector<R: Replica> {
     /// Whether the log is a chain. Only then does an index imply all entries up to it.
     is_chain: bool,
     /// Writes that are not durable yet, oldest first.
     pending: VecDeque<PendingWrite<R>>,
-    durable: JournalContent<R>,
+    durable: JournalWriteSummary<R>,
     down_since: Option<Time>,
 }
 
 struct PendingWrite<R: Replica> {
     token: Token,
-    written: JournalContent<R>,
+    written: JournalWriteSummary<R>,
     /// The first message that the replica sent after this write without waiting for it.
     early: Option<Box<(NodeId, R::Message)>>,
 }
 
 /// The journal content of one or more writes.
-struct JournalContent<R: Replica> {
+struct JournalWriteSummary<R: Replica> {
     /// Their last entry that has not been replaced since.
     upto: Index,
     /// Their last record that must never be forgotten.
     state: Option<Box<R::Record>>,
 }
 
-impl<R: Replica> JournalContent<R> {
+impl<R: Replica> JournalWriteSummary<R> {
     /// Describes the part that a replica lacks after recovering from these records.
     fn missing(&self, view: &View, recovered: &[R::Record]) -> Option<String> {
         let (first, last) = (view.last.index.next(), self.upto);
@@ -45,9 +45,9 @@ impl<R: Replica> JournalContent<R> {
     }
 }
 
-impl<R: Replica> LossDetector<R> {
+impl<R: Replica> LostWriteDetector<R> {
     pub(crate) fn new(log: LogShape) -> Self {
-        let durable = JournalContent { upto: Index::ZERO, state: None };
+        let durable = JournalWriteSummary { upto: Index::ZERO, state: None };
         Self { is_chain: log == LogShape::Chain, pending: VecDeque::new(), durable, down_since: None }
     }
 
@@ -74,7 +74,11 @@ impl<R: Replica> LossDetector<R> {
             upto = entries.next_back().unwrap_or(first);
         }
         let state = records.iter().rfind(|record| record.is_hard_state()).cloned().map(Box::new);
-        self.pending.push_back(PendingWrite { token, written: JournalContent { upto, state }, early: None });
+        self.pending.push_back(PendingWrite {
+            token,
+            written: JournalWriteSummary { upto, state },
+            early: None,
+        });
     }
 
     /// Discards the entries after `last`. The replica truncated them, so no crash can lose them.
@@ -103,7 +107,7 @@ impl<R: Replica> LossDetector<R> {
     /// Handles a node's start. Returns a sentence about any write that it lost.
     pub(crate) fn started(&mut self, node: NodeId, view: &View, recovered: &[R::Record]) -> Option<String> {
         let pending = std::mem::take(&mut self.pending);
-        let kept = JournalContent { upto: self.durable.upto.min(view.last.index), state: None };
+        let kept = JournalWriteSummary { upto: self.durable.upto.min(view.last.index), state: None };
         let durable = std::mem::replace(&mut self.durable, kept);
         let at = self.down_since.take()?;
         if let Some(what) = durable.missing(view, recovered) {

@@ -13,7 +13,9 @@ use sim::WorldStats;
 
 pub use crate::compat::{Measure, Moment};
 pub use crate::counts::MinorityCounts;
-use crate::counts::{Availability, LockCounts, Operations, Seen, Storage, SwapCounts, TransactionCounts};
+use crate::counts::{
+    Availability, CompareAndSetCounts, LockAcquisitionCounts, Operations, Seen, Storage, TransactionCounts,
+};
 use crate::words::{Compare, NoPredicate, words};
 
 /// The state of the live nodes at one moment.
@@ -58,15 +60,15 @@ pub struct Sample {
     /// The number of the first group's leader, or 0 if it has none.
     pub(crate) leader: u64,
     /// The results of compare-and-sets.
-    pub(crate) swaps: SwapCounts,
+    pub(crate) swaps: CompareAndSetCounts,
     /// How often locks were taken.
-    pub(crate) locks: LockCounts,
+    pub(crate) locks: LockAcquisitionCounts,
     /// The total file size on the fullest disk.
     pub(crate) disk_bytes: u64,
 }
 
 /// A named number of a [`Sample`].
-pub(crate) struct SampleMeasure {
+pub(crate) struct MetricDefinition {
     pub(crate) name: &'static str,
     about: &'static str,
     pub(crate) is_gauge: bool,
@@ -80,9 +82,9 @@ macro_rules! measures {
         later: $($later_gauge:literal $later_name:literal $later_about:literal |$later_sample:ident| $later_of:expr;)*
     ) => {
         /// All measures. The first ones are those of [`MEASURES`].
-        pub(crate) const SAMPLE_MEASURES: &[SampleMeasure] = &[
-            $(SampleMeasure { name: $name, about: $about, is_gauge: $gauge, of: |$sample| $of },)*
-            $(SampleMeasure { name: $later_name, about: $later_about, is_gauge: $later_gauge, of: |$later_sample| $later_of },)*
+        pub(crate) const SAMPLE_MEASURES: &[MetricDefinition] = &[
+            $(MetricDefinition { name: $name, about: $about, is_gauge: $gauge, of: |$sample| $of },)*
+            $(MetricDefinition { name: $later_name, about: $later_about, is_gauge: $later_gauge, of: |$later_sample| $later_of },)*
         ];
 
         /// The measures that a [`Moment`] provides. [`described`] lists all measures.
@@ -145,7 +147,8 @@ pub fn described() -> impl Iterator<Item = (&'static str, &'static str)> + Clone
 /// Returns a measure's value between two samples.
 pub(crate) fn between(name: &str, from: &Sample, until: &Sample) -> u64 {
     let measure = SAMPLE_MEASURES.iter().find(|measure| measure.name == name);
-    let SampleMeasure { is_gauge, of, .. } = measure.expect("a parsed claim should name only known measures");
+    let MetricDefinition { is_gauge, of, .. } =
+        measure.expect("the metric name should be known: it was validated during parsing");
     of(until) - if *is_gauge { 0 } else { of(from) }
 }
 
@@ -248,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn claims_round_trip_and_report_parse_errors() {
+    fn metric_comparisons_round_trip_and_invalid_ones_give_parse_errors() {
         for text in ["answered == 0", "peer-messages / answered <= 12.5", "leaders > 0"] {
             let claim: Claim = text.parse().expect(text);
             assert_eq!(claim.to_string(), text);
@@ -260,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn counters_span_window_and_gauges_use_its_end() {
+    fn counters_are_measured_as_deltas_and_gauges_as_final_values() {
         let at = |answered, leaders| Moment {
             operations: Operations { answered, ..Operations::default() },
             gauges: Gauges { leaders, ..Gauges::default() },

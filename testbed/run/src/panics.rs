@@ -87,7 +87,8 @@ pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Caught> {
     let done = catch_unwind(AssertUnwindSafe(work));
     CATCHING.set(false);
     done.map_err(|_| {
-        // `resume_unwind` skips the panic hook, so no panic may have been recorded.
+        // The panic hook records each panic, but `resume_unwind` bypasses the hook. Fall back to a placeholder if
+        // nothing was recorded.
         let last = PANICS.with_borrow(|[last, _]| last.clone());
         let unknown = || ("an unknown place".to_owned(), "no message".to_owned());
         let (place, message) = last.unwrap_or_else(unknown);
@@ -100,16 +101,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn panic_signature_has_file_and_masked_message() {
+    fn panic_signature_has_the_file_and_the_message_without_numbers() {
         let failed = |index: u64| {
             catch(|| assert!(index > 90, "entry {index} is gone")).expect_err("the assertion should panic")
         };
         let (one, other) = (failed(7), failed(89));
         assert_eq!(one.signature(), "assertion/testbed/run/src/panics.rs: entry # is gone");
         assert_eq!(one.signature(), other.signature(), "numbers should not affect the signature");
-        let elsewhere = catch(|| assert_eq!(1, 2, "one is two")).expect_err("the assertion should panic");
+        let elsewhere =
+            catch(|| assert_eq!(1, 2, "deliberate test failure")).expect_err("the assertion should panic");
         assert!(
-            elsewhere.signature().ends_with(": assertion `left == right` failed: one is two"),
+            elsewhere.signature().ends_with(": assertion `left == right` failed: deliberate test failure"),
             "{}",
             elsewhere.signature()
         );

@@ -12,7 +12,7 @@ use contract::{ClientId, GroupId, History, OpId, Outcome, Time};
 use hdrhistogram::Histogram;
 use timeline::{Blame, Recorder};
 
-use crate::counts::{Availability, Operations, SwapCounts, TransactionCounts};
+use crate::counts::{Availability, CompareAndSetCounts, Operations, TransactionCounts};
 use crate::lock_holders::LockHolders;
 use crate::observe;
 use crate::report::{Finding, Latency};
@@ -41,7 +41,7 @@ pub struct Records {
     /// Operations given up.
     pub unknown: u64,
     /// The results of compare-and-sets.
-    pub(crate) swaps: SwapCounts,
+    pub(crate) swaps: CompareAndSetCounts,
     /// The holders of each lock.
     pub(crate) lock_holders: LockHolders,
     /// Counters of transactions.
@@ -125,7 +125,7 @@ impl Records {
             answered: 0,
             answered_in_quiet: 0,
             unknown: 0,
-            swaps: SwapCounts::default(),
+            swaps: CompareAndSetCounts::default(),
             lock_holders: LockHolders::default(),
             counts: TransactionCounts::default(),
             writes_in_flight: 0,

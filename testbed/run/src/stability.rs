@@ -36,14 +36,15 @@ impl Connectivity {
     /// Computes the connectivity under the active faults. `reaches` returns whether two nodes are up, and the link from
     /// the first to the second works.
     pub fn under_faults(nemesis: &Nemesis, nodes: u16, reaches: impl Fn(NodeId, NodeId) -> bool) -> Self {
-        // Only partitions and restarts leave a leader undisturbed. Other faults may cause any number of elections.
+        // Require a stable leader only if every active fault is a partition or a restart. Other faults may
+        // legitimately cause any number of elections.
         let is_clean =
             nemesis.in_force().all(|kind| kind == Kind::Partition || kind.info().length == Length::Restart);
         let (nodes, memberships) = ((1..=nodes).map(NodeId), nemesis.memberships());
         let is_connected = |node: &NodeId| {
             let talks = |other| reaches(*node, other) && reaches(other, *node);
-            // In a partial partition, a node that does not hear the leader can depose it through a third one. Not every
-            // protocol prevents that (Ng, Haridi and Carbone, *Omni-Paxos*, Table 1).
+            // In a partial partition, a node that is cut off from the leader can still depose it by contacting the
+            // leader's followers. Not every protocol prevents that (Ng, Haridi and Carbone, *Omni-Paxos*, Table 1).
             let intrudes = |from| !talks(from) && nodes.clone().any(|to| talks(to) && reaches(from, to));
             !nodes.clone().any(intrudes)
                 && memberships

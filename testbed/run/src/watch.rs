@@ -13,7 +13,7 @@ use timeline::{Blame, Recorder, Timeline};
 
 pub use crate::counts::Seen;
 use crate::coverage::{Coverage, GroupCoverage};
-use crate::losses::LossDetector;
+use crate::losses::LostWriteDetector;
 use crate::monitor::{self, Monitor};
 use crate::observe;
 use crate::order::{OperationOrder, RequestOf};
@@ -34,7 +34,7 @@ const UNSEEN: View = View {
     broken: None,
 };
 
-struct WatchState<R: Replica> {
+struct GroupMonitoringState<R: Replica> {
     /// By name.
     monitors: Vec<(String, Box<dyn Monitor<R>>)>,
     stability: StabilityMonitor,
@@ -50,7 +50,7 @@ struct WatchState<R: Replica> {
     /// Each node's latest view. It is kept only if a condition is awaited.
     views: Vec<View>,
     /// Per node.
-    loss_detectors: Vec<LossDetector<R>>,
+    loss_detectors: Vec<LostWriteDetector<R>>,
     /// The latest [`LOSSES_MAX`] acknowledged writes that crashes took, oldest first.
     losses: Vec<String>,
     /// `None` if the order is not collected.
@@ -61,7 +61,7 @@ struct WatchState<R: Replica> {
 pub struct Watch<R: Replica> {
     group: GroupId,
     log: LogShape,
-    state: RefCell<WatchState<R>>,
+    state: RefCell<GroupMonitoringState<R>>,
     /// The conditions that faults wait for.
     awaited: Vec<Predicate>,
     records: Rc<RefCell<Records>>,
@@ -97,12 +97,12 @@ impl<R: Replica> Watch<R> {
         records: Rc<RefCell<Records>>,
         world: Surroundings,
     ) -> Self {
-        // Skip monitors whose invariant does not apply to this shape of log.
+        // Skip monitors that do not apply to the protocol's kind of log (Raft-style chain or Paxos-style slots).
         let names: BTreeSet<&String> = monitors.iter().collect();
         let monitors = names
             .into_iter()
             .filter_map(|name| Some((name.clone(), monitor::with_log_shape(log, name, nodes)?)));
-        let state = WatchState {
+        let state = GroupMonitoringState {
             monitors: monitors.collect(),
             stability: StabilityMonitor::default(),
             finding: None,
@@ -112,7 +112,7 @@ impl<R: Replica> Watch<R> {
             leaderless_since: Some(Time::ZERO),
             logs: vec![(Index::ZERO, Index::ZERO); nodes],
             views: vec![UNSEEN; nodes],
-            loss_detectors: (0..nodes).map(|_| LossDetector::new(log)).collect(),
+            loss_detectors: (0..nodes).map(|_| LostWriteDetector::new(log)).collect(),
             losses: Vec::new(),
             order: None,
         };
@@ -182,7 +182,7 @@ impl<R: Replica> Watch<R> {
     }
 
     fn now(&self) -> Time {
-        (self.world.borrow().as_ref().expect("the watch was used after close").clock)()
+        (self.world.borrow().as_ref().expect("Watch::now was called after Watch::close").clock)()
     }
 
     /// Records that a node went down.
@@ -284,7 +284,7 @@ impl<R: Replica> Watch<R> {
     fn count_effects(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]) -> bool {
         let state = &mut *self.state.borrow_mut();
         let mut acts = false;
-        // A chain is truncated if its end moves back, or if a new entry overwrites an existing index.
+        // A Raft-style log was truncated if its last index decreased, or if a new entry overwrites an existing index.
         let mut cuts = after.last.index < before.last.index;
         for effect in effects {
             match effect {
@@ -322,7 +322,8 @@ impl<R: Replica> Watch<R> {
 
     #[cold]
     fn report_violation(&self, first: &mut Option<Finding>, invariant: &str, message: String) {
-        // Mark the timeline at once: the run stops only after the next event, which may be at another node.
+        // Record the violation on the timeline immediately. The run handles one more event before it stops, and
+        // marking the timeline then could blame the wrong node.
         self.record(|timeline, _| timeline.blame(Blame::of_law(invariant, &message)));
         first.get_or_insert_with(|| Finding::of_monitor(invariant, message));
     }

@@ -58,7 +58,11 @@ pub(crate) const COMPARES: [(&str, Compare); 6] = [
 ];
 
 pub(crate) fn name_of<T: PartialEq>(table: &[(&'static str, T)], value: &T) -> &'static str {
-    table.iter().find(|(_, known)| known == value).expect("the table should name every value").0
+    table
+        .iter()
+        .find(|(_, known)| known == value)
+        .expect("every value should have an entry in its name table")
+        .0
 }
 
 /// An error in the text of a predicate.

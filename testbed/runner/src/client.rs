@@ -19,7 +19,7 @@ use crate::session::{ARRIVAL, Env, FinishedRequest, Session, WireMessage};
 pub use run::records::Records;
 
 /// One client.
-pub(crate) struct Client<M> {
+pub(crate) struct KvClientDriver<M> {
     me: ClientId,
     env: Env<M>,
     session: Session<M>,
@@ -37,7 +37,7 @@ pub(crate) struct Client<M> {
     queued: VecDeque<u64>,
 }
 
-impl<M: WireMessage> Client<M> {
+impl<M: WireMessage> KvClientDriver<M> {
     /// Starts a client on a workload. `retries` says whether the protocol deduplicates
     /// retried requests.
     pub(crate) fn start(
@@ -110,7 +110,7 @@ impl<M: WireMessage> Client<M> {
             None => Outcome::Unknown,
         };
         let AnyRequest::Kv(op) = ask else {
-            unreachable!("a key-value client sent the foreign request {ask}")
+            unreachable!("a key-value client sent {ask}, which is not a key-value request")
         };
         self.ops.learn(&op, &outcome, &self.records);
         self.records.borrow_mut().complete(self.env.now(), self.me, under_way, outcome);

@@ -4,17 +4,17 @@ use contract::{Address, ClientId, Response, TimerId};
 use run::RunSpec;
 use run::records::SharedRecords;
 
-use crate::client::Client;
+use crate::client::KvClientDriver;
 use crate::service::AnyAnswer;
 use crate::session::{Env, WireMessage};
 use crate::transaction::operator::maintenance_tasks;
-use crate::transaction::{self, Link, StoreState};
+use crate::transaction::{self, AsyncSession, SharedStoreMetadata};
 
 /// A client of either kind of store, or an operator.
 pub(crate) enum AnyClient<M> {
-    Operations(Box<Client<M>>),
+    Operations(Box<KvClientDriver<M>>),
     /// A client whose tasks receive events through this link.
-    Tasks(Link<M>),
+    Tasks(AsyncSession<M>),
 }
 
 impl<M: WireMessage> AnyClient<M> {
@@ -26,12 +26,12 @@ impl<M: WireMessage> AnyClient<M> {
         retries: bool,
         records: &SharedRecords,
     ) -> Vec<Self> {
-        let store = spec.transactions.clone().map(StoreState::new);
+        let store = spec.transactions.clone().map(SharedStoreMetadata::new);
         let client = |me: ClientId| {
             let index = me.slot() % spec.workloads.len();
             let (me, work) = ((me, env(me)), &spec.workloads[index]);
             match &store {
-                None => Self::Operations(Box::new(Client::start(me, spec, work, retries, records))),
+                None => Self::Operations(Box::new(KvClientDriver::start(me, spec, work, retries, records))),
                 Some(store) => Self::Tasks(transaction::client::start(me, spec, store, work, records)),
             }
         };

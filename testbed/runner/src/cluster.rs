@@ -25,7 +25,7 @@ use storage::journal::JournalOptions;
 
 use crate::clients::AnyClient;
 use crate::engine::{self, AnyEngine, AnyOptions};
-use crate::minority::MinorityTracker;
+use crate::minority::MinorityRequestTracker;
 use crate::service::AnyService;
 use crate::transaction::operator::maintenance_tasks;
 
@@ -56,7 +56,7 @@ struct ProtocolCluster<R: Replica> {
     /// One for each group.
     watches: Vec<Rc<Watch<R>>>,
     servers: Vec<Option<Server<R>>>,
-    minority: MinorityTracker,
+    minority: MinorityRequestTracker,
     /// The statistics of hosts that have crashed.
     past: HostStats,
     clients: Vec<AnyClient<R::Message>>,
@@ -230,9 +230,13 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
                     server.on_disconnect(peer, stream);
                 }
             }
-            Event::Disconnect { .. } => unreachable!("streams exist only between servers"),
+            Event::Disconnect { .. } => {
+                unreachable!("a Disconnect event should only occur between two servers")
+            }
             Event::Control(_) | Event::DiskOp { .. } => {
-                unreachable!("control and disk events never reach servers or clients")
+                unreachable!(
+                    "the simulator should never deliver Control or DiskOp events to a server or a client"
+                )
             }
         }
     }
@@ -404,7 +408,8 @@ impl<R: Replica> FaultTarget for ProtocolCluster<R> {
     }
 
     fn steps(&self, node: NodeId, to: &Membership) -> Vec<Membership> {
-        // An earlier change may have failed in some groups, so each group starts from its own membership.
+        // An earlier membership change may have failed in some groups, so plan the change separately from each
+        // group's current membership.
         let others = (1..self.watches.len() as u32).map(GroupId);
         let others = others.filter_map(|group| self.servers[node.slot()].as_ref()?.membership(group));
         let starts = [FaultTarget::membership(self)].into_iter().chain(others);
@@ -451,8 +456,8 @@ pub fn run<R: Replica>(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    // Naming the message that caused a finding costs a copy of every message, so only a watched run does it at once.
-    // An unwatched run with such a finding is repeated with copying on.
+    // To report which message caused a violation, the run must clone every message. That is slow, so only a traced or
+    // recorded run clones from the start. Other runs are repeated with cloning if they need it.
     let (is_watched, is_hunted) = (context.is_watched(), context.coverage.is_on());
     let mut repeat = RunContext::default();
     repeat.keep_history = context.keep_history;
@@ -487,8 +492,8 @@ fn run_once<R: Replica>(
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
     let profile = R::profile(&protocol);
-    let operators =
-        u16::try_from(maintenance_tasks(spec).len()).expect("the number of operators should fit in 16 bits");
+    let operators = u16::try_from(maintenance_tasks(spec).len())
+        .expect("the number of maintenance tasks should fit in 16 bits");
     let harness = Harness::new(spec, context, operators, || None);
     let groups = spec.transactions.as_ref().map_or(1, |transactions| 1 + transactions.groups());
     let watches: Vec<_> =
@@ -515,7 +520,7 @@ fn run_once<R: Replica>(
         world: harness.world.clone(),
         watches,
         servers: (0..spec.world.nodes).map(|_| None).collect(),
-        minority: MinorityTracker::default(),
+        minority: MinorityRequestTracker::default(),
         past: HostStats::default(),
         clients: Vec::new(),
         retries_are_safe: profile.retries_are_safe,

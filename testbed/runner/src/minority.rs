@@ -10,14 +10,14 @@ use run::measure::MinorityCounts;
 
 /// Tracks which servers are cut off, and the requests to them.
 #[derive(Debug, Default)]
-pub(crate) struct MinorityTracker {
+pub(crate) struct MinorityRequestTracker {
     cut_off: BTreeSet<NodeId>,
     /// By server and client: the number of the latest request since the server was cut off.
     asked: BTreeMap<(NodeId, ClientId), u64>,
     pub(crate) counts: MinorityCounts,
 }
 
-impl MinorityTracker {
+impl MinorityRequestTracker {
     /// Recomputes which servers reach a quorum in both directions, after links were cut or healed.
     pub(crate) fn update_links(
         &mut self,
@@ -53,17 +53,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_requests_within_a_partition_are_counted() {
+    fn only_requests_to_the_minority_during_a_partition_are_counted() {
         let members = Membership { voters: (1..=3).map(NodeId).collect(), ..Membership::default() };
         let (n1, n2, client) = (NodeId(1), NodeId(2), ClientId(1));
-        let mut minority = MinorityTracker::default();
+        let mut minority = MinorityRequestTracker::default();
         minority.asked(n1, client, 1);
         minority.update_links(3, &members, |from, to| from != n1 && to != n1);
         minority.answered(n1, client, 1);
         assert_eq!(
             minority.counts,
             MinorityCounts::default(),
-            "a request from before the partition should not count"
+            "a request sent before the partition began should not be counted"
         );
         minority.asked(n1, client, 2);
         minority.asked(n2, client, 2);
@@ -71,7 +71,7 @@ mod tests {
         assert_eq!(
             (minority.counts.asked, minority.counts.answered),
             (1, 0),
-            "requests to n2 should not count: it reaches a majority"
+            "requests to n2 should not be counted: n2 is on the majority side of the partition"
         );
         minority.answered(n1, client, 2);
         assert_eq!((minority.counts.asked, minority.counts.answered), (1, 1));
@@ -81,14 +81,14 @@ mod tests {
         assert_eq!(
             (minority.counts.asked, minority.counts.answered),
             (2, 1),
-            "an answer after the partition should not count"
+            "an answer sent after the partition healed should not be counted"
         );
     }
 
     #[test]
-    fn server_with_one_way_links_is_cut_off() {
+    fn server_that_can_receive_but_not_send_counts_as_partitioned() {
         let members = Membership { voters: (1..=3).map(NodeId).collect(), ..Membership::default() };
-        let mut minority = MinorityTracker::default();
+        let mut minority = MinorityRequestTracker::default();
         minority.update_links(3, &members, |from, _| from != NodeId(1));
         minority.asked(NodeId(1), ClientId(1), 1);
         minority.asked(NodeId(2), ClientId(1), 1);

@@ -15,7 +15,7 @@ type OpOf<S> = <S as Service>::Op;
 
 /// Stores a request or an answer inline. Large ones are boxed instead, because every packet is as large as the largest
 /// variant.
-type InlineValue<T> = T;
+type UnboxedValue<T> = T;
 
 macro_rules! services {
     ($($name:ident $held:ident $service:ty: $of:expr;)*) => {
@@ -48,7 +48,7 @@ macro_rules! services {
                         return Self::$name(service);
                     }
                 )*
-                unreachable!("the last service in the table should accept every spec")
+                unreachable!("no service matched the run's configuration, not even the default service")
             }
         }
 
@@ -145,12 +145,12 @@ macro_rules! services {
     };
 }
 
-// Each line has a variant, the wrapper of its requests and answers, the service's type and its constructor.
-// The first constructor that returns `Some` wins, so the default service comes last.
+// Each entry has an enum variant, the wrapper type for requests and answers, the service's type and its constructor.
+// The first constructor that returns `Some` is used, so the default service comes last.
 services! {
     Percolator Box protocols::PercolatorService: |spec, group| {
         let regions = spec.transactions.as_ref()?.regions();
         Some(protocols::PercolatorService::new(spec.bugs, group, regions))
     };
-    Kv InlineValue KvService: |spec, _| Some(KvService { bugs: spec.bugs });
+    Kv UnboxedValue KvService: |spec, _| Some(KvService { bugs: spec.bugs });
 }

@@ -154,7 +154,8 @@ impl<M: WireMessage> Session<M> {
     }
 
     fn send(&mut self, slot: usize) {
-        let call = self.calls[slot].as_mut().expect("send called for an empty request slot");
+        let call =
+            self.calls[slot].as_mut().expect("Session::send was called for a slot with no pending request");
         call.server = self.leaders[&call.group];
         let request = Request { client: self.me, seq: call.seq, op: call.ask.clone() };
         self.records.borrow_mut().counts.requests += 1;
@@ -166,9 +167,11 @@ impl<M: WireMessage> Session<M> {
 
     /// Moves on from an unresponsive server, unless another request has already done so.
     fn try_next_server(&mut self, slot: usize) {
-        let call = self.calls[slot].as_ref().expect("a timer fired for an empty request slot");
-        let leader =
-            self.leaders.get_mut(&call.group).expect("a group with a request should have a presumed leader");
+        let call = self.calls[slot].as_ref().expect("a timer fired for a slot with no pending request");
+        let leader = self
+            .leaders
+            .get_mut(&call.group)
+            .expect("the session should have a leader guess for every group with a pending request");
         if *leader == call.server {
             *leader = NodeId::new(leader.0 % self.nodes + 1);
         }
@@ -176,7 +179,7 @@ impl<M: WireMessage> Session<M> {
 
     fn end(&mut self, slot: usize, answer: Option<AnyAnswer>) -> FinishedRequest {
         let PendingRequest { seq, group, ask, .. } =
-            self.calls[slot].take().expect("end called for an empty request slot");
+            self.calls[slot].take().expect("Session::end was called for a slot with no pending request");
         self.env.cancel_timer(retry_timer(slot));
         self.env.cancel_timer(timeout_timer(slot));
         self.records.borrow_mut().request_ended(group, !AnyService::is_read(&ask));

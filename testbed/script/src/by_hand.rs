@@ -143,7 +143,7 @@ impl<R: Replica> Host<R> {
                     survivors -= 1;
                     self.store(records);
                 }
-                // A pending purge is lost, and does not count as a survivor.
+                // The crash discards a pending purge. Only record writes count towards `survivors`.
                 Some(Write::Purge { .. }) => {}
                 None => break,
             }

@@ -9,7 +9,7 @@ use protocols::any::{AnyMessage, AnyReplica};
 use timeline::Stage;
 
 use crate::by_hand::{Fx, Host, Outgoing};
-use crate::output::{OutgoingDisplay, show};
+use crate::output::{OutgoingMessageDisplay, show};
 use crate::protocol::Protocol;
 
 pub(crate) type Link = (NodeId, NodeId);
@@ -60,7 +60,7 @@ impl ScriptCluster {
     }
 
     pub(crate) fn host(&mut self, id: NodeId) -> &mut Host<AnyReplica> {
-        self.hosts.get_mut(&id).expect("node ids are checked against the cluster's size when they are parsed")
+        self.hosts.get_mut(&id).expect("the node should exist: its id was validated during parsing")
     }
 
     /// Prints an event and the replica's effects, and queues the messages that it sent.
@@ -91,7 +91,8 @@ impl ScriptCluster {
                     self.streams.extend([(id, to), (to, id)]);
                 }
             } else if self.streams.remove(&(id, to)) {
-                // The break reaches the peer after the messages queued before it. Messages from the peer are lost.
+                // This node closed the connection. Drop the messages in flight from the peer. The peer still receives
+                // the messages already sent to it, followed by the close notice.
                 self.lose((to, id), usize::MAX);
             } else {
                 // The stream is already closed, so the peer needs no second notice.
@@ -106,8 +107,8 @@ impl ScriptCluster {
         let queue = self.links.entry((from, to)).or_default();
         for outgoing in queue.drain(..count.min(queue.len())) {
             self.stage.step();
-            self.stage.lose(from, to, OutgoingDisplay(&outgoing).to_string());
-            let _ = writeln!(self.output, "{from}->{to} lost: {}", OutgoingDisplay(&outgoing));
+            self.stage.lose(from, to, OutgoingMessageDisplay(&outgoing).to_string());
+            let _ = writeln!(self.output, "{from}->{to} lost: {}", OutgoingMessageDisplay(&outgoing));
         }
     }
 
@@ -169,7 +170,8 @@ impl ScriptCluster {
         let host = self.host(id);
         let before = host.replica().view();
         let Some((token, effects)) = host.complete_write() else { return false };
-        // Messages beyond those of the new effects were waiting for this write.
+        // If the outbox has more messages than `effects` just added, the extra ones were held back until this write
+        // was durable.
         let released = host.outbox.len() > effects.iter().filter(|effect| goes_to_outbox(effect)).count();
         self.queue_outbox(id);
         if released || !effects.is_empty() {
@@ -198,8 +200,8 @@ impl ScriptCluster {
             };
             if self.is_cut((from, to)) || self.down.contains(&to) {
                 self.stage.step();
-                self.stage.lose(from, to, OutgoingDisplay(&outgoing).to_string());
-                let _ = writeln!(self.output, "{from}->{to} lost: {}", OutgoingDisplay(&outgoing));
+                self.stage.lose(from, to, OutgoingMessageDisplay(&outgoing).to_string());
+                let _ = writeln!(self.output, "{from}->{to} lost: {}", OutgoingMessageDisplay(&outgoing));
                 continue;
             }
             let Outgoing::Message(message) = outgoing else {
@@ -241,10 +243,8 @@ impl ScriptCluster {
         self.crash(id);
         self.stage.step();
         self.stage.now(|timeline, at| timeline.up(at, id));
-        let host = self
-            .hosts
-            .remove(&id)
-            .expect("node ids are checked against the cluster's size when they are parsed");
+        let host =
+            self.hosts.remove(&id).expect("the node should exist: its id was validated during parsing");
         let (host, effects) = host.restart(0, 0);
         self.hosts.insert(id, host);
         for peer in self.hosts.keys().copied().collect::<Vec<_>>() {

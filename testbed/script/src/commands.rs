@@ -19,7 +19,7 @@ use timeline::Stage;
 use crate::Setting;
 use crate::by_hand::{Fx, Host};
 use crate::cluster::{Link, ScriptCluster};
-use crate::output::{EntryDisplay, OutgoingDisplay, joined};
+use crate::output::{EntryDisplay, OutgoingMessageDisplay, joined};
 
 /// The result of a command. Its error is shown to the script's author.
 pub(crate) type CommandResult<T = ()> = Result<T, Box<dyn Error>>;
@@ -30,9 +30,9 @@ const STABILIZE_MAX: usize = 100_000;
 
 /// Parses node numbers, links and sets for a cluster of this size.
 #[derive(Clone, Copy)]
-struct NodeParser(u16);
+struct NodeIdParser(u16);
 
-impl NodeParser {
+impl NodeIdParser {
     fn one(self, text: &str) -> CommandResult<NodeId> {
         let number = text.trim_start_matches('n').parse().ok().filter(|number| (1..=self.0).contains(number));
         Ok(NodeId(number.ok_or_else(|| format!("`{text}` is no node: write a number from 1 to {}", self.0))?))
@@ -56,13 +56,14 @@ impl ScriptCluster {
             .filter(|nodes| (1..=NODES_MAX).contains(nodes));
         let nodes = nodes.ok_or_else(|| format!("how many nodes? Write nodes=N, from 1 to {NODES_MAX}"))?;
         let bug = options.remove("bug").map(str::parse).transpose()?;
-        let mut node_set = |name| options.remove(name).map(|text| NodeParser(nodes).set(text)).transpose();
+        let mut node_set = |name| options.remove(name).map(|text| NodeIdParser(nodes).set(text)).transpose();
         let (voters, learners, witnesses) =
             (node_set("voters")?, node_set("learners")?, node_set("witnesses")?);
         for (option, value) in setting.protocol.kind.script_options() {
             options.entry(option).or_insert(value);
         }
-        // The remaining options are the protocol's, as in a scenario. A value that is not JSON is a string.
+        // Parse the remaining options as protocol options, as in a scenario file. Treat a value that is not valid
+        // JSON as a string.
         let value = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| serde_json::Value::from(text));
         let json: serde_json::Map<_, _> =
             options.iter().map(|(option, text)| ((*option).to_owned(), value(text))).collect();
@@ -88,7 +89,7 @@ impl ScriptCluster {
         for id in (1..=nodes).map(NodeId::new) {
             script.complete(id);
         }
-        // Hide the output of startup, which is not the subject of any script.
+        // Discard the startup output, so that scripts do not have to list it in their expected output.
         script.output.clear();
         Ok(script)
     }
@@ -101,7 +102,7 @@ impl ScriptCluster {
     pub(crate) fn run_command(&mut self, name: &str, args: &[&str]) -> CommandResult {
         let count = |index: usize| args.get(index).map_or(Ok(usize::MAX), |count| count.parse());
         let first = args.first().copied();
-        let (nodes, down) = (NodeParser(self.hosts.len() as u16), self.down.clone());
+        let (nodes, down) = (NodeIdParser(self.hosts.len() as u16), self.down.clone());
         let target = || nodes.one(first.ok_or("which node?")?);
         let up = || match target()? {
             id if down.contains(&id) => CommandResult::Err(format!("{id} is down: restart it first").into()),
@@ -134,7 +135,7 @@ impl ScriptCluster {
             "compact" => self.control(up()?, Control::Compact),
             "transfer" => {
                 // Accept a node outside the cluster, so that a script can show the replica refusing it.
-                let to = NodeParser(NODES_MAX).one(args.get(1).ok_or("to whom?")?)?;
+                let to = NodeIdParser(NODES_MAX).one(args.get(1).ok_or("to whom?")?)?;
                 self.control(up()?, Control::Transfer { to });
             }
             "reconfigure" => {
@@ -272,7 +273,7 @@ impl ScriptCluster {
             "network" => {
                 for ((from, to), queue) in &self.links {
                     for message in queue {
-                        writeln!(self.output, "{from}->{to} {}", OutgoingDisplay(message))?;
+                        writeln!(self.output, "{from}->{to} {}", OutgoingMessageDisplay(message))?;
                     }
                 }
             }

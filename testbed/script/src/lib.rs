@@ -93,7 +93,8 @@ impl<'a> Runner<'a> {
             self.clusters.push(ScriptCluster::start(&self.setting, options.collect())?);
             return Ok(String::new());
         }
-        // Only `cluster` has options. In other commands, `x=1` is one word of data.
+        // Only the `cluster` command takes `key=value` options. For other commands, rejoin `x=1` into a plain
+        // argument.
         let word = |Argument { key, value }: &Argument| match key {
             Some(key) => format!("{key}={value}"),
             None => value.clone(),

@@ -22,9 +22,9 @@ impl std::fmt::Display for EntryDisplay<'_> {
 }
 
 /// Formats a message in flight, or the end of a stream.
-pub(crate) struct OutgoingDisplay<'a, M>(pub(crate) &'a Outgoing<M>);
+pub(crate) struct OutgoingMessageDisplay<'a, M>(pub(crate) &'a Outgoing<M>);
 
-impl<M: Display> Display for OutgoingDisplay<'_, M> {
+impl<M: Display> Display for OutgoingMessageDisplay<'_, M> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.0 {
             Outgoing::Message(message) => message.fmt(f),

@@ -2,7 +2,7 @@
 //! `goldenscript`.
 
 /// The commands before one line `---`.
-pub(crate) struct Block<'a> {
+pub(crate) struct CommandBlock<'a> {
     /// The block's text up to that line, with comments and blank lines.
     pub(crate) source: &'a str,
     /// Empty only if the block holds the comments at the end of a script.
@@ -41,8 +41,8 @@ pub(crate) struct SyntaxError {
 }
 
 /// Parses a whole script. The expected output of each block is skipped.
-pub(crate) fn parse(text: &str) -> Result<Vec<Block<'_>>, SyntaxError> {
-    let mut parser = Parser { text, offset: 0, line: 1 };
+pub(crate) fn parse(text: &str) -> Result<Vec<CommandBlock<'_>>, SyntaxError> {
+    let mut parser = ScriptParser { text, offset: 0, line: 1 };
     let mut blocks = Vec::new();
     while !parser.rest().is_empty() {
         blocks.push(parser.block()?);
@@ -52,26 +52,26 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Block<'_>>, SyntaxError> {
 
 /// A position in a script. A copy can look ahead.
 #[derive(Clone, Copy)]
-struct Parser<'a> {
+struct ScriptParser<'a> {
     text: &'a str,
     /// In bytes.
     offset: usize,
     line: usize,
 }
 
-impl<'a> Parser<'a> {
-    fn block(&mut self) -> Result<Block<'a>, SyntaxError> {
+impl<'a> ScriptParser<'a> {
+    fn block(&mut self) -> Result<CommandBlock<'a>, SyntaxError> {
         let (start, mut commands) = (self.offset, Vec::new());
         loop {
             while !self.rest().is_empty() && self.try_to(Self::end_of_line) {}
             let source = &self.text[start..self.offset];
             if commands.is_empty() && self.rest().is_empty() {
-                return Ok(Block { source, commands });
+                return Ok(CommandBlock { source, commands });
             }
             if !commands.is_empty() && self.try_to(|ahead| ahead.eat("---") && ahead.take_line().is_empty()) {
                 // The expected output ends at the first empty line.
                 while !self.take_line().is_empty() {}
-                return Ok(Block { source, commands });
+                return Ok(CommandBlock { source, commands });
             }
             if self.rest().is_empty() {
                 return Err(self.error("a line `---` after the commands"));

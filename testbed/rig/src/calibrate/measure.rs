@@ -63,14 +63,14 @@ pub struct Round {
 }
 
 /// A case's own cluster, and its clients. A cluster's past affects its speed, and a simulated one has none.
-struct CaseCluster {
+struct BenchmarkCluster {
     case: Case,
     _cluster: Cluster,
     leader: SocketAddr,
     clients: Vec<Connection>,
 }
 
-impl CaseCluster {
+impl BenchmarkCluster {
     async fn start(folder: &Path, case: Case, launch: &Launch) -> Result<Self, MeasureError> {
         let Case { protocol, clients } = case;
         let mut cluster = Cluster::new(&folder.join(format!("{protocol}-{clients}")), NODES, 0)?;
@@ -100,7 +100,7 @@ impl Round {
     ) -> Result<Self, MeasureError> {
         let mut clusters = Vec::new();
         for (case, launch) in cases {
-            clusters.push(CaseCluster::start(folder, *case, launch).await?);
+            clusters.push(BenchmarkCluster::start(folder, *case, launch).await?);
         }
         let pingers = load::connect(clusters[0].leader, PINGERS).await.map_err(MeasureError::Cluster)?;
         let mut pingers = Vec::from_iter(pingers.into_iter().map(Pinger));
@@ -109,7 +109,7 @@ impl Round {
             let slice = time / slices;
             round.flushes(folder, slice).await.map_err(MeasureError::Disk)?;
             round.pings(&mut pingers, slice).await.map_err(MeasureError::Cluster)?;
-            for CaseCluster { case, clients, .. } in &mut clusters {
+            for BenchmarkCluster { case, clients, .. } in &mut clusters {
                 if stop.load(Ordering::Relaxed) {
                     return Err(MeasureError::Interrupted);
                 }
@@ -126,7 +126,8 @@ impl Round {
     async fn flushes(&mut self, folder: &Path, slice: Duration) -> io::Result<()> {
         self.flush += disk::flushes(folder, Flush::Data, NODES, slice).await?;
         self.flush_metadata += disk::flushes(folder, Flush::Metadata, NODES, slice / 8).await?;
-        // Measure one bulk flush only: a server fills a segment rarely, so its caches are cold each time.
+        // Time only one bulk flush. A real server flushes a full segment rarely, and so with cold caches. Repeated
+        // flushes would measure warm caches.
         self.bulk += disk::flushes(folder, Flush::Bulk, NODES, Duration::ZERO).await?;
         Ok(())
     }

@@ -107,8 +107,8 @@ impl Profile {
             fitted: [per_packet, median(&|round| round.flush.cpu_each()), per_file_kib]
                 .map(|it| it.as_secs_f64()),
         };
-        // Each cost gets the measurement that it affects most. The entry cost sets the rate under a heavy load, and the
-        // flush cost the rate under a light load. Files are written in bursts, so their cost sets the tail latency.
+        // Fit three CPU costs to three measurements: the cost per log entry to throughput under heavy load, the cost
+        // per flush to throughput under light load, and the cost per KiB of file to tail latency.
         let [light, heavy] = FITTED;
         let aim = [
             median(&|round| round.writes[&heavy].time_each()),

@@ -24,7 +24,7 @@ impl CpuTicks {
 }
 
 #[test]
-fn stolen_share_comes_from_the_eighth_counter() {
+fn cpu_steal_fraction_is_parsed_from_proc_stat() {
     let since = |now, earlier| CpuTicks::of(now).stolen_since(CpuTicks::of(earlier));
     assert_eq!(since("cpu  30 1 20 36 1 1 1 26 99 99\ncpu0 7", "cpu  2 2 2 2 2 2 2 6 0 0\ncpu0 1"), 0.2);
     assert_eq!(since("", ""), 0.0);

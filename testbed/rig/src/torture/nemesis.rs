@@ -118,7 +118,7 @@ impl<'a> Nemesis<'a> {
             self.deck = DECK.into_iter().filter(|fault| self.is_possible(*fault)).collect();
             self.random.shuffle(&mut self.deck);
         }
-        self.deck.pop().expect("the deck should always contain KillLeader")
+        self.deck.pop().expect("the refilled fault list cannot be empty: KillLeader is always possible")
     }
 
     /// Lets the cluster work a while, injects a fault, heals it, and waits for the recovery.

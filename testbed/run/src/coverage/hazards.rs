@@ -7,7 +7,7 @@
 use contract::{Epoch, Mark, Role, View};
 
 use super::Nearness;
-use super::replicas::{GroupCoverage, NodeState};
+use super::replicas::{GroupCoverage, NodeCoverageState};
 
 /// How many hazards a correct protocol with stable storage hardly ever reaches. They have the lowest bits.
 const ALARMING: usize = 6;
@@ -37,26 +37,28 @@ pub(super) fn of(group: &GroupCoverage) -> u32 {
         view.last.index < committed.index || group.is_chain && (view.last.epoch < committed.epoch || forks)
     };
     let could_win = |view: &View| is_majority(&|other| other.last <= view.last);
-    let is_rival = |(_, view): &(&NodeState, &View)| view.epoch > group.written;
-    let is_reconfiguring = |(node, _): &(&NodeState, &View)| node.reconfigured.index > committed.index;
+    let is_rival = |(_, view): &(&NodeCoverageState, &View)| view.epoch > group.written;
+    let is_reconfiguring =
+        |(node, _): &(&NodeCoverageState, &View)| node.reconfigured.index > committed.index;
     let tails = || all().map(|(_, view)| view.last).filter(|last| last.index > committed.index);
     let alarming: [bool; ALARMING] = [
-        // A node has forgotten an epoch or a durable write.
+        // Hazards in which a node has forgotten an epoch or a durable write.
         up().any(|(node, view)| view.role != Role::Recovering && view.epoch < node.before.durable_epoch),
         up().any(|(node, view)| view.role != Role::Recovering && view.epoch < node.led_epoch),
         up().any(|(node, _)| node.has_lost),
         is_majority(&|view| view.epoch < led_epoch),
-        // A committed entry is at risk.
+        // Hazards in which a committed entry could be lost.
         group.is_chain && is_majority(&lacks),
         group.is_chain && all().any(|(_, view)| lacks(view) && could_win(view)),
     ];
     let ordinary = [
-        // A new leader commits or reconfigures before it has committed an entry of its own epoch.
+        // Hazards in which a new leader commits old entries or changes the membership, before it has committed an
+        // entry of its own epoch.
         with(Role::Leader).any(|(node, view)| node.committed_old && committed.epoch < view.epoch),
         with(Role::Leader)
             .filter(is_reconfiguring)
             .any(|(node, _)| node.reconfigured.epoch > committed.epoch),
-        // Leadership is missing, contested or stale.
+        // Hazards in which the group has no leader, several leaders or candidates, or an outdated one.
         with(Role::Leader).count() == 0,
         with(Role::Leader).count() > 1,
         with(Role::Leader).any(|(_, view)| view.epoch < group.epoch),
@@ -65,14 +67,14 @@ pub(super) fn of(group: &GroupCoverage) -> u32 {
         with(Role::Candidate).filter(is_rival).count() > 1,
         with(Role::Candidate).filter(is_rival).any(|(_, view)| view.epoch < group.epoch),
         with(Role::Candidate).any(|(_, view)| lacks(view)),
-        // A restart has rolled back a node's state.
+        // Hazards in which a restart has rolled back a node's state.
         with(Role::Recovering).count() > 0,
         up().any(|(node, view)| view.epoch < node.before.epoch),
         up().any(|(node, view)| view.role != Role::Recovering && view.last < node.before.last && lacks(view)),
         up().any(|(node, view)| {
             node.restart_epoch == Some(view.epoch) && view.leader.is_some() && view.epoch < group.epoch
         }),
-        // The nodes' logs diverge.
+        // Hazards in which the nodes' logs diverge.
         all().any(|(_, view)| view.last.index > committed.index && view.last.epoch < committed.epoch),
         distinct(tails().map(|last| last.epoch)) > 1,
         distinct(tails().map(|last| last.epoch)) > 2,

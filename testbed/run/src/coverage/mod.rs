@@ -66,7 +66,7 @@ impl Interest {
     }
 }
 
-struct Collector {
+struct CoverageCollector {
     interest: Interest,
     /// Returns the time and the number of events. It holds the world, so it is set only while the run goes on.
     clock: Option<Clock>,
@@ -77,12 +77,16 @@ type Clock = Box<dyn Fn() -> (Time, u64)>;
 
 /// A handle on the visits of one run. Clones share them. The default collects nothing.
 #[derive(Clone, Default)]
-pub struct Coverage(Option<Rc<RefCell<Collector>>>);
+pub struct Coverage(Option<Rc<RefCell<CoverageCollector>>>);
 
 impl Coverage {
     /// Collects the visits that a search wants.
     pub fn new(interest: Interest) -> Self {
-        Self(Some(Rc::new(RefCell::new(Collector { interest, clock: None, visits: BTreeMap::new() }))))
+        Self(Some(Rc::new(RefCell::new(CoverageCollector {
+            interest,
+            clock: None,
+            visits: BTreeMap::new(),
+        }))))
     }
 
     /// Whether visits are collected.
@@ -112,7 +116,7 @@ impl Coverage {
 
     fn visit_near(&self, state: u64, node: Option<NodeId>, nearness: Nearness) {
         if let Some(collector) = &self.0
-            && let Collector { interest, clock: Some(clock), visits } = &mut *collector.borrow_mut()
+            && let CoverageCollector { interest, clock: Some(clock), visits } = &mut *collector.borrow_mut()
             && let (at, events) = clock()
             && interest.within.contains(&at)
         {

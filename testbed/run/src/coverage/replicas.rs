@@ -19,7 +19,7 @@ use crate::hash;
 #[derive(Default)]
 pub(crate) struct GroupCoverage {
     coverage: Coverage,
-    pub(super) nodes: Vec<NodeState>,
+    pub(super) nodes: Vec<NodeCoverageState>,
     pub(super) is_chain: bool,
     /// The highest epoch, the highest epoch of an entry, and the highest commit index that any node has had.
     pub(super) epoch: Epoch,
@@ -38,7 +38,7 @@ pub(crate) struct GroupCoverage {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct NodeState {
+pub(super) struct NodeCoverageState {
     /// Its latest view. It stays while the node is down.
     pub(super) view: Option<View>,
     pub(super) is_down: bool,
@@ -72,7 +72,7 @@ impl GroupCoverage {
     pub(crate) fn new(coverage: Coverage, nodes: usize, log: LogShape) -> Self {
         Self {
             coverage,
-            nodes: vec![NodeState::default(); nodes],
+            nodes: vec![NodeCoverageState::default(); nodes],
             is_chain: log == LogShape::Chain,
             ..Self::default()
         }
@@ -93,13 +93,14 @@ impl GroupCoverage {
         let new = now & !std::mem::replace(&mut self.hazards, now);
         let each = |bits: u32| (0..u32::BITS).map(|bit| 1 << bit).filter(move |bit| bits & bit != 0);
         for pair in each(new).flat_map(|one| each(now).map(move |other| one | other)) {
-            // Small groups fail after fewer events, so their states count separately from those of large groups.
+            // Track coverage separately for groups of up to three voters and for larger groups, because a small group
+            // needs fewer events to hit a bug.
             let state = hash::of([5, pair.into(), u64::from(self.voters.len() > 3)]);
             self.coverage.visit_near(state, Some(id), hazards::nearness(pair));
         }
     }
 
-    fn shape(&self, node: &NodeState) -> u64 {
+    fn shape(&self, node: &NodeCoverageState) -> u64 {
         let Some(view) = &node.view else { return 0 };
         let is_restarted = node.restart_epoch == Some(view.epoch);
         let is_settled = view.leader.is_some() && view.last.epoch == self.epoch;
@@ -164,7 +165,7 @@ impl GroupCoverage {
             }),
             last: old.last,
         });
-        *node = NodeState {
+        *node = NodeCoverageState {
             before,
             led_epoch: node.led_epoch,
             has_lost,
@@ -174,7 +175,7 @@ impl GroupCoverage {
             view: Some(*view),
             restart_epoch: node.view.map(|_| view.epoch),
             forgot: node.view.is_some_and(|old| view.epoch < old.epoch || view.last < old.last),
-            ..NodeState::default()
+            ..NodeCoverageState::default()
         };
         self.visit_change(id, 0);
     }
@@ -201,7 +202,7 @@ impl GroupCoverage {
     ) {
         let is_elected = after.role == Role::Leader && before.role != Role::Leader;
         let is_newer =
-            |other: &NodeState| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
+            |other: &NodeCoverageState| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
         let passes_over = is_elected && self.nodes.iter().any(is_newer);
         let node = &mut self.nodes[id.slot()];
         (node.view, node.is_down) = (Some(*after), false);

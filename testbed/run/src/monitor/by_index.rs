@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use contract::{Index, NodeId};
 
-pub(super) struct IndexedValues<T> {
+pub(super) struct LogIndexMap<T> {
     values: VecDeque<T>,
     /// The index of the first value.
     from: u64,
@@ -12,7 +12,7 @@ pub(super) struct IndexedValues<T> {
     starts: Vec<Index>,
 }
 
-impl<T: Default> IndexedValues<T> {
+impl<T: Default> LogIndexMap<T> {
     pub(super) fn new(nodes: usize) -> Self {
         Self { values: VecDeque::new(), from: 0, starts: vec![Index::ZERO; nodes] }
     }

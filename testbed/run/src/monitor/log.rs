@@ -5,19 +5,19 @@ use contract::{Entry, Epoch, Index, JournalRecord, Mark};
 /// The terms of one node's log. The first belongs to the mark just before the log. After recovery it is unknown until a
 /// record supplies it.
 #[derive(Clone)]
-pub(super) struct TermLog {
+pub(super) struct LogTerms {
     start: Index,
     epochs: Vec<Option<Epoch>>,
 }
 
 /// Why an entry cannot be written at its index.
 #[derive(Debug)]
-pub(super) enum WriteError {
+pub(super) enum LogAppendError {
     BelowStart,
     AfterGap,
 }
 
-impl TermLog {
+impl LogTerms {
     /// The log of a disk that was never written.
     pub(super) fn empty() -> Self {
         Self::starting_after(Index::ZERO, Some(Epoch::ZERO))
@@ -44,7 +44,7 @@ impl TermLog {
     }
 
     pub(super) fn start_after(&mut self, mark: Mark) {
-        // A recovered journal may hold an old start record whose entries were already purged.
+        // During journal replay, an old log-start record may point below the current start of the log. Ignore it.
         if mark.index < self.start {
             return;
         }
@@ -62,14 +62,15 @@ impl TermLog {
     }
 
     /// Writes an entry, replacing those from its index on. Returns the term of the previous entry, if known.
-    pub(super) fn write(&mut self, entry: &Entry) -> Result<Option<Epoch>, WriteError> {
-        // A recovered journal may begin with entries that a later write replaced from a lower index.
+    pub(super) fn write(&mut self, entry: &Entry) -> Result<Option<Epoch>, LogAppendError> {
+        // During journal replay, the log's start is inferred from the oldest surviving entry. A later record may
+        // overwrite the log from a lower index. Move the start back in that case.
         if entry.mark.index <= self.start && self.epochs[0].is_none() {
             *self = Self::starting_after(entry.mark.index.prev(), None);
         }
         let offset =
-            self.offset(entry.mark.index).filter(|offset| *offset > 0).ok_or(WriteError::BelowStart)?;
-        let before = self.epochs.get(offset - 1).copied().ok_or(WriteError::AfterGap)?;
+            self.offset(entry.mark.index).filter(|offset| *offset > 0).ok_or(LogAppendError::BelowStart)?;
+        let before = self.epochs.get(offset - 1).copied().ok_or(LogAppendError::AfterGap)?;
         self.epochs.truncate(offset);
         self.epochs.push(Some(entry.mark.epoch));
         Ok(before)

@@ -6,8 +6,8 @@
 
 use contract::{Effect, Entry, Epoch, JournalRecord, NodeId, Replica, View};
 
-use super::by_index::IndexedValues;
-use super::log::{TermLog, WriteError};
+use super::by_index::LogIndexMap;
+use super::log::{LogAppendError, LogTerms};
 use super::{Broken, Monitor, fingerprint};
 
 /// One entry that some log holds or held.
@@ -22,13 +22,13 @@ struct EntrySummary {
 
 pub(super) struct LogMatchingMonitor {
     /// Per index, the few entries that were ever written there.
-    known: IndexedValues<Vec<EntrySummary>>,
-    logs: Vec<TermLog>,
+    known: LogIndexMap<Vec<EntrySummary>>,
+    logs: Vec<LogTerms>,
 }
 
 impl LogMatchingMonitor {
     pub(super) fn new(nodes: usize) -> Self {
-        Self { known: IndexedValues::new(nodes), logs: vec![TermLog::empty(); nodes] }
+        Self { known: LogIndexMap::new(nodes), logs: vec![LogTerms::empty(); nodes] }
     }
 
     fn write(&mut self, node: NodeId, record: &impl JournalRecord) -> Result<(), Broken> {
@@ -40,17 +40,18 @@ impl LogMatchingMonitor {
         let Some(entry) = record.entry() else { return Ok(()) };
         match self.logs[node.slot()].write(entry) {
             Ok(before) => self.compare(node, entry, before),
-            Err(WriteError::BelowStart) => {
+            Err(LogAppendError::BelowStart) => {
                 Err(format!("{node} wrote entry {} below the start of its log", entry.mark))
             }
-            Err(WriteError::AfterGap) => {
+            Err(LogAppendError::AfterGap) => {
                 Err(format!("{node} wrote entry {} but holds none before it", entry.mark))
             }
         }
     }
 
     fn compare(&mut self, node: NodeId, entry: &Entry, before: Option<Epoch>) -> Result<(), Broken> {
-        // A discarded index lies below every log's start. Its entry was compared when it was first written.
+        // Once all nodes have compacted an index, the monitor forgets it. Skip such an index: its entry was already
+        // checked when it was first written.
         let Some(known) = self.known.at(entry.mark.index) else { return Ok(()) };
         let mine =
             EntrySummary { epoch: entry.mark.epoch, hash: fingerprint(&entry.payload), before, first: node };
@@ -73,7 +74,7 @@ impl LogMatchingMonitor {
 
 impl<R: Replica> Monitor<R> for LogMatchingMonitor {
     fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
-        let log = TermLog::before(records);
+        let log = LogTerms::before(records);
         self.known.set_start(node, log.start());
         self.logs[node.slot()] = log;
         records.iter().try_for_each(|record| self.write(node, record))

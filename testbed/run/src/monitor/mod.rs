@@ -82,7 +82,7 @@ pub(crate) fn with_log_shape<R: Replica>(
         "primary-integrity" if log != LogShape::Chain => return None,
         "primary-integrity" => Box::new(primary_integrity::PrimaryIntegrityMonitor::new(nodes)),
         "states-equal" => Box::new(states_equal::StatesEqualMonitor::new(nodes)),
-        "protocol-laws" => Box::new(protocol_laws::ProtocolLawsMonitor),
+        "protocol-laws" => Box::new(protocol_laws::ReportedViolationMonitor),
         "commit-monotonic" => Box::new(commit_monotonic::CommitMonotonicMonitor),
         _ => return None,
     })

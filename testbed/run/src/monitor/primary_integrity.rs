@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 
 use contract::{Effect, Entry, Epoch, JournalRecord, Mark, NodeId, Replica, Role, View};
 
-use super::log::TermLog;
+use super::log::LogTerms;
 use super::{Broken, Monitor};
 
 pub(super) struct PrimaryIntegrityMonitor {
-    logs: Vec<TermLog>,
+    logs: Vec<LogTerms>,
     /// The last entry reported as committed, by the term of the reporting node.
     committed: BTreeMap<Epoch, Mark>,
     /// The leaders that have written an entry of their term.
@@ -23,7 +23,7 @@ pub(super) struct PrimaryIntegrityMonitor {
 
 impl PrimaryIntegrityMonitor {
     pub(super) fn new(nodes: usize) -> Self {
-        Self { logs: vec![TermLog::empty(); nodes], committed: BTreeMap::new(), leading: BTreeMap::new() }
+        Self { logs: vec![LogTerms::empty(); nodes], committed: BTreeMap::new(), leading: BTreeMap::new() }
     }
 
     fn require_entry(&self, leader: NodeId, epoch: Epoch, mark: Mark) -> Result<(), Broken> {
@@ -51,7 +51,7 @@ impl PrimaryIntegrityMonitor {
                 self.require_entry(node, epoch, *mark)?;
             }
         }
-        // The log-matching monitor reports an entry at an invalid index.
+        // Ignore the error for an entry at an invalid index: the log-matching monitor reports it.
         let _ = self.logs[node.slot()].write(entry);
         Ok(())
     }
@@ -72,7 +72,7 @@ impl PrimaryIntegrityMonitor {
 impl<R: Replica> Monitor<R> for PrimaryIntegrityMonitor {
     fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
         self.leading.remove(&node);
-        self.logs[node.slot()] = TermLog::before(records);
+        self.logs[node.slot()] = LogTerms::before(records);
         records.iter().try_for_each(|record| self.wrote(node, record, None))
     }
 

@@ -5,9 +5,9 @@ use contract::{Effect, NodeId, Replica, View};
 
 use super::{Broken, Monitor};
 
-pub(super) struct ProtocolLawsMonitor;
+pub(super) struct ReportedViolationMonitor;
 
-impl<R: Replica> Monitor<R> for ProtocolLawsMonitor {
+impl<R: Replica> Monitor<R> for ReportedViolationMonitor {
     fn stepped(
         &mut self,
         node: NodeId,

@@ -2,18 +2,18 @@
 
 use contract::{Effect, Entry, JournalRecord, LogShape, Mark, NodeId, Replica, View};
 
-use super::by_index::IndexedValues;
+use super::by_index::LogIndexMap;
 use super::{Broken, Monitor, fingerprint};
 
 pub(super) struct StateMachineSafetyMonitor {
     log: LogShape,
     /// The entry applied at each index, its fingerprint, and the node that applied it first.
-    applied: IndexedValues<Option<(Mark, u64, NodeId)>>,
+    applied: LogIndexMap<Option<(Mark, u64, NodeId)>>,
 }
 
 impl StateMachineSafetyMonitor {
     pub(super) fn new(log: LogShape, nodes: usize) -> Self {
-        Self { log, applied: IndexedValues::new(nodes) }
+        Self { log, applied: LogIndexMap::new(nodes) }
     }
 
     fn written<'a, R: JournalRecord + 'a>(&mut self, node: NodeId, records: impl Iterator<Item = &'a R>) {
@@ -48,7 +48,7 @@ impl<R: Replica> Monitor<R> for StateMachineSafetyMonitor {
         let Some(applied) = self.applied.at(entry.mark.index) else { return Ok(()) };
         let own = fingerprint(&entry.payload);
         let (mark, hash, first) = *applied.get_or_insert((entry.mark, own, node));
-        // In a log of slots, different ballots may decide the same value, so only the payloads must match.
+        // With Paxos-style slots, a value may be chosen again under a different ballot, so compare only the payloads.
         let same = hash == own && (mark == entry.mark || self.log == LogShape::Slots);
         if same {
             return Ok(());

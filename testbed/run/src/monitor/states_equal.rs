@@ -19,13 +19,13 @@ pub(super) struct StatesEqualMonitor {
     pairs: Vec<BTreeMap<Vec<u8>, u64>>,
     latest: Index,
     /// The newest first.
-    firsts: VecDeque<FirstApplication>,
+    firsts: VecDeque<FirstApplyRecord>,
     /// The hash of the changes that each node is writing.
     writing: Vec<Option<u64>>,
 }
 
 /// The first application of an entry.
-struct FirstApplication {
+struct FirstApplyRecord {
     node: NodeId,
     changes: u64,
     /// The exclusive or of all pairs' hashes afterwards.
@@ -51,7 +51,7 @@ impl StatesEqualMonitor {
         Self { pairs: Vec::new(), latest: Index::ZERO, firsts: VecDeque::new(), writing: vec![None; nodes] }
     }
 
-    fn first(&self, index: Index) -> Option<&FirstApplication> {
+    fn first(&self, index: Index) -> Option<&FirstApplyRecord> {
         self.firsts.get(self.latest.0.checked_sub(index.0)?.try_into().ok()?)
     }
 
@@ -84,7 +84,7 @@ impl<R: Replica> Monitor<R> for StatesEqualMonitor {
             let before = self.firsts.front().map_or(0, |first| first.state);
             let state = batch.changes.iter().fold(before, |state, change| state ^ self.apply(change));
             self.firsts.truncate(KEPT - 1);
-            self.firsts.push_front(FirstApplication { node, changes, state });
+            self.firsts.push_front(FirstApplyRecord { node, changes, state });
             self.latest = index;
         }
     }
@@ -108,7 +108,7 @@ impl<R: Replica> Monitor<R> for StatesEqualMonitor {
     ) -> Result<(), Broken> {
         let mut state = 0;
         for (family, pairs) in (0..).map(Family).zip(families) {
-            // Skip keys that begin with a zero byte: they belong to the host, not to the service.
+            // Skip keys that begin with a zero byte: they hold the node's own metadata, not the service's data.
             let own = pairs.iter().filter(|(key, _)| family != Family::DEFAULT || !key.starts_with(&[0]));
             state = own.fold(state, |state, (key, value)| state ^ of_pair(family, key, value));
         }

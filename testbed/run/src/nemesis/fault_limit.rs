@@ -41,7 +41,7 @@ pub(super) struct FaultLimiter {
 
 /// Why a fault must not strike a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WithholdReason {
+pub(super) enum FaultRefusalReason {
     /// Too many disks may have lost durable data.
     Disk,
     /// Too many nodes would lack their in-memory state.
@@ -114,7 +114,7 @@ impl FaultLimiter {
         settings: &Settings,
         node: NodeId,
         stateless: &BTreeSet<NodeId>,
-    ) -> Result<(), WithholdReason> {
+    ) -> Result<(), FaultRefusalReason> {
         let fits = |mut lost: BTreeSet<NodeId>| {
             lost.insert(node);
             self.memberships.iter().all(|membership| self.survives(membership, &lost))
@@ -122,9 +122,9 @@ impl FaultLimiter {
         let takes_disk = kind.takes_durable(settings);
         let takes_memory = kind.may_stop(settings) && !self.model.stable_storage;
         let withheld = if takes_disk && !fits(self.damaged.clone()) {
-            Some(WithholdReason::Disk)
+            Some(FaultRefusalReason::Disk)
         } else if takes_memory && !fits(self.without_memory(stateless)) {
-            Some(WithholdReason::Memory)
+            Some(FaultRefusalReason::Memory)
         } else {
             None
         };
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn membership_with_too_many_damaged_voters_is_withheld() {
+    fn limiter_refuses_a_membership_with_too_many_wiped_voters() {
         let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(5));
         let wipe = |limiter: &mut FaultLimiter, node| strike(limiter, Kind::Wipe, node);
         assert!(wipe(&mut limiter, 1));
@@ -191,22 +191,31 @@ mod tests {
                 steps.iter().map(|step| Membership::of(step.iter().copied().map(NodeId))).collect();
             limiter.admits_memberships(&steps, &BTreeSet::new())
         };
-        assert!(!change(&mut limiter, &[&[1, 2]]), "one damaged voter of two leaves no quorum");
+        assert!(
+            !change(&mut limiter, &[&[1, 2]]),
+            "a change to voters 1 and 2 should be refused: n1 is wiped, so they have no quorum"
+        );
         assert!(change(&mut limiter, &[&[1, 2, 3]]));
-        assert!(!wipe(&mut limiter, 2), "the requested membership of three already has a damaged voter");
+        assert!(
+            !wipe(&mut limiter, 2),
+            "wiping n2 should be refused: n1 is already wiped, and voters 1, 2 and 3 tolerate only one wipe"
+        );
         assert!(
             wipe(&mut limiter, 4),
-            "n4 is only the second damaged voter of five, and not among the three"
+            "wiping n4 should be allowed: every membership keeps a majority of intact voters"
         );
         assert!(
             !change(&mut limiter, &[&[1, 2, 3, 4], &[2, 3, 4]]),
-            "the intermediate membership has two damaged voters of four"
+            "a change via voters 1 to 4 should be refused: two of those four are wiped"
         );
-        assert!(change(&mut limiter, &[&[2, 3, 4]]), "a direct change has only one damaged voter of three");
+        assert!(
+            change(&mut limiter, &[&[2, 3, 4]]),
+            "a direct change to voters 2, 3 and 4 should be allowed: only n4 is wiped"
+        );
     }
 
     #[test]
-    fn wipe_of_only_non_witness_voter_is_withheld() {
+    fn limiter_refuses_to_wipe_the_only_voter_that_stores_data() {
         let group = Membership { witnesses: set(&[2, 3]), ..founders(3) };
         let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, group);
         assert!(!strike(&mut limiter, Kind::Wipe, 1));
@@ -214,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn clock_faults_beyond_drift_bound_are_withheld() {
+    fn limiter_refuses_clock_faults_that_exceed_the_drift_bound() {
         let action = |kind, measures: &[(Measure, f64)], settings: &[(Setting, Word)]| Action {
             kind,
             aim: Targets::Nodes(vec![Target::Node(NodeId(1))]),
@@ -234,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn at_most_a_minority_is_written_off() {
+    fn limiter_allows_wiping_at_most_a_minority_of_nodes() {
         for (nodes, most) in [(1, 0), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)] {
             let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(nodes));
             let struck = (1..=nodes).filter(|n| strike(&mut limiter, Kind::Wipe, *n)).count();
@@ -242,17 +251,20 @@ mod tests {
             assert_eq!(limiter.withheld(), u64::from(nodes) - most as u64);
             assert!(
                 most == 0 || strike(&mut limiter, Kind::BitRot, 1),
-                "a damaged node may be damaged again"
+                "a second disk fault on an already damaged node should be allowed"
             );
         }
         let mut any = FaultLimiter::new(Limits::Any, RAFT, founders(3));
         assert!((1..=3).all(|node| strike(&mut any, Kind::Wipe, node)));
-        assert!(!any.is_written_off(NodeId(1)), "without a fault limit, no node is written off");
+        assert!(
+            !any.is_written_off(NodeId(1)),
+            "without a fault limit, a wiped node should be allowed to restart"
+        );
         assert_eq!(any.damaged().len(), 3);
     }
 
     #[test]
-    fn crash_is_withheld_while_too_many_nodes_recover() {
+    fn limiter_refuses_a_crash_while_too_many_nodes_are_recovering() {
         for (nodes, most) in [(1, 0), (2, 0), (3, 1), (4, 1), (5, 2), (7, 3)] {
             let mut limiter = FaultLimiter::new(Limits::Survivable, VR, founders(nodes));
             let mut stateless = BTreeSet::new();
@@ -270,42 +282,54 @@ mod tests {
         assert_eq!(crash(1, &[2]), Ok(()));
         assert_eq!(
             crash(1, &[2, 3]),
-            Err(WithholdReason::Memory),
-            "two of five nodes already lack their state"
+            Err(FaultRefusalReason::Memory),
+            "a third crash should be refused while two of five nodes are recovering"
         );
-        assert_eq!(crash(2, &[2, 3]), Ok(()), "a node that lacks its state may crash again");
-        assert_eq!(crash(1, &[3]), Ok(()), "a crash fits after n2 has recovered");
-        assert_eq!(crash(1, &[6, 7]), Ok(()), "non-members should not count");
-        assert_eq!(crash(1, &[1, 2, 3, 4, 5]), Err(WithholdReason::Memory), "no node has its state yet");
+        assert_eq!(crash(2, &[2, 3]), Ok(()), "crashing a node that is already recovering should be allowed");
+        assert_eq!(crash(1, &[3]), Ok(()), "crashing n1 should be allowed while only n3 is recovering");
+        assert_eq!(
+            crash(1, &[6, 7]),
+            Ok(()),
+            "recovering nodes outside the membership should not count towards the fault limit"
+        );
+        assert_eq!(
+            crash(1, &[1, 2, 3, 4, 5]),
+            Err(FaultRefusalReason::Memory),
+            "a crash should be refused while all nodes are recovering"
+        );
         let error = |limiter: &mut FaultLimiter, node| {
             limiter.admits(Kind::IoError, &Settings::new(), NodeId(node), &set(&[2, 3]))
         };
-        assert_eq!(error(&mut limiter, 1), Err(WithholdReason::Memory), "an I/O error may stop a third node");
+        assert_eq!(
+            error(&mut limiter, 1),
+            Err(FaultRefusalReason::Memory),
+            "an I/O error should be refused: it could stop a third node while two are recovering"
+        );
         assert_eq!(limiter.admits(Kind::Pause, &Settings::new(), NodeId(1), &set(&[2, 3])), Ok(()));
         let small = Membership::of([1, 2, 3].map(NodeId));
         let small = std::slice::from_ref(&small);
         assert!(
             !limiter.admits_memberships(small, &set(&[2, 3])),
-            "two of three voters would lack their state"
+            "a change to three voters should be refused while two of them are recovering"
         );
         assert!(limiter.admits_memberships(small, &set(&[2, 5])));
         assert_eq!(limiter.withheld(), 4);
     }
 
     #[test]
-    fn damaged_nodes_count_as_lacking_their_state() {
+    fn corrupted_nodes_count_towards_the_crash_limit_of_diskless_protocols() {
         let mut limiter = FaultLimiter::new(Limits::Survivable, VR, founders(5));
         assert!(strike(&mut limiter, Kind::BitRot, 1) && strike(&mut limiter, Kind::BitRot, 2));
         assert!(!strike(&mut limiter, Kind::Crash, 3) && strike(&mut limiter, Kind::Crash, 1));
         let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(3));
         assert!(
             (1..=3).all(|node| strike(&mut limiter, Kind::Crash, node)),
-            "with stable storage, all nodes may crash"
+            "with stable storage, crashing all nodes should be allowed"
         );
     }
 
     #[test]
-    fn io_error_explains_stop_but_not_corruption() {
+    fn injected_io_error_excuses_a_node_stopping_but_not_corrupt_data() {
         let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(3));
         assert!(!limiter.explains(NodeId(1), false));
         assert!(strike(&mut limiter, Kind::IoError, 1));

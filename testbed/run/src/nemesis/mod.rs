@@ -48,7 +48,7 @@ use crate::plan::{
 };
 use crate::report::{Extent, Fired};
 use crate::spec::{RunSpec, ScheduleEntry};
-use fault_limit::{FaultLimiter, WithholdReason};
+use fault_limit::{FaultLimiter, FaultRefusalReason};
 pub use target::{Alarms, FaultTarget, FaultTarget as Ground, SharedAlarms, Stop, Wake};
 
 /// How long an operator takes to reboot a node that stopped by itself.
@@ -102,7 +102,7 @@ impl Nemesis {
         system: &impl FaultTarget,
     ) -> Self {
         let mut schedule = spec.schedule.clone();
-        // Fault points in programs fire without the nemesis.
+        // Leave out `Chance` faults. They are BUGGIFY-style hooks in the tested code, and `FaultPoints` fires them.
         schedule.retain(|entry| entry.fault().is_none_or(|fault| fault.action.kind != Kind::Chance));
         for entry in &schedule {
             if let Some(time) = entry.time() {
@@ -169,7 +169,8 @@ impl Nemesis {
         match wake {
             Wake::Fault(id) => {
                 let entry = self.schedule.iter().find(|entry| entry.id() == id);
-                match entry.expect("a wake-up should name an entry of the schedule").clone() {
+                match entry.expect("a fault timer fired for an id that is not in the fault schedule").clone()
+                {
                     ScheduleEntry::Fault(fault) => self.fire(&fault, None, self.draws(&fault, 0), system),
                     ScheduleEntry::Branch { branch, .. } => self.branch(branch, system),
                 }
@@ -209,7 +210,8 @@ impl Nemesis {
         let core = self.draw_core();
         for faults in std::mem::take(&mut self.in_force).into_values() {
             for ActiveFault { fault, node, injected, .. } in faults {
-                // A fault outside the core stays for ever: dropping its record keeps `Wake::End` from healing it.
+                // Only the nodes in `core` are healed. Faults on other nodes last until the run ends. They have been
+                // removed from `in_force`, so their scheduled `Wake::End` will not heal them either.
                 if node.is_some_and(|node| !core.contains(&node)) {
                     continue;
                 }
@@ -269,7 +271,8 @@ impl Nemesis {
             let nth = self.reached.entry((which, node)).or_default();
             *nth += 1;
             let cause = Cause { condition: self.conditions[which].clone(), node, nth: *nth };
-            // Ignore a node that is down, unless the condition awaits its stop: `on_stopped` has just crashed it.
+            // Do not trigger faults for a node that is down. The exception is a condition on `NodeStopped`, because
+            // the node is always down by the time that event is handled.
             let is_gone = !system.is_up(node) && !cause.condition.mentions(Event::NodeStopped);
             if self.quiet || is_gone {
                 continue;
@@ -404,10 +407,10 @@ impl Nemesis {
                         }
                         return true;
                     }
-                    Err(WithholdReason::Disk) => {
+                    Err(FaultRefusalReason::Disk) => {
                         skip_reason = Some(format!("withheld: it would take the disk of {node} too"));
                     }
-                    Err(WithholdReason::Memory) => {
+                    Err(FaultRefusalReason::Memory) => {
                         skip_reason = Some(format!("withheld: it could take the memory of {node} too"));
                     }
                 }

@@ -11,9 +11,10 @@ use crate::plan::{Action, Kind, Scope, Setting, Shape, Target, Targets, Word};
 /// # Panics
 /// If the action is not fully resolved, or is an operator's request.
 pub(super) fn faults(action: &Action) -> Planned {
-    // An upgrade kills the node's process, which loses no written data.
+    // Inject an upgrade as a process kill. Unlike a power loss, a kill keeps unsynced writes.
     let kind = if action.kind == Kind::Upgrade { Kind::Kill } else { action.kind };
-    let row = kind.row().expect("only faults of the world can be injected");
+    let row =
+        kind.row().expect("the simulator should implement every kind of fault that is injected into it");
     let struck = match &action.aim {
         Targets::Groups(groups) => Struck::Groups(groups.iter().map(|group| nodes(group)).collect()),
         Targets::Shape(shape, order) => Struck::Shape(shape_links(*shape, &nodes(order))),
@@ -31,7 +32,11 @@ pub(super) fn faults(action: &Action) -> Planned {
 
 /// Returns the nodes of resolved targets.
 pub(super) fn nodes(targets: &[Target]) -> Vec<NodeId> {
-    let node = |target: &Target| target.node().unwrap_or_else(|| unreachable!("{target} was not resolved"));
+    let node = |target: &Target| {
+        target.node().unwrap_or_else(|| {
+            unreachable!("the fault target {target} should have been resolved to a node id")
+        })
+    };
     targets.iter().map(node).collect()
 }
 

@@ -14,11 +14,11 @@ use tracing::subscriber::{Interest, NoSubscriber};
 use tracing::{Dispatch, Event, Metadata, Subscriber};
 use tracing_subscriber::filter::{ParseError, Targets};
 
-type Sink = Box<dyn FnMut(&str)>;
+type LogLineSink = Box<dyn FnMut(&str)>;
 
 thread_local! {
     /// Takes whole lines before the run has a world, and from then on lines without time, node and term.
-    static SINK: RefCell<Option<Sink>> = const { RefCell::new(None) };
+    static SINK: RefCell<Option<LogLineSink>> = const { RefCell::new(None) };
 }
 
 /// A log filter such as `debug` or `raft=debug,lsm=info`. Targets match by prefix.
@@ -43,25 +43,25 @@ pub struct Logging {
     /// Selects the lines.
     pub filter: Filter,
     /// Receives each line, in addition to the trace and the timeline.
-    pub echo: Sink,
+    pub echo: LogLineSink,
 }
 
 impl Logging {
     /// Logs the run that `work` carries out. This is not part of a [`RunContext`](crate::RunContext), because `tracing`
     /// finds its subscriber through the current thread.
     pub fn during<T>(self, work: impl FnOnce() -> T) -> T {
-        struct SinkGuard;
-        impl Drop for SinkGuard {
+        struct LogSinkGuard;
+        impl Drop for LogSinkGuard {
             fn drop(&mut self) {
                 end();
             }
         }
-        let _guard = SinkGuard;
+        let _guard = LogSinkGuard;
         SINK.set(Some(self.echo));
-        // Register a second subscriber. With only one, the first thread to reach a call site enables or disables it
-        // for all threads (`Rebuilder::JustOne` in tracing-core's `callsite.rs`).
+        // Keep a second, unused subscriber alive. If only one exists, tracing lets the first thread that reaches a
+        // call site enable or disable it for all threads (`Rebuilder::JustOne` in tracing-core's `callsite.rs`).
         let _second = Dispatch::new(NoSubscriber::new());
-        tracing::subscriber::with_default(LineSubscriber(self.filter.0), work)
+        tracing::subscriber::with_default(LogLineSubscriber(self.filter.0), work)
     }
 }
 
@@ -89,9 +89,9 @@ pub(super) fn end() {
     drop(SINK.take());
 }
 
-struct LineSubscriber(Targets);
+struct LogLineSubscriber(Targets);
 
-impl Subscriber for LineSubscriber {
+impl Subscriber for LogLineSubscriber {
     fn register_callsite(&self, _: &'static Metadata<'static>) -> Interest {
         Interest::sometimes()
     }

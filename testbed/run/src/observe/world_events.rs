@@ -10,7 +10,7 @@ use timeline::{Recorder, Timeline, What};
 /// The page size of the simulated file system, and the default page size of a B-tree.
 const PAGE: u64 = 4096;
 
-struct EventConverter {
+struct TimelineEventConverter {
     /// By node.
     disks: Vec<DiskState>,
     /// The active faults, with the indices of their bands.
@@ -26,14 +26,16 @@ struct DiskState {
 
 pub(super) fn tap(recorder: Recorder) -> Tap {
     let nodes = recorder.with(|timeline| timeline.nodes).unwrap_or_default();
-    let mut converter =
-        EventConverter { disks: (0..nodes).map(|_| DiskState::default()).collect(), in_force: Vec::new() };
+    let mut converter = TimelineEventConverter {
+        disks: (0..nodes).map(|_| DiskState::default()).collect(),
+        in_force: Vec::new(),
+    };
     Box::new(move |at, sight| {
         recorder.with(|timeline| converter.convert(timeline, at, sight));
     })
 }
 
-impl EventConverter {
+impl TimelineEventConverter {
     fn disk(&mut self, of: Address) -> &mut DiskState {
         let Address::Node(node) = of else { unreachable!("disk event for a client, which has no disk") };
         &mut self.disks[node.slot()]

@@ -95,7 +95,11 @@ impl Action {
         match self.measures.get(&measure) {
             Some(Draw::Fixed(value)) => *value,
             other => {
-                panic!("measure {} of a {} fault must be fixed, but is {other:?}", measure.name(), self.kind)
+                panic!(
+                    "parameter {} of a {} fault should be a single concrete value, but is {other:?}",
+                    measure.name(),
+                    self.kind
+                )
             }
         }
     }
@@ -107,13 +111,17 @@ impl Action {
     pub fn setting(&self, setting: Setting) -> Word {
         let default = || {
             let known = self.kind.info().settings.iter().find(|(known, _)| *known == setting);
-            known.expect("this kind of fault has no such setting").1[0]
+            known.expect("the requested setting is not defined for this kind of fault").1[0]
         };
         match self.settings.get(&setting) {
             None => default(),
             Some(Draw::Fixed(word)) => *word,
             Some(other) => {
-                panic!("setting {} of a {} fault must be fixed, but is {other:?}", setting.name(), self.kind)
+                panic!(
+                    "setting {} of a {} fault should be a single concrete value, but is {other:?}",
+                    setting.name(),
+                    self.kind
+                )
             }
         }
     }
@@ -149,7 +157,10 @@ impl Parameters for Action {
     fn lasts(&self) -> Duration {
         match &self.lasts {
             Some(Draw::Fixed(lasts)) => *lasts,
-            other => panic!("the duration of a {} fault must be fixed, but is {other:?}", self.kind),
+            other => panic!(
+                "the duration of a {} fault should be a single concrete value, but is {other:?}",
+                self.kind
+            ),
         }
     }
 }

@@ -84,7 +84,8 @@ macro_rules! kinds {
     };
 }
 
-// Operator requests: name, default target, settings, adaptation for swarms, and description.
+// Each line below defines an operator request: its name, default target, settings, a function that randomises it for
+// swarm testing, and its description.
 sim::faults! { kinds;
     Campaign { "campaign" Random, &[], |_, _| (), "an operator starts an election on a node" }
     Transfer { "transfer" Follower, &[], |_, _| (), "an operator transfers leadership to a node" }
@@ -232,9 +233,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kind_names_match_their_serialised_form() {
+    fn fault_kind_names_match_their_serialised_form() {
         for info in KINDS {
-            assert_eq!(serde_json::to_value(info.kind).expect("a kind should serialise to JSON"), info.name);
+            assert_eq!(
+                serde_json::to_value(info.kind).expect("a fault kind should serialise to JSON"),
+                info.name
+            );
             assert_eq!(info.kind.info().name, info.name);
         }
     }

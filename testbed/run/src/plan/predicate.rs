@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn predicates_round_trip_and_report_parse_errors() {
+    fn predicates_round_trip_and_invalid_ones_give_parse_errors() {
         for text in [
             "leader-elected",
             "term >= 3 && leader == n1",
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn state_is_reached_once_and_event_every_time() {
+    fn state_predicates_are_edge_triggered_and_event_predicates_trigger_every_time() {
         let reached = |text: &str, before: &View, after: &View, events: &[Event]| {
             text.parse::<Predicate>().expect(text).is_reached(NodeId(2), before, after, events)
         };
@@ -348,13 +348,13 @@ mod tests {
         assert!(reached("term >= 3 && leader == n2", &old, &new, &[]));
         assert!(
             !reached("term >= 3 && leader == n2", &new, &new, &[]),
-            "a state that already held is not reached again"
+            "a state predicate should not trigger if it was already true"
         );
         assert!(!reached("term >= 3 && leader == n1", &old, &new, &[]));
         let elected = [Event::LeaderElected];
         assert!(
             reached("leader-elected", &new, &new, &elected),
-            "an event is reached even if the view is unchanged"
+            "an event predicate should trigger even if the node's state is unchanged"
         );
         assert!(!reached("leader-elected && node == n1", &old, &new, &elected));
         assert!(reached("leader-elected && !(term < 3)", &old, &new, &elected));

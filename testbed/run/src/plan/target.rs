@@ -54,7 +54,8 @@ impl Targets {
                 }
                 Self::Groups(groups)
             }
-            // A shape depends on the order: the centre node comes first, and the others follow in random order.
+            // A partition topology (bridge, ring, star) is built from an ordered list of nodes. Put the centre node
+            // first, and the other nodes after it in random order.
             Self::Shape(shape, targets) if targets.contains(&Target::Rest) => {
                 let middle = resolver.one_group(&targets[..1]);
                 let Some(taken) = middle.iter().map(|target| target.node()).collect::<Option<Vec<_>>>()
@@ -341,13 +342,13 @@ mod tests {
             .resolved(cast, &mut ChaCha8Rng::seed_from_u64(seed))
         {
             Targets::Nodes(targets) => targets,
-            other => panic!("Targets::Nodes resolved to {other:?}"),
+            other => panic!("resolving Targets::Nodes should give Targets::Nodes, but gave {other:?}"),
         };
         (0..50).map(one).collect()
     }
 
     #[test]
-    fn roles_resolve_at_strike_time_without_duplicates() {
+    fn fault_targets_resolve_to_distinct_nodes_when_the_fault_fires() {
         let targets = [Target::Random, Target::Zone, Target::Leader, Target::Node(NodeId(4)), Target::Random];
         for planned in resolved(&targets, None) {
             assert!(planned.contains(&Target::Leader), "{planned:?}");
@@ -366,7 +367,11 @@ mod tests {
             assert!(struck.len() == 3 && struck.iter().all(|target| target.node().is_some()), "{struck:?}");
         }
         for struck in resolved(&[Target::Follower], Some(&now)) {
-            assert_eq!(struck, [Target::Node(NodeId(2))], "n2 is the only live follower");
+            assert_eq!(
+                struck,
+                [Target::Node(NodeId(2))],
+                "Target::Follower should resolve to n2, the only live follower"
+            );
         }
         let nobody = Roles { leader: None, up: Vec::new(), subject: None };
         assert!(resolved(&[Target::Leader, Target::Follower], Some(&nobody)).concat().is_empty());

@@ -136,7 +136,8 @@ impl TransactionPlan {
             let index = u32::try_from(index).expect("a key index should fit in u32");
             if number == 0 { Bytes::default() } else { key_name(index) }
         };
-        // With over 100 keys, the order of names differs from the order of numbers.
+        // Key names sort as strings, and beyond 100 keys that differs from numeric order. Sort the region boundaries
+        // by name.
         let mut starts: Vec<Bytes> = (0..self.shards).map(start).collect();
         starts.sort_unstable();
         let region = |number: u32| {

@@ -13,7 +13,7 @@ use contract::{ClientId, OpId, Outcome, Time};
 use program::Node;
 use program::time::{Elapsed, sleep};
 
-use super::ledger::LedgerOf;
+use super::ledger::SharedHistoryRecorder;
 use crate::arrivals::arrivals_of_client;
 
 /// How long a skipped operation takes.
@@ -22,7 +22,7 @@ const SKIPPED: Duration = Duration::from_millis(1);
 /// A client. It dereferences to its machine, which has sockets, a clock and random numbers.
 pub struct Client<S: Spec> {
     node: Node,
-    ledger: LedgerOf<S>,
+    ledger: SharedHistoryRecorder<S>,
     /// The operations to invoke. `None` means all.
     only: Option<BTreeSet<u64>>,
     arrived: Cell<u64>,
@@ -89,7 +89,11 @@ impl Display for Failure {
 impl std::error::Error for Failure {}
 
 impl<S: Spec> Client<S> {
-    pub(crate) fn new(node: Node, ledger: LedgerOf<S>, only: Option<&[(ClientId, u64)]>) -> Self {
+    pub(crate) fn new(
+        node: Node,
+        ledger: SharedHistoryRecorder<S>,
+        only: Option<&[(ClientId, u64)]>,
+    ) -> Self {
         let only = only.map(|only| arrivals_of_client(only, ClientId(node.number())));
         Self {
             node,
@@ -119,7 +123,8 @@ impl<S: Spec> Client<S> {
     {
         let arrival = self.arrived.replace(self.arrived.get() + 1);
         if self.only.as_ref().is_some_and(|only| !only.contains(&arrival)) {
-            // Let time pass: a client that calls in a loop would otherwise spin for ever.
+            // This run skips the operation. Sleep anyway, or a client that calls in a loop would spin without
+            // simulated time advancing.
             sleep(SKIPPED).await;
             return Err(Failure::no_effect("this run does without it"));
         }

@@ -11,19 +11,19 @@ use checker::models::Kv;
 use contract::kv::{Op, Ret};
 use contract::{ClientId, History, OpId, Outcome, Time};
 
-use crate::judge::{ModelCheck, model_check};
+use crate::judge::{HistoryCheckFn, model_check};
 use crate::observe;
 use crate::records::SharedRecords;
 
 /// Records operations.
-pub(crate) trait Ledger<O, R> {
+pub(crate) trait HistoryRecorder<O, R> {
     /// Records the invocation of one of a client's arrivals.
     fn invoke(&self, now: Time, client: ClientId, arrival: u64, op: O) -> OpId;
     /// Records the end of the operation `begun`.
     fn complete(&self, now: Time, client: ClientId, begun: (OpId, Time), outcome: Outcome<R>);
 }
 
-impl Ledger<Op, Ret> for SharedRecords {
+impl HistoryRecorder<Op, Ret> for SharedRecords {
     fn invoke(&self, now: Time, client: ClientId, arrival: u64, op: Op) -> OpId {
         self.borrow_mut().invoke(now, client, arrival, op)
     }
@@ -34,12 +34,12 @@ impl Ledger<Op, Ret> for SharedRecords {
 }
 
 /// A separate history. The run's records only count its operations.
-struct ModelLedger<O, R> {
+struct CustomModelRecorder<O, R> {
     records: SharedRecords,
     history: Rc<RefCell<History<O, R>>>,
 }
 
-impl<O: Display, R: Display> Ledger<O, R> for ModelLedger<O, R> {
+impl<O: Display, R: Display> HistoryRecorder<O, R> for CustomModelRecorder<O, R> {
     fn invoke(&self, now: Time, client: ClientId, arrival: u64, op: O) -> OpId {
         self.records.borrow_mut().count_invocation(now, client, arrival);
         self.records.borrow().recorder.with(|timeline| timeline.invoke(now, client, Rc::new(op.to_string())));
@@ -56,19 +56,21 @@ impl<O: Display, R: Display> Ledger<O, R> for ModelLedger<O, R> {
 }
 
 /// The ledger for operations on an object.
-pub(crate) type LedgerOf<S> = Rc<dyn Ledger<<S as Spec>::Op, <S as Spec>::Ret>>;
+pub(crate) type SharedHistoryRecorder<S> = Rc<dyn HistoryRecorder<<S as Spec>::Op, <S as Spec>::Ret>>;
 
 /// Returns the ledger and the history check for a model. `None` means that the spec's check applies.
 pub(crate) fn ledger_of<S: Spec + 'static>(
     records: &SharedRecords,
     initial: S,
-) -> (LedgerOf<S>, Option<ModelCheck>) {
-    let of_store: Rc<dyn Ledger<Op, Ret>> = Rc::new(SharedRecords::clone(records));
+) -> (SharedHistoryRecorder<S>, Option<HistoryCheckFn>) {
+    let of_store: Rc<dyn HistoryRecorder<Op, Ret>> = Rc::new(SharedRecords::clone(records));
     let is_store = (&initial as &dyn Any).downcast_ref() == Some(&Kv::default());
-    if let (true, Some(ledger)) = (is_store, (&of_store as &dyn Any).downcast_ref::<LedgerOf<S>>()) {
+    if let (true, Some(ledger)) =
+        (is_store, (&of_store as &dyn Any).downcast_ref::<SharedHistoryRecorder<S>>())
+    {
         return (Rc::clone(ledger), None);
     }
     let history = Rc::new(RefCell::new(History::default()));
-    let own = ModelLedger { records: SharedRecords::clone(records), history: Rc::clone(&history) };
+    let own = CustomModelRecorder { records: SharedRecords::clone(records), history: Rc::clone(&history) };
     (Rc::new(own), Some(model_check(history, initial)))
 }

@@ -39,9 +39,9 @@ use crate::limit::{Ask, Unfinished};
 use crate::records::SharedRecords;
 use crate::spec::RunSpec;
 
-type Task<T> = Pin<Box<dyn Future<Output = T>>>;
-type ServerProgram = Rc<dyn Fn(Node) -> Task<Result<(), String>>>;
-type ClientProgram = Box<dyn Fn(Node) -> Task<()>>;
+type BoxedFuture<T> = Pin<Box<dyn Future<Output = T>>>;
+type ServerProgram = Rc<dyn Fn(Node) -> BoxedFuture<Result<(), String>>>;
+type ClientProgram = Box<dyn Fn(Node) -> BoxedFuture<()>>;
 /// Creates the clients of a run and their history check.
 type ClientFactory = Box<dyn FnOnce(&Rc<RunSpec>, &SharedRecords) -> (ClientProgram, HistoryCheck)>;
 
@@ -156,7 +156,7 @@ impl Testbed {
         self.transacts = true;
         self.clients = Some(Box::new(move |spec, records| {
             let (of, shared) = (Rc::clone(spec), Rc::clone(records));
-            let clients = move |node| -> Task<()> {
+            let clients = move |node| -> BoxedFuture<()> {
                 Box::pin(transacting::run(node, Rc::clone(&of), Rc::clone(&shared), Rc::clone(&request)))
             };
             (Box::new(clients), HistoryCheck::new(spec, true))
@@ -181,8 +181,9 @@ fn join<S: Spec + 'static, F: Future<Output = ()> + 'static>(
     let judge =
         judge.map_or_else(|| HistoryCheck::new(spec, true), |judge| HistoryCheck::Model(judge, budget));
     let only = spec.only.clone();
-    let clients =
-        move |node| -> Task<()> { Box::pin(program(Client::new(node, Rc::clone(&ledger), only.as_deref()))) };
+    let clients = move |node| -> BoxedFuture<()> {
+        Box::pin(program(Client::new(node, Rc::clone(&ledger), only.as_deref())))
+    };
     (Box::new(clients), judge)
 }
 
@@ -210,7 +211,7 @@ pub fn run(
 ) -> Result<RunResult, Unfinished> {
     let mut harness = Harness::new(spec, context, 0, program::who_runs);
     let mut bed = Testbed::set_up(setup, &spec.system.options);
-    let join = bed.clients.take().expect("a testbed needs clients: `bed.clients(…)` or `bed.requests(…)`");
+    let join = bed.clients.take().expect("the testbed setup must call `bed.clients(…)` or `bed.requests(…)`");
     let (clients, judge) = join(&harness.spec, &harness.records);
     harness.judge = judge;
     let programs = ProgramCluster::new(&harness, bed, clients, model);

@@ -37,21 +37,21 @@ pub(super) struct FaultPoints {
     salt: Cell<u64>,
     /// The spec's faults of the kind `chance`.
     faults: Vec<PlannedFault>,
-    visited: RefCell<BTreeMap<(&'static str, NodeId), PointState>>,
+    visited: RefCell<BTreeMap<(&'static str, NodeId), FaultPointState>>,
     /// When each situation was first reached, and how often.
     reached: RefCell<BTreeMap<&'static str, (Time, u64)>>,
 }
 
 /// A point on a node.
-struct PointState {
+struct FaultPointState {
     key: u64,
     /// The millisecond of the latest visit, and the number of earlier visits in that millisecond.
     latest: (u64, u64),
-    windows: Vec<ActiveWindow>,
+    windows: Vec<FaultPointWindow>,
 }
 
 /// A time in which a point is active.
-struct ActiveWindow {
+struct FaultPointWindow {
     /// The fault's name.
     name: String,
     when: Range<Time>,
@@ -68,7 +68,8 @@ impl FaultPoints {
         let keys = Keys::new(spec.world.seed);
         let of_points = spec.faults().filter(|fault| fault.action.kind == Kind::Chance);
         Self {
-            // Points use their names as draw purposes. Separate keys avoid clashes with the world's purposes.
+            // Each fault point gets a random stream keyed by its name. Derive a separate seed, so that a point's name
+            // cannot collide with the name of one of the simulator's own streams.
             keys: Keys::new(Seed(keys.key(Purpose::new("points"), 0))),
             salt: Cell::new(0),
             faults: of_points.cloned().collect(),
@@ -93,14 +94,14 @@ impl FaultPoints {
         fired.chain(situations).collect()
     }
 
-    fn point(&self, name: &'static str, node: NodeId) -> PointState {
+    fn point(&self, name: &'static str, node: NodeId) -> FaultPointState {
         let is_aimed = |fault: &&PlannedFault| {
             let targets = fault.action.aim.targets();
             fault.is_of_point(name) && targets.iter().any(|at| *at == Target::Rest || at.node() == Some(node))
         };
         let window = |fault: &PlannedFault| {
             let Trigger::At(from) = fault.trigger else { return None };
-            // The stream ignores the node, so a point is active on all nodes or on none.
+            // This random stream does not depend on the node, so a fault point is enabled on all nodes or on none.
             let mut draws = self.keys.stream(Purpose::new(name), 0);
             let is_all = fault.is_all_points();
             if is_all && !draws.random_bool(ACTIVE) {
@@ -108,7 +109,7 @@ impl FaultPoints {
             }
             let action = fault.action.drawn(&mut draws);
             let lasts = action.lasts.as_ref().map_or(Duration::ZERO, Draw::max);
-            Some(ActiveWindow {
+            Some(FaultPointWindow {
                 name: if is_all { name.to_owned() } else { fault.name.clone() },
                 when: from..from + lasts,
                 share: action.measure(Measure::Share),
@@ -117,7 +118,7 @@ impl FaultPoints {
                 fired: None,
             })
         };
-        PointState {
+        FaultPointState {
             key: self.keys.key(Purpose::new(name), node.0.into()),
             latest: (0, 0),
             windows: self.faults.iter().filter(is_aimed).filter_map(window).collect(),
@@ -169,11 +170,12 @@ impl program::Points for FaultPoints {
     }
 }
 
-impl ActiveWindow {
+impl FaultPointWindow {
     /// Returns the report entry, if the point fired. Its action makes the same visits fire again.
     fn report_entry(&self, node: NodeId) -> Option<Fired> {
         let (first, last) = self.fired?;
-        // Round outwards to whole milliseconds, which are easier to read. The added visits did not fire.
+        // Widen the reported interval to whole milliseconds for readability. The fault point did not fire in the
+        // added time, so a replay is unaffected.
         let from = Time(first.0 / MILLISECOND * MILLISECOND).max(self.when.start);
         let until = Time((last.0 / MILLISECOND + 1) * MILLISECOND).min(self.when.end);
         Some(Fired {

@@ -34,7 +34,7 @@ impl Replica for NoReplica {
     type Record = Self;
 
     fn start(_: &Cluster<()>, _: Recovered<Self>, _: &mut Effects<Self>) -> Self {
-        unreachable!("a run of programs starts no replica")
+        unreachable!("NoReplica is a placeholder type and must never be started")
     }
 
     fn on_message(&mut self, _: NodeId, _: Self, _: &mut Effects<Self>) {}

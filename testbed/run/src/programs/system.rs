@@ -13,7 +13,7 @@ use sim::{Event, Injected, World};
 
 use super::points::FaultPoints;
 use super::replica::NoReplica;
-use super::versions::Versions;
+use super::versions::ServerVersions;
 use super::{ClientProgram, Testbed};
 use crate::harness::Harness;
 use crate::measure::Sample;
@@ -30,7 +30,7 @@ pub(super) struct ProgramCluster {
     failure_model: FailureModel,
     world: World<Packet>,
     shared: Rc<Shared>,
-    versions: Versions,
+    versions: ServerVersions,
     program_of_clients: ClientProgram,
     /// The nodes that are up.
     nodes: Vec<Option<Machine>>,
@@ -55,8 +55,8 @@ impl ProgramCluster {
         let watch = harness.watch(GroupId(0), LogShape::None);
         let config = &spec.world;
         let Testbed { servers, first, later, on_tokio, .. } = bed;
-        let servers = servers.expect("a testbed needs servers: `bed.servers(…)`");
-        let versions = Versions::new((first, servers), later, config.nodes);
+        let servers = servers.expect("the testbed setup must call `bed.servers(…)`");
+        let versions = ServerVersions::new((first, servers), later, config.nodes);
         let (shared, runtime) = if on_tokio {
             let (shared, runtime) = Shared::on_tokio(spec.seed, config.nodes, config.clients, &world);
             (shared, Some(runtime))
@@ -137,7 +137,9 @@ impl SystemUnderTest for ProgramCluster {
                 }
             }
             Event::Timer { .. } | Event::Control(_) | Event::DiskOp { .. } => {
-                unreachable!("timer, control and disk events never reach programs")
+                unreachable!(
+                    "the simulator should never deliver Timer, Control or DiskOp events to a user program"
+                )
             }
         }
     }
@@ -172,7 +174,7 @@ impl SystemUnderTest for ProgramCluster {
     }
 
     fn close(&mut self) {
-        // Break the reference cycles: the listener holds the watch, which holds the world.
+        // `shared` holds callbacks that point back to the simulated world. Clear them to break the `Rc` cycles.
         self.shared.listen(None);
         self.shared.decide(None);
         self.watch.close();

@@ -13,7 +13,7 @@ use super::Failure;
 use crate::arrivals::{Arrivals, arrivals_of_client};
 use crate::records::{SharedRecords, TransactionActions};
 use crate::spec::RunSpec;
-use crate::workload::transactions::{ProgramBody, TransactionGenerator, TransactionOp};
+use crate::workload::transactions::{TransactionBody, TransactionGenerator, TransactionOp};
 
 /// Transactions arrive on the client's own schedule, and queue while another is in flight.
 pub(super) async fn run<F: Future<Output = Result<Vec<Action>, Failure>>>(
@@ -25,22 +25,24 @@ pub(super) async fn run<F: Future<Output = Result<Vec<Action>, Failure>>>(
     let me = ClientId(node.number());
     let index = me.slot() % spec.workloads.len();
     let workload = &spec.workloads[index];
-    let transactions =
-        spec.transactions.as_ref().expect("a spec with transaction clients must have a transactions table");
+    let transactions = spec
+        .transactions
+        .as_ref()
+        .expect("a run with transaction clients must have a `[transactions]` section");
     let mut arrivals = Arrivals::new(&spec, me);
     let mut programs = TransactionGenerator::new(spec.seed, me, workload, transactions);
     let only = spec.only.as_ref().map(|only| arrivals_of_client(only, me));
     let mut arrives = Instant::default();
     for arrival in 0.. {
         arrives += arrivals.next_gap();
-        // Draw for skipped arrivals too, so that skipping one does not change later transactions.
+        // Generate the transaction even if this run skips it, so that later transactions get the same random numbers.
         let program = programs.draw();
         sleep_until(arrives).await;
         if only.as_ref().is_some_and(|only| !only.contains(&arrival)) {
             continue;
         }
-        let ProgramBody::Lists(ops) = &program.0 else {
-            unreachable!("programs support only list workloads")
+        let TransactionBody::Lists(ops) = &program.0 else {
+            unreachable!("user programs support only transaction workloads that read and append to lists")
         };
         let asked: Vec<Action> = ops.iter().map(action).collect();
         records.borrow_mut().begin_transaction(node.clock(), me, arrival, program.possible_writes());

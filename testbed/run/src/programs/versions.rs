@@ -12,7 +12,7 @@ use super::{Ended, ServerProgram, Testbed, boxed};
 pub type Named<'a> = (&'a str, &'a dyn Fn(&mut Testbed));
 
 /// The versions, and which one each node runs.
-pub(super) struct Versions {
+pub(super) struct ServerVersions {
     all: Vec<(String, ServerProgram)>,
     /// The index of each node's version.
     of: Vec<usize>,
@@ -37,7 +37,8 @@ impl Testbed {
     /// Versions of one program, each with a setup of its own. The clients are those of the first.
     pub fn versions(&mut self, setups: &[Named<'_>]) {
         let mut all = Vec::new();
-        // Run the setups in reverse, so that the first version's clients overwrite the others'.
+        // Each setup function overwrites the client program. Run them in reverse, so that the first version's client
+        // program is the one that remains.
         for (name, setup) in setups.iter().rev() {
             setup(self);
             all.push((
@@ -52,7 +53,7 @@ impl Testbed {
     }
 }
 
-impl Versions {
+impl ServerVersions {
     pub(super) fn new(
         first: (String, ServerProgram),
         later: Vec<(String, ServerProgram)>,

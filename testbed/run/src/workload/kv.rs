@@ -40,7 +40,7 @@ impl KvClient {
     /// Returns the operation of an arrival, numbered from 0. Calls must be in ascending order. Skipped arrivals still
     /// consume their draws.
     pub fn op(&mut self, arrival: u64) -> Op {
-        assert!(arrival >= self.made, "arrivals must be requested in ascending order");
+        assert!(arrival >= self.made, "operations must be generated in ascending order of arrival number");
         while self.made < arrival {
             self.draw();
         }
@@ -60,9 +60,14 @@ impl KvClient {
             sum += share;
             kind < sum
         });
-        // Rounding may leave the sum of shares below 1. The last used operation then takes the rest.
-        let last =
-            || shares.iter().rposition(|share| *share > 0.0).expect("a mix must have a positive share");
+        // Rounding may leave the sum of the probabilities below 1. If the draw falls in that gap, pick the last
+        // operation with a non-zero probability.
+        let last = || {
+            shares
+                .iter()
+                .rposition(|share| *share > 0.0)
+                .expect("at least one operation type must have a non-zero probability")
+        };
         match Op::NAMES[choice.unwrap_or_else(last)] {
             "get" => Op::Get { key },
             "put" => Op::Put { key, value: self.value() },

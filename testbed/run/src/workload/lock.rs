@@ -40,7 +40,7 @@ const FREE: &str = "free ";
 
 /// A client's progress with its lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum LockState {
+enum LockClientState {
     /// It has not chosen a lock.
     Idle,
     /// It wants the lock, and does not know its value.
@@ -62,7 +62,7 @@ pub struct LockClient {
     made: u64,
     /// The current lock.
     lock: u32,
-    state: LockState,
+    state: LockClientState,
     bugs: Bugs,
 }
 
@@ -76,7 +76,7 @@ impl LockClient {
             value_size: plan.value_size,
             made: 0,
             lock: 0,
-            state: LockState::Idle,
+            state: LockClientState::Idle,
             bugs,
         }
     }
@@ -84,34 +84,36 @@ impl LockClient {
     /// Returns the operation of an arrival, numbered from 0. Calls must be in ascending order. Skipped arrivals only
     /// postpone the client's next step.
     pub fn op(&mut self, arrival: u64) -> Op {
-        assert!(arrival >= self.made, "arrivals must be requested in ascending order");
+        assert!(arrival >= self.made, "operations must be generated in ascending order of arrival number");
         let (mut lock, mut stays) = (0, false);
         while self.made <= arrival {
             lock = self.draws.random_range(0..self.locks);
             stays = self.draws.random();
             self.made += 1;
         }
-        match std::mem::replace(&mut self.state, LockState::Polling) {
-            LockState::Idle => {
+        match std::mem::replace(&mut self.state, LockClientState::Polling) {
+            LockClientState::Idle => {
                 self.lock = lock;
                 self.read_lock()
             }
-            LockState::Polling => self.read_lock(),
-            LockState::Acquiring(free) => self.set(free, ""),
-            LockState::Holding(mine) if stays => {
-                self.state = LockState::Holding(mine);
+            LockClientState::Polling => self.read_lock(),
+            LockClientState::Acquiring(free) => self.set(free, ""),
+            LockClientState::Holding(mine) if stays => {
+                self.state = LockClientState::Holding(mine);
                 self.read_lock()
             }
-            LockState::Holding(_) | LockState::Releasing(_) if self.bugs.has(Bug::LockDeletedBlindly) => {
-                self.state = LockState::Releasing(None);
+            LockClientState::Holding(_) | LockClientState::Releasing(_)
+                if self.bugs.has(Bug::LockDeletedBlindly) =>
+            {
+                self.state = LockClientState::Releasing(None);
                 Op::Delete { key: lock_name(self.lock) }
             }
-            LockState::Holding(mine) | LockState::Releasing(Some(mine)) => {
-                self.state = LockState::Releasing(None);
+            LockClientState::Holding(mine) | LockClientState::Releasing(Some(mine)) => {
+                self.state = LockClientState::Releasing(None);
                 self.set(Some(mine), FREE)
             }
-            LockState::Releasing(None) => {
-                self.state = LockState::Releasing(None);
+            LockClientState::Releasing(None) => {
+                self.state = LockClientState::Releasing(None);
                 self.read_lock()
             }
         }
@@ -119,27 +121,32 @@ impl LockClient {
 
     /// Handles the outcome of an operation.
     pub fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>) {
-        let is_releasing = matches!(self.state, LockState::Releasing(_));
+        let is_releasing = matches!(self.state, LockClientState::Releasing(_));
         self.state = match (op, outcome) {
             (Op::Get { .. }, Outcome::Ok(Ret::Value(value))) => match value {
-                Some(value) if self.wrote(value) && is_releasing => LockState::Releasing(Some(value.clone())),
-                Some(value) if self.wrote(value) => LockState::Holding(value.clone()),
-                // The client's value is gone: its release took effect, or the store lost the lock.
-                _ if is_releasing || self.inside().is_some() => LockState::Idle,
-                Some(value) if !value.starts_with(FREE.as_bytes()) => LockState::Polling,
-                free => LockState::Acquiring(free.clone()),
+                Some(value) if self.wrote(value) && is_releasing => {
+                    LockClientState::Releasing(Some(value.clone()))
+                }
+                Some(value) if self.wrote(value) => LockClientState::Holding(value.clone()),
+                // The lock's key does not hold this client's token: either the release took effect, or the store lost
+                // the write.
+                _ if is_releasing || self.inside().is_some() => LockClientState::Idle,
+                Some(value) if !value.starts_with(FREE.as_bytes()) => LockClientState::Polling,
+                free => LockClientState::Acquiring(free.clone()),
             },
-            (Op::Cas { .. }, Outcome::Ok(Ret::Swapped(true))) if is_releasing => LockState::Idle,
-            (Op::Delete { .. }, Outcome::Ok(_)) => LockState::Idle,
-            (Op::Cas { value, .. }, Outcome::Ok(Ret::Swapped(true))) => LockState::Holding(value.clone()),
-            // The outcome does not show the holder. Keep the state, so that the next read finds out.
+            (Op::Cas { .. }, Outcome::Ok(Ret::Swapped(true))) if is_releasing => LockClientState::Idle,
+            (Op::Delete { .. }, Outcome::Ok(_)) => LockClientState::Idle,
+            (Op::Cas { value, .. }, Outcome::Ok(Ret::Swapped(true))) => {
+                LockClientState::Holding(value.clone())
+            }
+            // This outcome does not reveal who holds the lock. Leave the state unchanged: the next read will tell.
             _ => return,
         };
     }
 
     /// The lock that the client holds, if any.
     pub fn inside(&self) -> Option<u32> {
-        matches!(self.state, LockState::Holding(_)).then_some(self.lock)
+        matches!(self.state, LockClientState::Holding(_)).then_some(self.lock)
     }
 
     fn read_lock(&self) -> Op {
@@ -170,7 +177,7 @@ mod tests {
     use rand::SeedableRng;
 
     use super::*;
-    use crate::counts::LockCounts;
+    use crate::counts::LockAcquisitionCounts;
     use crate::lock_holders::LockHolders;
     use crate::plan::KvMix;
 
@@ -178,12 +185,12 @@ mod tests {
     const LOCKS: u32 = 2;
 
     /// A sequential store. If `compares` is false, every compare-and-set succeeds.
-    struct Store {
+    struct FakeKvStore {
         values: BTreeMap<Bytes, Bytes>,
         compares: bool,
     }
 
-    impl Store {
+    impl FakeKvStore {
         fn apply(&mut self, op: &Op) -> Ret {
             match op {
                 Op::Get { key } => Ret::Value(self.values.get(key).cloned()),
@@ -208,7 +215,7 @@ mod tests {
 
     /// Clients step in any order. Each operation takes effect somewhere between its beginning and its end. Some are given up,
     /// with or without an effect, and these take effect at any later time, even again. Some arrivals are left out.
-    fn lock_counts(seed: u64, bugs: Bugs, compares: bool) -> LockCounts {
+    fn lock_counts(seed: u64, bugs: Bugs, compares: bool) -> LockAcquisitionCounts {
         let plan = WorkloadPlan {
             kind: KIND.to_owned(),
             rate: 1.0,
@@ -223,7 +230,7 @@ mod tests {
         let mut draws = ChaCha8Rng::seed_from_u64(seed);
         let client = |id| (LockClient::new(Seed(seed), ClientId(id), &plan, bugs), 0, None);
         let mut clients: Vec<(LockClient, u64, PendingOperation)> = (1..=CLIENTS).map(client).collect();
-        let mut store = Store { values: BTreeMap::new(), compares };
+        let mut store = FakeKvStore { values: BTreeMap::new(), compares };
         let (mut late, mut lock_holders) = (Vec::<Op>::new(), LockHolders::default());
         for _ in 0..4000 {
             if !late.is_empty() && draws.random_bool(0.1) {
@@ -261,20 +268,23 @@ mod tests {
     #[test]
     fn lock_is_exclusive_despite_lost_and_repeated_requests() {
         for seed in 0..200 {
-            let LockCounts { taken, shared } = lock_counts(seed, Bugs::NONE, true);
+            let LockAcquisitionCounts { taken, shared } = lock_counts(seed, Bugs::NONE, true);
             assert_eq!(shared, 0, "seed {seed}");
             assert!(taken >= 50, "seed {seed}: locks were taken only {taken} times");
         }
     }
 
     #[test]
-    fn lock_is_shared_without_compare_and_set() {
+    fn mutual_exclusion_breaks_without_compare_and_set() {
         let shared =
             |bugs, compares| (0..20).map(|seed| lock_counts(seed, bugs, compares).shared).sum::<u64>();
-        assert!(shared(Bugs::NONE, false) > 0, "a store that never compares should break mutual exclusion");
+        assert!(
+            shared(Bugs::NONE, false) > 0,
+            "a store whose compare-and-set always succeeds should break mutual exclusion"
+        );
         assert!(
             shared(Bugs(Some(Bug::LockDeletedBlindly)), true) > 0,
-            "releasing by delete should break mutual exclusion"
+            "releasing a lock with an unconditional delete should break mutual exclusion"
         );
     }
 }

@@ -27,10 +27,10 @@ pub trait Transaction {
 
 /// The operations of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TransactionProgram(pub(crate) ProgramBody);
+pub struct TransactionProgram(pub(crate) TransactionBody);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ProgramBody {
+pub(crate) enum TransactionBody {
     /// Reads lists and appends to lists, in order.
     Lists(Vec<TransactionOp>),
     /// Reads registers and writes registers, in order.
@@ -53,7 +53,7 @@ pub(crate) enum TransactionOp {
 /// The actions that a program performed, and any violation that it observed.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct ProgramOutput {
+pub struct TransactionOutput {
     /// The actions for the isolation checker. Until the program has run, these are its possible writes.
     pub actions: TransactionActions,
     /// A violation to report if the transaction commits.
@@ -109,10 +109,10 @@ impl TransactionGenerator {
     /// Draws the next program.
     pub fn draw(&mut self) -> TransactionProgram {
         TransactionProgram(match self.kind {
-            "list-append" => ProgramBody::Lists(self.ops()),
-            "rw-register" => ProgramBody::Registers(self.ops()),
+            "list-append" => TransactionBody::Lists(self.ops()),
+            "rw-register" => TransactionBody::Registers(self.ops()),
             "long-fork" => self.fork(),
-            "timestamps" => ProgramBody::Nothing,
+            "timestamps" => TransactionBody::Nothing,
             "write-skew" => self.skew(),
             "bank" => self.banking(),
             other => unreachable!("unknown transaction workload {other}"),
@@ -140,10 +140,10 @@ impl TransactionGenerator {
     }
 
     /// Appends to one list or reads two, to test whether all readers see single writes in the same order.
-    fn fork(&mut self) -> ProgramBody {
+    fn fork(&mut self) -> TransactionBody {
         let (one, other) = (self.draws.random_range(0..self.keys), self.draws.random_range(0..self.keys));
         let reads = self.draws.random::<f64>() < self.reads;
-        ProgramBody::Lists(if reads {
+        TransactionBody::Lists(if reads {
             vec![TransactionOp::Read(one), TransactionOp::Read(other)]
         } else {
             vec![TransactionOp::Write(one, self.value())]
@@ -151,25 +151,25 @@ impl TransactionGenerator {
     }
 
     /// Reads two lists, and appends to one of them.
-    fn skew(&mut self) -> ProgramBody {
+    fn skew(&mut self) -> TransactionBody {
         let pair = self.draws.random_range(0..self.keys.div_ceil(2)) * 2;
         let (one, other) = (pair, (pair + 1) % self.keys);
         let written = if self.draws.random() { one } else { other };
-        ProgramBody::Lists(vec![
+        TransactionBody::Lists(vec![
             TransactionOp::Read(one),
             TransactionOp::Read(other),
             TransactionOp::Write(written, self.value()),
         ])
     }
 
-    fn banking(&mut self) -> ProgramBody {
+    fn banking(&mut self) -> TransactionBody {
         let (from, to) = (self.draws.random_range(0..self.keys), self.draws.random_range(0..self.keys));
         let amount = self.draws.random_range(1..=5);
         let reads: f64 = self.draws.random();
         if reads < self.reads || from == to {
-            ProgramBody::Total { accounts: self.keys }
+            TransactionBody::Total { accounts: self.keys }
         } else {
-            ProgramBody::Transfer { from, to, amount }
+            TransactionBody::Transfer { from, to, amount }
         }
     }
 }
@@ -189,19 +189,19 @@ impl TransactionProgram {
     /// The program's possible writes, whatever its outcome.
     pub fn possible_writes(&self) -> TransactionActions {
         match &self.0 {
-            ProgramBody::Lists(ops) => TransactionActions::Lists(ops.iter().filter_map(append).collect()),
-            ProgramBody::Registers(ops) => {
+            TransactionBody::Lists(ops) => TransactionActions::Lists(ops.iter().filter_map(append).collect()),
+            TransactionBody::Registers(ops) => {
                 TransactionActions::Registers(ops.iter().filter_map(write).collect())
             }
-            ProgramBody::Nothing | ProgramBody::Transfer { .. } | ProgramBody::Total { .. } => {
+            TransactionBody::Nothing | TransactionBody::Transfer { .. } | TransactionBody::Total { .. } => {
                 TransactionActions::Other
             }
         }
     }
 
     /// The output before the program has run.
-    pub fn initial_output(&self) -> ProgramOutput {
-        ProgramOutput { actions: self.possible_writes(), finding: None }
+    pub fn initial_output(&self) -> TransactionOutput {
+        TransactionOutput { actions: self.possible_writes(), finding: None }
     }
 
     /// The keys that the program may write, in order. With `include_reads`, a program that writes also lists the keys
@@ -216,10 +216,10 @@ impl TransactionProgram {
             wanted.collect()
         };
         let mut keys: Vec<Bytes> = match &self.0 {
-            ProgramBody::Lists(ops) => keys_of(ops, key_name),
-            ProgramBody::Registers(ops) => keys_of(ops, register_name),
-            ProgramBody::Transfer { from, to, .. } => [*from, *to].map(account_name).to_vec(),
-            ProgramBody::Total { .. } | ProgramBody::Nothing => Vec::new(),
+            TransactionBody::Lists(ops) => keys_of(ops, key_name),
+            TransactionBody::Registers(ops) => keys_of(ops, register_name),
+            TransactionBody::Transfer { from, to, .. } => [*from, *to].map(account_name).to_vec(),
+            TransactionBody::Total { .. } | TransactionBody::Nothing => Vec::new(),
         };
         // All clients lock keys in sorted order, which prevents deadlocks.
         keys.sort_unstable();
@@ -231,13 +231,13 @@ impl TransactionProgram {
     pub async fn run<T: Transaction>(
         &self,
         transaction: &mut T,
-        output: &mut ProgramOutput,
+        output: &mut TransactionOutput,
     ) -> Result<(), T::Error> {
         match &self.0 {
-            ProgramBody::Lists(ops) => run_lists(ops, transaction, output).await?,
-            ProgramBody::Registers(ops) => run_registers(ops, transaction, output).await?,
-            ProgramBody::Nothing => {}
-            ProgramBody::Transfer { from, to, amount } => {
+            TransactionBody::Lists(ops) => run_lists(ops, transaction, output).await?,
+            TransactionBody::Registers(ops) => run_registers(ops, transaction, output).await?,
+            TransactionBody::Nothing => {}
+            TransactionBody::Transfer { from, to, amount } => {
                 let (from, to) = (account_name(*from), account_name(*to));
                 let source_balance = decode_amount(transaction.get(&from).await?);
                 let target_balance = decode_amount(transaction.get(&to).await?);
@@ -246,7 +246,7 @@ impl TransactionProgram {
                     transaction.put(to, encode_number(target_balance + amount));
                 }
             }
-            ProgramBody::Total { accounts } => {
+            TransactionBody::Total { accounts } => {
                 let mut pairs = transaction.scan().await?;
                 pairs.retain(|(key, _)| key.last() == Some(&ACCOUNT));
                 let written: u64 = pairs.iter().map(|(_, value)| decode_amount(Some(value.clone()))).sum();
@@ -282,7 +282,7 @@ fn write(op: &TransactionOp) -> Option<registers::Action> {
 async fn run_lists<T: Transaction>(
     ops: &[TransactionOp],
     transaction: &mut T,
-    output: &mut ProgramOutput,
+    output: &mut TransactionOutput,
 ) -> Result<(), T::Error> {
     let mut actions = Vec::new();
     for op in ops {
@@ -303,7 +303,7 @@ async fn run_lists<T: Transaction>(
 async fn run_registers<T: Transaction>(
     ops: &[TransactionOp],
     transaction: &mut T,
-    output: &mut ProgramOutput,
+    output: &mut TransactionOutput,
 ) -> Result<(), T::Error> {
     let mut actions = Vec::new();
     for op in ops {

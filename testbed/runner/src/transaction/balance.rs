@@ -38,7 +38,7 @@ async fn split_of_largest<M: WireMessage>(
     let (region, least) = match database.link.ask(SCHEDULER, asked, until).await.ok_or(RequestTimeout)? {
         Ret::Largest(Some(found)) => found,
         Ret::Largest(None) => return Ok(None),
-        other => unreachable!("unexpected answer to Largest: {other}"),
+        other => unreachable!("unexpected answer to a `Largest` request: {other}"),
     };
     let op = ShardOp::Middle { span: region.span };
     let asked = Op::Shard { version: region.version, op };
@@ -46,6 +46,6 @@ async fn split_of_largest<M: WireMessage>(
         Ret::Middle(middle) => Ok(middle.map(|at| (at, least))),
         // The region has moved or split since the scheduler answered.
         Ret::NotHere => Ok(None),
-        other => unreachable!("unexpected answer to Middle: {other}"),
+        other => unreachable!("unexpected answer to a `Middle` request: {other}"),
     }
 }

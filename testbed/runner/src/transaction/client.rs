@@ -12,12 +12,12 @@ use run::RunSpec;
 use run::arrivals::{Arrivals, arrivals_of_client};
 use run::plan::WorkloadPlan;
 use run::records::SharedRecords;
-use run::workload::transactions::{ProgramOutput, TransactionGenerator, TransactionProgram};
+use run::workload::transactions::{TransactionGenerator, TransactionOutput, TransactionProgram};
 use sim::rng::{Keys, Purpose};
 
 use super::commit::{Transaction, TransactionError};
-use super::database::{Database, StoreState};
-use super::link::Link;
+use super::database::{Database, SharedStoreMetadata};
+use super::link::AsyncSession;
 use crate::session::{Env, WireMessage};
 
 /// Starts a client on a workload. It runs as tasks, which receive events through the
@@ -25,10 +25,10 @@ use crate::session::{Env, WireMessage};
 pub(crate) fn start<M: WireMessage>(
     (me, env): (ClientId, Env<M>),
     spec: &RunSpec,
-    store: &Rc<StoreState>,
+    store: &Rc<SharedStoreMetadata>,
     workload: &WorkloadPlan,
     records: &SharedRecords,
-) -> Link<M> {
+) -> AsyncSession<M> {
     let stream = |purpose| Keys::new(spec.seed).stream(Purpose::new(purpose), u64::from(me.0));
     let database = Database::open((me, env), spec, store, workload.retry_after, records);
     let link = database.link.clone();
@@ -63,7 +63,8 @@ impl<M: WireMessage> TransactionClient<M> {
         let mut due = self.database.link.now();
         for arrival in 0.. {
             due = due + self.arrivals.next_gap();
-            // Draw for skipped arrivals too, so that skipping one does not change later transactions.
+            // Generate the transaction even if this run skips it, so that later transactions get the same random
+            // numbers.
             let program = self.programs.draw();
             let leaves: f64 = self.draws.random();
             let steps = self.draws.random_range(2..=3);
@@ -97,7 +98,7 @@ impl<M: WireMessage> TransactionClient<M> {
         program: &TransactionProgram,
         leaves_after: Option<u32>,
         until: Time,
-    ) -> (ProgramOutput, Result<(), TransactionError>) {
+    ) -> (TransactionOutput, Result<(), TransactionError>) {
         let mut output = program.initial_output();
         let may_write = program.keys_to_lock(self.database.locks_reads());
         let transaction = Transaction::begin(&self.database, &may_write, leaves_after, until).await;
@@ -111,7 +112,7 @@ impl<M: WireMessage> TransactionClient<M> {
         (output, result)
     }
 
-    fn ended(&mut self, (output, result): (ProgramOutput, Result<(), TransactionError>), leaves: bool) {
+    fn ended(&mut self, (output, result): (TransactionOutput, Result<(), TransactionError>), leaves: bool) {
         let now = self.database.link.now();
         let outcome = match result {
             Ok(()) => Outcome::Committed,

@@ -42,7 +42,8 @@ async fn collect<M: WireMessage>(
     safepoint: Timestamp,
     until: Time,
 ) -> Result<(), RequestTimeout> {
-    // Resolve all locks first: a lock needs its primary's commit record, which another group could collect.
+    // Resolve all locks before collecting garbage. Resolving a lock needs the commit record of its transaction's
+    // primary key, and garbage collection may delete that record.
     if !bugs::skips_lock_resolution(database.bugs) {
         database.resolve_all(until).await?;
     }

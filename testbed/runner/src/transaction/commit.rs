@@ -113,7 +113,8 @@ impl<M: WireMessage> Transaction<M> {
                 }
             }
         }
-        // A locked key cannot change, so the final snapshot is also valid for keys locked earlier.
+        // A conflict may have advanced `self.snapshot` after some keys were locked. That is safe: those keys cannot
+        // have changed while they were locked.
         Ok(())
     }
 
@@ -133,7 +134,8 @@ impl<M: WireMessage> Transaction<M> {
             mutations.extend(self.reads.keys().map(|key| (key.clone(), MutationKind::Lock)));
         }
         let writes = std::mem::take(&mut self.writes);
-        // Keep the pessimistic locks' primary: other clients already resolve against it.
+        // If the transaction holds pessimistic locks, keep the primary key that they name. Other clients look up the
+        // transaction's status at that key.
         let primary = self
             .acquired
             .first()
@@ -157,7 +159,8 @@ impl<M: WireMessage> Transaction<M> {
                 Ok(())
             }
             Ok(_) => self.commit_primary(primary, keys).await,
-            // All keys may be prewritten. Another client can then commit them, so do not roll back.
+            // With async commit, the transaction is committed once all keys are prewritten. That may have happened
+            // despite the timeout, so do not roll back.
             Err(TransactionError::Unknown) if mode.shards_choose() => Err(TransactionError::Unknown),
             Err(_) => {
                 self.roll_back_in_background(keys);
@@ -241,7 +244,8 @@ impl<M: WireMessage> Transaction<M> {
                     Ret::Prewritten { min_commit } => least = least.max(min_commit),
                     Ret::Locked(lock) => {
                         let waited = self.database.wait_for(lock, self.until).await;
-                        // A delayed copy of the prewrite may still succeed after the lock is gone.
+                        // On a timeout, report `Unknown` rather than `Aborted`: a delayed duplicate of our prewrite
+                        // may still succeed once the blocking lock is released.
                         waited.map_err(|RequestTimeout| TransactionError::Unknown)?;
                         left.extend(keys);
                     }
@@ -279,7 +283,7 @@ impl<M: WireMessage> Transaction<M> {
                 Ok(Ret::TooLow { min_commit }) => {
                     let next = self.database.timestamp(until).await;
                     commit = next.map_err(|RequestTimeout| TransactionError::Unknown)?;
-                    assert!(commit >= min_commit, "a fresh timestamp must reach the lock's min_commit");
+                    assert!(commit >= min_commit, "a fresh timestamp must be at least the lock's min_commit");
                 }
                 Ok(Ret::RolledBack) => {
                     self.roll_back_in_background(keys);

@@ -14,7 +14,7 @@ use run::report::Finding;
 use sim::rng::{Keys, Purpose};
 
 use super::bugs;
-use super::link::Link;
+use super::link::AsyncSession;
 use crate::session::{Env, Session, WireMessage};
 
 /// How long to wait for a region on the move, in milliseconds.
@@ -27,13 +27,13 @@ const LOCKED_MS: (u64, u64) = (5, 40);
 pub(crate) struct RequestTimeout;
 
 /// The state that all clients and operators of a store share.
-pub(crate) struct StoreState {
+pub(crate) struct SharedStoreMetadata {
     pub(crate) layout: TransactionPlan,
     /// The latest timestamp that the oracle gave to any client. Only the check of the oracle reads it.
     latest_timestamp: Cell<Timestamp>,
 }
 
-impl StoreState {
+impl SharedStoreMetadata {
     pub(crate) fn new(layout: TransactionPlan) -> Rc<Self> {
         Rc::new(Self { layout, latest_timestamp: Cell::new(Timestamp::ZERO) })
     }
@@ -41,8 +41,8 @@ impl StoreState {
 
 /// A client's view of the store. A clone is another handle on the same one.
 pub(crate) struct Database<M> {
-    pub(crate) link: Link<M>,
-    pub(crate) store: Rc<StoreState>,
+    pub(crate) link: AsyncSession<M>,
+    pub(crate) store: Rc<SharedStoreMetadata>,
     /// Bugs planted in clients.
     pub(crate) bugs: Bugs,
     pub(crate) records: SharedRecords,
@@ -70,7 +70,7 @@ impl<M: WireMessage> Database<M> {
     pub(crate) fn open(
         (me, env): (ClientId, Env<M>),
         RunSpec { seed, world, bugs, .. }: &RunSpec,
-        store: &Rc<StoreState>,
+        store: &Rc<SharedStoreMetadata>,
         retry_after: (Duration, Duration),
         records: &SharedRecords,
     ) -> Self {
@@ -78,7 +78,7 @@ impl<M: WireMessage> Database<M> {
         let retry_policy = (retry_after, true);
         let session = Session::new((me, env.clone()), world.nodes, retry_policy, Rc::clone(records));
         let draws = Keys::new(*seed).stream(Purpose::new("transaction link"), u64::from(me.0));
-        let (link, bugs) = (Link::new(env, session, draws), *bugs);
+        let (link, bugs) = (AsyncSession::new(env, session, draws), *bugs);
         let regions = Rc::new(RefCell::new(bugs::initial_regions(bugs, store.layout.regions())));
         Self { link, store: Rc::clone(store), bugs, records: Rc::clone(records), regions }
     }
@@ -244,7 +244,8 @@ impl<M: WireMessage> Database<M> {
 
     /// Waits until every lock that exists at the call is gone.
     pub(crate) async fn resolve_all(&self, until: Time) -> Result<(), RequestTimeout> {
-        // A scan at the maximum timestamp meets every lock. It is not `noted`, so it raises no commit timestamp.
+        // A scan at the maximum timestamp runs into every lock and waits for it. Pass `false` so that the servers do
+        // not record this read: later commit timestamps would have to exceed a recorded one.
         self.scan_all(Timestamp::MAX, false, until).await.map(drop)
     }
 

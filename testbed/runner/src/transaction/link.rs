@@ -16,15 +16,15 @@ use crate::service::{AnyAnswer, AnyRequest};
 use crate::session::{Env, FinishedRequest, Session, WireMessage};
 
 /// A client's link to all groups. Clones share the link.
-pub(crate) struct Link<M>(Rc<LinkState<M>>);
+pub(crate) struct AsyncSession<M>(Rc<AsyncSessionState<M>>);
 
-impl<M> Clone for Link<M> {
+impl<M> Clone for AsyncSession<M> {
     fn clone(&self) -> Self {
         Self(Rc::clone(&self.0))
     }
 }
 
-struct LinkState<M> {
+struct AsyncSessionState<M> {
     env: Env<M>,
     session: RefCell<Session<M>>,
     draws: RefCell<ChaCha8Rng>,
@@ -38,10 +38,10 @@ enum RequestState {
     Finished(Option<AnyAnswer>),
 }
 
-impl<M: WireMessage> Link<M> {
+impl<M: WireMessage> AsyncSession<M> {
     pub(crate) fn new(env: Env<M>, session: Session<M>, draws: ChaCha8Rng) -> Self {
         let (session, draws, waiting) = (session.into(), draws.into(), RefCell::default());
-        Self(Rc::new(LinkState { env, session, draws, waiting }))
+        Self(Rc::new(AsyncSessionState { env, session, draws, waiting }))
     }
 
     pub(crate) fn now(&self) -> Time {

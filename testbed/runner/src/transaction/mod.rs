@@ -1,9 +1,9 @@
 //! Clients of a sharded store. Transactions follow Percolator (Peng and Dabek, OSDI 2010), with TiKV's extensions.
 //!
 //! ```text
-//!  programs ─▶ client ─▶ Transaction ─▶ Database ─▶ Link ─▶ Session ─▶ data groups, scheduler
-//!                │         two phases   ▲ regions,    tasks    requests that
-//!                ▼                      │ locks of    that     are sent again
+//!  programs ─▶ client ─▶ Transaction ─▶ Database ─▶ AsyncSession ─▶ Session ─▶ data groups, scheduler
+//!                │         two phases   ▲ regions,    tasks            requests that
+//!                ▼                      │ locks of    that             are sent again
 //!             Records       operators ──┘ others      wait
 //! ```
 //!
@@ -51,5 +51,5 @@ mod link;
 mod mover;
 pub(crate) mod operator;
 
-pub(crate) use database::StoreState;
-pub(crate) use link::Link;
+pub(crate) use database::SharedStoreMetadata;
+pub(crate) use link::AsyncSession;

@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How a mover chooses its moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MovePolicy {
+pub(crate) enum RegionMovePolicy {
     /// At random.
     AtRandom,
     /// To balance the data groups. Large regions are split.
@@ -31,7 +31,7 @@ pub(crate) enum MovePolicy {
 /// Splits and moves regions until the faults end, then finishes the pending moves.
 pub(crate) async fn run<M: WireMessage>(
     database: Database<M>,
-    moves: MovePolicy,
+    moves: RegionMovePolicy,
     every: Duration,
     quiet_from: Time,
     mut draws: ChaCha8Rng,
@@ -39,7 +39,8 @@ pub(crate) async fn run<M: WireMessage>(
     loop {
         let (pause, left) =
             (exponential_delay(every.as_secs_f64(), &mut draws), quiet_from.since(database.link.now()));
-        // Wake when the faults end, to finish interrupted moves: their keys are unavailable until then.
+        // Sleep no longer than until the faults end. A region whose move was interrupted is unavailable until this
+        // task finishes the move.
         database.link.sleep(if left.is_zero() { pause } else { pause.min(left) }).await;
         let at = database.store.layout.key(draws.random_range(0..database.store.layout.keys));
         let to = database.store.layout.shard(draws.random_range(0..database.store.layout.groups()));
@@ -48,8 +49,12 @@ pub(crate) async fn run<M: WireMessage>(
             _ if database.link.now() >= quiet_from => {
                 database.ask_for_regions(SchedulerOp::Regions, until).await
             }
-            MovePolicy::AtRandom => database.ask_for_regions(SchedulerOp::Split { at, to }, until).await,
-            MovePolicy::Evenly { split_above } => balance::even_out(&database, split_above, until).await,
+            RegionMovePolicy::AtRandom => {
+                database.ask_for_regions(SchedulerOp::Split { at, to }, until).await
+            }
+            RegionMovePolicy::Evenly { split_above } => {
+                balance::even_out(&database, split_above, until).await
+            }
         };
         for region in regions.unwrap_or_default() {
             if finish_move(&database, region, until).await.is_err() {

@@ -10,9 +10,9 @@ use run::records::SharedRecords;
 use sim::rng::{Keys, Purpose};
 
 use super::collect;
-use super::database::{Database, StoreState};
-use super::link::Link;
-use super::mover::{self, MovePolicy};
+use super::database::{Database, SharedStoreMetadata};
+use super::link::AsyncSession;
+use super::mover::{self, RegionMovePolicy};
 use crate::session::{Env, WireMessage};
 
 /// The number of movers, which race each other.
@@ -21,7 +21,7 @@ const MOVERS: u64 = 2;
 /// A maintenance task. The duration of a recurring task is its mean interval.
 pub(crate) enum MaintenanceTask {
     /// Splits and moves regions. The name and the number key its draws.
-    Move(MovePolicy, Duration, &'static str, u64),
+    Move(RegionMovePolicy, Duration, &'static str, u64),
     /// Collects garbage.
     Collect(Duration),
     /// Reads all keys, starting at this time.
@@ -32,8 +32,9 @@ pub(crate) enum MaintenanceTask {
 pub(crate) fn maintenance_tasks(spec: &RunSpec) -> Vec<MaintenanceTask> {
     let Some(transactions) = &spec.transactions else { return Vec::new() };
     let TransactionPlan { move_every, balance_every, split_above, collect_every, .. } = *transactions;
-    let mover = |number| Some(MaintenanceTask::Move(MovePolicy::AtRandom, move_every?, "mover", number));
-    let evenly = MovePolicy::Evenly { split_above };
+    let mover =
+        |number| Some(MaintenanceTask::Move(RegionMovePolicy::AtRandom, move_every?, "mover", number));
+    let evenly = RegionMovePolicy::Evenly { split_above };
     let balancer = balance_every.map(|every| MaintenanceTask::Move(evenly, every, "balancer", 1));
     let audit = spec
         .checks
@@ -49,9 +50,9 @@ impl MaintenanceTask {
         self,
         me: (ClientId, Env<M>),
         spec: &RunSpec,
-        store: &Rc<StoreState>,
+        store: &Rc<SharedStoreMetadata>,
         records: &SharedRecords,
-    ) -> Link<M> {
+    ) -> AsyncSession<M> {
         let draws = |name, number| Keys::new(spec.seed).stream(Purpose::new(name), number);
         let database = Database::open(me, spec, store, spec.workloads[0].retry_after, records);
         let (link, quiet_from) = (database.link.clone(), spec.quiet_from);
