@@ -46,14 +46,14 @@ const APPENDS: Workload = Workload {
 };
 
 /// A case: its name, whether it is judged without regard to keys, and its history.
-struct Case {
+struct BenchmarkCase {
     name: String,
     is_whole: bool,
     workload: Workload,
 }
 
 /// A workload as it is, with a stale read in the middle and at the end, and with a lost write.
-fn good_and_broken(cases: &mut Vec<Case>, name: &str, is_whole: bool, workload: Workload) {
+fn good_and_broken(cases: &mut Vec<BenchmarkCase>, name: &str, is_whole: bool, workload: Workload) {
     let n = workload.operations;
     let flaws = [
         ("ok", Flaw::None),
@@ -62,7 +62,7 @@ fn good_and_broken(cases: &mut Vec<Case>, name: &str, is_whole: bool, workload: 
         ("lost", Flaw::LostWrite { from: n / 2 }),
     ];
     for (flaw_name, flaw) in flaws {
-        cases.push(Case {
+        cases.push(BenchmarkCase {
             name: format!("{name}/{flaw_name}"),
             is_whole,
             workload: Workload { flaw, ..workload },
@@ -70,10 +70,10 @@ fn good_and_broken(cases: &mut Vec<Case>, name: &str, is_whole: bool, workload: 
     }
 }
 
-fn cases() -> Vec<Case> {
+fn cases() -> Vec<BenchmarkCase> {
     let mut cases = Vec::new();
     let mut one = |name: &str, workload| {
-        cases.push(Case { name: name.to_owned(), is_whole: false, workload });
+        cases.push(BenchmarkCase { name: name.to_owned(), is_whole: false, workload });
     };
     one("keys-10-100k/unique", Workload { keys: 10, ..REGISTER });
     one("keys-10-100k/few", Workload { keys: 10, values: FEW, ..REGISTER });
@@ -265,7 +265,7 @@ fn main() {
     }
 }
 
-fn run(case: &Case) {
+fn run(case: &BenchmarkCase) {
     for seed in 1..=3 {
         let history = generate::kv(&case.workload, seed);
         let before = memory("VmRSS:");

@@ -6,14 +6,14 @@ use std::ops::Range;
 use contract::{History, OpId};
 use serde::{Deserialize, Serialize};
 
-use crate::division::{PartOutline, outlines};
+use crate::division::{HistoryPartSummary, outlines};
 use crate::explain::Violation;
 use crate::linearizability::{ResumableSearch, Search, Status};
 use crate::models::kv::Kv;
 use crate::parts::{Malformed, Part};
 use crate::register::interned::InternedRegister;
 use crate::register::reads_from::RegisterHistory;
-use crate::register::zones::{Refutation, ZoneChecker, ZoneDecision};
+use crate::register::zones::{RegisterChecker, RegisterRefutation, RegisterVerdict};
 use crate::search::just_in_time::JustInTimeSearch;
 use crate::search::windows;
 use crate::spec::{Decided, Reason, Spec};
@@ -182,7 +182,7 @@ pub fn judge_while<S: Spec>(
 
 /// Judges all parts.
 pub(crate) fn judge_parts<S: Spec>(
-    outlines: Vec<PartOutline<'_, S>>,
+    outlines: Vec<HistoryPartSummary<'_, S>>,
     initial: &S,
     budget: Budget,
 ) -> Verdict {
@@ -192,52 +192,54 @@ pub(crate) fn judge_parts<S: Spec>(
 
 /// Judges all parts: first those that need no search, then the others side by side.
 fn judge_parts_while<S: Spec>(
-    outlines: Vec<PartOutline<'_, S>>,
+    outlines: Vec<HistoryPartSummary<'_, S>>,
     initial: &S,
     budget: Budget,
     goes_on: &mut dyn FnMut() -> bool,
 ) -> Option<Verdict> {
-    let operations = outlines.iter().map(PartOutline::answered).sum();
+    let operations = outlines.iter().map(HistoryPartSummary::answered).sum();
     let (mut steps, mut linearized) = (0, 0);
-    let mut undecided: Vec<(PartOutline<'_, S>, bool)> = Vec::new();
+    let mut undecided: Vec<(HistoryPartSummary<'_, S>, bool)> = Vec::new();
     for outline in outlines {
         steps += if outline.register.is_some() { outline.intervals.len() as u64 } else { 0 };
         let failed_with_guesses = match zones(&outline) {
-            ZoneDecision::Linearizable => None,
-            ZoneDecision::Proposed(order) if outline.part().is_explained(initial, &order) => None,
-            ZoneDecision::Refuted(Refutation { failing, placed }) => {
+            RegisterVerdict::Linearizable => None,
+            RegisterVerdict::Proposed(order) if outline.part().is_explained(initial, &order) => None,
+            RegisterVerdict::Refuted(RegisterRefutation { failing, placed }) => {
                 return Some(Verdict::Violation(Violation::of(&outline, initial, failing, &placed, None)));
             }
-            ZoneDecision::Misguessed(_) => Some(true),
-            // Only parts that are not registers have a model-specific algorithm.
-            ZoneDecision::Unsure if outline.register.is_none() => match S::decided(outline.part(), initial) {
-                Some(Decided::Ordered(_)) => None,
-                Some(Decided::Refuted { failing, placed, reason }) => {
-                    let violation = Violation::of(&outline, initial, failing, &placed, reason);
-                    return Some(Verdict::Violation(violation));
+            RegisterVerdict::Misguessed(_) => Some(true),
+            // The register algorithm does not apply to this data type, so try the model's own algorithm, if any.
+            RegisterVerdict::Unsure if outline.register.is_none() => {
+                match S::decided(outline.part(), initial) {
+                    Some(Decided::Ordered(_)) => None,
+                    Some(Decided::Refuted { failing, placed, reason }) => {
+                        let violation = Violation::of(&outline, initial, failing, &placed, reason);
+                        return Some(Verdict::Violation(violation));
+                    }
+                    None => Some(false),
                 }
-                None => Some(false),
-            },
-            ZoneDecision::Proposed(_) | ZoneDecision::Unsure => Some(false),
+            }
+            RegisterVerdict::Proposed(_) | RegisterVerdict::Unsure => Some(false),
         };
         match failed_with_guesses {
             Some(failed_with_guesses) => undecided.push((outline, failed_with_guesses)),
             None => linearized += outline.answered(),
         }
     }
-    let pairs = |outline: &PartOutline<'_, S>| windows::pairs(&outline.intervals, OPEN_PAIRS_MAX);
+    let pairs = |outline: &HistoryPartSummary<'_, S>| windows::pairs(&outline.intervals, OPEN_PAIRS_MAX);
     if undecided.iter().map(|(outline, _)| pairs(outline)).sum::<u64>() > OPEN_PAIRS_MAX {
         return Some(Verdict::Unknown(Exhausted { what: Resource::Memory, steps, linearized, operations }));
     }
     let interned_parts: Vec<Option<Part<'_, InternedRegister>>> =
         undecided.iter().map(|(outline, _)| InternedRegister::outlined(outline)).collect();
-    let mut running: Vec<PartJudge<'_, '_, S>> = Vec::new();
+    let mut running: Vec<HistoryPartChecker<'_, '_, S>> = Vec::new();
     for ((outline, failed_with_guesses), interned) in undecided.iter().zip(&interned_parts) {
         let attempt: Box<dyn ResumableSearch + '_> = match interned {
             Some(interned) => InternedRegister::search(interned),
             None => Box::new(Search::new(outline.part(), initial)),
         };
-        running.push(PartJudge {
+        running.push(HistoryPartChecker {
             outline,
             initial,
             interned: interned.as_ref(),
@@ -248,7 +250,8 @@ fn judge_parts_while<S: Spec>(
             examined: 0,
         });
     }
-    // Parts take turns, so that hard parts do not hide a violation in another.
+    // Run the searches round-robin in time slices, so that one slow search cannot use up the budget before another
+    // finds a violation.
     let mut slice = SLICE_STEPS_MIN;
     while !running.is_empty() {
         let mut paused = Vec::new();
@@ -260,9 +263,9 @@ fn judge_parts_while<S: Spec>(
             let turn = part_judge.turn(turn_steps.min(budget.steps.saturating_sub(steps)));
             steps += turn.steps;
             match turn.result {
-                TurnResult::Violation(violation) => return Some(Verdict::Violation(*violation)),
-                TurnResult::Linearizable => linearized += part_judge.outline.answered(),
-                TurnResult::Paused => paused.push(part_judge),
+                TimeSliceResult::Violation(violation) => return Some(Verdict::Violation(*violation)),
+                TimeSliceResult::Linearizable => linearized += part_judge.outline.answered(),
+                TimeSliceResult::Paused => paused.push(part_judge),
             }
         }
         running = paused;
@@ -278,17 +281,17 @@ fn judge_parts_while<S: Spec>(
 }
 
 /// Judges a part by its blocks, if it acts on one register.
-fn zones<'r, 'h, S: Spec>(outline: &'r PartOutline<'h, S>) -> ZoneDecision<'r, 'h> {
+fn zones<'r, 'h, S: Spec>(outline: &'r HistoryPartSummary<'h, S>) -> RegisterVerdict<'r, 'h> {
     let answered = outline.answered();
     let claims = outline.register.as_ref().map(RegisterHistory::claims);
-    let zones = claims.and_then(|claims| ZoneChecker::new(&outline.intervals, answered, claims));
-    zones.map_or(ZoneDecision::Unsure, ZoneChecker::decide)
+    let zones = claims.and_then(|claims| RegisterChecker::new(&outline.intervals, answered, claims));
+    zones.map_or(RegisterVerdict::Unsure, RegisterChecker::decide)
 }
 
 /// Judges one part, turn by turn. A long search is usually caused by an impossible answer. The runner therefore
 /// examines the operations where the search is stuck for a reason, which proves a violation.
-struct PartJudge<'p, 'h, S: Spec> {
-    outline: &'p PartOutline<'h, S>,
+struct HistoryPartChecker<'p, 'h, S: Spec> {
+    outline: &'p HistoryPartSummary<'h, S>,
     initial: &'p S,
     /// The part as register operations, if it has that form.
     interned: Option<&'p Part<'p, InternedRegister>>,
@@ -303,48 +306,52 @@ struct PartJudge<'p, 'h, S: Spec> {
     examined: usize,
 }
 
-/// The result and cost of a turn.
-struct Turn {
-    result: TurnResult,
+/// The result and cost of running a search for one time slice.
+struct TimeSliceReport {
+    result: TimeSliceResult,
     steps: u64,
 }
 
-enum TurnResult {
+enum TimeSliceResult {
     Linearizable,
     Violation(Box<Violation>),
     Paused,
 }
 
-impl<S: Spec> PartJudge<'_, '_, S> {
-    fn turn(&mut self, slice: u64) -> Turn {
+impl<S: Spec> HistoryPartChecker<'_, '_, S> {
+    fn turn(&mut self, slice: u64) -> TimeSliceReport {
         let before = self.attempt.steps();
         let status = self.attempt.run(slice);
         let mut steps = self.attempt.steps() - before;
         let result = match status {
-            Status::Linearizable => TurnResult::Linearizable,
+            Status::Linearizable => TimeSliceResult::Linearizable,
             Status::Refuted => {
                 let (failing, placed) = (self.attempt.front(), self.longest());
-                TurnResult::Violation(Box::new(self.violation(failing, &placed, None)))
+                TimeSliceResult::Violation(Box::new(self.violation(failing, &placed, None)))
             }
-            // The search might find an earlier failure, but it is slow, so report this one.
-            Status::Paused if let Some(Refutation { failing, placed }) = self.refute_without_guesses() => {
-                TurnResult::Violation(Box::new(self.violation(failing, &placed, None)))
+            // The search is unfinished, but the fast register check proves a violation. Report it, even though
+            // finishing the search might find an earlier one.
+            Status::Paused
+                if let Some(RegisterRefutation { failing, placed }) = self.refute_without_guesses() =>
+            {
+                TimeSliceResult::Violation(Box::new(self.violation(failing, &placed, None)))
             }
             Status::Paused => {
                 let indices = self.stuck_at();
                 steps += (indices.len() * self.outline.intervals.len()) as u64 / 4;
                 self.switch_to_just_in_time();
-                self.find_reason(indices)
-                    .map_or(TurnResult::Paused, |violation| TurnResult::Violation(Box::new(violation)))
+                self.find_reason(indices).map_or(TimeSliceResult::Paused, |violation| {
+                    TimeSliceResult::Violation(Box::new(violation))
+                })
             }
         };
-        Turn { result, steps }
+        TimeSliceReport { result, steps }
     }
 
     /// Tries to refute the part by its blocks without guesses. Runs once, and late, because most searches end first.
-    fn refute_without_guesses(&mut self) -> Option<Refutation> {
+    fn refute_without_guesses(&mut self) -> Option<RegisterRefutation> {
         match std::mem::take(&mut self.failed_with_guesses).then(|| zones(self.outline)) {
-            Some(ZoneDecision::Misguessed(zones)) => zones.refute_without_guesses(),
+            Some(RegisterVerdict::Misguessed(zones)) => zones.refute_without_guesses(),
             _ => None,
         }
     }

@@ -96,7 +96,7 @@ fn verdict<S: Spec>(history: &History<S::Op, S::Ret>, initial: &S) -> bool {
     holds(&judge(history, initial, Budget::default()).expect("generated histories are well formed"))
 }
 
-fn verdict_with_hints(history: &History<Op, Ret>, hints: Hints) -> bool {
+fn verdict_with_hints(history: &History<Op, Ret>, hints: PruningHintMode) -> bool {
     holds(&judge_with_hints(history, hints, Budget::default()))
 }
 
@@ -104,12 +104,12 @@ fn holds(verdict: &Verdict) -> bool {
     match verdict {
         Verdict::Ok => true,
         Verdict::Violation(_) => false,
-        Verdict::Unknown(exhausted) => panic!("the judge gave up: {exhausted}"),
+        Verdict::Unknown(exhausted) => panic!("the checker ran out of budget: {exhausted}"),
     }
 }
 
 #[test]
-fn small_kv_histories_agree_with_brute_force() {
+fn verdicts_on_small_kv_histories_match_brute_force() {
     let mut broken = 0;
     for seed in 0..40_000 {
         let history = small(seed);
@@ -126,7 +126,7 @@ fn small_kv_histories_agree_with_brute_force() {
 }
 
 #[test]
-fn small_register_histories_agree_with_brute_force() {
+fn verdicts_on_small_register_histories_match_brute_force() {
     let mut broken = 0;
     for seed in 0..60_000 {
         let history = small_register(seed);
@@ -154,8 +154,8 @@ fn violation_blames_the_first_unexplainable_return() {
         let Ok(Verdict::Violation(violation)) = judge(&history, &Kv::default(), Budget::default()) else {
             continue;
         };
-        // Skip histories with refusals. In a prefix, an open cas or decide may still take effect, so the prefix is more
-        // lenient.
+        // Skip histories in which a cas or a decide was refused. Cutting a history can remove the refusal, and the
+        // operation then counts as possibly successful, so the prefix may be valid when the history is not.
         let lost = |id, decided: &Option<Bytes>| {
             let is_it = |event: &&contract::Event<Op, Ret>| event.op == id;
             let event =
@@ -179,10 +179,10 @@ fn violation_blames_the_first_unexplainable_return() {
             if is_end(&event) {
                 assert!(
                     oracle(&prefix, &Kv::default()),
-                    "seed {seed}: an earlier return fails: {:#?}",
+                    "seed {seed}: the history should be valid before the blamed return: {:#?}",
                     history.events()
                 );
-                // The violation's `placed` must be a valid order of this prefix.
+                // `violation.placed` must be a valid linearization of the history before the failing return.
                 let is_order = witness(&prefix, &Kv::default(), &violation.placed)
                     .expect("the history should be well formed");
                 assert!(
@@ -201,7 +201,7 @@ fn violation_blames_the_first_unexplainable_return() {
             if is_end(&event) {
                 assert!(
                     !oracle(&prefix, &Kv::default()),
-                    "seed {seed}: the blamed return has an order: {:#?}",
+                    "seed {seed}: the blamed return should make the history invalid: {:#?}",
                     history.events()
                 );
             }
@@ -210,7 +210,7 @@ fn violation_blames_the_first_unexplainable_return() {
 }
 
 #[test]
-fn small_histories_agree_with_stateright() {
+fn verdicts_on_small_histories_match_stateright() {
     for seed in 0..20_000 {
         let history = small(seed);
         let expected = tester(&history, &Kv::default());
@@ -258,7 +258,7 @@ fn as_register(history: &History<Op, Ret>) -> History<register::Op, register::Re
 }
 
 #[test]
-fn model_without_hints_agrees_with_brute_force() {
+fn search_without_pruning_hints_agrees_with_brute_force() {
     for seed in 0..20_000 {
         let history = as_register(&small(seed));
         let expected = oracle(&history, &Register::default());
@@ -269,10 +269,10 @@ fn model_without_hints_agrees_with_brute_force() {
 
 /// The key-value store as a [`Spec`]. Each operation selects correct, missing or wrong hints.
 #[derive(Clone, PartialEq, Hash)]
-struct HintedKv(Kv);
+struct KvWithPruningHints(Kv);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Hints {
+enum PruningHintMode {
     None,
     NoHelpers,
     PutsAreReads,
@@ -286,64 +286,67 @@ enum Hints {
 }
 
 #[derive(PartialEq, Hash)]
-struct HintedOp {
+struct OpWithPruningHints {
     op: Op,
-    hints: Hints,
+    hints: PruningHintMode,
 }
 
-impl std::fmt::Display for HintedOp {
+impl std::fmt::Display for OpWithPruningHints {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.op.fmt(f)
     }
 }
 
 /// Judges with these hints.
-fn judge_with_hints(history: &History<Op, Ret>, hints: Hints, budget: Budget) -> Verdict {
+fn judge_with_hints(history: &History<Op, Ret>, hints: PruningHintMode, budget: Budget) -> Verdict {
     let mut hinted = History::default();
     for event in history.events() {
         match &event.kind {
             EventKind::Invoke(op) => {
-                hinted.invoke(event.time, event.client, HintedOp { op: op.clone(), hints });
+                hinted.invoke(event.time, event.client, OpWithPruningHints { op: op.clone(), hints });
             }
             EventKind::Return(outcome) => {
                 hinted.complete(event.time, event.client, event.op, outcome.clone());
             }
         }
     }
-    judge(&hinted, &HintedKv(Kv::default()), budget).expect("generated histories are well formed")
+    judge(&hinted, &KvWithPruningHints(Kv::default()), budget).expect("generated histories are well formed")
 }
 
-impl Spec for HintedKv {
-    type Op = HintedOp;
+impl Spec for KvWithPruningHints {
+    type Op = OpWithPruningHints;
     type Ret = Ret;
     type Key = Bytes;
 
-    fn step(&self, HintedOp { op, hints }: &HintedOp, ret: Option<&Ret>) -> Option<Self> {
+    fn step(&self, OpWithPruningHints { op, hints }: &OpWithPruningHints, ret: Option<&Ret>) -> Option<Self> {
         match ret {
-            Some(Ret::Swapped(false)) if *hints == Hints::FailedCasFits => Some(self.clone()),
+            Some(Ret::Swapped(false)) if *hints == PruningHintMode::FailedCasFits => Some(self.clone()),
             _ => spec::step(&self.0, op, ret).map(Self),
         }
     }
 
-    fn keys(HintedOp { op, hints }: &HintedOp) -> Keys<&Bytes> {
+    fn keys(OpWithPruningHints { op, hints }: &OpWithPruningHints) -> Keys<&Bytes> {
         static ONE: LazyLock<Bytes> = LazyLock::new(|| "k0".into());
         match op {
-            _ if *hints == Hints::None => Keys::One(&ONE),
-            Op::Scan { .. } if *hints == Hints::ScansTouchOneKey => Keys::One(&ONE),
+            _ if *hints == PruningHintMode::None => Keys::One(&ONE),
+            Op::Scan { .. } if *hints == PruningHintMode::ScansTouchOneKey => Keys::One(&ONE),
             _ => Kv::keys(op),
         }
     }
 
-    fn is_read(HintedOp { op, hints }: &HintedOp, ret: Option<&Ret>) -> bool {
+    fn is_read(OpWithPruningHints { op, hints }: &OpWithPruningHints, ret: Option<&Ret>) -> bool {
         match hints {
-            Hints::None => false,
-            Hints::PutsAreReads => matches!(op, Op::Put { .. }) || Kv::is_read(op, ret),
+            PruningHintMode::None => false,
+            PruningHintMode::PutsAreReads => matches!(op, Op::Put { .. }) || Kv::is_read(op, ret),
             _ => Kv::is_read(op, ret),
         }
     }
 
-    fn register_op<'a>(HintedOp { op, hints }: &'a HintedOp, ret: Option<&'a Ret>) -> Option<RegisterOp<'a>> {
-        use Hints::{AppendsOverwrite, RefusalsSayNothing, UnknownSwapsHappen};
+    fn register_op<'a>(
+        OpWithPruningHints { op, hints }: &'a OpWithPruningHints,
+        ret: Option<&'a Ret>,
+    ) -> Option<RegisterOp<'a>> {
+        use PruningHintMode::{AppendsOverwrite, RefusalsSayNothing, UnknownSwapsHappen};
         let right = Kv::register_op(op, ret)?;
         match (hints, right) {
             (UnknownSwapsHappen, RegisterOp::Swap { new, .. }) if ret.is_none() => {
@@ -363,14 +366,14 @@ impl Spec for HintedKv {
     }
 
     fn helpers(part: &Part<'_, Self>, target: usize) -> Helpers {
-        let has_none = part.operations[target].op.hints == Hints::NoHelpers;
+        let has_none = part.operations[target].op.hints == PruningHintMode::NoHelpers;
         let unknown = if has_none { 0..0 } else { part.answered..part.operations.len() };
         Helpers { each: unknown.collect(), alike: Vec::new() }
     }
 }
 
 #[test]
-fn longer_histories_agree_with_unpruned_search() {
+fn pruned_and_unpruned_searches_agree_on_medium_sized_histories() {
     let (mut judged, mut broken) = (0, 0);
     for seed in 0..6_000 {
         let mut draw = Draw(seed ^ 0x10_96e5);
@@ -400,7 +403,7 @@ fn longer_histories_agree_with_unpruned_search() {
         if seed.is_multiple_of(3) {
             history = with_a_wrong_answer(&history, &mut draw);
         }
-        let expected = match judge_with_hints(&history, Hints::None, Budget { steps: 400_000 }) {
+        let expected = match judge_with_hints(&history, PruningHintMode::None, Budget { steps: 400_000 }) {
             Verdict::Ok => true,
             Verdict::Violation(_) => false,
             Verdict::Unknown(_) => continue,
@@ -414,11 +417,11 @@ fn longer_histories_agree_with_unpruned_search() {
             history.events()
         );
     }
-    assert!(judged > 5_000, "only {judged} of 6 000 histories were decided without hints");
+    assert!(judged > 5_000, "the search without pruning hints decided only {judged} of 6 000 histories");
     assert!((500..5_000).contains(&broken), "unbalanced sample: {broken} of 6 000 histories are invalid");
 }
 
-fn disagreements(hints: Hints) -> usize {
+fn disagreements(hints: PruningHintMode) -> usize {
     (0..4_000)
         .filter(|seed| {
             let history = if *seed < 2_000 { small(*seed) } else { small_register(*seed) };
@@ -428,16 +431,16 @@ fn disagreements(hints: Hints) -> usize {
 }
 
 #[test]
-fn wrong_hints_cause_disagreement_with_brute_force() {
-    assert_eq!(disagreements(Hints::None), 0);
-    assert!(disagreements(Hints::NoHelpers) > 10);
-    assert!(disagreements(Hints::PutsAreReads) > 10);
-    assert!(disagreements(Hints::FailedCasFits) > 10);
-    assert!(disagreements(Hints::ScansTouchOneKey) > 10);
-    assert_eq!(disagreements(Hints::NoRegisters), 0);
-    assert!(disagreements(Hints::UnknownSwapsHappen) > 5);
-    assert!(disagreements(Hints::RefusalsSayNothing) > 10);
-    assert!(disagreements(Hints::AppendsOverwrite) > 10);
+fn brute_force_comparison_catches_wrong_pruning_hints() {
+    assert_eq!(disagreements(PruningHintMode::None), 0);
+    assert!(disagreements(PruningHintMode::NoHelpers) > 10);
+    assert!(disagreements(PruningHintMode::PutsAreReads) > 10);
+    assert!(disagreements(PruningHintMode::FailedCasFits) > 10);
+    assert!(disagreements(PruningHintMode::ScansTouchOneKey) > 10);
+    assert_eq!(disagreements(PruningHintMode::NoRegisters), 0);
+    assert!(disagreements(PruningHintMode::UnknownSwapsHappen) > 5);
+    assert!(disagreements(PruningHintMode::RefusalsSayNothing) > 10);
+    assert!(disagreements(PruningHintMode::AppendsOverwrite) > 10);
 }
 
 /// The verdict of every algorithm on one history.
@@ -452,8 +455,8 @@ fn all_verdicts(seed: u64) -> Vec<(&'static str, bool)> {
         ("every order", oracle(&history, &Kv::default())),
         ("stateright", tester(&history, &Kv::default())),
         ("the judge", verdict(&history, &Kv::default())),
-        ("the search", verdict_with_hints(&history, Hints::NoRegisters)),
-        ("the search without hints", verdict_with_hints(&history, Hints::None)),
+        ("the search", verdict_with_hints(&history, PruningHintMode::NoRegisters)),
+        ("the search without hints", verdict_with_hints(&history, PruningHintMode::None)),
         ("the stream", !is_refuted && stream.finish() == Verdict::Ok),
     ]
 }

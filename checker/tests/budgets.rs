@@ -9,9 +9,9 @@ use seedbed_checker::{
 
 /// A set of concurrent operations. Stages run one after the other. An operation without an answer has an unknown
 /// outcome.
-type Stage = Vec<(Op, Option<Ret>)>;
+type ConcurrentOperations = Vec<(Op, Option<Ret>)>;
 
-fn history(stages: &[Stage]) -> History<Op, Ret> {
+fn history(stages: &[ConcurrentOperations]) -> History<Op, Ret> {
     let mut history = History::default();
     for (stage, now) in stages.iter().zip((1..).step_by(2)) {
         let invoked: Vec<_> = (1..)
@@ -40,14 +40,15 @@ fn get(key: &str, value: &str) -> (Op, Option<Ret>) {
 
 /// Concurrent appends, the first two of equal values, then a read that shows that value three times and lacks the last
 /// one. Nearly every subset of the appends gives a different state. A concurrent delete prevents a quick refutation.
-fn hard(key: &str, appends: usize) -> [Stage; 2] {
-    let mut stage: Stage = (0..appends).map(|number| append(key, &format!("{}.", number.max(1)))).collect();
+fn hard(key: &str, appends: usize) -> [ConcurrentOperations; 2] {
+    let mut stage: ConcurrentOperations =
+        (0..appends).map(|number| append(key, &format!("{}.", number.max(1)))).collect();
     stage.push((Op::Delete { key: key.into() }, Some(Ret::Done)));
     let read: String = (0..appends).map(|number| format!("{}.", number.max(2) - 1)).collect();
     [stage, vec![get(key, &read)]]
 }
 
-fn exhausted(stages: &[Stage], steps: u64) -> Exhausted {
+fn exhausted(stages: &[ConcurrentOperations], steps: u64) -> Exhausted {
     match judge_kv(&history(stages), Budget { steps }).expect("the history should be well formed") {
         Verdict::Unknown(exhausted) => exhausted,
         other => panic!("expected an exhausted budget, got {other}"),
@@ -57,10 +58,11 @@ fn exhausted(stages: &[Stage], steps: u64) -> Exhausted {
 /// One part needs no search, one a short one, and two searches do not end.
 #[test]
 fn exhausted_budget_reports_steps_and_progress() {
-    let mut stages: Vec<Stage> = vec![vec![put("blocks", "a")], vec![get("blocks", "a")]];
+    let mut stages: Vec<ConcurrentOperations> = vec![vec![put("blocks", "a")], vec![get("blocks", "a")]];
     stages.extend(hard("first", 20));
     stages.extend(hard("second", 20));
-    // Two equal appends make the reads-from relation ambiguous, so this part needs a short search.
+    // With two identical appends, the checker cannot tell which one a read observed. This key therefore needs a short
+    // search.
     stages.push(vec![append("search", "a"), append("search", "a"), put("search", "")]);
     stages.push(vec![get("search", "aa")]);
     let describe = |steps| exhausted(&stages, steps).to_string();
@@ -86,7 +88,7 @@ fn callback_can_cancel_a_check() {
         true
     });
     assert_eq!(whole, Some(judge_kv(&history, options.budget).expect("the history should be well formed")));
-    assert!(asked > 3, "the callback should be polled once per turn, but ran only {asked} times");
+    assert!(asked > 3, "the cancel callback should run once per time slice, but ran only {asked} times");
     let mut left = 3;
     let ended = judged(&mut || {
         left -= 1;
@@ -98,8 +100,8 @@ fn callback_can_cancel_a_check() {
 /// A scan disables the register path, and the search never passes the first stage. The judge must find the impossible
 /// scan among the later answers.
 #[test]
-fn impossible_later_answer_ends_a_stuck_search() {
-    let mut stages: Vec<Stage> = hard("a", 20).into();
+fn stuck_search_still_reports_a_later_read_of_an_unwritten_value() {
+    let mut stages: Vec<ConcurrentOperations> = hard("a", 20).into();
     let pairs = Ret::Pairs(vec![("a".into(), "x".into())]);
     stages.push(vec![(Op::Scan { from: "a".into(), to: "c".into() }, Some(pairs))]);
     let verdict =
@@ -128,8 +130,9 @@ fn sequential_consistency_check_respects_the_budget() {
 
 /// The reported progress includes the operations of earlier stretches.
 #[test]
-fn exhausted_stream_reports_steps_and_progress() {
-    let mut stages: Vec<Stage> = (0..10).map(|number| vec![put("k", &number.to_string())]).collect();
+fn streaming_checker_reports_its_progress_when_out_of_budget() {
+    let mut stages: Vec<ConcurrentOperations> =
+        (0..10).map(|number| vec![put("k", &number.to_string())]).collect();
     stages.extend(hard("k", 20));
     let describe = |steps| {
         let mut stream = Stream::by_key(Kv::default(), Budget { steps }).with_stretch(5);

@@ -65,7 +65,8 @@ impl Database {
                 Some(running) => self.running[process] = self.step(process, running, keys),
             }
         }
-        let all = self.states.last().expect("run() pushes the initial state first").iter();
+        let all =
+            self.states.last().expect("the database should always have at least its initial state").iter();
         let actions =
             (0..).zip(all).map(|(key, values)| Action::Read { key, values: values.clone() }).collect();
         let (process, invoked) = (PROCESSES as u32, self.now + 1);
@@ -129,7 +130,7 @@ impl Database {
         if self.isolation == Isolation::ReadUncommitted {
             assert!(
                 self.running[process].is_none(),
-                "the reading transaction must be taken out of `running`"
+                "a transaction must be removed from `running` while it executes a read"
             );
             let others = self.running.iter().flatten();
             others.for_each(|other| values.extend(appended(&other.transaction, key)));
@@ -140,7 +141,7 @@ impl Database {
 
     fn end(&mut self, mut running: OpenTransaction) {
         running.transaction.returned = Some(self.now);
-        let newest = self.states.last().expect("run() pushes the initial state first");
+        let newest = self.states.last().expect("the database should always have at least its initial state");
         let mut after = newest.clone();
         for (key, list) in (0..).zip(&mut after) {
             let own: Vec<u64> = appended(&running.transaction, key).collect();

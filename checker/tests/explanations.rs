@@ -10,7 +10,7 @@ use seedbed_checker::{Budget, Spec, Verdict, Violation, judge_kv};
 
 fn workload(draw: &mut Draw) -> Workload {
     let mut weight = |max: u32| draw.below(max + 1);
-    // Every fifth history is long.
+    // About one in five generated histories is long.
     let (operations, from) = match weight(4) {
         0 => (2_000, 1_000),
         _ => (100 + weight(200), 20 + weight(50)),
@@ -94,7 +94,7 @@ fn violations(count: usize) -> impl Iterator<Item = (u64, History<Op, Ret>, Viol
 }
 
 #[test]
-fn violation_cores_are_minimal() {
+fn violation_is_reduced_to_a_minimal_set_of_operations() {
     let (mut sizes, mut lines) = (Vec::new(), Vec::new());
     let (mut asked, mut too_hard) = (0, 0);
     for (seed, history, violation) in violations(count()) {
@@ -106,7 +106,7 @@ fn violation_cores_are_minimal() {
         let core = &violation.core;
         assert!(
             core.contains(&violation.failing),
-            "seed {seed}: the core lacks the failing operation: {violation:#?}"
+            "seed {seed}: the minimised violation lacks the failing operation: {violation:#?}"
         );
         let mut expect = |kept: &[OpId], expected: bool| {
             let found = is_ok(&relaxed(&history, kept));
@@ -114,12 +114,15 @@ fn violation_cores_are_minimal() {
             too_hard += usize::from(found.is_none());
             found.is_none_or(|found| found == expected)
         };
-        assert!(expect(core, false), "seed {seed}: the core alone is linearizable: {violation:#?}");
+        assert!(
+            expect(core, false),
+            "seed {seed}: the minimised violation should not be linearizable: {violation:#?}"
+        );
         for one in core {
             let fewer: Vec<OpId> = core.iter().copied().filter(|op| op != one).collect();
             assert!(
                 expect(&fewer, true),
-                "seed {seed}: the core is not minimal, {one} can be relaxed: {violation:#?}"
+                "seed {seed}: the violation is not minimal, as it does not need {one}: {violation:#?}"
             );
         }
     }
@@ -134,20 +137,20 @@ fn violation_cores_are_minimal() {
     );
     assert!(
         sizes.len() * 100 >= 98 * lines.len(),
-        "only {} of {} violations have a core",
+        "only {} of {} violations were minimised",
         sizes.len(),
         lines.len()
     );
-    assert!(too_hard * 50 <= asked, "{too_hard} of {asked} checks ran out of budget");
+    assert!(too_hard * 50 <= asked, "over 2% of checks ran out of budget: {too_hard} of {asked}");
     assert!(
         core <= 8 && window <= 8,
-        "explanations are too long: the median core has {core} operations, the median window {window} lines"
+        "explanations are too long: the medians are {core} operations and {window} excerpt lines"
     );
 }
 
 /// The window must show the writer of each value that the core's reads observed.
 #[test]
-fn windows_show_the_observed_writers() {
+fn violation_excerpt_shows_the_write_of_each_value_read() {
     let mut shown = 0;
     for (seed, history, violation) in violations(count()) {
         if violation.core.is_empty() || violation.window.len() > 12 {
@@ -175,7 +178,7 @@ fn windows_show_the_observed_writers() {
                 let name = format!(" {writer} ");
                 assert!(
                     violation.window.iter().any(|line| line.contains(&name)),
-                    "seed {seed}: the window lacks the writer {writer}: {violation:#?}"
+                    "seed {seed}: the history excerpt should show the write {writer}: {violation:#?}"
                 );
                 shown += 1;
             }
@@ -187,7 +190,7 @@ fn windows_show_the_observed_writers() {
 /// One client reads `a` and `b` alternately, seven times each, but `b` was written only six times. The core needs all
 /// reads from the first `b` to the last, which is more than a window shows.
 #[test]
-fn oversized_window_counts_its_omitted_operations() {
+fn truncated_violation_excerpt_says_how_many_operations_it_omits() {
     let mut history = History::default();
     let put = |value: &str| Op::Put { key: "k".into(), value: value.into() };
     let writes: Vec<OpId> = (2..15)

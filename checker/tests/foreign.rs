@@ -10,8 +10,9 @@ use serde_json::{Value, json};
 
 /// Whether a recording is linearizable.
 fn holds(recording: &Recording, model: &str) -> bool {
-    let model = Model::named(model).expect("the model should be built in");
-    let judged = model.judge(recording, Budget::default()).expect("the history should fit its model");
+    let model = Model::named(model).expect("the model name should be that of a built-in model");
+    let judged =
+        model.judge(recording, Budget::default()).expect("the model should support the history's operations");
     matches!(judged.verdict, Verdict::Ok)
 }
 
@@ -39,7 +40,7 @@ fn file_without_operations_is_rejected() {
     let idle = edn::read("{:process :nemesis, :type :info, :f :kill}")
         .expect("a history of nemesis events should parse");
     assert_eq!((idle.records().len(), idle.notes().len()), (0, 1));
-    // A header line proves that the format is right, so the history may be empty.
+    // A file with a header line is recognisably JSONL, so it is accepted even if it has no events.
     assert_eq!(
         jsonl::read("{\"history\":1,\"model\":\"kv\"}")
             .expect("a header without events should parse")
@@ -91,7 +92,7 @@ fn current_jepsen_log_layouts_are_parsed() {
         let pasted =
             read(&text.replace('\t', "   ")).unwrap_or_else(|error| panic!("cannot read {before}: {error}"));
         assert_eq!(values(&pasted), values(&recording));
-        // A truncated event must be reported with its line.
+        // The error for a truncated event must give the event's line number.
         for (whole, damaged) in [("0\t:ok\t:write\t1", "0\t:ok\t:write"), ("0\t:ok\t:write\t1", "0\t:ok")] {
             let error = read(&text.replacen(whole, damaged, 1));
             let error = error.expect_err("a truncated event should be rejected");
@@ -111,7 +112,7 @@ fn jepsen_2014_log_parses_with_spaces_for_tabs() {
     assert_eq!(
         values(&recording),
         [json!([1, 2]), json!(false)],
-        "in the 2014 format, a failed cas is an answer"
+        "in the 2014 log format, a `:fail` of a cas should parse as the result `false`"
     );
     let error = jepsen_log::read(&text.replace(":fail   :cas    [1 2]", ":fail"))
         .expect_err("a truncated event should be rejected");
@@ -136,7 +137,7 @@ fn failed_cas_does_not_constrain_the_value() {
     let refused = text.replace(":fail, :f :cas,", ":fail, :swapped false, :f :cas,");
     assert!(
         !holds(&edn::read(&refused).expect("the test history should parse"), "cas-register"),
-        "refusing the cas is a violation, because the register held 3"
+        "a refused cas should be a violation, because the register held the expected 3"
     );
 }
 
@@ -195,7 +196,7 @@ fn edn_reader_accepts_clojure_printer_output() {
 
 /// The parser notices the truncation only in a later line, which it must not blame.
 #[test]
-fn truncated_event_is_reported_at_its_own_line() {
+fn parse_error_gives_the_line_number_of_the_truncated_event() {
     let whole = "{:process 0, :type :invoke, :f :write, :value \"a\"}\n";
     for cut in [&whole[..10], &whole[..30], &whole[..47], &whole[..49]] {
         let error = edn::read(&format!("{whole}{cut}\n{whole}{whole}"))
@@ -215,7 +216,7 @@ fn skipping_a_malformed_nemesis_event_loses_no_operation() {
     );
     assert_eq!(
         edn::read(&format!("{odd} {write}"))
-            .expect_err("a malformed event that shares its line should be rejected")
+            .expect_err("a malformed event on the same line as another event should be rejected")
             .line(),
         Some(1)
     );
@@ -223,7 +224,7 @@ fn skipping_a_malformed_nemesis_event_loses_no_operation() {
 
 /// The example in Elle's paper has neither `:process` nor `:f`.
 #[test]
-fn transactions_may_omit_process_and_name() {
+fn transaction_events_parse_without_process_and_function_fields() {
     let text = "{:type :invoke :value [[:append :x 1]]}\n{:type :ok :value [[:append :x 1]]}\n";
     let recording = edn::read(text).expect("the test history should parse");
     let records = recording.records();
@@ -234,13 +235,15 @@ fn transactions_may_omit_process_and_name() {
     assert_eq!(values(&jsonl::read(json).expect("the test history should parse")), values(&recording));
     let mixed = edn::read(&format!("{text}{{:process 1, :type :invoke, :value [[:r :x nil]]}}"));
     assert_eq!(
-        mixed.expect_err("mixing events with and without a process should fail").to_string(),
+        mixed
+            .expect_err("a history in which only some events have `:process` should be rejected")
+            .to_string(),
         "line 3: expected `process` in every event, or in none"
     );
 }
 
 #[test]
-fn completions_without_invocations_get_earliest_start() {
+fn completion_without_an_invocation_is_assumed_to_start_as_early_as_possible() {
     let text = "\
 {:process 0, :type :ok, :f :write, :value 1}
 {:process 1, :type :ok, :f :write, :value 2}
@@ -249,12 +252,16 @@ fn completions_without_invocations_get_earliest_start() {
 ";
     let recording = edn::read(text).expect("the test history should parse");
     assert_eq!(recording.records().len(), 8);
-    assert_eq!(recording.notes().len(), 1, "the inferred invocations should produce a note");
+    assert_eq!(
+        recording.notes().len(),
+        1,
+        "the parser should tell the user that it inferred the invocations"
+    );
     assert!(holds(&recording, "register"));
     let back = format!("{text}{{:process 2, :type :ok, :f :read, :value 1}}");
     assert!(
         !holds(&edn::read(&back).expect("the test history should parse"), "register"),
-        "each process's own order must still hold"
+        "a process that reads 1, 2 and 1 again should be a violation"
     );
     let lost = "line 1: process 0 returns, but has invoked nothing";
     for cut in [format!("{text}{{:process 0, :type :invoke, :f :read}}"), text[..45].to_owned()] {
@@ -376,7 +383,7 @@ fn edn_writer_starts_new_process_after_unknown_outcome() {
 }
 
 #[test]
-fn porcupine_export_ranks_times_beyond_double_precision() {
+fn porcupine_export_keeps_the_order_of_timestamps_too_large_for_f64() {
     let text = r#"{"history":1,"model":"queue"}
 {"client":7,"type":"invoke","f":"enqueue","value":"<b>","time":9007199254740993}
 {"client":7,"type":"info","time":9007199254740994}
@@ -385,8 +392,9 @@ fn porcupine_export_ranks_times_beyond_double_precision() {
 "#;
     let recording = jsonl::read(text).expect("the test history should parse");
     let model = recording.model(None).expect("the header should name a model");
-    let document =
-        model.porcupine(&recording, Budget::default()).expect("the history should fit the queue model");
+    let document = model
+        .porcupine(&recording, Budget::default())
+        .expect("the history should contain only queue operations");
     let part = &document["Partitions"][0];
     assert_eq!(
         part["History"][0],
@@ -395,7 +403,10 @@ fn porcupine_export_ranks_times_beyond_double_precision() {
             "Start": 200, "OriginalStart": "9007199254740995", "End": 300, "OriginalEnd": "9007199254740996",
         })
     );
-    assert_eq!(part["History"][1]["ClientId"], 0, "an operation of unknown outcome should keep its own lane");
+    assert_eq!(
+        part["History"][1]["ClientId"], 0,
+        "an operation of unknown outcome should not share its ClientId with later operations"
+    );
     assert_eq!(part["PartialLinearizations"][0][0]["StateDescription"], "[\"&lt;b&gt;\"]");
     let nothing = document_of(
         r#"{"client":1,"type":"invoke","f":"dequeue"}
@@ -406,8 +417,8 @@ fn porcupine_export_ranks_times_beyond_double_precision() {
 
 fn document_of(text: &str) -> Value {
     let recording = jsonl::read(text).expect("the test history should parse");
-    let model = Model::named("queue").expect("the model should be built in");
-    model.porcupine(&recording, Budget::default()).expect("the history should fit the queue model")
+    let model = Model::named("queue").expect("the model name should be that of a built-in model");
+    model.porcupine(&recording, Budget::default()).expect("the history should contain only queue operations")
 }
 
 #[test]

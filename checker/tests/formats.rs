@@ -142,11 +142,11 @@ fn events_out_of_order_are_rejected() {
 }
 
 #[test]
-fn model_errors_state_the_expected_input() {
+fn error_for_an_invalid_operation_says_what_the_model_expects() {
     let error_text = |model: &str, event: &str| {
         let text = format!("{{\"client\":1,\"type\":\"invoke\",{event}}}");
         let recording = jsonl::read(&text).expect("the test event should parse");
-        let model = Model::named(model).expect("the model should be built in");
+        let model = Model::named(model).expect("the model name should be that of a built-in model");
         model
             .judge(&recording, Budget::default())
             .expect_err("the model should reject the operation")
@@ -191,19 +191,22 @@ fn jsonl_and_edn_round_trips_are_lossless() {
         let again = Format::Jsonl.read(&text).expect("the written history should parse");
         assert_eq!(again, recording);
         let Located { history: same, lines } =
-            again.history::<Kv>().expect("the history should fit the kv model");
+            again.history::<Kv>().expect("the history should contain only key-value operations");
         assert_eq!(same, history);
         assert_eq!(lines.len(), history.operations());
 
         let edn = edn::write(&recording);
         let again = Format::Edn.read(&edn).expect("the written history should parse");
-        assert_eq!(again.history::<Kv>().expect("the history should fit the kv model").history, history);
+        assert_eq!(
+            again.history::<Kv>().expect("the history should contain only key-value operations").history,
+            history
+        );
         assert_eq!(edn::write(&again), edn);
     }
 }
 
 #[test]
-fn violation_reports_the_failing_operations_line() {
+fn violation_gives_the_line_number_of_the_failing_operation() {
     let history = store(Flaw::StaleRead { from: 50 }, 1);
     let Ok(Verdict::Violation(violation)) = judge_kv(&history, Budget::default()) else {
         panic!("the planted stale read should be a violation");
@@ -212,9 +215,9 @@ fn violation_reports_the_failing_operations_line() {
         jsonl::read(&jsonl::write(&Recording::of_kv(&history))).expect("the test history should parse");
     let judged =
         recording.model(None).expect("the header should name a model").judge(&recording, Budget::default());
-    let judged = judged.expect("the history should fit the kv model");
+    let judged = judged.expect("the history should contain only key-value operations");
     assert_eq!(judged.verdict, Verdict::Violation(violation.clone()));
-    let line = judged.line.expect("a violation should report its line");
+    let line = judged.line.expect("a violation should have a line number");
     let record = recording
         .records()
         .iter()
@@ -252,7 +255,7 @@ fn format_is_guessed_from_name_and_content() {
 }
 
 #[test]
-fn porcupine_export_has_each_part_and_its_order() {
+fn porcupine_export_contains_each_partition_and_its_linearization() {
     let text = "\
 {\"history\":1,\"model\":\"queue\"}
 {\"client\":1,\"type\":\"invoke\",\"f\":\"enqueue\",\"key\":\"a\",\"value\":5,\"time\":1}
@@ -265,11 +268,15 @@ fn porcupine_export_has_each_part_and_its_order() {
 ";
     let recording = jsonl::read(text).expect("the test history should parse");
     let model = recording.model(None).expect("the header should name a model");
-    let document =
-        model.porcupine(&recording, Budget::default()).expect("the history should fit the queue model");
+    let document = model
+        .porcupine(&recording, Budget::default())
+        .expect("the history should contain only queue operations");
     let part = &document["Partitions"][1];
     assert_eq!(part["History"][0]["Description"], "\"a\": enqueue(5) -> done");
-    assert_eq!(part["History"][2]["OriginalEnd"], "7", "an open operation should end with the history");
+    assert_eq!(
+        part["History"][2]["OriginalEnd"], "7",
+        "an unanswered operation should end at the history's last timestamp"
+    );
     assert_eq!(part["PartialLinearizations"][0][0]["StateDescription"], "\"a\": [5]");
     assert_eq!(part["Largest"]["1"], 0);
     assert_eq!(document["Partitions"].as_array().map(Vec::len), Some(2));
@@ -324,8 +331,8 @@ fn kv_log_parses_outcomes_and_drops_empty_appends() {
     assert_eq!(times, [1, 2, 5, 6, 7, 8, 9, 10]);
     let judged = recording
         .model(Some("kv"))
-        .expect("the model should be built in")
+        .expect("the model name should be that of a built-in model")
         .judge(&recording, Budget::default());
-    let judged = judged.expect("the history should fit the kv model");
+    let judged = judged.expect("the history should contain only key-value operations");
     assert_eq!((judged.verdict, judged.operations, judged.answered), (Verdict::Ok, 4, 2));
 }

@@ -61,7 +61,7 @@ fn holding(text: &str) -> Vec<Level> {
 
 /// Each case has a minimal history, its expected sentences, and the levels that hold.
 #[test]
-fn each_anomaly_gets_its_sentence_and_levels() {
+fn each_anomaly_has_the_expected_description_and_isolation_levels() {
     use Level::{
         ReadCommitted as RC, ReadUncommitted as RU, RepeatableRead as RR, Serializable as S,
         SnapshotIsolation as SI, StrongSessionSnapshotIsolation as Session,
@@ -203,7 +203,8 @@ fn each_anomaly_gets_its_sentence_and_levels() {
         assert_eq!(&describe(text)[..], *expected, "{name}");
         assert_eq!(&holding(text)[..], *levels, "{name}");
     }
-    // The same histories over registers must give the same levels, except for anomalies that need lists.
+    // Rerun each history with registers instead of lists. It must satisfy the same isolation levels, unless its anomaly
+    // is visible only in lists.
     let has_lists_only = |name: &&str| {
         [
             "duplicate elements",
@@ -218,13 +219,18 @@ fn each_anomaly_gets_its_sentence_and_levels() {
         let report =
             registers::judge(&as_registers(&parse(text))).expect("the history should be well formed");
         let holding: Vec<Level> = Level::ALL.into_iter().filter(|level| report.holds(*level)).collect();
-        assert_eq!(&holding[..], *levels, "{name} in registers: {:#?}", report.anomalies);
+        assert_eq!(
+            &holding[..],
+            *levels,
+            "{name}: wrong isolation levels with registers: {:#?}",
+            report.anomalies
+        );
     }
 }
 
 /// Each case has a history, its first anomaly, and the levels that hold.
 #[test]
-fn register_version_order_uses_process_and_real_time() {
+fn register_version_order_is_inferred_from_process_order_and_real_time() {
     use Level::{
         ReadCommitted as RC, ReadUncommitted as RU, RepeatableRead as RR, Serializable as S,
         SnapshotIsolation as SI, StrongSessionSnapshotIsolation as Session,
@@ -269,7 +275,7 @@ fn register_version_order_uses_process_and_real_time() {
 
 /// An unfinished search must list the levels that it leaves undecided.
 #[test]
-fn small_budget_reports_undecided_levels() {
+fn isolation_levels_are_reported_undecided_when_the_budget_runs_out() {
     let history = as_registers(&run(Isolation::Snapshot, 3, 60, 5));
     let decision =
         registers::decide(&history, Budget { steps: 80 }).expect("the history should be well formed");
@@ -282,7 +288,7 @@ fn small_budget_reports_undecided_levels() {
 }
 
 #[test]
-fn register_anomalies_imply_list_anomalies() {
+fn level_violated_with_registers_is_also_violated_with_lists() {
     let levels = [
         Isolation::ReadUncommitted,
         Isolation::ReadCommitted,
@@ -307,12 +313,12 @@ fn register_anomalies_imply_list_anomalies() {
     }
     assert!(
         in_registers * 2 > in_lists,
-        "registers reveal only {in_registers} of the {in_lists} violations that lists do"
+        "too few violations were found with registers: {in_registers}, against {in_lists} with lists"
     );
 }
 
 #[test]
-fn strongest_levels_omit_the_levels_they_include() {
+fn list_of_strongest_isolation_levels_omits_implied_weaker_levels() {
     use Level::{ReadCommitted, Serializable, StrictSerializable, StrongSessionSnapshotIsolation};
     let strongest = |text: &str| judge(&parse(text)).strongest();
     assert_eq!(strongest("1 0-9 c: a1=1"), [StrictSerializable]);
@@ -328,8 +334,8 @@ fn strongest_levels_omit_the_levels_they_include() {
         let all = kinds.into_iter().flat_map(|kind| [Data, Process, RealTime].map(|order| (kind, order)));
         let forbids_all =
             all.into_iter().all(|(kind, order)| a.forbids(kind, order) || !b.forbids(kind, order));
-        // Without predicate reads, repeatable read equals serializability. `includes` counts serializability as
-        // stronger.
+        // Without predicate reads, repeatable read and serializability forbid the same anomalies. `includes` still
+        // treats serializability as strictly stronger, so this pair is an exception.
         let is_same = (a, b) == (Level::RepeatableRead, Serializable);
         assert_eq!(a.includes(b), forbids_all && !is_same, "wrong answer to whether {a} includes {b}");
     }
@@ -367,7 +373,7 @@ fn shortest_cycle_is_reported() {
         assert_eq!(
             (kind, transactions.len()),
             (AnomalyKind::G1c, count),
-            "the ring should be the only cycle"
+            "the reported anomaly should be a G1c cycle through all the transactions"
         );
         let reads = |key: usize, values| Action::Read { key: key as u64, values };
         history[chord].actions.push(reads(chord + 4, vec![1]));
@@ -417,7 +423,7 @@ fn run(isolation: Isolation, seed: u64, transactions: usize, keys: u64) -> Vec<T
 }
 
 #[test]
-fn databases_keep_their_level_and_break_the_next() {
+fn model_databases_satisfy_their_isolation_level_but_not_a_stronger_one() {
     for (isolation, level, next) in [
         (Isolation::ReadUncommitted, Level::ReadUncommitted, Level::ReadCommitted),
         (Isolation::ReadCommitted, Level::ReadCommitted, Level::SnapshotIsolation),
@@ -431,19 +437,22 @@ fn databases_keep_their_level_and_break_the_next() {
             let report = judge(&history);
             assert!(
                 report.holds(level),
-                "{isolation:?}, seed {seed}: its own level is broken: {:#?}\n{history:#?}",
+                "seed {seed}: the {isolation:?} database violates its own level: {:#?}\n{history:#?}",
                 report.anomalies
             );
             broken += u32::from(!report.holds(next));
         }
         let expected = if level == next { 0..1 } else { 1_000..10_001 };
-        assert!(expected.contains(&broken), "{isolation:?}: {broken} of 10 000 histories break {next}");
+        assert!(
+            expected.contains(&broken),
+            "{isolation:?}: {broken} of 10 000 histories violate {next}, expected {expected:?}"
+        );
     }
 }
 
 /// Snapshot isolation allows two transactions to each read a key that the other writes.
 #[test]
-fn snapshot_isolation_shows_only_write_skew() {
+fn write_skew_is_the_only_anomaly_under_snapshot_isolation() {
     let mut skews = 0;
     for seed in 0..500 {
         for anomaly in judge(&run(Isolation::Snapshot, seed, 12, 3)).anomalies {
@@ -559,7 +568,7 @@ fn serializability_agrees_with_brute_force() {
     );
     assert!(
         (judged / 5..serializable).contains(&strict),
-        "{strict} of {judged} histories are strictly serializable"
+        "unbalanced sample: {strict} of {judged} histories are strictly serializable"
     );
 }
 
@@ -578,6 +587,6 @@ fn snapshot_isolation_agrees_with_brute_force() {
     }
     assert!(
         (judged / 4..judged).contains(&isolated),
-        "{isolated} of {judged} histories are snapshot isolated"
+        "unbalanced sample: {isolated} of {judged} histories are snapshot isolated"
     );
 }

@@ -35,10 +35,10 @@ const REFUSED: Option<Ret> = Some(Ret::Swapped(false));
 const UNKNOWN: Option<Ret> = None;
 
 /// An operation's client, its invocation and return in milliseconds, its request and its answer.
-type OperationSpec = (u16, u64, u64, Op, Option<Ret>);
+type TimedOperation = (u16, u64, u64, Op, Option<Ret>);
 
 /// Operations are numbered in the order of their invocations.
-fn history(lines: &[OperationSpec]) -> History<Op, Ret> {
+fn history(lines: &[TimedOperation]) -> History<Op, Ret> {
     let mut events: Vec<(u64, bool, usize)> = Vec::new();
     for (at, (_, from, to, ..)) in lines.iter().enumerate() {
         events.extend([(*from, true, at), (*to, false, at)]);
@@ -58,21 +58,21 @@ fn history(lines: &[OperationSpec]) -> History<Op, Ret> {
     history
 }
 
-fn violation(lines: &[OperationSpec]) -> Violation {
+fn violation(lines: &[TimedOperation]) -> Violation {
     match judge_kv(&history(lines), Budget::default()) {
         Ok(Verdict::Violation(violation)) => violation,
         other => panic!("expected a violation, got {other:?}"),
     }
 }
 
-fn assert_reason(lines: &[OperationSpec], signature: &str, sentence: &str) {
+fn assert_reason(lines: &[TimedOperation], signature: &str, sentence: &str) {
     let violation = violation(lines);
     assert_eq!(violation.to_string(), sentence);
     assert_eq!(violation.signature(), signature);
 }
 
 #[test]
-fn stale_read_reports_sentence_core_and_window() {
+fn stale_read_report_has_a_description_minimal_operations_and_an_excerpt() {
     let lines = [
         (1, 9_000, 9_500, put("k3", "v17"), DONE),
         (1, 10_900, 11_100, put("k3", "v21"), DONE),
@@ -104,7 +104,7 @@ fn stale_read_reports_sentence_core_and_window() {
 
 /// A valid witness makes the search unnecessary. An invalid one falls back to the search.
 #[test]
-fn valid_witness_skips_the_search() {
+fn search_is_skipped_when_the_caller_supplies_a_valid_order() {
     let mut lines = exponential_history("k");
     let read: String = (2..32).map(|client| format!("{client}.")).collect();
     lines[30].4 = value(&read);
@@ -121,7 +121,7 @@ fn valid_witness_skips_the_search() {
 }
 
 #[test]
-fn earlier_read_proves_a_later_read_stale() {
+fn read_is_stale_if_an_earlier_read_saw_a_newer_value() {
     assert_reason(
         &[
             (1, 1, 5, put("k", "old"), DONE),
@@ -237,7 +237,7 @@ fn scan_that_misses_a_key_is_reported() {
 }
 
 #[test]
-fn violation_without_specific_reason_gets_generic_sentence() {
+fn violation_without_a_specific_cause_gets_a_generic_description() {
     assert_reason(
         &[
             (1, 1, 100, put("k", "a"), DONE),
@@ -253,7 +253,7 @@ fn violation_without_specific_reason_gets_generic_sentence() {
 
 /// A reason proves a violation, so no operation of a linearizable history may have one.
 #[test]
-fn linearizable_kv_histories_yield_no_reason() {
+fn no_violation_cause_is_found_in_linearizable_kv_histories() {
     let mut judged = 0;
     for seed in 0..3_000 {
         let mut draw = Draw(seed);
@@ -281,7 +281,7 @@ fn linearizable_kv_histories_yield_no_reason() {
                 assert_eq!(
                     Kv::reason(&part, &Kv::default(), operation),
                     None,
-                    "seed {seed}: a valid history has a reason"
+                    "seed {seed}: no violation cause should be found in a valid history"
                 );
                 judged += 1;
             }
@@ -293,7 +293,7 @@ fn linearizable_kv_histories_yield_no_reason() {
 #[test]
 fn explanations_have_a_bounded_size() {
     let long = "x".repeat(1_000);
-    let mut lines: Vec<OperationSpec> =
+    let mut lines: Vec<TimedOperation> =
         (2..60).map(|client| (client, 1, 5_000, put("k", &format!("{client}{long}")), DONE)).collect();
     lines.push((1, 10, 20, get("k"), value(&format!("1{long}"))));
     let violation = violation(&lines);
@@ -303,8 +303,8 @@ fn explanations_have_a_bounded_size() {
 
 /// Thirty concurrent appends have 2^30 subsets, and no order shows the first append twice. A concurrent delete prevents
 /// a quick refutation.
-fn exponential_history(key: &str) -> Vec<OperationSpec> {
-    let mut lines: Vec<OperationSpec> =
+fn exponential_history(key: &str) -> Vec<TimedOperation> {
+    let mut lines: Vec<TimedOperation> =
         (2..32).map(|client| (client, 1, 1_000, append(key, &format!("{client}.")), DONE)).collect();
     let read: String = (1..32).map(|client| format!("{}.", client.max(2))).collect();
     lines.push((1, 2_000, 3_000, get(key), value(&read)));
@@ -313,7 +313,7 @@ fn exponential_history(key: &str) -> Vec<OperationSpec> {
 }
 
 #[test]
-fn exponential_search_ends_as_unknown_within_budget() {
+fn exponential_search_stops_at_its_budget_with_an_unknown_verdict() {
     for steps in [0, 1, 1_000, 500_000] {
         match judge_kv(&history(&exponential_history("k")), Budget { steps })
             .expect("the history should be well formed")
@@ -322,7 +322,7 @@ fn exponential_search_ends_as_unknown_within_budget() {
                 assert!(exhausted.steps < steps + 1_000, "the search overran its budget: {exhausted}");
                 assert!(
                     exhausted.linearized < exhausted.operations,
-                    "an unfinished search claims a full order: {exhausted}"
+                    "an unfinished search should not report all operations as ordered: {exhausted}"
                 );
             }
             other => panic!("expected an exhausted budget, got {other}"),
@@ -331,7 +331,7 @@ fn exponential_search_ends_as_unknown_within_budget() {
 }
 
 #[test]
-fn impossible_answer_ends_an_exponential_search() {
+fn read_of_an_unwritten_value_is_found_despite_an_exponential_search() {
     let mut lines = exponential_history("k");
     lines[30].4 = value("31.impossible");
     let Verdict::Violation(violation) =
@@ -344,7 +344,7 @@ fn impossible_answer_ends_an_exponential_search() {
 
 /// The search of the hard part never ends.
 #[test]
-fn hard_part_does_not_hide_another_parts_violation() {
+fn slow_search_on_one_key_does_not_hide_a_violation_on_another() {
     let mut lines = exponential_history("hard");
     for at in 0..40 {
         lines.push((40, 2 * at, 2 * at + 1, put("simple", &at.to_string()), DONE));
@@ -428,7 +428,7 @@ fn event_order_breaks_ties_between_equal_times() {
 }
 
 #[test]
-fn scans_join_only_the_keys_in_the_history() {
+fn keys_are_checked_together_only_if_an_answered_scan_covers_them() {
     let empty = || Some(Ret::Pairs(Vec::new()));
     let history = history(&[
         (1, 1, 2, get("a"), NOTHING),
@@ -437,7 +437,7 @@ fn scans_join_only_the_keys_in_the_history() {
         (1, 7, 8, get("d"), NOTHING),
         (1, 9, 10, scan("a", "b1"), empty()),
         (1, 11, 12, scan("x", "z"), empty()),
-        // A scan of unknown outcome carries no information, so it joins no keys.
+        // This scan never got an answer, so `split` ignores it and does not group the keys in its range.
         (2, 1, 12, scan("a", "z"), UNKNOWN),
     ]);
     let start = Kv::default();
@@ -448,7 +448,7 @@ fn scans_join_only_the_keys_in_the_history() {
 }
 
 #[test]
-fn witness_accepts_only_valid_orders() {
+fn supplied_order_is_accepted_only_if_it_is_a_valid_linearization() {
     let history = history(&[
         (1, 1, 10, put("k", "a"), DONE),
         (2, 2, 3, get("k"), NOTHING),
@@ -460,11 +460,11 @@ fn witness_accepts_only_valid_orders() {
         witness(&history, &Kv::default(), &order).expect("the history should be well formed")
     };
     assert!(judged(&[1, 0, 2, 3]));
-    assert!(!judged(&[0, 1, 2, 3]), "op1 would read \"a\"");
-    assert!(!judged(&[1, 0, 3]), "op3 would read \"a\"");
-    assert!(!judged(&[1, 0, 2]), "the order lacks the answered op3");
-    assert!(!judged(&[1, 0, 2, 2, 3]), "the order repeats op2");
-    assert!(!judged(&[1, 0, 2, 3, 4]), "the order names op4, which does not exist");
+    assert!(!judged(&[0, 1, 2, 3]), "an order in which op1 wrongly reads \"a\" should be rejected");
+    assert!(!judged(&[1, 0, 3]), "an order in which op3 reads \"a\" instead of \"ab\" should be rejected");
+    assert!(!judged(&[1, 0, 2]), "an order that omits the answered op3 should be rejected");
+    assert!(!judged(&[1, 0, 2, 2, 3]), "an order that repeats op2 should be rejected");
+    assert!(!judged(&[1, 0, 2, 3, 4]), "an order with the nonexistent op4 should be rejected");
     let mut late = history.clone();
     let read = late.invoke(Time(13_000_000), ClientId(2), get("k"));
     late.complete(Time(14_000_000), ClientId(2), read, Outcome::Ok(Ret::Value(None)));
@@ -472,13 +472,13 @@ fn witness_accepts_only_valid_orders() {
     assert_eq!(
         witness(&late, &Kv::default(), &order),
         Ok(false),
-        "the order puts op4 before operations that had returned"
+        "an order that puts op4 before operations that preceded it should be rejected"
     );
 }
 
 /// Twelve thousand operations with twenty unknown writes and scans over all keys need few steps.
 #[test]
-fn long_histories_need_few_steps() {
+fn long_histories_are_checked_within_a_small_step_budget() {
     let workload = Workload {
         clients: 5,
         operations: 12_000,

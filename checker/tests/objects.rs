@@ -78,7 +78,7 @@ fn operations_display_as_function_calls() {
 
 /// The search places a read-only operation as soon as it fits.
 #[test]
-fn is_read_holds_only_for_read_only_operations() {
+fn only_operations_that_change_no_state_are_classified_as_reads() {
     fn is_read<S: Recorded>(f: &str, value: Value, answer: Option<Value>) -> bool {
         let op = op::<S>(f, value);
         let ret = answer
@@ -90,9 +90,12 @@ fn is_read_holds_only_for_read_only_operations() {
     assert!(is_read::<Counter>("read", nothing(), Some(one())));
     assert!(!is_read::<Counter>("add", one(), Some(nothing())));
     assert!(is_read::<Consensus>("read", nothing(), Some(one())));
-    assert!(is_read::<Consensus>("write", one(), no()), "a refused write changes nothing");
+    assert!(is_read::<Consensus>("write", one(), no()), "a refused write should count as read-only");
     assert!(!is_read::<Consensus>("write", one(), yes()));
-    assert!(is_read::<Consensus>("propose", one(), Some(json!(2))), "a proposal that lost changes nothing");
+    assert!(
+        is_read::<Consensus>("propose", one(), Some(json!(2))),
+        "a losing proposal should count as read-only"
+    );
     assert!(
         !is_read::<Consensus>("propose", one(), Some(one())) && !is_read::<Consensus>("propose", one(), None)
     );
@@ -100,7 +103,7 @@ fn is_read_holds_only_for_read_only_operations() {
     assert!(is_read::<Log>("read", one(), Some(one())) && !is_read::<Log>("append", one(), Some(nothing())));
     assert!(
         is_read::<Queue>("dequeue", nothing(), Some(nothing())),
-        "a dequeue from an empty queue changes nothing"
+        "a dequeue from an empty queue should count as read-only"
     );
     assert!(
         !is_read::<Queue>("dequeue", nothing(), Some(one())) && !is_read::<Queue>("dequeue", nothing(), None)
@@ -117,7 +120,8 @@ fn is_read_holds_only_for_read_only_operations() {
         is_read::<Keyed<Register>>("read", nothing(), None)
             && !is_read::<Keyed<Register>>("write", one(), None)
     );
-    // In a nondeterministic model, even an empty dequeue narrows the set of possible states.
+    // A nondeterministic model tracks a set of possible states. Even a dequeue that finds nothing can shrink that set,
+    // so it does not count as a read.
     assert!(!is_read::<AnyOf<UnorderedQueue>>("dequeue", nothing(), Some(nothing())));
 }
 
@@ -133,14 +137,14 @@ fn assert_different<S: Spec>(states: &[S]) {
             assert_eq!(
                 (a == b, hash(a) == hash(b)),
                 (at == other, at == other),
-                "states {at} and {other} compare or hash wrongly"
+                "states {at} and {other} should be equal, and hash alike, only if their indices are equal"
             );
         }
     }
 }
 
 #[test]
-fn different_states_differ_in_equality_and_hash() {
+fn distinct_model_states_are_unequal_and_hash_differently() {
     let lists = [json!([]), json!([1]), json!([2]), json!(["1"]), json!([1, 2]), json!([3, 2]), json!([256])];
     assert_different(&lists.clone().map(state::<Log>));
     assert_different(&lists.clone().map(state::<Queue>));
@@ -171,7 +175,7 @@ fn memory_estimates_exclude_shared_data() {
 fn scan_excludes_its_upper_bound() {
     let store = state::<Kv>(json!({"a": "1", "b": "2", "c": "3"}));
     let scan = op::<Kv>("scan", json!(["a", "c"]));
-    let answer = |text: Value| Kv::ret(&scan, &text).expect("the scan's pairs should parse");
+    let answer = |text: Value| Kv::ret(&scan, &text).expect("the scan's key-value pairs should parse");
     assert!(store.step(&scan, Some(&answer(json!([["a", "1"], ["b", "2"]])))).is_some());
     assert!(store.step(&scan, Some(&answer(json!([["a", "1"], ["b", "2"], ["c", "3"]])))).is_none());
     let answered_done = Set::default().step(&set::Op::Read, Some(&Answer::Done));

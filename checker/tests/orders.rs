@@ -14,15 +14,15 @@ const KEYS: u64 = 2;
 
 /// What keys hold: lists, or registers, which keep the last element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum KeyKind {
+enum ValueRetention {
     All,
     Last,
 }
 
-type State = Vec<Vec<u64>>;
+type DatabaseState = Vec<Vec<u64>>;
 
-impl KeyKind {
-    fn write(self, state: &mut State, key: u64, value: u64) {
+impl ValueRetention {
+    fn write(self, state: &mut DatabaseState, key: u64, value: u64) {
         if self == Self::Last {
             state[key as usize].clear();
         }
@@ -30,13 +30,13 @@ impl KeyKind {
     }
 
     /// Applies a transaction to the state, and returns whether all its reads match.
-    fn fits(self, transaction: &Transaction<Action>, state: &mut State) -> bool {
+    fn fits(self, transaction: &Transaction<Action>, state: &mut DatabaseState) -> bool {
         transaction.actions.iter().all(|action| match action {
             Action::Append { key, value } => {
                 self.write(state, *key, *value);
                 true
             }
-            // Only committed transactions report their reads.
+            // Check a read's result only if its transaction committed. Other transactions record no results.
             Action::Read { key, values } => {
                 transaction.outcome != Outcome::Committed || state[*key as usize] == *values
             }
@@ -52,13 +52,13 @@ fn writes(transaction: &Transaction<Action>) -> impl Iterator<Item = (u64, u64)>
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum TimeConstraint {
+enum OrderingConstraint {
     Free,
     Process,
     Real,
 }
 
-impl TimeConstraint {
+impl OrderingConstraint {
     fn is_before(self, a: &Transaction<Action>, b: &Transaction<Action>) -> bool {
         let is_before = a.returned.is_some_and(|returned| returned < b.invoked);
         match self {
@@ -71,10 +71,15 @@ impl TimeConstraint {
 
 /// Whether some order of starts and commits lets each transaction read the state at its start, without two concurrent
 /// writers of a key. With `at_once`, each commit directly follows its start.
-fn has_order(history: &[&Transaction<Action>], keep: KeyKind, time: TimeConstraint, at_once: bool) -> bool {
+fn has_order(
+    history: &[&Transaction<Action>],
+    keep: ValueRetention,
+    time: OrderingConstraint,
+    at_once: bool,
+) -> bool {
     // A search state holds the set of started transactions, the set of committed ones, and the data.
-    let mut open: Vec<(u32, u32, State)> = vec![(0, 0, vec![Vec::new(); KEYS as usize])];
-    let mut met: BTreeSet<(u32, u32, State)> = open.iter().cloned().collect();
+    let mut open: Vec<(u32, u32, DatabaseState)> = vec![(0, 0, vec![Vec::new(); KEYS as usize])];
+    let mut met: BTreeSet<(u32, u32, DatabaseState)> = open.iter().cloned().collect();
     let all = (1 << history.len()) - 1;
     while let Some((begun, committed, state)) = open.pop() {
         if committed == all {
@@ -156,7 +161,12 @@ fn writer(history: &[Transaction<Action>], key: u64, value: u64) -> Option<usize
 
 /// Whether the writes have an order and every read shows written values. `taken` marks the transactions that took
 /// effect.
-fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: KeyKind, committed_only: bool) -> bool {
+fn is_ordered(
+    history: &[Transaction<Action>],
+    taken: &[bool],
+    keep: ValueRetention,
+    committed_only: bool,
+) -> bool {
     let exists = reads(history).all(|(reader, own, key, values)| {
         values.iter().enumerate().all(|(index, value)| {
             let is_later = |writer| writer == reader && !own.contains(value);
@@ -179,7 +189,8 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: KeyKind, co
                 let of_others: Vec<u64> =
                     values.iter().copied().filter(|value| !own.contains(value)).collect();
                 if committed_only {
-                    // Under read committed, a read shows only the final writes of transactions that committed earlier.
+                    // Under read committed, a read must not see a value that its writer later overwrote within the same
+                    // transaction.
                     let is_whole = of_others.last().is_none_or(|last| {
                         let writer = writer(history, key, *last).expect("every read value has a writer");
                         writes(&history[writer]).filter(|(other, _)| *other == key).last()
@@ -193,11 +204,11 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: KeyKind, co
                         return false;
                     }
                 }
-                if keep == KeyKind::Last {
+                if keep == ValueRetention::Last {
                     return true;
                 }
-                // Ignore elements whose writer may have aborted. An aborted element is rolled back, so no committed one
-                // may follow it.
+                // Ignore elements whose transaction has an unknown outcome and is not in this order. Among the rest, no
+                // committed element may follow an aborted one, because an abort removes its elements from the list.
                 let may_have_aborted = |value: &u64| {
                     let writer = writer(history, key, *value).expect("every read value has a writer");
                     index(writer).is_none() && history[writer].outcome == Outcome::Unknown
@@ -212,7 +223,7 @@ fn is_ordered(history: &[Transaction<Action>], taken: &[bool], keep: KeyKind, co
 }
 
 /// Whether a history satisfies a level, by brute force.
-fn keeps(history: &[Transaction<Action>], keep: KeyKind, level: Level) -> bool {
+fn keeps(history: &[Transaction<Action>], keep: ValueRetention, level: Level) -> bool {
     let unknown: Vec<usize> =
         (0..history.len()).filter(|at| history[*at].outcome == Outcome::Unknown).collect();
     (0..1 << unknown.len()).any(|chosen: u32| {
@@ -231,15 +242,15 @@ fn keeps(history: &[Transaction<Action>], keep: KeyKind, level: Level) -> bool {
         match level {
             Level::ReadUncommitted => is_ordered(history, &taken, keep, false),
             Level::ReadCommitted => is_ordered(history, &taken, keep, true),
-            Level::SnapshotIsolation => has_order(&members, keep, TimeConstraint::Free, false),
+            Level::SnapshotIsolation => has_order(&members, keep, OrderingConstraint::Free, false),
             Level::StrongSessionSnapshotIsolation => {
-                has_order(&members, keep, TimeConstraint::Process, false)
+                has_order(&members, keep, OrderingConstraint::Process, false)
             }
-            Level::StrongSnapshotIsolation => has_order(&members, keep, TimeConstraint::Real, false),
+            Level::StrongSnapshotIsolation => has_order(&members, keep, OrderingConstraint::Real, false),
             Level::RepeatableRead | Level::Serializable => {
-                has_order(&members, keep, TimeConstraint::Free, true)
+                has_order(&members, keep, OrderingConstraint::Free, true)
             }
-            Level::StrictSerializable => has_order(&members, keep, TimeConstraint::Real, true),
+            Level::StrictSerializable => has_order(&members, keep, OrderingConstraint::Real, true),
         }
     })
 }
@@ -248,7 +259,7 @@ fn keeps(history: &[Transaction<Action>], keep: KeyKind, level: Level) -> bool {
 fn random(draw: &mut Draw) -> Vec<Transaction<Action>> {
     let count = 2 + draw.below(5) as usize;
     let mut next = 0;
-    let mut lists: State = vec![Vec::new(); KEYS as usize];
+    let mut lists: DatabaseState = vec![Vec::new(); KEYS as usize];
     let mut history: Vec<Transaction<Action>> = Vec::new();
     for number in 0..count {
         let outcome = match draw.below(12) {
@@ -283,7 +294,8 @@ fn random(draw: &mut Draw) -> Vec<Transaction<Action>> {
             history[number].process = process;
         }
     }
-    // Pick a version order for each key. The reads below show prefixes of it, with occasional swaps.
+    // Pick a version order for each key by swapping some adjacent writes. The reads generated below return prefixes of
+    // this order.
     for list in &mut lists {
         for index in 1..list.len() {
             if draw.below(3) == 0 {
@@ -319,7 +331,7 @@ fn history_text(history: &[Transaction<Action>]) -> String {
     history.iter().map(line).collect()
 }
 
-fn compare(keep: KeyKind, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
+fn compare(keep: ValueRetention, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
     let count: u64 =
         std::env::var("HISTORIES").map_or(3_000, |text| text.parse().expect("HISTORIES should be a number"));
     let databases = [
@@ -343,7 +355,7 @@ fn compare(keep: KeyKind, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
             }
             _ => random(&mut draw),
         };
-        if keep == KeyKind::Last {
+        if keep == ValueRetention::Last {
             for action in history.iter_mut().flat_map(|transaction| &mut transaction.actions) {
                 let Action::Read { values, .. } = action else { continue };
                 *values = values.last().copied().into_iter().collect();
@@ -363,25 +375,25 @@ fn compare(keep: KeyKind, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
         }
     }
     for (kept, level) in kept.iter().zip(Level::ALL) {
-        let is_always = keep == KeyKind::Last && level == Level::ReadUncommitted;
+        let is_always = keep == ValueRetention::Last && level == Level::ReadUncommitted;
         assert!(
             (count / 20..count).contains(kept) || is_always,
-            "{kept} of {count} histories satisfy {level}, which is too few or all"
+            "unbalanced sample: {kept} of {count} histories satisfy {level}"
         );
     }
 }
 
 #[test]
-fn register_levels_match_their_definitions() {
-    compare(KeyKind::Last, |history| {
+fn isolation_verdicts_on_registers_match_the_definitions_of_the_levels() {
+    compare(ValueRetention::Last, |history| {
         registers::decide(&as_registers(history), Budget::default())
             .expect("the history should be well formed")
     });
 }
 
 #[test]
-fn list_levels_match_their_definitions() {
-    compare(KeyKind::All, |history| {
+fn isolation_verdicts_on_lists_match_the_definitions_of_the_levels() {
+    compare(ValueRetention::All, |history| {
         lists::decide(history, Budget::default()).expect("the history should be well formed")
     });
 }

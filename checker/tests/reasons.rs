@@ -10,7 +10,9 @@ fn reasons(folder: &Path, file: &str) -> String {
         .unwrap_or_else(|error| panic!("cannot read {file}: {error}"));
     let recording = read(file, &text).expect("the test history should parse");
     let model = recording.model(None).expect("the header should name a model");
-    let judged = model.judge(&recording, Budget::default()).expect("the history should fit its model");
+    let judged = model
+        .judge(&recording, Budget::default())
+        .expect("the model should support the history's operations");
     match judged.verdict {
         Verdict::Violation(violation) => format!("{file}\t{}\t{violation}", violation.reason.kind),
         other => panic!("{file}: expected a violation, got {other}"),

@@ -33,7 +33,7 @@ fn read(value: i64) -> Option<Ret> {
 }
 
 #[test]
-fn register_violations_get_specific_reasons() {
+fn register_violations_are_reported_with_a_specific_cause() {
     let (one, two) = (Op::Write(1), Op::Write(2));
     assert_reason(
         &[(1, one, DONE), (1, two, DONE), (2, Op::Read, read(1))],
@@ -81,8 +81,8 @@ fn as_register(history: &History<kv::Op, kv::Ret>) -> History<Op, Ret> {
                 let op = match op {
                     kv::Op::Get { .. } => Op::Read,
                     kv::Op::Put { value, .. } => Op::Write(number(value)),
-                    // A cas that expects a missing key expects 0 instead. No operation writes 0, so the register always
-                    // refuses it.
+                    // The register cannot express a cas that expects a missing key, so make it expect 0. No operation
+                    // writes 0, so such a cas can never succeed.
                     kv::Op::Cas { expected, value, .. } => {
                         Op::Cas { old: expected.as_ref().map_or(0, number), new: number(value) }
                     }
@@ -106,7 +106,7 @@ fn as_register(history: &History<kv::Op, kv::Ret>) -> History<Op, Ret> {
 
 /// A reason proves a violation, so no operation of a linearizable history may have one.
 #[test]
-fn linearizable_register_histories_yield_no_reason() {
+fn no_violation_cause_is_found_in_linearizable_register_histories() {
     let (mut judged, mut swapped) = (0, 0);
     for seed in 0..3_000 {
         let workload = Workload {
@@ -119,26 +119,33 @@ fn linearizable_register_histories_yield_no_reason() {
             flaw: Flaw::None,
         };
         let history = as_register(&generate::kv(&workload, seed));
-        // Skip histories that the conversion broke: a cas on a missing key swaps in the store, but not in the register.
+        // A cas that expects a missing key can succeed in the key-value store, but never in the register. Skip the
+        // histories that became invalid for this reason.
         if judge(&history, &Register::default(), Budget::default()) != Ok(Verdict::Ok) {
             continue;
         }
         for part in split(&history, &Register::default()).expect("the history should be well formed") {
             for operation in 0..part.answered {
                 let reason = Register::reason(&part, &Register::default(), operation);
-                assert_eq!(reason, None, "seed {seed}: a valid history has a reason");
+                assert_eq!(
+                    reason, None,
+                    "seed {seed}: no violation cause should be found in a valid history"
+                );
                 judged += 1;
                 swapped += u32::from(part.operations[operation].ret == Some(&Ret::Swapped(true)));
             }
         }
     }
-    assert!(judged > 15_000 && swapped > 500, "too few cases: {judged} operations, {swapped} swaps");
+    assert!(
+        judged > 15_000 && swapped > 500,
+        "the test checked too few operations ({judged}) or swaps ({swapped})"
+    );
 }
 
 /// All deletes leave the same content as the initial state. Unless they overlap, the polynomial path distinguishes
 /// them, so a budget of zero steps suffices.
 #[test]
-fn repeated_deletes_are_decided_without_search() {
+fn histories_with_repeated_deletes_are_checked_without_a_search() {
     let (mut decided, mut broken) = (0, 0);
     for seed in 0..200 {
         let workload = Workload {

@@ -58,7 +58,7 @@ fn histories() -> u64 {
 }
 
 #[test]
-fn streams_agree_with_whole_histories() {
+fn streaming_checker_agrees_with_the_whole_history_checker() {
     let (mut judged, mut broken) = (0, 0);
     let all = histories();
     for seed in 0..all {
@@ -71,10 +71,10 @@ fn streams_agree_with_whole_histories() {
         {
             Verdict::Ok => true,
             Verdict::Violation(_) => false,
-            Verdict::Unknown(exhausted) => panic!("the judge of the whole history gave up: {exhausted}"),
+            Verdict::Unknown(exhausted) => panic!("the non-streaming checker ran out of budget: {exhausted}"),
         };
-        // A stream cannot see later events, so it must keep every unknown outcome. A few histories will exceed this
-        // budget.
+        // The streaming checker must track every operation of unknown outcome, because a later read might observe it.
+        // That is expensive, so a few histories are expected to exceed this budget.
         let budget = Budget { steps: 20_000 };
         let stretch = 1 + draw.below(10) as usize;
         let stream = match is_whole {
@@ -111,7 +111,7 @@ fn malformed_events_are_refused() {
     };
     let nothing = || Some(Outcome::Ok(Ret::Value(None)));
     assert_eq!(event(5, 1, 3, None), Ok(()));
-    assert_eq!(event(5, 2, 4, None), Ok(()), "equal times should be accepted");
+    assert_eq!(event(5, 2, 4, None), Ok(()), "events with equal timestamps should be accepted");
     let (op, open) = (OpId(5), OpId(3));
     assert_eq!(event(5, 1, 5, None), Err(Malformed::Busy { event: 2, client: ClientId(1), op, open }));
     assert_eq!(event(4, 3, 6, None), Err(Malformed::Backwards { event: 3 }));
@@ -122,7 +122,7 @@ fn malformed_events_are_refused() {
 }
 
 #[test]
-fn stream_discards_judged_operations() {
+fn streaming_checker_discards_operations_once_they_are_checked() {
     let workload = Workload {
         clients: 10,
         operations: 20_000,
@@ -165,16 +165,24 @@ fn unseen(last: &str) -> History<Op, Ret> {
 /// The number of ways to choose the effective writes keeps growing. One exact configuration proves an order, but only
 /// all of them together refute it.
 #[test]
-fn merging_bounds_configurations_of_unobserved_writes() {
+fn merging_configurations_keeps_many_unanswered_writes_within_budget() {
     let judged = |last: &str, configurations: usize| {
         let stream = Stream::by_key(Kv::default(), Budget { steps: 100_000 }).with_stretch(4);
         let (verdict, most) = streamed(&unseen(last), stream.with_configurations(configurations));
         assert!((20..40).contains(&most), "unexpected peak of {most} buffered operations");
         verdict
     };
-    assert_eq!(judged("v", usize::MAX), None, "without merging, the budget should run out");
+    assert_eq!(judged("v", usize::MAX), None, "the budget should run out if configurations are never merged");
     assert_eq!(judged("v", 4), Some(true));
-    assert_eq!(judged("b11", 4), Some(true), "a recent write should still be unused");
-    assert_eq!(judged("a0", 4), None, "every exact configuration has used the oldest write");
-    assert_eq!(judged("x", 4), Some(false), "an unwritten value is a violation despite merging");
+    assert_eq!(judged("b11", 4), Some(true), "a read of a recent unanswered write should be accepted");
+    assert_eq!(
+        judged("a0", 4),
+        None,
+        "a read of the oldest unanswered write should be undecided after merging"
+    );
+    assert_eq!(
+        judged("x", 4),
+        Some(false),
+        "a read of an unwritten value should be a violation even after merging"
+    );
 }

@@ -81,7 +81,7 @@ fn register_transactions_are_parsed_from_jsonl() {
 }
 
 #[test]
-fn transactions_are_written_in_both_formats() {
+fn transactions_can_be_written_as_jsonl_and_as_edn() {
     let written =
         Recording::of_transactions(&expected()).expect("a process's transactions should not overlap");
     let text = "\
@@ -124,7 +124,7 @@ fn generated(isolation: Isolation, seed: u64) -> Vec<Transaction<lists::Action>>
 
 fn judged_alike<A: RecordedAction + std::fmt::Debug>(history: &[Transaction<A>]) -> bool {
     let report = A::judge(history).expect("the history should be well formed");
-    let model = TransactionModel::named(A::MODEL).expect("the model should be built in");
+    let model = TransactionModel::named(A::MODEL).expect("the model name should be that of a built-in model");
     let recording = Recording::of_transactions(history).expect("a process's transactions should not overlap");
     for again in [edn::read(&edn::write(&recording)), jsonl::read(&jsonl::write(&recording))] {
         let judged = model
@@ -136,7 +136,7 @@ fn judged_alike<A: RecordedAction + std::fmt::Debug>(history: &[Transaction<A>])
 }
 
 #[test]
-fn round_trip_preserves_the_anomaly_report() {
+fn writing_and_rereading_a_history_preserves_its_anomaly_report() {
     let levels = [
         Isolation::ReadUncommitted,
         Isolation::ReadCommitted,
@@ -151,17 +151,24 @@ fn round_trip_preserves_the_anomaly_report() {
         in_registers += u32::from(judged_alike(&as_registers(&history)));
     }
     let expected = 200..1_800;
-    assert!(expected.contains(&in_lists), "{in_lists} of 2 000 list histories have anomalies");
-    assert!(expected.contains(&in_registers), "{in_registers} of 2 000 register histories have anomalies");
+    assert!(
+        expected.contains(&in_lists),
+        "unbalanced sample: {in_lists} of 2 000 list histories have anomalies"
+    );
+    assert!(
+        expected.contains(&in_registers),
+        "unbalanced sample: {in_registers} of 2 000 register histories have anomalies"
+    );
 }
 
 #[test]
-fn transactions_touching_in_time_stay_concurrent() {
+fn transaction_that_starts_as_another_returns_is_concurrent_with_it() {
     let read = |process, times, values| {
         transaction(process, times, Outcome::Committed, vec![Read { key: 1, values }])
     };
     let append = |times| transaction(1, times, Outcome::Committed, vec![Append { key: 1, value: 1 }]);
-    // The reader misses the element. That is valid if it begins as the append returns, but not a nanosecond later.
+    // The read does not see the appended element. That is valid if the read begins at the instant when the append
+    // returns, but not if it begins a nanosecond later.
     for (begins, holds) in [(5, true), (6, false)] {
         let history = [append((0, Some(5))), read(2, (begins, Some(9)), vec![])];
         assert_eq!(
@@ -175,27 +182,28 @@ fn transactions_touching_in_time_stay_concurrent() {
 }
 
 #[test]
-fn event_order_decides_when_times_are_missing() {
+fn event_order_stands_in_for_missing_timestamps() {
     let text = "[{:type :invoke, :process 0, :f :txn, :value [[:append 1 1]]} \
         {:type :ok, :process 0, :f :txn, :value [[:append 1 1]]} \
         {:type :invoke, :process 1, :f :txn, :value [[:r 1 nil]]} \
         {:type :ok, :process 1, :f :txn, :value [[:r 1 []]]}]";
     let recording = edn::read(text).expect("the test history should parse");
-    let judged =
-        TransactionModel::named("list-append").expect("the model should be built in").judge(&recording);
+    let judged = TransactionModel::named("list-append")
+        .expect("the model name should be that of a built-in model")
+        .judge(&recording);
     let report = judged.expect("the records should parse as transactions").report;
     assert_eq!(report.strongest(), [Level::StrongSessionSnapshotIsolation, Level::Serializable]);
 }
 
 fn error_text(model: &str, read: Result<Recording, FormatError>) -> String {
-    let model = TransactionModel::named(model).expect("the model should be built in");
+    let model = TransactionModel::named(model).expect("the model name should be that of a built-in model");
     let judged = read.and_then(|recording| model.judge(&recording));
     judged.expect_err("the malformed history should be rejected").to_string()
 }
 
 /// Sentences use the original names of keys and values. A read without a result may omit its value.
 #[test]
-fn non_integer_keys_and_values_keep_their_names() {
+fn anomaly_reports_show_non_integer_keys_and_values_as_written() {
     let text = "{:process 0, :type :invoke, :value [[:append :x \"a\"]]}
         {:process 0, :type :ok, :value [[:append :x \"a\"]]}
         {:process 1, :type :invoke, :value [[:r :x]]}
@@ -217,7 +225,7 @@ fn non_integer_keys_and_values_keep_their_names() {
 
 /// The history may state the initial value. Otherwise it is the only value that was read but not written.
 #[test]
-fn initial_register_value_is_given_or_inferred() {
+fn initial_register_value_is_inferred_unless_the_caller_gives_it() {
     let event = |kind: &str, value: &str| format!("{{:process 0, :type :{kind}, :f :txn, :value {value}}}\n");
     let history = |first: &str, second: &str| {
         let reads =
@@ -229,15 +237,21 @@ fn initial_register_value_is_given_or_inferred() {
         let judged = recording.judge_transactions::<seedbed_checker::isolation::registers::Action>();
         judged.expect("the records should parse as transactions").report.holds(Level::StrictSerializable)
     };
-    assert!(holds(history("0", "0"), None), "one unwritten value should count as the initial value");
+    assert!(
+        holds(history("0", "0"), None),
+        "a value that is read but never written should count as the initial value"
+    );
     assert!(!holds(history("0", "5"), None), "a key cannot have two initial values");
     assert!(!holds(history("nil", "5"), None), "a key that starts empty cannot also start as 5");
     assert!(holds(history("7", "7"), Some(7)));
-    assert!(!holds(history("0", "0"), Some(7)), "the stated initial value should rule out 0");
+    assert!(
+        !holds(history("0", "0"), Some(7)),
+        "reading 0 should be a violation when the initial value is given as 7"
+    );
 }
 
 #[test]
-fn malformed_transactions_are_reported_with_their_line() {
+fn error_for_a_malformed_transaction_gives_its_line_number() {
     let invoke = "{:type :invoke, :process 0, :f :txn, :value [[:append 3 1] [:r 4 nil]]}\n";
     let lists = |events: &str| error_text("list-append", edn::read(&format!("{invoke}{events}")));
     let asks = |value: &str| lists(&format!("{{:type :invoke, :process 1, :f :txn, :value {value}}}"));
@@ -295,7 +309,8 @@ fn transaction_events_out_of_order_are_rejected() {
         error_text(&[invoke, invoke]),
         "line 2: process 0 invokes an operation, but the one in line 1 is still open"
     );
-    // At equal times invocations come first, except that a process returns before its own next invocation.
+    // Events with equal times are written with invocations before returns. The exception is within one process, where a
+    // return precedes the next invocation.
     let at_once = [(1, 0, 5), (1, 5, 9), (2, 2, 5)].map(|(process, invoked, returned)| {
         transaction::<lists::Action>(process, (invoked, Some(returned)), Outcome::Committed, vec![])
     });
@@ -304,7 +319,7 @@ fn transaction_events_out_of_order_are_rejected() {
     let order = recording.records().iter().map(|record| (record.process, record.kind));
     let (invoke, ok) = (Kind::Invoke, Kind::Ok);
     assert!(order.eq([(1, invoke), (2, invoke), (1, ok), (1, invoke), (2, ok), (1, ok)]));
-    // The writer rejects the histories that the reader would reject.
+    // `of_transactions` must reject the same malformed histories that the parser rejects.
     let overlapping = [(0, 5), (3, 9)].map(|(invoked, returned)| {
         transaction::<lists::Action>(1, (invoked, Some(returned)), Outcome::Committed, vec![])
     });

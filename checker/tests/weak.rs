@@ -141,7 +141,7 @@ fn sequential_consistency_agrees_with_brute_force() {
 
 /// Repeated values make the reads-from relation ambiguous, so only the search can decide.
 #[test]
-fn sequential_search_handles_repeated_values() {
+fn sequential_consistency_check_handles_values_written_more_than_once() {
     let mut found = [0, 0];
     for seed in 0..12_000 {
         let history = loose_with(seed, true, true);
@@ -197,28 +197,43 @@ fn stronger_consistency_implies_weaker_consistency() {
         let sessions = SESSIONS.map(|guarantee| verdict(&history, guarantee));
         assert!(
             !is_linearizable || is_sequential,
-            "seed {seed}: an implication fails for {:#?}",
+            "seed {seed}: a consistency model holds, but one that it implies fails: {:#?}",
             history.events()
         );
         assert_eq!(
             is_linearizable,
             stale(0),
-            "seed {seed}: an implication fails for {:#?}",
+            "seed {seed}: a consistency model holds, but one that it implies fails: {:#?}",
             history.events()
         );
-        assert!(stale(2) || !stale(0), "seed {seed}: an implication fails for {:#?}", history.events());
-        assert!(stale(5) || !stale(2), "seed {seed}: an implication fails for {:#?}", history.events());
+        assert!(
+            stale(2) || !stale(0),
+            "seed {seed}: a consistency model holds, but one that it implies fails: {:#?}",
+            history.events()
+        );
+        assert!(
+            stale(5) || !stale(2),
+            "seed {seed}: a consistency model holds, but one that it implies fails: {:#?}",
+            history.events()
+        );
         assert!(
             !is_sequential || sessions == [true; 4],
-            "seed {seed}: an implication fails for {:#?}",
+            "seed {seed}: a consistency model holds, but one that it implies fails: {:#?}",
             history.events()
         );
-        assert!(!sessions[0] || sessions[1], "seed {seed}: an implication fails for {:#?}", history.events());
+        assert!(
+            !sessions[0] || sessions[1],
+            "seed {seed}: a consistency model holds, but one that it implies fails: {:#?}",
+            history.events()
+        );
         only[0] += u32::from(is_sequential && !is_linearizable);
         only[1] += u32::from(stale(5) && !is_linearizable);
         only[2] += u32::from(sessions == [true; 4] && !is_sequential);
     }
-    assert!(only.iter().all(|count| *count > 50), "too few histories separate the models: {only:?}");
+    assert!(
+        only.iter().all(|count| *count > 50),
+        "too few histories satisfy a weaker consistency model but not a stronger one: {only:?}"
+    );
 }
 
 /// A history without concurrency. Each operation is a client, a name, and the value written or read.
@@ -232,7 +247,7 @@ fn serial_history(steps: &[(u16, &str, &str)]) -> History<Op, Ret> {
             "put" => (Op::Put { key, value: Bytes::from(*value) }, Ret::Done),
             "get" => (Op::Get { key }, Ret::Value(some)),
             "append" => (Op::Append { key, value: Bytes::from(*value) }, Ret::Done),
-            // This cas gets an unknown outcome below, so its answer is unused.
+            // The code below records this cas with an unknown outcome, so `Ret::Swapped(true)` is only a placeholder.
             "cas from" => (Op::Cas { key, expected: some, value: "z".into() }, Ret::Swapped(true)),
             _ => unreachable!("unknown test operation {what}"),
         };
@@ -253,7 +268,7 @@ fn violation(history: &History<Op, Ret>, consistency: Consistency) -> Violation 
 }
 
 #[test]
-fn weak_violation_names_both_operations_and_the_cause() {
+fn session_guarantee_violation_names_both_operations_and_the_cause() {
     let went_back = serial_history(&[(1, "put", "a"), (1, "put", "b"), (2, "get", "b"), (2, "get", "a")]);
     let found = violation(&went_back, Consistency::MonotonicReads);
     assert_eq!(
@@ -301,7 +316,7 @@ fn weak_violation_names_both_operations_and_the_cause() {
 }
 
 #[test]
-fn ambiguous_reads_give_unknown_instead_of_ok() {
+fn verdict_is_unknown_when_a_read_has_several_possible_writers() {
     let twice = serial_history(&[
         (1, "put", "a"),
         (2, "put", "a"),
@@ -355,7 +370,7 @@ fn session_guarantees_reject_the_queue_model() {
 
 /// An appended value appears once, and at the same position in every read.
 #[test]
-fn duplicated_or_reordered_appends_violate_weak_models() {
+fn duplicated_or_reordered_appends_violate_even_weak_consistency() {
     let twice = serial_history(&[(1, "append", "a"), (2, "get", "aa")]);
     let by_turns = serial_history(&[(1, "append", "a"), (2, "append", "b"), (3, "get", "abab")]);
     let both_ways =
@@ -405,7 +420,7 @@ fn earliest_violation_is_reported_across_keys() {
 
 /// If only the search refutes a history, the sentence says where the longest order ends.
 #[test]
-fn failed_sequential_search_reports_where_it_stuck() {
+fn sequential_consistency_violation_names_the_operation_that_cannot_be_ordered() {
     let stuck_at =
         |steps: &[(u64, &str, Value, Value)]| match judge_queue(&queue(steps), Consistency::Sequential) {
             Ok(Verdict::Violation(violation)) => {
@@ -428,7 +443,7 @@ fn failed_sequential_search_reports_where_it_stuck() {
 /// Three clients read from lagging replicas. The history is sequentially consistent but not linearizable, and the
 /// search needs no backtracking.
 #[test]
-fn long_lagging_history_is_ordered_in_few_steps() {
+fn long_history_of_lagging_replicas_is_sequentially_ordered_in_few_steps() {
     let mut draw = Draw(7);
     let mut history = History::default();
     let mut past: Vec<Option<Bytes>> = vec![None];

@@ -31,7 +31,7 @@ impl IndexTable {
 
     /// Adds a number that is not in the table. `hash_of` returns the hash of an existing entry.
     pub(crate) fn add(&mut self, hash: u64, number: u32, hash_of: impl Fn(u32) -> u64) {
-        assert!(number != EMPTY, "the hash table ran out of 32-bit numbers");
+        assert!(number != EMPTY, "the hash table has too many entries for 32-bit indices");
         if self.used * 2 >= self.slots.len() {
             let slots = vec![EMPTY; self.slots.len() * 4];
             for number in std::mem::replace(&mut self.slots, slots) {
@@ -115,7 +115,7 @@ mod tests {
     use super::{IndexTable, WordHasher, hash_words};
 
     #[test]
-    fn table_stays_at_most_half_full() {
+    fn hash_table_stays_at_most_half_full() {
         let mut table = IndexTable::new();
         for number in 0..10_000 {
             let hash = |number: u32| hash_words(&[u64::from(number)]);
@@ -166,7 +166,7 @@ mod tests {
         assert_spread(
             &(0..2_000).map(|number| hash_words(&[number % 40, number / 40])).collect::<Vec<u64>>(),
         );
-        // Byte strings of each length that differ in one byte.
+        // For each length, hash a string of zeros and variants of it that differ in one byte.
         let mut texts = Vec::new();
         for length in 0..20 {
             texts.push(vec![0; length]);

@@ -31,7 +31,7 @@ mod tests {
     use super::SortedMap;
 
     #[test]
-    fn each_key_keeps_its_own_value() {
+    fn sorted_map_stores_a_separate_value_for_each_key() {
         let mut map = SortedMap::<u32, Vec<u32>>::default();
         for number in [7, 3, 9, 3, 7, 7] {
             let own = map.get_or_default(number);

@@ -30,7 +30,8 @@ pub(crate) fn sorted(keys: &[u32]) -> Vec<u32> {
         sorted[*next as usize] = index;
         *next += 1;
     }
-    // The loop above advanced each bucket's start to its end.
+    // The loop above incremented each entry of `starts` past its bucket, so `starts` holds the bucket ends from here
+    // on.
     let mut from = 0;
     for end in &starts[..count] {
         let end = *end as usize;
@@ -80,7 +81,10 @@ fn cold_order(count: usize, compare: &dyn Fn(u32, u32) -> Ordering) -> Option<Ve
 /// Reorders items by a permutation of their indices.
 pub(crate) fn permuted<T>(items: Vec<T>, order: &[u32]) -> Vec<T> {
     let mut items: Vec<Option<T>> = items.into_iter().map(Some).collect();
-    order.iter().map(|index| items[*index as usize].take().expect("a permutation repeats no index")).collect()
+    order
+        .iter()
+        .map(|index| items[*index as usize].take().expect("a permutation must not contain an index twice"))
+        .collect()
 }
 
 /// The partition point of `is_low`, which must be at or before `near`. This is a galloping search: its time is
@@ -115,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn cold_sort_matches_stable_sort() {
+    fn sort_for_cold_paths_matches_the_standard_stable_sort() {
         let mut draw = Draw(2);
         for count in 0..100 {
             let mut items: Vec<(u32, u32)> = (0..count).map(|index| (draw.below(5), index)).collect();
@@ -134,7 +138,7 @@ mod tests {
                 assert_eq!(
                     partition_point_near(&items, near, |item| *item < count),
                     count,
-                    "searching back from index {near}"
+                    "a search that starts at index {near} should find the partition point"
                 );
             }
         }

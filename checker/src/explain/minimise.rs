@@ -24,7 +24,7 @@ use crate::linearizability::{Search, Status};
 use crate::parts::{NEVER, Operation, Part};
 use crate::register::interned::InternedRegister;
 use crate::register::reads_from::RegisterHistory;
-use crate::register::zones::{ZoneChecker, ZoneDecision};
+use crate::register::zones::{RegisterChecker, RegisterVerdict};
 use crate::search::windows;
 use crate::spec::{Content, Decided, Helpers, Keys, RegisterOp, Spec};
 
@@ -56,7 +56,7 @@ pub(crate) struct ViolationCore {
 }
 
 /// The result of one check.
-enum CheckResult {
+enum LinearizabilityResult {
     Refuted,
     /// Holds the order, if known, as indices into the checked part.
     HasOrder(Vec<usize>),
@@ -95,14 +95,16 @@ pub(crate) fn core<S: Spec>(
                 break;
             }
             match check(&relaxed(part, &kept, &optional), initial, &mut steps) {
-                CheckResult::Refuted => return Some(minimised(part, initial, kept, optional, &mut steps)),
-                CheckResult::HasOrder(order) => {
+                LinearizabilityResult::Refuted => {
+                    return Some(minimised(part, initial, kept, optional, &mut steps));
+                }
+                LinearizabilityResult::HasOrder(order) => {
                     let unknown = unknown(part, &kept, &optional);
                     let used = order.into_iter().filter_map(|index| index.checked_sub(asked));
                     let used: Vec<usize> = used.map(|index| unknown[index]).collect();
                     add(&mut kept, &used);
                 }
-                CheckResult::Unsure => {}
+                LinearizabilityResult::Unsure => {}
             }
         }
     }
@@ -132,8 +134,8 @@ fn minimised<S: Spec>(
     let mut piece = (kept.len() / 2).max(1);
     let mut is_minimal = true;
     loop {
-        // Relax the last operations first: they are the least likely to matter. Index 0 is the failing operation, and
-        // stays.
+        // Try to drop the constraints of the operations at the end of `kept` first, because the violation is least
+        // likely to depend on them. `kept[0]` is the failing operation and is never dropped.
         let mut end = kept.len();
         while end > 1 {
             if *steps >= CHECKS_STEPS_MAX {
@@ -147,9 +149,9 @@ fn minimised<S: Spec>(
             more.extend(gone.into_iter().filter(may_write));
             let more = useful(part, &fewer, &more, steps);
             match check(&relaxed(part, &fewer, &more), initial, steps) {
-                CheckResult::Refuted => (kept, optional) = (fewer, more),
-                CheckResult::HasOrder(_) => {}
-                CheckResult::Unsure => is_minimal &= piece > 1,
+                LinearizabilityResult::Refuted => (kept, optional) = (fewer, more),
+                LinearizabilityResult::HasOrder(_) => {}
+                LinearizabilityResult::Unsure => is_minimal &= piece > 1,
             }
             end = start;
         }
@@ -225,7 +227,7 @@ fn useful<S: Spec>(part: &Part<'_, S>, kept: &[usize], optional: &[usize], steps
     let mut nth = unknown.into_iter().zip(nth).peekable();
     let is_early = |at: &usize| {
         while nth.next_if(|(other, _)| other != at).is_some() {}
-        let (_, nth) = nth.next().expect("every useful writer is among the optional writers");
+        let (_, nth) = nth.next().expect("each selected write should be in the list of optional writes");
         nth < kept.len() || !overwrites(*at)
     };
     useful.into_iter().filter(is_early).collect()
@@ -298,59 +300,64 @@ fn observed<S: Spec>(part: &Part<'_, S>, initial: &S, kept: &[usize], optional: 
 }
 
 /// Whether there is an order.
-fn check<S: Spec>(part: &Part<'_, S>, initial: &S, steps: &mut u64) -> CheckResult {
+fn check<S: Spec>(part: &Part<'_, S>, initial: &S, steps: &mut u64) -> LinearizabilityResult {
     *steps += part.operations.len() as u64;
     if let Some(register) = RegisterHistory::of(part, initial) {
         let intervals = part.intervals();
-        let zones = ZoneChecker::new(&intervals, part.answered, register.claims());
-        match zones.map_or(ZoneDecision::Unsure, ZoneChecker::decide) {
-            ZoneDecision::Linearizable => return CheckResult::HasOrder(Vec::new()),
-            ZoneDecision::Proposed(order) if part.is_explained(initial, &order) => {
-                return CheckResult::HasOrder(indices(order));
+        let zones = RegisterChecker::new(&intervals, part.answered, register.claims());
+        match zones.map_or(RegisterVerdict::Unsure, RegisterChecker::decide) {
+            RegisterVerdict::Linearizable => return LinearizabilityResult::HasOrder(Vec::new()),
+            RegisterVerdict::Proposed(order) if part.is_explained(initial, &order) => {
+                return LinearizabilityResult::HasOrder(indices(order));
             }
-            ZoneDecision::Refuted(_) => return CheckResult::Refuted,
-            ZoneDecision::Misguessed(zones) => {
+            RegisterVerdict::Refuted(_) => return LinearizabilityResult::Refuted,
+            RegisterVerdict::Misguessed(zones) => {
                 if zones.refute_without_guesses().is_some() {
-                    return CheckResult::Refuted;
+                    return LinearizabilityResult::Refuted;
                 }
             }
-            ZoneDecision::Proposed(_) | ZoneDecision::Unsure => {}
+            RegisterVerdict::Proposed(_) | RegisterVerdict::Unsure => {}
         }
     }
     match S::decided(part, initial) {
-        Some(Decided::Ordered(order)) => return CheckResult::HasOrder(indices(order)),
-        Some(Decided::Refuted { .. }) => return CheckResult::Refuted,
+        Some(Decided::Ordered(order)) => return LinearizabilityResult::HasOrder(indices(order)),
+        Some(Decided::Refuted { .. }) => return LinearizabilityResult::Refuted,
         None => {}
     }
-    // Most violations remain when optional writers may repeat, and most orders need no repeats. Only registers take
-    // this shortcut, because repeats would give a growing object ever more states.
+    // Try a cheaper search first, in which a write of unknown outcome may take effect many times. If it finds no order,
+    // none exists. If it finds one, that order usually works without the repeats. Only registers use this search:
+    // repeated writes would give a list or a queue ever more states.
     let is_bounded = part.keys.iter().all(|key| initial.register(key).is_some());
     if is_bounded {
         match searched(Search::with_repeats(part, initial), REPEATS_STEPS, steps) {
-            CheckResult::Refuted => return CheckResult::Refuted,
-            CheckResult::HasOrder(order) => {
+            LinearizabilityResult::Refuted => return LinearizabilityResult::Refuted,
+            LinearizabilityResult::HasOrder(order) => {
                 if let Some(order) = each_once(part, order).filter(|order| part.is_explained(initial, order))
                 {
-                    return CheckResult::HasOrder(indices(order));
+                    return LinearizabilityResult::HasOrder(indices(order));
                 }
             }
-            CheckResult::Unsure => {}
+            LinearizabilityResult::Unsure => {}
         }
     }
     searched(Search::new(part, initial), SEARCH_STEPS, steps)
 }
 
 /// Runs a search within the budget.
-fn searched<S: Spec>(mut search: Search<'_, '_, S>, steps_max: u64, steps: &mut u64) -> CheckResult {
+fn searched<S: Spec>(
+    mut search: Search<'_, '_, S>,
+    steps_max: u64,
+    steps: &mut u64,
+) -> LinearizabilityResult {
     if *steps >= STEPS_MAX {
-        return CheckResult::Unsure;
+        return LinearizabilityResult::Unsure;
     }
     let status = search.run(steps_max);
     *steps += search.steps();
     match status {
-        Status::Refuted => CheckResult::Refuted,
-        Status::Linearizable => CheckResult::HasOrder(search.longest()),
-        Status::Paused => CheckResult::Unsure,
+        Status::Refuted => LinearizabilityResult::Refuted,
+        Status::Linearizable => LinearizabilityResult::HasOrder(search.longest()),
+        Status::Paused => LinearizabilityResult::Unsure,
     }
 }
 

@@ -9,9 +9,9 @@ use contract::{OpId, Time};
 use serde::{Deserialize, Serialize};
 
 use self::minimise::ViolationCore;
-use self::neighbourhood::{NEAR_MAX, Neighbourhood};
+use self::neighbourhood::{NEAR_MAX, OperationsNearFailure};
 use crate::collections::sorting;
-use crate::division::PartOutline;
+use crate::division::HistoryPartSummary;
 use crate::parts::{DisplayOperation, Interval, Operation, Part};
 use crate::register::interned::InternedRegister;
 use crate::spec::{Reason, Spec};
@@ -50,17 +50,17 @@ impl Violation {
     /// Builds the evidence that the operation at index `failing` cannot be ordered with all that returned before it.
     /// `placed` is an order of those. Looks for a reason if none is given.
     pub(crate) fn of<S: Spec>(
-        outline: &PartOutline<'_, S>,
+        outline: &HistoryPartSummary<'_, S>,
         initial: &S,
         failing: usize,
         placed: &[u32],
         reason: Option<Reason>,
     ) -> Self {
-        let PartOutline { intervals, register, .. } = outline;
+        let HistoryPartSummary { intervals, register, .. } = outline;
         let closed = register.as_ref().filter(|register| register.is_closed());
-        let Some((register, neighbourhood)) = closed
-            .and_then(|register| Some((register, Neighbourhood::around(intervals, register, failing)?)))
-        else {
+        let Some((register, neighbourhood)) = closed.and_then(|register| {
+            Some((register, OperationsNearFailure::around(intervals, register, failing)?))
+        }) else {
             let part = outline.part();
             let reason = reason.or_else(|| S::reason(part, initial, failing));
             let reason = reason.unwrap_or_else(|| general(part, failing, before(intervals, failing)));
@@ -72,8 +72,8 @@ impl Violation {
         let interned =
             InternedRegister::part(interned.map(|index| (&intervals[index], &register.operations[index])));
         let failing_here = neighbourhood.indices.partition_point(|index| (*index as usize) < failing);
-        // The neighbourhood suffices to rule out other sources of an observed value. Ruling out all other changes needs
-        // the whole part.
+        // If the failing operation observed a value and the neighbourhood holds every writer of that value, the
+        // neighbourhood is enough to explain the failure. Otherwise the explanation must consider all operations.
         let is_enough = neighbourhood.has_all_sources && register.operations[failing].observed().is_some();
         let reason = reason.or_else(|| match is_enough {
             true => S::reason(&part, initial, failing_here),
@@ -160,7 +160,7 @@ fn core_candidates<S: Spec>(part: &Part<'_, S>, failing: usize, named: &[OpId]) 
 }
 
 /// The ids of the operations at `indices`.
-fn ids<S: Spec>(outline: &PartOutline<'_, S>, indices: &[u32]) -> Vec<OpId> {
+fn ids<S: Spec>(outline: &HistoryPartSummary<'_, S>, indices: &[u32]) -> Vec<OpId> {
     indices.iter().map(|index| outline.id(*index)).collect()
 }
 
@@ -265,7 +265,7 @@ fn window<S: Spec>(
 fn line(operation: &DisplayOperation<'_>, is_failing: bool) -> String {
     let Operation { id, client, op, ret, invoked, returned, .. } = *operation;
     let mark = if is_failing { '>' } else { ' ' };
-    // A failed operation has returned too, but without an answer.
+    // An operation without an answer either never returned (unknown outcome) or returned an error (failed).
     let end = if returned == Time::FAR { "never".to_owned() } else { format_time(returned) };
     let unanswered = if returned == Time::FAR { "unknown" } else { "failed" };
     let ret = ret.map_or_else(|| unanswered.to_owned(), short);
@@ -283,7 +283,7 @@ mod tests {
 
     /// The order is: named operations, concurrent ones, then the latest returns. Later invocations are excluded.
     #[test]
-    fn nearby_operations_are_sorted_by_distance() {
+    fn operations_are_sorted_by_distance_from_the_failing_one() {
         let mut history = History::<Op, Ret>::default();
         let get = || Op::Get { key: "k".into() };
         let done = || Outcome::Ok(Ret::Value(None));
@@ -299,7 +299,7 @@ mod tests {
         history.complete(
             Time(200),
             ClientId(2),
-            open.expect("the second client invoked its operation in the loop"),
+            open.expect("client 2 should have invoked an operation"),
             done(),
         );
         let initial = Kv::default();
@@ -307,7 +307,7 @@ mod tests {
         let near = by_distance(&parts[0], 150, &[OpId(3)]);
         let expected: Vec<usize> = [150, 3, 200].into_iter().chain((0..150).rev()).take(NEAR_MAX).collect();
         assert_eq!(near, expected);
-        // The order is the same when all candidates fit within the limit.
+        // Operation 5 has fewer than `NEAR_MAX` candidates, so none is cut off. They are sorted by the same rule.
         let few = by_distance(&parts[0], 5, &[OpId(9)]);
         assert_eq!(few, [5, 9, 4, 3, 2, 1, 0]);
     }

@@ -15,15 +15,15 @@ const SAME_MAX: usize = 512;
 /// The limit on the number of selected operations.
 const ALL_MAX: usize = 4_096;
 
-/// The selected operations.
-pub(crate) struct Neighbourhood {
+/// The operations near a failing one, and the writes that they observed.
+pub(crate) struct OperationsNearFailure {
     /// Indices into the part, sorted.
     pub(crate) indices: Vec<u32>,
     /// Whether it includes every possible writer of the content that the failing operation observed.
     pub(crate) has_all_sources: bool,
 }
 
-impl Neighbourhood {
+impl OperationsNearFailure {
     /// The operations relevant to the failure of the answered operation `failing`. `None` if there are too many.
     pub(crate) fn around(
         intervals: &[Interval],
@@ -66,14 +66,14 @@ impl Neighbourhood {
 /// An operation's distance from a centre operation: whether it is unrelated, the gap from its return to the centre's
 /// invocation, and the gap from its invocation to the centre's return. The first gap is zero for concurrent operations.
 /// One that never returned is concurrent with all later ones.
-pub(super) type Distance = (bool, u32, u32);
+pub(super) type OperationDistance = (bool, u32, u32);
 
-pub(super) fn distance(center: Interval, other: Interval, is_apart: bool) -> Distance {
+pub(super) fn distance(center: Interval, other: Interval, is_apart: bool) -> OperationDistance {
     (is_apart, center.call.saturating_sub(other.end), center.end.abs_diff(other.call))
 }
 
 /// The indices of at most `most` operations, the nearest first.
-pub(super) fn closest(mut near: Vec<(Distance, u32)>, most: usize) -> Vec<u32> {
+pub(super) fn closest(mut near: Vec<(OperationDistance, u32)>, most: usize) -> Vec<u32> {
     if near.len() > most {
         near.select_nth_unstable(most);
         near.truncate(most);
@@ -103,7 +103,7 @@ fn changes(intervals: &[Interval], operations: &[InternedOp], count: usize) -> V
                 let counted = if *first.get_or_insert(made) == made { &mut same } else { &mut others };
                 *counted += 1;
             }
-            // A swap may not find its expected value.
+            // A compare-and-swap may fail and write nothing, so it is included but not counted as a write.
             InternedOp::Swap { .. } => {}
             InternedOp::Read(_) | InternedOp::Refused(_) | InternedOp::Append(_) => continue,
         }
@@ -117,7 +117,7 @@ fn changes(intervals: &[Interval], operations: &[InternedOp], count: usize) -> V
 
 #[cfg(test)]
 mod tests {
-    use super::{ALL_MAX, NEAR_MAX, Neighbourhood, SAME_MAX};
+    use super::{ALL_MAX, NEAR_MAX, OperationsNearFailure, SAME_MAX};
     use crate::parts::Interval;
     use crate::register::reads_from::RegisterHistory;
     use crate::spec::{Content, RegisterOp};
@@ -137,7 +137,7 @@ mod tests {
         let count = register.operations.len();
         let interval = |at: usize| Interval { call: 2 * at as u32, end: 2 * at as u32 + 1 };
         let intervals: Vec<Interval> = (0..count).map(interval).collect();
-        let neighbourhood = Neighbourhood::around(&intervals, &register, count - 1)?;
+        let neighbourhood = OperationsNearFailure::around(&intervals, &register, count - 1)?;
         Some((neighbourhood.indices, neighbourhood.has_all_sources))
     }
 
@@ -147,10 +147,11 @@ mod tests {
     }
 
     #[test]
-    fn selection_has_nearby_operations_and_their_writers() {
+    fn explanation_includes_recent_operations_and_the_writes_they_read() {
         let history = [write(7)].into_iter().chain((100..398).map(write)).chain([read(7)]);
         assert_eq!(around(history), Some((and_near([0], 300), true)));
-        // Add a nearby read whose content has more writers than the limit. Only the earliest writers are selected.
+        // This history also reads the value 9, which has more than `SAME_MAX` writes. Only the earliest `SAME_MAX` of
+        // those writes are selected.
         let others = std::iter::repeat_n(write(9), 2 * SAME_MAX);
         let history =
             [write(7)].into_iter().chain(others).chain((100..298).map(write)).chain([read(9), read(7)]);
@@ -159,28 +160,31 @@ mod tests {
     }
 
     #[test]
-    fn only_the_earliest_equal_writers_are_selected() {
+    fn explanation_includes_only_the_earliest_writes_of_a_repeated_value() {
         for same in [SAME_MAX, SAME_MAX + 100] {
             let history = std::iter::repeat_n(write(7), same).chain((100..298).map(write)).chain([read(7)]);
             let expected = and_near(0..SAME_MAX as u32, same + 199);
             assert_eq!(
                 around(history),
                 Some((expected, false)),
-                "a truncated list of writers must be marked incomplete"
+                "`has_all_sources` should be false when writes of the value were left out"
             );
         }
     }
 
     #[test]
-    fn oversized_selection_is_abandoned() {
-        // Each nearby read observes its own content, which has `makers` writers.
+    fn no_neighbourhood_is_built_when_it_needs_too_many_operations() {
+        // The history ends with `NEAR_MAX` reads of distinct values. Each value is written `makers` times.
         let history = |makers: usize| {
             let writes = (0..NEAR_MAX).flat_map(move |value| std::iter::repeat_n(write(value), makers));
             writes.chain((0..NEAR_MAX).map(read))
         };
         let makers = ALL_MAX / NEAR_MAX;
         assert_eq!(
-            around(history(makers - 1)).expect("the selection should fit just below the limit").0.len(),
+            around(history(makers - 1))
+                .expect("a neighbourhood of at most ALL_MAX operations should be built")
+                .0
+                .len(),
             makers * NEAR_MAX
         );
         assert_eq!(around(history(makers)), None);
@@ -188,7 +192,7 @@ mod tests {
 
     /// Of two different writes, at least one differs from the value that the refused swap expected.
     #[test]
-    fn refused_swap_selects_two_different_writes() {
+    fn explanation_of_a_refused_cas_includes_writes_of_two_different_values() {
         let swap = RegisterOp::Swap { old: Content::Number(1), new: Content::Number(4) };
         let first = [write(1), read(1), swap, write(1), write(2), write(3)];
         let refused = RegisterOp::Refused { old: Content::Number(99) };

@@ -19,7 +19,7 @@ use crate::register::reads_from::RegisterHistory;
 use crate::spec::{Keys, Spec};
 
 /// A compact summary of a part.
-pub(crate) struct PartOutline<'h, S: Spec> {
+pub(crate) struct HistoryPartSummary<'h, S: Spec> {
     events: &'h [Event<S::Op, S::Ret>],
     /// The keys that it touches, in order.
     keys: Vec<S::Key>,
@@ -30,7 +30,7 @@ pub(crate) struct PartOutline<'h, S: Spec> {
     part: OnceCell<Part<'h, S>>,
 }
 
-impl<'h, S: Spec> PartOutline<'h, S> {
+impl<'h, S: Spec> HistoryPartSummary<'h, S> {
     /// How many operations were answered: they come first.
     pub(crate) fn answered(&self) -> usize {
         self.intervals.partition_point(|interval| interval.end != NEVER)
@@ -67,7 +67,7 @@ impl<'h, S: Spec> PartOutline<'h, S> {
 
     fn into_part(self) -> Part<'h, S> {
         self.part();
-        self.part.into_inner().expect("part() initialises the cell")
+        self.part.into_inner().expect("calling part() should have filled the `part` cache")
     }
 
     /// Gives each operation another interval; their order must stay the same.
@@ -76,7 +76,7 @@ impl<'h, S: Spec> PartOutline<'h, S> {
         other: impl Fn(&Operation<'h, S::Op, S::Ret>) -> Interval,
     ) -> Self {
         self.part();
-        let part = self.part.get_mut().expect("part() initialises the cell");
+        let part = self.part.get_mut().expect("calling part() should have filled the `part` cache");
         for (operation, interval) in part.operations.iter_mut().zip(&mut self.intervals) {
             *interval = other(operation);
             (operation.call, operation.end) = (interval.call, interval.end);
@@ -93,18 +93,19 @@ pub fn split<'h, S: Spec>(
     history: &'h History<S::Op, S::Ret>,
     initial: &'h S,
 ) -> Result<Vec<Part<'h, S>>, Malformed> {
-    Ok(outlines(history, initial)?.into_iter().map(PartOutline::into_part).collect())
+    Ok(outlines(history, initial)?.into_iter().map(HistoryPartSummary::into_part).collect())
 }
 
 /// [`split`], with all parts in outline.
 pub(crate) fn outlines<'h, S: Spec>(
     history: &'h History<S::Op, S::Ret>,
     initial: &'h S,
-) -> Result<Vec<PartOutline<'h, S>>, Malformed> {
+) -> Result<Vec<HistoryPartSummary<'h, S>>, Malformed> {
     let mut columns = OperationsByKey::new(initial);
     walk(history, |interval| {
         let operation = Operation::between(history.events(), interval);
-        // An unanswered read carries no information, but would join keys.
+        // Skip reads that never got an answer. They constrain nothing, and a multi-key read would needlessly force its
+        // keys to be checked together.
         if operation.is_answered() || !S::is_read(operation.op, None) {
             columns.add(&operation);
         }
@@ -175,17 +176,18 @@ fn joined<'h, S: Spec>(
     columns: Vec<KeyOperations<'h, S>>,
     several: &[(Keys<&'h S::Key>, Interval)],
     events: &'h [Event<S::Op, S::Ret>],
-) -> Vec<PartOutline<'h, S>> {
+) -> Vec<HistoryPartSummary<'h, S>> {
     let mut keys: Vec<&S::Key> = columns.iter().map(|column| column.key).collect();
     keys.sort_unstable();
     let mut order = vec![0; keys.len()];
     for (at, column) in (0..).zip(&columns) {
-        order[keys.binary_search(&column.key).expect("the sorted keys include each column's key")] = at;
+        order[keys.binary_search(&column.key).expect("every key should be in the sorted key list")] = at;
     }
     let columns = sorting::permuted(columns, &order);
     let mut groups = UnionFind::new(columns.len());
     let mut touched = Vec::with_capacity(several.len());
-    // Per column, the furthest end of a range that starts there. Overlapping ranges are thus joined only once.
+    // `reach[i]` is the largest end of any multi-key operation's key range that starts at key `i`. With it, one pass
+    // over the keys merges all overlapping ranges.
     let mut reach: Vec<usize> = (1..=columns.len()).collect();
     for (keys_of_one, _) in several {
         let range = keys_of_one.indices(&keys);
@@ -202,14 +204,19 @@ fn joined<'h, S: Spec>(
         end = end.max(reach);
     }
 
-    let outline =
-        |keys, intervals, register| PartOutline { events, keys, intervals, register, part: OnceCell::new() };
-    let mut outlines: Vec<PartOutline<'h, S>> = Vec::new();
+    let outline = |keys, intervals, register| HistoryPartSummary {
+        events,
+        keys,
+        intervals,
+        register,
+        part: OnceCell::new(),
+    };
+    let mut outlines: Vec<HistoryPartSummary<'h, S>> = Vec::new();
     let mut outline_of: Vec<Option<usize>> = vec![None; columns.len()];
     for (at, KeyOperations { key, intervals, register, .. }) in columns.into_iter().enumerate() {
         match outline_of[groups.root(at)] {
             Some(first) => {
-                let first: &mut PartOutline<'h, S> = &mut outlines[first];
+                let first: &mut HistoryPartSummary<'h, S> = &mut outlines[first];
                 first.keys.push(key.clone());
                 first.intervals.extend(intervals);
                 first.register = None;
@@ -223,7 +230,8 @@ fn joined<'h, S: Spec>(
     for ((_, interval), column) in several.iter().zip(touched) {
         match column {
             Some(column) => {
-                let at = outline_of[groups.root(column)].expect("every key belongs to a part");
+                let at = outline_of[groups.root(column)]
+                    .expect("every key should belong to a partition of the history");
                 outlines[at].intervals.push(*interval);
                 outlines[at].register = None;
             }

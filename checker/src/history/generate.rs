@@ -102,7 +102,7 @@ enum ClientState {
     Served(OpId, Ret),
 }
 
-struct Generator<'w> {
+struct HistoryGenerator<'w> {
     workload: &'w Workload,
     draw: Draw,
     store: Kv,
@@ -117,7 +117,7 @@ struct Generator<'w> {
 /// The history of a key-value store that was empty at the start.
 pub fn kv(workload: &Workload, seed: u64) -> History<Op, Ret> {
     let is_flaw_due = workload.flaw != Flaw::None;
-    let mut generator = Generator {
+    let mut generator = HistoryGenerator {
         workload,
         draw: Draw(seed),
         store: Kv::default(),
@@ -161,7 +161,7 @@ pub fn kv(workload: &Workload, seed: u64) -> History<Op, Ret> {
     history
 }
 
-impl Generator<'_> {
+impl HistoryGenerator<'_> {
     /// Occasionally applies one of the delayed writes.
     fn apply_delayed_write(&mut self) {
         if !self.delayed.is_empty() && self.draw.below(40) == 0 {

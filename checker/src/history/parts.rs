@@ -110,7 +110,7 @@ impl<'h, O, R> Operation<'h, O, R> {
     pub(crate) fn between(events: &'h [Event<O, R>], Interval { call, end }: Interval) -> Self {
         let Event { op: id, client, time: invoked, kind: EventKind::Invoke(op) } = &events[call as usize]
         else {
-            unreachable!("an interval's call must index an invocation event")
+            unreachable!("`Interval::call` must be the index of an invocation event")
         };
         let (ret, returned) = match events.get(end as usize) {
             Some(Event { time, kind: EventKind::Return(Outcome::Ok(ret)), .. }) => (Some(ret), *time),
@@ -156,14 +156,14 @@ pub struct Part<'h, S: Spec> {
     pub answered: usize,
     goals: OnceCell<Option<Goals<'h, S::Key>>>,
     blind: OnceCell<Vec<bool>>,
-    continuation: Continuation,
+    continuation: HistoryContinuation,
     /// The history that the part is from, if it is known.
     events: &'h [Event<S::Op, S::Ret>],
 }
 
 /// What follows the operations of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Continuation {
+pub(crate) enum HistoryContinuation {
     /// Nothing.
     None,
     /// Operations that cannot be the first to observe a judged write. Each such write is observed, overwritten or lost
@@ -185,7 +185,7 @@ impl<'h, S: Spec> Part<'h, S> {
             answered,
             goals: OnceCell::new(),
             blind: OnceCell::new(),
-            continuation: Continuation::None,
+            continuation: HistoryContinuation::None,
             events: &[],
         }
     }
@@ -198,7 +198,8 @@ impl<'h, S: Spec> Part<'h, S> {
     /// The failed operations, in return order. They belong to no order, but can explain a value that nothing else
     /// wrote.
     pub(crate) fn failed(&self) -> Vec<Operation<'h, S::Op, S::Ret>> {
-        // A key whose writes all failed is not among the part's keys if only multi-key reads touch it.
+        // `self.keys` can lack a key that only failed writes and multi-key reads touch. To find those failed writes,
+        // also match against the key ranges of multi-key operations.
         let wide = self.operations.iter().map(|operation| S::keys(operation.op));
         let wide: Vec<Keys<&S::Key>> = wide.filter(|keys| !matches!(keys, Keys::One(_))).collect();
         let is_here = |op: &S::Op| match S::keys(op) {
@@ -263,17 +264,17 @@ impl<'h, S: Spec> Part<'h, S> {
 
     /// Whether the history goes on after it.
     pub(crate) fn has_continuation(&self) -> bool {
-        self.continuation != Continuation::None
+        self.continuation != HistoryContinuation::None
     }
 
     /// Sets the part's future. If that may observe anything, [`Part::goals`] are unknown and [`Part::is_blind`] is
     /// false.
-    pub(crate) fn with_continuation(self, continuation: Continuation) -> Self {
-        if continuation == Continuation::Open {
-            assert!(self.goals.set(None).is_ok(), "goals were computed before the continuation was set");
+    pub(crate) fn with_continuation(self, continuation: HistoryContinuation) -> Self {
+        if continuation == HistoryContinuation::Open {
+            assert!(self.goals.set(None).is_ok(), "with_continuation() must be called before goals()");
             self.blind
                 .set(vec![false; self.operations.len() - self.answered])
-                .expect("blind writes were computed before the continuation was set");
+                .expect("with_continuation() must be called before is_blind()");
         }
         Self { continuation, ..self }
     }
@@ -336,7 +337,7 @@ pub(crate) fn walk<O, R>(history: &History<O, R>, mut visit: impl FnMut(Interval
         return Err(Malformed::TooLong { events: events.len() });
     }
     let mut is_seen = vec![false; history.operations()];
-    // Per client, its open operation and the index of that invocation.
+    // For each client: the operation that it is waiting for, and the index of that operation's invocation event.
     let mut awaited: Vec<Option<(OpId, u32)>> = Vec::new();
     let mut unknown: Vec<u32> = Vec::new();
     let mut now = Time::ZERO;
@@ -386,12 +387,12 @@ mod tests {
     use contract::kv::{Op, Ret};
     use contract::{ClientId, History, Time};
 
-    use super::{Continuation, Part, operations};
+    use super::{HistoryContinuation, Part, operations};
     use crate::models::kv::Kv;
 
     /// An unobserved write is blind, unless later operations may observe it.
     #[test]
-    fn open_continuation_disables_goals_and_blind_writes() {
+    fn unread_write_counts_as_observable_if_the_history_may_continue() {
         let mut history = History::<Op, Ret>::default();
         history.invoke(Time(1), ClientId(1), Op::Put { key: "k".into(), value: "a".into() });
         let part = || {
@@ -404,8 +405,8 @@ mod tests {
         let properties =
             |part: Part<'_, Kv>| (part.has_continuation(), part.goals().is_some(), part.is_blind(0));
         assert_eq!(properties(part()), (false, true, true));
-        assert_eq!(properties(part().with_continuation(Continuation::None)), (false, true, true));
-        assert_eq!(properties(part().with_continuation(Continuation::Settled)), (true, true, true));
-        assert_eq!(properties(part().with_continuation(Continuation::Open)), (true, false, false));
+        assert_eq!(properties(part().with_continuation(HistoryContinuation::None)), (false, true, true));
+        assert_eq!(properties(part().with_continuation(HistoryContinuation::Settled)), (true, true, true));
+        assert_eq!(properties(part().with_continuation(HistoryContinuation::Open)), (true, false, false));
     }
 }

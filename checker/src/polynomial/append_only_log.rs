@@ -40,7 +40,7 @@ pub(crate) struct LogHistory<'r> {
     answered: usize,
 }
 
-enum PrefixResult {
+enum PrefixVerdict {
     Ordered(Vec<u32>),
     Refuted,
     /// There is a gap before an observed element.
@@ -90,7 +90,7 @@ impl<'r> LogHistory<'r> {
     }
 
     fn is_at(&mut self, element: u32, at: u32) -> bool {
-        // A position cannot exceed the total number of elements.
+        // Reject an offset beyond the total number of elements, and an element that nobody appended.
         if at as usize >= self.positions.len()
             || element >= self.initial && self.appends[element as usize] == NONE
         {
@@ -110,28 +110,28 @@ impl<'r> LogHistory<'r> {
     /// `None` if it takes a search.
     pub(crate) fn decide(mut self) -> Option<OrderResult> {
         match self.judge(self.answered) {
-            PrefixResult::Ordered(order) => return Some(OrderResult::Ordered(order)),
-            PrefixResult::Unclear => return None,
-            PrefixResult::Refuted => {}
+            PrefixVerdict::Ordered(order) => return Some(OrderResult::Ordered(order)),
+            PrefixVerdict::Unclear => return None,
+            PrefixVerdict::Refuted => {}
         }
         first_unorderable(self.answered, (), |count| {
             Some(match self.judge(count) {
-                PrefixResult::Ordered(order) => Ok(order),
-                PrefixResult::Unclear => Ok(Vec::new()),
-                PrefixResult::Refuted => Err(()),
+                PrefixVerdict::Ordered(order) => Ok(order),
+                PrefixVerdict::Unclear => Ok(Vec::new()),
+                PrefixVerdict::Refuted => Err(()),
             })
         })
     }
 
     /// Judges the first `certain` operations.
-    fn judge(&mut self, certain: usize) -> PrefixResult {
+    fn judge(&mut self, certain: usize) -> PrefixVerdict {
         if !self.learn(certain) {
-            return PrefixResult::Refuted;
+            return PrefixVerdict::Refuted;
         }
         if self.elements.contains(&NONE) {
-            return if self.is_too_long(certain) { PrefixResult::Refuted } else { PrefixResult::Unclear };
+            return if self.is_too_long(certain) { PrefixVerdict::Refuted } else { PrefixVerdict::Unclear };
         }
-        self.ordered(certain).map_or(PrefixResult::Refuted, PrefixResult::Ordered)
+        self.ordered(certain).map_or(PrefixVerdict::Refuted, PrefixVerdict::Ordered)
     }
 
     /// Whether one of the first `certain` operations implies more elements than can have been present.
@@ -151,7 +151,7 @@ impl<'r> LogHistory<'r> {
 
     /// An order that holds the first `certain` operations. Others that were invoked may be in it.
     fn ordered(&self, certain: usize) -> Option<Vec<u32>> {
-        // The length up to the last observed element.
+        // Find the length of the longest log prefix that any operation observed.
         let seen = self.operations[..certain].iter().map(|operation| match operation {
             LogOp::Append(_, Some(at)) | LogOp::ReadAt(at, Some(_)) => *at as usize + 1,
             LogOp::Read(shown) => shown.len(),
@@ -163,15 +163,16 @@ impl<'r> LogHistory<'r> {
             LogOp::Append(element, _) => self.positions[*element as usize] as usize >= seen,
             LogOp::Read(_) | LogOp::ReadAt(..) => false,
         };
-        // Answered operations are sorted by return, which is the order that unobserved elements need.
+        // Elements that nobody observed go at the end of the log, in the order in which their appends returned.
+        // `self.operations` is already in that order.
         let unseen = (0..).zip(&self.operations[..certain]).filter(is_unseen);
         elements.extend(unseen.filter_map(|(_, operation)| match operation {
             LogOp::Append(element, _) => Some(*element),
             LogOp::Read(_) | LogOp::ReadAt(..) => None,
         }));
 
-        // Each element must enter between the events `from` and `until`, counted from 1. An extra entry stands for the
-        // next element.
+        // The element at offset `i` must be appended between the events `from[i]` and `until[i]`, counted from 1. Both
+        // vectors have one extra slot, for the offset just past the end of the log.
         let mut from = vec![0; elements.len() + 1];
         let mut until = vec![NONE; elements.len() + 1];
         for (at, element) in elements.iter().enumerate().skip(self.initial as usize) {
@@ -195,7 +196,7 @@ impl<'r> LogHistory<'r> {
                 *from = (*from).max(call);
             }
         }
-        // No read may lack an initial element.
+        // The initial elements exist before every event. If a read missed one of them, no order exists.
         let initial = self.initial as usize;
         if (0..initial).any(|at| from[at] > 0) {
             return None;

@@ -17,7 +17,7 @@ pub(crate) fn first_unorderable<W>(
     why: W,
     mut judge: impl FnMut(usize) -> Option<Result<Vec<u32>, W>>,
 ) -> Option<OrderResult<W>> {
-    // Every extension of a refuted prefix is refuted too.
+    // Binary search is valid here: if a prefix of the history has no valid order, no longer prefix has one.
     let (mut low, mut high) = ((0, Vec::new()), (count, why));
     while high.0 - low.0 > 1 {
         let middle = low.0.midpoint(high.0);

@@ -53,9 +53,9 @@ pub(crate) enum Refutation {
 }
 
 /// A logical time. The initial elements are enqueued before all events.
-type Moment = u64;
+type LogicalTime = u64;
 
-const FAR: Moment = Moment::MAX;
+const FAR: LogicalTime = LogicalTime::MAX;
 
 /// The history of a queue.
 pub(crate) struct QueueHistory<'r> {
@@ -64,14 +64,14 @@ pub(crate) struct QueueHistory<'r> {
     operations: &'r [QueueOp],
     /// The initial elements.
     initial: &'r [u32],
-    elements: Vec<Element>,
+    elements: Vec<ElementOperations>,
     /// The first dequeue whose element was never enqueued or already dequeued.
     unmatched: Option<(usize, Refutation)>,
     has_duplicates: bool,
 }
 
 /// The enqueue and dequeue of an element.
-struct Element {
+struct ElementOperations {
     /// For an initial element, `Err` with its index among them.
     enqueue: Result<u32, u32>,
     dequeue: Option<u32>,
@@ -81,10 +81,10 @@ struct Element {
 #[derive(Clone, Copy)]
 struct ElementLifetime {
     element: u32,
-    call: Moment,
-    end: Moment,
-    from: Moment,
-    to: Moment,
+    call: LogicalTime,
+    end: LogicalTime,
+    from: LogicalTime,
+    to: LogicalTime,
     /// Whether an answered dequeue returned the element.
     is_seen: bool,
     taker: Option<u32>,
@@ -104,13 +104,13 @@ impl<'r> QueueHistory<'r> {
             QueueOp::Enqueue(value) => Some((*value, Ok(index))),
             _ => None,
         });
-        let mut elements: Vec<Element> = Vec::new();
-        // Per value, the elements still queued and the latest dequeue.
+        let mut elements: Vec<ElementOperations> = Vec::new();
+        // For each value, `there` holds the queued elements with that value, and `taken` its latest dequeue.
         let mut there: Vec<VecDeque<u32>> = vec![VecDeque::new(); values];
         let mut taken: Vec<Option<u32>> = vec![None; values];
         for (value, enqueue) in start.chain(came) {
             there[value as usize].push_back(elements.len() as u32);
-            elements.push(Element { enqueue, dequeue: None });
+            elements.push(ElementOperations { enqueue, dequeue: None });
         }
         let has_duplicates = there.iter().any(|those| those.len() > 1);
         let mut unmatched = None;
@@ -141,7 +141,8 @@ impl<'r> QueueHistory<'r> {
                     None => OrderResult::Ordered(placed),
                 });
             }
-            // With equal elements the matching of dequeues to enqueues is a guess, so its failure proves nothing.
+            // If a value was enqueued twice, we had to guess which enqueue each dequeue belongs to. Finding no order
+            // under that guess does not prove a violation.
             Err(_) if self.has_duplicates => {
                 return unmatched.map(|(failing, why)| OrderResult::Refuted {
                     failing,
@@ -155,9 +156,9 @@ impl<'r> QueueHistory<'r> {
     }
 
     /// When an operation took effect, if only the first `certain` are known to have returned.
-    fn interval(&self, index: u32, certain: usize) -> (Moment, Moment) {
+    fn interval(&self, index: u32, certain: usize) -> (LogicalTime, LogicalTime) {
         let Interval { call, end } = self.intervals[index as usize];
-        let moment = |event: u32| 2 * self.initial.len() as Moment + 1 + Moment::from(event);
+        let moment = |event: u32| 2 * self.initial.len() as LogicalTime + 1 + LogicalTime::from(event);
         let has_returned = (index as usize) < certain && end != NEVER;
         (moment(call), if has_returned { moment(end) } else { FAR })
     }
@@ -176,15 +177,16 @@ impl<'r> QueueHistory<'r> {
     fn lifetimes(&self, certain: usize) -> Result<Vec<ElementLifetime>, Refutation> {
         let is_certain = |index: u32| (index as usize) < certain;
         let mut lifetimes = Vec::with_capacity(self.elements.len());
-        for (element, Element { enqueue, dequeue }) in (0..).zip(&self.elements) {
+        for (element, ElementOperations { enqueue, dequeue }) in (0..).zip(&self.elements) {
             let dequeue = dequeue.filter(|index| is_certain(*index));
-            // An element that was not seen to leave need not have been enqueued.
+            // If an enqueue's outcome is unknown and no dequeue returned its element, assume that the enqueue never
+            // happened.
             if enqueue.is_ok_and(|index| !is_certain(index)) && dequeue.is_none() {
                 continue;
             }
             let (call, end) = match *enqueue {
                 Ok(index) => self.interval(index, certain),
-                Err(at) => (2 * Moment::from(at), 2 * Moment::from(at) + 1),
+                Err(at) => (2 * LogicalTime::from(at), 2 * LogicalTime::from(at) + 1),
             };
             let (from, to) = dequeue.map_or((FAR, FAR), |index| self.interval(index, certain));
             if let (true, &Ok(enqueue)) = (to < call, enqueue) {
@@ -201,7 +203,8 @@ impl<'r> QueueHistory<'r> {
             });
         }
         lifetimes.sort_unstable_by_key(|lifetime| (lifetime.end, lifetime.call));
-        // Dequeues of unknown outcome take the elements that no answer shows, oldest first.
+        // Some elements were never returned by a dequeue. Assume that the dequeues of unknown outcome removed them,
+        // oldest element first.
         let mut takers = self.takers(certain).into_iter();
         for lifetime in lifetimes.iter_mut().filter(|lifetime| lifetime.taker.is_none()) {
             let Some(taker) = takers.next() else { break };
@@ -255,9 +258,9 @@ impl<'r> QueueHistory<'r> {
         &self,
         certain: usize,
         lifetimes: &[ElementLifetime],
-    ) -> Result<Vec<(Moment, u32)>, Refutation> {
+    ) -> Result<Vec<(LogicalTime, u32)>, Refutation> {
         // The intervals in which the queue certainly held an element.
-        let mut held: Vec<(Moment, Moment)> = Vec::new();
+        let mut held: Vec<(LogicalTime, LogicalTime)> = Vec::new();
         for ElementLifetime { end, from, .. } in
             lifetimes.iter().filter(|lifetime| lifetime.end < lifetime.from)
         {
@@ -278,7 +281,7 @@ impl<'r> QueueHistory<'r> {
                 let holds = lifetimes.iter().filter(|lifetime| lifetime.end <= call && call < lifetime.from);
                 let first = holds
                     .max_by_key(|lifetime| lifetime.from)
-                    .expect("a non-empty interval is covered by some element");
+                    .expect("a queue that cannot be empty must hold some element");
                 return Err(Refutation::NeverEmpty(self.elements[first.element as usize].enqueue.ok()));
             }
             empty.push((moment, index));
@@ -288,13 +291,14 @@ impl<'r> QueueHistory<'r> {
     }
 
     /// Enqueues and dequeues the elements in the same order, each as early as possible.
-    fn order(&self, lifetimes: &[ElementLifetime], empty: &[(Moment, u32)]) -> Vec<u32> {
-        let mut order: Vec<(Moment, u32, u32, u32)> = Vec::with_capacity(self.operations.len());
+    fn order(&self, lifetimes: &[ElementLifetime], empty: &[(LogicalTime, u32)]) -> Vec<u32> {
+        let mut order: Vec<(LogicalTime, u32, u32, u32)> = Vec::with_capacity(self.operations.len());
         let (mut came, mut went, mut is_stuck) = (0, 0, false);
         let mut rank = 0;
         let mut next_empty = empty.iter().peekable();
         for lifetime in queue(lifetimes) {
-            // An element that leaves after an empty dequeue must also enter after it.
+            // Suppose that a dequeue found the queue empty before this element left. The element must then have been
+            // enqueued after that dequeue, so place the dequeue first.
             while let Some((moment, index)) = next_empty.next_if(|(moment, _)| *moment < lifetime.from) {
                 order.push((*moment, rank, 0, *index));
                 (came, went) = (came.max(*moment), went.max(*moment));
@@ -303,7 +307,7 @@ impl<'r> QueueHistory<'r> {
             if let Ok(index) = self.elements[lifetime.element as usize].enqueue {
                 order.push((came, rank, 1, index));
             }
-            // An element that is never dequeued blocks all later ones.
+            // If an element is never dequeued, no element after it in the queue can be dequeued either.
             is_stuck |= lifetime.taker.is_none();
             if let (false, Some(taker)) = (is_stuck, lifetime.taker) {
                 went = went.max(came).max(lifetime.from);
@@ -361,7 +365,8 @@ fn queue(lifetimes: &[ElementLifetime]) -> Vec<ElementLifetime> {
         while let Some(at) = by_call.next_if(|at| lifetimes[*at as usize].call < lifetimes[first].end) {
             possible.push(Reverse((lifetimes[at as usize].from, at)));
         }
-        let Reverse((_, at)) = possible.pop().expect("the earliest remaining element is always a candidate");
+        let Reverse((_, at)) =
+            possible.pop().expect("the candidate heap should hold at least the earliest unplaced element");
         is_out[at as usize] = true;
         queue.push(lifetimes[at as usize]);
     }

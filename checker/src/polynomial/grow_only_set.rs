@@ -91,7 +91,7 @@ impl SetHistory<'_> {
         });
         let mut reads: Vec<_> = reads.collect();
         sorting::cold_sort_by_key(&mut reads, |(count, call, index, _)| (*count, *call, *index));
-        // Per element, the first read that shows it.
+        // For each element, the rank of the first read whose result contains it.
         let mut since: Vec<u32> = vec![NOBODY; self.elements];
         since[..self.initial].fill(0);
         let (mut now, mut shown_before) = (0, self.initial);
@@ -111,7 +111,8 @@ impl SetHistory<'_> {
                 }
                 now = now.max(self.call(add));
             }
-            // No order exists if the read lacks an element of a smaller read, or returns before it can take effect.
+            // The set only grows, so this read must contain every element of the smaller reads. It must also return
+            // after the earliest time at which it can take effect. Otherwise no order exists.
             if again != shown_before || now >= self.end(*index) {
                 return None;
             }
@@ -163,7 +164,8 @@ impl SetHistory<'_> {
             let comes_back = (0..).zip(&self.operations[..self.answered]).any(shows_it);
             Some(Refutation::Missing { element, by, comes_back })
         };
-        // The read must show every add that precedes the last add it shows.
+        // If the read contains the element of one add, it must also contain the elements of all adds that returned
+        // before that add was invoked.
         let last_add = shown.iter().map(|element| first_adds[*element as usize]).filter(|add| *add != NOBODY);
         let last_add = last_add.max_by_key(|add| self.call(*add));
         let mut opposite = None;

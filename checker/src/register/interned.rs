@@ -4,14 +4,14 @@ use std::fmt;
 
 use contract::{ClientId, OpId, Time};
 
-use crate::division::PartOutline;
+use crate::division::HistoryPartSummary;
 use crate::linearizability::{ResumableSearch, Search};
 use crate::parts::{Interval, NEVER, Operation, Part};
 use crate::register::reads_from::{INITIAL, InternedOp};
 use crate::search::just_in_time::JustInTimeSearch;
 use crate::spec::{Content, Helpers, Keys, RegisterOp, Spec, Whole};
 
-/// The number of the content.
+/// A register whose value is represented by its interned number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct InternedRegister(pub(crate) u32);
 
@@ -46,7 +46,7 @@ impl InternedRegister {
     }
 
     /// Converts a part to register operations, if possible.
-    pub(crate) fn outlined<'o, S: Spec>(outline: &'o PartOutline<'_, S>) -> Option<Part<'o, Self>> {
+    pub(crate) fn outlined<'o, S: Spec>(outline: &'o HistoryPartSummary<'_, S>) -> Option<Part<'o, Self>> {
         let register = outline.register.as_ref().filter(|register| register.is_closed())?;
         Some(Self::part(outline.intervals.iter().zip(&register.operations)))
     }
@@ -205,7 +205,7 @@ mod tests {
 
     /// Also checks that a write of unknown outcome is blind if no operation observed its content.
     #[test]
-    fn register_is_interned_unless_it_has_appends() {
+    fn key_converts_to_an_interned_register_unless_it_has_appends() {
         let (initial, history, appended) = (Kv::default(), history(false), history(true));
         let all = outlines(&history, &initial).expect("the history should be well formed");
         let part =

@@ -29,14 +29,14 @@ pub(crate) enum InternedOp {
 pub(crate) struct RegisterHistory<'a> {
     pub(crate) operations: Vec<InternedOp>,
     values: RefCell<ContentInterner<'a>>,
-    usage: Vec<ContentUsage>,
+    usage: Vec<ValueUsage>,
     has_swaps: bool,
     has_appends: bool,
 }
 
 /// How operations use a content.
 #[derive(Clone, Copy)]
-pub(crate) struct ContentUsage {
+pub(crate) struct ValueUsage {
     /// The last write or swap that produces it.
     maker: u32,
     /// How many operations produce it. The initial state counts as one.
@@ -45,14 +45,18 @@ pub(crate) struct ContentUsage {
     pub(crate) is_observed: bool,
 }
 
-const UNUSED: ContentUsage = ContentUsage { maker: NONE, makers: 0, is_observed: false };
-const START: ContentUsage = ContentUsage { maker: NONE, makers: 1, is_observed: false };
+const UNUSED: ValueUsage = ValueUsage { maker: NONE, makers: 0, is_observed: false };
+const START: ValueUsage = ValueUsage { maker: NONE, makers: 1, is_observed: false };
 
 impl<'a> RegisterHistory<'a> {
     /// A register with an initial content.
     pub(crate) fn new(initial: Content<'a>) -> Self {
         let mut values = ContentInterner::new();
-        assert_eq!(values.number(initial), INITIAL, "the initial content must be interned first");
+        assert_eq!(
+            values.number(initial),
+            INITIAL,
+            "the register's initial value must be the first value interned"
+        );
         let values = RefCell::new(values);
         Self { operations: Vec::new(), values, usage: vec![START], has_swaps: false, has_appends: false }
     }
@@ -99,7 +103,7 @@ impl<'a> RegisterHistory<'a> {
 
     /// Up to `count` writes and swaps that produce a content. Those with the lowest `key` are chosen.
     pub(crate) fn makers(&self, content: u32, count: usize, key: impl Fn(usize) -> u32) -> Vec<u32> {
-        let ContentUsage { maker, makers, .. } = self.usage[content as usize];
+        let ValueUsage { maker, makers, .. } = self.usage[content as usize];
         if makers <= 1 {
             return if maker == NONE { Vec::new() } else { vec![maker] };
         }
@@ -113,8 +117,8 @@ impl<'a> RegisterHistory<'a> {
     }
 
     /// The effects of the operations, as recorded.
-    pub(crate) fn claims(&self) -> RegisterClaims<'_, 'a> {
-        RegisterClaims {
+    pub(crate) fn claims(&self) -> RegisterEffects<'_, 'a> {
+        RegisterEffects {
             operations: Cow::Borrowed(&self.operations),
             usage: Cow::Borrowed(&self.usage),
             values: self.values.borrow_mut(),
@@ -141,7 +145,7 @@ impl InternedOp {
         }
     }
 
-    fn record_usage(self, at: usize, usage: &mut [ContentUsage]) {
+    fn record_usage(self, at: usize, usage: &mut [ValueUsage]) {
         if let Some(content) = self.observed() {
             usage[content as usize].is_observed = true;
         }
@@ -153,17 +157,17 @@ impl InternedOp {
 }
 
 /// The claimed effects of operations on a register: as recorded, or relaxed.
-pub(crate) struct RegisterClaims<'r, 'a> {
+pub(crate) struct RegisterEffects<'r, 'a> {
     pub(crate) operations: Cow<'r, [InternedOp]>,
     /// Per content.
-    pub(crate) usage: Cow<'r, [ContentUsage]>,
+    pub(crate) usage: Cow<'r, [ValueUsage]>,
     /// Mutable, because splitting observed contents adds new ones.
     values: RefMut<'r, ContentInterner<'a>>,
     pub(crate) has_swaps: bool,
     pub(crate) has_appends: bool,
 }
 
-impl RegisterClaims<'_, '_> {
+impl RegisterEffects<'_, '_> {
     /// Recomputes `usage` after the operations changed. Content numbers are below `numbers`.
     pub(crate) fn recount(&mut self, numbers: usize) {
         let mut usage = vec![UNUSED; numbers];
@@ -177,7 +181,7 @@ impl RegisterClaims<'_, '_> {
 
 /// Where a content comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Writer {
+pub(crate) struct ValueProducer {
     /// The operation that produced it. `None` if no operation can have.
     pub(crate) operation: Option<u32>,
     /// The content that must have been there before, if that matters.
@@ -186,17 +190,17 @@ pub(crate) struct Writer {
 
 /// The writer of each content that was observed, directly or through a content derived from it. `None` if any of them
 /// is ambiguous.
-pub(crate) fn reads_from(claims: &mut RegisterClaims<'_, '_>) -> Option<Vec<Option<Writer>>> {
+pub(crate) fn reads_from(claims: &mut RegisterEffects<'_, '_>) -> Option<Vec<Option<ValueProducer>>> {
     if !claims.has_appends {
-        let writer = |usage: &ContentUsage| match usage {
-            ContentUsage { is_observed: false, .. } => Some(None),
-            ContentUsage { makers: 0 | 1, maker, .. } => Some(Some(claims.made_by(*maker))),
+        let writer = |usage: &ValueUsage| match usage {
+            ValueUsage { is_observed: false, .. } => Some(None),
+            ValueUsage { makers: 0 | 1, maker, .. } => Some(Some(claims.made_by(*maker))),
             _ => None,
         };
         return claims.usage.iter().map(writer).collect();
     }
-    let mut makers = WriterFinder::new(claims)?;
-    let mut writers: Vec<Option<Writer>> = vec![None; claims.values.len()];
+    let mut makers = ValueProducerFinder::new(claims)?;
+    let mut writers: Vec<Option<ValueProducer>> = vec![None; claims.values.len()];
     for at in 0..claims.operations.len() {
         let mut observed = match claims.operations[at] {
             InternedOp::Read(value) | InternedOp::Swap { old: value, .. } => value,
@@ -218,7 +222,7 @@ pub(crate) fn reads_from(claims: &mut RegisterClaims<'_, '_>) -> Option<Vec<Opti
 
 /// Where a content that was observed comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(crate) enum ValueSource {
     /// It was there at the start.
     Start,
     /// One operation produced it, from the content `before` if that matters.
@@ -230,9 +234,9 @@ pub(crate) enum Source {
 }
 
 /// Like [`reads_from`], but an ambiguous content does not affect the others.
-pub(crate) fn sources(claims: &mut RegisterClaims<'_, '_>) -> Vec<Option<Source>> {
-    let mut makers = WriterFinder::new(claims);
-    let mut sources: Vec<Option<Source>> = vec![None; claims.values.len()];
+pub(crate) fn sources(claims: &mut RegisterEffects<'_, '_>) -> Vec<Option<ValueSource>> {
+    let mut makers = ValueProducerFinder::new(claims);
+    let mut sources: Vec<Option<ValueSource>> = vec![None; claims.values.len()];
     for at in 0..claims.operations.len() {
         let mut observed = match claims.operations[at] {
             InternedOp::Read(value) | InternedOp::Swap { old: value, .. } => value,
@@ -240,17 +244,17 @@ pub(crate) fn sources(claims: &mut RegisterClaims<'_, '_>) -> Vec<Option<Source>
         };
         while sources.get(observed as usize).is_none_or(Option::is_none) {
             let source = match makers.as_mut().and_then(|makers| makers.writer(observed, claims)) {
-                Some(Writer { operation: Some(operation), before }) => {
-                    Source::Operation { operation, before }
+                Some(ValueProducer { operation: Some(operation), before }) => {
+                    ValueSource::Operation { operation, before }
                 }
-                Some(_) if observed == INITIAL => Source::Start,
-                Some(_) => Source::Nowhere,
-                None => Source::Several,
+                Some(_) if observed == INITIAL => ValueSource::Start,
+                Some(_) => ValueSource::Nowhere,
+                None => ValueSource::Several,
             };
             sources.resize(claims.values.len(), None);
             sources[observed as usize] = Some(source);
             match source {
-                Source::Operation { before: Some(before), .. } => observed = before,
+                ValueSource::Operation { before: Some(before), .. } => observed = before,
                 _ => break,
             }
         }
@@ -260,13 +264,13 @@ pub(crate) fn sources(claims: &mut RegisterClaims<'_, '_>) -> Vec<Option<Source>
 }
 
 /// Finds the possible writers of contents.
-struct WriterFinder {
+struct ValueProducerFinder {
     /// Per content the append that adds it, and how many there are.
     appends: Vec<(u32, u32)>,
     /// The distinct lengths of the appended values, sorted.
     lengths: Vec<usize>,
     /// Per content, the number of ways to produce it (two means two or more), computed on demand.
-    ways: Vec<Option<WriterCount>>,
+    ways: Vec<Option<ValueProducerCount>>,
     /// How many bytes of contents were examined.
     examined: u64,
 }
@@ -275,31 +279,31 @@ struct WriterFinder {
 const BYTES_MAX: u64 = 1 << 32;
 
 #[derive(Clone, Copy)]
-struct WriterCount {
+struct ValueProducerCount {
     count: u32,
-    writer: Writer,
+    writer: ValueProducer,
 }
 
-impl RegisterClaims<'_, '_> {
+impl RegisterEffects<'_, '_> {
     /// The writer for this write or swap, or for the initial state.
-    fn made_by(&self, maker: u32) -> Writer {
+    fn made_by(&self, maker: u32) -> ValueProducer {
         let before = match self.operations.get(maker as usize) {
             Some(InternedOp::Swap { old, .. }) => Some(*old),
             _ => None,
         };
-        Writer { operation: (maker != NONE).then_some(maker), before }
+        ValueProducer { operation: (maker != NONE).then_some(maker), before }
     }
 
     /// In how many ways a content can have been written.
-    fn direct(&self, value: u32) -> WriterCount {
-        let ContentUsage { maker, makers, .. } = self.usage.get(value as usize).copied().unwrap_or(UNUSED);
-        WriterCount { count: makers, writer: self.made_by(maker) }
+    fn direct(&self, value: u32) -> ValueProducerCount {
+        let ValueUsage { maker, makers, .. } = self.usage.get(value as usize).copied().unwrap_or(UNUSED);
+        ValueProducerCount { count: makers, writer: self.made_by(maker) }
     }
 }
 
-impl WriterFinder {
+impl ValueProducerFinder {
     /// `None` if an append is empty, because it may leave the content unchanged.
-    fn new(claims: &RegisterClaims<'_, '_>) -> Option<Self> {
+    fn new(claims: &RegisterEffects<'_, '_>) -> Option<Self> {
         let values = claims.values.len();
         let mut makers = Self {
             appends: vec![(NONE, 0); values],
@@ -321,13 +325,13 @@ impl WriterFinder {
     }
 
     /// `None` if there are several possibilities, or if that takes too long to find out.
-    fn writer(&mut self, value: u32, claims: &mut RegisterClaims<'_, '_>) -> Option<Writer> {
+    fn writer(&mut self, value: u32, claims: &mut RegisterEffects<'_, '_>) -> Option<ValueProducer> {
         let ways = self.ways(value, claims)?;
         (ways.count <= 1).then_some(ways.writer)
     }
 
     /// Explores each decomposition of the content once, from its end to its start.
-    fn ways(&mut self, value: u32, claims: &mut RegisterClaims<'_, '_>) -> Option<WriterCount> {
+    fn ways(&mut self, value: u32, claims: &mut RegisterEffects<'_, '_>) -> Option<ValueProducerCount> {
         let mut open = vec![value];
         while let Some(&value) = open.last() {
             self.ways.resize(claims.values.len(), None);
@@ -350,8 +354,8 @@ impl WriterFinder {
             for (append, before) in candidates {
                 if self.ways[before as usize].is_some_and(|ways| ways.count > 0) {
                     let (operation, count) = self.appends[append as usize];
-                    let writer = Writer { operation: Some(operation), before: Some(before) };
-                    ways = WriterCount { count: ways.count + count, writer };
+                    let writer = ValueProducer { operation: Some(operation), before: Some(before) };
+                    ways = ValueProducerCount { count: ways.count + count, writer };
                 }
             }
             self.ways[value as usize] = Some(ways);
@@ -361,7 +365,7 @@ impl WriterFinder {
     }
 
     /// The possible last appends, each with the content before it.
-    fn candidates(&mut self, value: u32, claims: &mut RegisterClaims<'_, '_>) -> Vec<(u32, u32)> {
+    fn candidates(&mut self, value: u32, claims: &mut RegisterEffects<'_, '_>) -> Vec<(u32, u32)> {
         let Content::Bytes(bytes) = claims.values.get(value) else { return Vec::new() };
         let mut candidates = Vec::new();
         for length in self.lengths.iter().take_while(|length| **length <= bytes.len()) {

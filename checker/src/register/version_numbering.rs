@@ -13,7 +13,7 @@ use std::cell::Cell;
 
 use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
-use crate::register::reads_from::{INITIAL, InternedOp, RegisterClaims};
+use crate::register::reads_from::{INITIAL, InternedOp, RegisterEffects};
 
 /// The numbering of the versions of equal contents.
 #[derive(Debug, Default)]
@@ -56,7 +56,7 @@ impl VersionNumbering {
     pub(crate) fn distinguished(
         intervals: &[Interval],
         answered: usize,
-        claims: &mut RegisterClaims<'_, '_>,
+        claims: &mut RegisterEffects<'_, '_>,
     ) -> Option<Self> {
         let mut numbering = Self { first: claims.usage.len() as u32, ..Self::default() };
         if claims.has_appends {
@@ -95,10 +95,12 @@ impl VersionNumbering {
                     .inspect(|_| examined.set(examined.get() + 1))
                     .filter(|maker| maker.call < end && maker.number != made);
                 let first = possible.next();
-                // Without a candidate, use a fresh number that has no writer.
+                // If no write can have supplied the value, record that the read saw a new version which nobody wrote.
+                // The check then rejects the read.
                 seen = first.map_or_else(|| numbering.another(old), |maker| maker.number);
                 if let (Some(first), Some(second)) = (first, possible.next()) {
-                    // Guess the latest writer that had returned, or else one that was open.
+                    // Several writes can have supplied the value. Guess the latest one that returned before the read
+                    // began. If there is none, guess a write that is concurrent with the read.
                     let others = [*second].into_iter().chain(possible.copied().take(GUESSES));
                     let closed = others.filter(|maker| maker.end <= call).max_by_key(|maker| maker.call);
                     seen = closed.unwrap_or(*first).number;
@@ -113,7 +115,8 @@ impl VersionNumbering {
             claims.operations.to_mut()[at] =
                 new.map_or(InternedOp::Read(seen), |new| InternedOp::Swap { old: seen, new });
         }
-        // If over half of the reads are guesses, an order is unlikely. Leave the part to the search.
+        // If the source write had to be guessed for over half of these reads, some guess is probably wrong. Give up, so
+        // that the general search decides.
         if 2 * numbering.guesses.len() > asked {
             return None;
         }
@@ -129,7 +132,7 @@ impl VersionNumbering {
         has_several_writers: impl Fn(u32) -> bool,
     ) -> (Vec<Vec<CandidateWrite>>, Vec<u32>) {
         let mut versions: Vec<Vec<CandidateWrite>> = vec![Vec::new(); self.first as usize];
-        // The initial content keeps its number.
+        // The register's initial value counts as a write at time 0, with the version number `INITIAL`.
         versions[INITIAL as usize].push(CandidateWrite { call: 0, end: 0, number: INITIAL, next_call: 0 });
         let mut made = vec![u32::MAX; operations.len()];
         for (at, operation) in operations.iter().enumerate() {
@@ -162,7 +165,7 @@ impl VersionNumbering {
     }
 
     /// Drops the guesses.
-    pub(crate) fn drop_guesses(&mut self, claims: &mut RegisterClaims<'_, '_>) {
+    pub(crate) fn drop_guesses(&mut self, claims: &mut RegisterEffects<'_, '_>) {
         for (at, aside) in self.guesses.drain(..) {
             claims.operations.to_mut()[at as usize] = aside;
         }

@@ -20,30 +20,30 @@
 
 use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
-use crate::register::reads_from::{INITIAL, InternedOp, RegisterClaims, Writer, reads_from};
+use crate::register::reads_from::{INITIAL, InternedOp, RegisterEffects, ValueProducer, reads_from};
 use crate::register::version_numbering::VersionNumbering;
 
 /// A logical time. Events are counted from 1, and the initial content is written at 0.
-type Moment = u32;
+type LogicalTime = u32;
 
 const NONE: u32 = u32::MAX;
 
 /// The result for a part.
-pub(crate) enum ZoneDecision<'r, 'a> {
+pub(crate) enum RegisterVerdict<'r, 'a> {
     /// There is an order.
     Linearizable,
     /// A candidate order, still to be verified against the object.
     Proposed(Vec<u32>),
     /// There is none.
-    Refuted(Refutation),
+    Refuted(RegisterRefutation),
     /// No order agrees with the guesses.
-    Misguessed(ZoneChecker<'r, 'a>),
+    Misguessed(RegisterChecker<'r, 'a>),
     /// There may be one, but the blocks do not show it.
     Unsure,
 }
 
 /// The evidence that a part has no order.
-pub(crate) struct Refutation {
+pub(crate) struct RegisterRefutation {
     /// An answered operation that cannot be ordered with all that returned before it. It is the first such, unless
     /// guesses were dropped.
     pub(crate) failing: usize,
@@ -52,11 +52,11 @@ pub(crate) struct Refutation {
 }
 
 /// A part prepared for building blocks. A *node* is a content that one operation produced.
-pub(crate) struct ZoneChecker<'r, 'a> {
+pub(crate) struct RegisterChecker<'r, 'a> {
     intervals: &'r [Interval],
     answered: usize,
-    claims: RegisterClaims<'r, 'a>,
-    nodes: Vec<Writer>,
+    claims: RegisterEffects<'r, 'a>,
+    nodes: Vec<ValueProducer>,
     /// The node of each swap and observed write. Empty if there are no swaps or appends, because a write's node is then
     /// its content.
     made: Vec<u32>,
@@ -64,59 +64,59 @@ pub(crate) struct ZoneChecker<'r, 'a> {
 }
 
 /// What the blocks say about the answered operations up to some return.
-enum PrefixResult {
+enum PrefixVerdict {
     /// They have an order.
-    Ordered(BlockOrder),
+    Ordered(OperationBlockOrder),
     /// They have no order. The prefix up to this moment probably has none either.
-    Refuted(Moment),
+    Refuted(LogicalTime),
 }
 
 /// Blocks in order.
-struct BlockOrder {
-    order: Vec<BlockRoot>,
+struct OperationBlockOrder {
+    order: Vec<OperationBlockStart>,
     /// Per node the one that was made from it.
     next: Vec<u32>,
 }
 
 /// The start of a block.
 #[derive(Clone, Copy)]
-enum BlockRoot {
+enum OperationBlockStart {
     Node(u32),
     /// An operation that nobody observed.
     Alone(u32),
 }
 
-/// A block's zone.
+/// A write and the operations that must directly follow it in every order, with their time bounds.
 #[derive(Clone, Copy)]
-struct Block {
-    root: BlockRoot,
-    first_return: Moment,
-    last_call: Moment,
+struct OperationBlock {
+    root: OperationBlockStart,
+    first_return: LogicalTime,
+    last_call: LogicalTime,
     /// The moment by which the last invoked operation certainly took effect.
-    until: Moment,
+    until: LogicalTime,
 }
 
 /// The time bounds of a node's reads.
 #[derive(Clone, Copy)]
-struct ReadBounds {
-    first_return: Moment,
-    last_call: Moment,
+struct ReadTimeBounds {
+    first_return: LogicalTime,
+    last_call: LogicalTime,
     /// The return of the one that was called last.
-    until: Moment,
+    until: LogicalTime,
     /// When the node is first certain to be in the order.
-    evidence: Moment,
+    evidence: LogicalTime,
     is_kept: bool,
 }
 
-const NO_READS: ReadBounds =
-    ReadBounds { first_return: NEVER, last_call: 0, until: 0, evidence: NEVER, is_kept: false };
+const NO_READS: ReadTimeBounds =
+    ReadTimeBounds { first_return: NEVER, last_call: 0, until: 0, evidence: NEVER, is_kept: false };
 
-impl<'r, 'a> ZoneChecker<'r, 'a> {
+impl<'r, 'a> RegisterChecker<'r, 'a> {
     /// The first `answered` operations were answered. `None` if it is not certain what the reads observed.
     pub(crate) fn new(
         intervals: &'r [Interval],
         answered: usize,
-        mut claims: RegisterClaims<'r, 'a>,
+        mut claims: RegisterEffects<'r, 'a>,
     ) -> Option<Self> {
         let numbering = VersionNumbering::distinguished(intervals, answered, &mut claims)?;
         Self::of(intervals, answered, claims, numbering)
@@ -125,24 +125,24 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
     fn of(
         intervals: &'r [Interval],
         answered: usize,
-        mut claims: RegisterClaims<'r, 'a>,
+        mut claims: RegisterEffects<'r, 'a>,
         numbering: VersionNumbering,
     ) -> Option<Self> {
-        let nobody = Writer { operation: None, before: None };
+        let nobody = ValueProducer { operation: None, before: None };
         let writers = reads_from(&mut claims)?;
-        let mut nodes: Vec<Writer> = writers.iter().map(|writer| writer.unwrap_or(nobody)).collect();
+        let mut nodes: Vec<ValueProducer> = writers.iter().map(|writer| writer.unwrap_or(nobody)).collect();
         let mut made = Vec::new();
         if claims.has_swaps || claims.has_appends {
             made.resize(intervals.len(), NONE);
             for (value, writer) in (0..).zip(writers) {
-                if let Some(Writer { operation: Some(operation), .. }) = writer {
+                if let Some(ValueProducer { operation: Some(operation), .. }) = writer {
                     made[operation as usize] = value;
                 }
             }
             for (at, operation) in claims.operations.iter().enumerate() {
                 if let (InternedOp::Swap { old, .. }, NONE) = (operation, made[at]) {
                     made[at] = nodes.len() as u32;
-                    nodes.push(Writer { operation: Some(at as u32), before: Some(*old) });
+                    nodes.push(ValueProducer { operation: Some(at as u32), before: Some(*old) });
                 }
             }
         }
@@ -150,42 +150,43 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
     }
 
     /// Judges the part.
-    pub(crate) fn decide(self) -> ZoneDecision<'r, 'a> {
+    pub(crate) fn decide(self) -> RegisterVerdict<'r, 'a> {
         match self.blocks(self.answered) {
-            PrefixResult::Ordered(blocks) if self.is_any_refused() => {
+            PrefixVerdict::Ordered(blocks) if self.is_any_refused() => {
                 let order = self.linearization(self.answered, &blocks);
-                self.with_refused(&order).map_or(ZoneDecision::Unsure, ZoneDecision::Proposed)
+                self.with_refused(&order).map_or(RegisterVerdict::Unsure, RegisterVerdict::Proposed)
             }
-            PrefixResult::Ordered(_) => ZoneDecision::Linearizable,
-            PrefixResult::Refuted(_) if self.numbering.has_guesses() => ZoneDecision::Misguessed(self),
-            PrefixResult::Refuted(until) => ZoneDecision::Refuted(self.refuted(until)),
+            PrefixVerdict::Ordered(_) => RegisterVerdict::Linearizable,
+            PrefixVerdict::Refuted(_) if self.numbering.has_guesses() => RegisterVerdict::Misguessed(self),
+            PrefixVerdict::Refuted(until) => RegisterVerdict::Refuted(self.refuted(until)),
         }
     }
 
     /// Tries to refute the part without the guesses.
-    pub(crate) fn refute_without_guesses(self) -> Option<Refutation> {
+    pub(crate) fn refute_without_guesses(self) -> Option<RegisterRefutation> {
         let Self { intervals, answered, mut claims, mut numbering, .. } = self;
         numbering.drop_guesses(&mut claims);
         let this = Self::of(intervals, answered, claims, numbering)?;
         match this.blocks(answered) {
-            PrefixResult::Ordered(_) => None,
-            PrefixResult::Refuted(until) => Some(this.refuted(until)),
+            PrefixVerdict::Ordered(_) => None,
+            PrefixVerdict::Refuted(until) => Some(this.refuted(until)),
         }
     }
 
     /// Locates the failing operation, which is probably before `until`.
-    fn refuted(&self, until: Moment) -> Refutation {
+    fn refuted(&self, until: LogicalTime) -> RegisterRefutation {
         let (failing, blocks) = self.last_ordered(until);
-        Refutation { failing, placed: self.linearization(failing, &blocks) }
+        RegisterRefutation { failing, placed: self.linearization(failing, &blocks) }
     }
 
     /// The length and blocks of the longest prefix of answered operations that has an order. The whole has none, and
     /// `until` is a guess at where it fails.
-    fn last_ordered(&self, until: Moment) -> (usize, BlockOrder) {
-        let count = |until: Moment| self.intervals[..self.answered].partition_point(|o| o.end < until);
+    fn last_ordered(&self, until: LogicalTime) -> (usize, OperationBlockOrder) {
+        let count = |until: LogicalTime| self.intervals[..self.answered].partition_point(|o| o.end < until);
         let (mut low, mut high, mut guess) = (0, self.answered, count(until));
-        let mut ordered = BlockOrder { order: Vec::new(), next: vec![NONE; self.nodes.len()] };
-        // The guess is nearly always right, so it is tried before the middle.
+        let mut ordered = OperationBlockOrder { order: Vec::new(), next: vec![NONE; self.nodes.len()] };
+        // This is a binary search, but `guess` is nearly always close to the answer. The first three probes therefore
+        // use `guess` or the upper end instead of the midpoint.
         for is_guess in [true, true, true, false].into_iter().chain(std::iter::repeat(false)) {
             if high - low <= 1 {
                 break;
@@ -198,8 +199,8 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
                 low.midpoint(high)
             };
             match self.blocks(at) {
-                PrefixResult::Ordered(blocks) => (low, ordered) = (at, blocks),
-                PrefixResult::Refuted(until) => (high, guess) = (at, count(until)),
+                PrefixVerdict::Ordered(blocks) => (low, ordered) = (at, blocks),
+                PrefixVerdict::Refuted(until) => (high, guess) = (at, count(until)),
             }
         }
         (low, ordered)
@@ -221,7 +222,7 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
 
     /// The blocks of the operations that were invoked before the `answered`th return. Those that
     /// returned later count as unanswered.
-    fn blocks(&self, answered: usize) -> PrefixResult {
+    fn blocks(&self, answered: usize) -> PrefixVerdict {
         let mut reads = vec![NO_READS; self.nodes.len()];
         let mut blocks = Vec::with_capacity(answered);
         for (at, operation) in self.intervals[..answered].iter().enumerate() {
@@ -248,7 +249,8 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
             reads.evidence = reads.evidence.min(end);
             reads.is_kept = true;
         }
-        // The content that a swap replaced must have existed.
+        // If a swap took effect, the value that it replaced was also written. Follow each chain of swaps backwards and
+        // mark those values as needed.
         for node in 0..if self.made.is_empty() { 0 } else { self.nodes.len() } {
             let mut node = node;
             while let (true, Some(before)) = (reads[node].is_kept, self.nodes[node].before) {
@@ -263,7 +265,7 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
         }
         match self.chains(answered, &reads, &mut blocks) {
             Ok(next) => in_order(&blocks, next),
-            Err(until) => PrefixResult::Refuted(until),
+            Err(until) => PrefixVerdict::Refuted(until),
         }
     }
 
@@ -272,9 +274,9 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
     fn chains(
         &self,
         answered: usize,
-        reads: &[ReadBounds],
-        blocks: &mut Vec<Block>,
-    ) -> Result<Vec<u32>, Moment> {
+        reads: &[ReadTimeBounds],
+        blocks: &mut Vec<OperationBlock>,
+    ) -> Result<Vec<u32>, LogicalTime> {
         let limit = match answered {
             0 => 0,
             _ if answered == self.answered => NEVER,
@@ -291,7 +293,7 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
             kept += 1;
             match writer.operation {
                 Some(maker) if self.intervals[maker as usize].call + 1 > limit => return Err(evidence),
-                // An append takes effect only once.
+                // Fail if two values both need this append as their writer, because an append takes effect only once.
                 Some(maker)
                     if self.claims.has_appends && std::mem::replace(&mut is_used[maker as usize], true) =>
                 {
@@ -313,7 +315,7 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
             }
         }
         if kept > 0 {
-            // The swaps form a cycle.
+            // Some needed values were not reached from any plain write, so the swaps that produce them form a cycle.
             return Err(NEVER);
         }
         if self.claims.has_appends {
@@ -331,11 +333,16 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
         &self,
         root: u32,
         answered: usize,
-        reads: &[ReadBounds],
+        reads: &[ReadTimeBounds],
         next: &[u32],
         left: &mut usize,
-    ) -> Result<Block, Moment> {
-        let mut block = Block { root: BlockRoot::Node(root), first_return: NEVER, last_call: 0, until: 0 };
+    ) -> Result<OperationBlock, LogicalTime> {
+        let mut block = OperationBlock {
+            root: OperationBlockStart::Node(root),
+            first_return: NEVER,
+            last_call: 0,
+            until: 0,
+        };
         let mut node = root;
         while node != NONE {
             *left -= 1;
@@ -362,7 +369,7 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
     }
 
     /// The operations in the order of their blocks.
-    fn linearization(&self, answered: usize, blocks: &BlockOrder) -> Vec<u32> {
+    fn linearization(&self, answered: usize, blocks: &OperationBlockOrder) -> Vec<u32> {
         let mut starts = vec![0_u32; self.nodes.len() + 1];
         let read = |at: usize| match self.claims.operations[at] {
             InternedOp::Read(value) => Some(value as usize),
@@ -385,8 +392,8 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
         let mut order = Vec::with_capacity(answered);
         for root in &blocks.order {
             let mut node = match *root {
-                BlockRoot::Node(node) => node,
-                BlockRoot::Alone(operation) => {
+                OperationBlockStart::Node(node) => node,
+                OperationBlockStart::Alone(operation) => {
                     order.push(operation);
                     continue;
                 }
@@ -404,8 +411,9 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
     /// Inserts the refused swaps into an order of all other operations. `None` if they do not fit.
     fn with_refused(&self, order: &[u32]) -> Option<Vec<u32>> {
         let known = &self.intervals[..self.answered];
-        // The content before each position in the order. An unobserved append is assumed to match no numbered content.
-        // The replay catches a wrong assumption.
+        // `contents[i]` is the register's value before position `i` of the order. After an append that nobody observed,
+        // assume that the value equals no value in the history. The caller replays the final order, which catches a
+        // wrong assumption.
         let mut contents = vec![INITIAL];
         let mut position_of = vec![NONE; self.intervals.len()];
         for (position, at) in order.iter().enumerate() {
@@ -416,7 +424,7 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
                 InternedOp::Read(_) | InternedOp::Refused(_) => contents[position],
             });
         }
-        // Per number of returns, the position after all operations that had returned.
+        // `behind[n]` is the first position in the order that comes after the `n` operations that returned first.
         let mut behind = vec![0];
         let mut inserted: Vec<(u32, u32)> = Vec::new();
         for (at, operation) in known.iter().enumerate() {
@@ -453,9 +461,9 @@ impl<'r, 'a> ZoneChecker<'r, 'a> {
     }
 }
 
-impl Block {
+impl OperationBlock {
     /// Adds an operation at the end of the block.
-    fn add(&mut self, call: Moment, end: Moment, until: Moment) -> Result<(), Moment> {
+    fn add(&mut self, call: LogicalTime, end: LogicalTime, until: LogicalTime) -> Result<(), LogicalTime> {
         if end < self.last_call {
             return Err(end.max(self.until));
         }
@@ -467,25 +475,31 @@ impl Block {
     }
 }
 
-fn alone(at: usize, call: Moment, end: Moment) -> Block {
-    Block { root: BlockRoot::Alone(at as u32), first_return: end, last_call: call, until: end }
+fn alone(at: usize, call: LogicalTime, end: LogicalTime) -> OperationBlock {
+    OperationBlock {
+        root: OperationBlockStart::Alone(at as u32),
+        first_return: end,
+        last_call: call,
+        until: end,
+    }
 }
 
 /// Orders the blocks, unless two must precede each other.
-fn in_order(blocks: &[Block], next: Vec<u32>) -> PrefixResult {
-    let moments: Vec<Moment> = blocks.iter().map(|block| block.first_return.min(block.last_call)).collect();
+fn in_order(blocks: &[OperationBlock], next: Vec<u32>) -> PrefixVerdict {
+    let moments: Vec<LogicalTime> =
+        blocks.iter().map(|block| block.first_return.min(block.last_call)).collect();
     let sorted = sorting::sorted(&moments);
     let (mut last_call, mut until) = (0, 0);
     let mut order = Vec::with_capacity(blocks.len());
     for position in sorted {
         let block = &blocks[position as usize];
         if block.first_return < last_call {
-            return PrefixResult::Refuted(until.max(block.until));
+            return PrefixVerdict::Refuted(until.max(block.until));
         }
         if block.last_call > last_call {
             (last_call, until) = (block.last_call, block.until);
         }
         order.push(block.root);
     }
-    PrefixResult::Ordered(BlockOrder { order, next })
+    PrefixVerdict::Ordered(OperationBlockOrder { order, next })
 }

@@ -8,8 +8,8 @@
 
 use crate::linearizability::{ResumableSearch, Status};
 use crate::parts::Part;
-use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, StateStore};
-use crate::search::windows::FrontWindows;
+use crate::search::visited::{ELEMENTS_PER_STEP, StateStore, VisitedConfigurations};
+use crate::search::windows::ConcurrencyWindows;
 use crate::spec::{Helpers, Spec};
 
 /// This few states are not worth discarding.
@@ -30,14 +30,14 @@ pub(crate) struct PrefixConfiguration<S> {
 /// The sets of configurations of a part, front by front.
 pub(crate) struct JustInTimeSearch<'p, 'h, S: Spec> {
     part: &'p Part<'h, S>,
-    windows: FrontWindows,
+    windows: ConcurrencyWindows,
     is_read: Vec<bool>,
     helpers: Vec<Option<Box<Helpers>>>,
     states: StateStore<S>,
     /// How many states survived the last clean-up.
     states_kept: usize,
     /// The configurations found so far at each front, the first front last.
-    layers: Vec<FrontLayer>,
+    layers: Vec<ConfigurationLayer>,
     front: u32,
     width: usize,
     words: Vec<u64>,
@@ -45,9 +45,9 @@ pub(crate) struct JustInTimeSearch<'p, 'h, S: Spec> {
 }
 
 /// The configurations at one front.
-struct FrontLayer {
+struct ConfigurationLayer {
     front: u32,
-    visited: Configurations,
+    visited: VisitedConfigurations,
     /// The words and the set of each configuration, stored contiguously.
     found: Vec<u64>,
     /// How many of them were expanded.
@@ -79,7 +79,7 @@ impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
         part: &'p Part<'h, S>,
         starts: impl IntoIterator<Item = PrefixConfiguration<S>>,
     ) -> Self {
-        let windows = FrontWindows::new(part);
+        let windows = ConcurrencyWindows::new(part);
         let width = 2 + windows.widest().saturating_sub(1).div_ceil(64);
         let mut layers = Self {
             part,
@@ -114,7 +114,8 @@ impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
             }
             self.front = front;
             let Some(words) = layer.found.get(layer.done * length..(layer.done + 1) * length) else {
-                // Keep the last front with configurations: it marks where every order ends.
+                // This layer has no configuration left to expand. If no other layer remains, no order exists. The layer
+                // is then kept, because it records how far the search got.
                 if self.layers.len() == 1 {
                     return Status::Refuted;
                 }
@@ -130,7 +131,7 @@ impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
             let open = self.decoded(front, &words);
             self.advance(&open);
         }
-        unreachable!("the last layer is never removed")
+        unreachable!("the search's stack of layers should never become empty")
     }
 
     /// Discards the states that no front uses, if there are enough of them.
@@ -198,7 +199,8 @@ impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
     fn advance(&mut self, open: &DecodedConfiguration) {
         let front = open.front as usize;
         if let Some(target) = open.target {
-            // If a read fits, further helpers can just as well follow it.
+            // Unanswered writes were placed to make `target` valid. Try `target` itself, and also try more such writes.
+            // If `target` is a read and is valid already, skip the writes: they can go after it.
             if !(self.place(open, target as usize, None) && self.is_read[target as usize]) {
                 self.help(open, target);
             }
@@ -238,7 +240,8 @@ impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
         let helpers =
             self.helpers[target as usize].get_or_insert_with(|| Box::new(S::helpers(part, target as usize)));
         let each = helpers.each.iter().copied().filter(is_possible);
-        // Later operations may distinguish helpers that look alike so far.
+        // The unanswered writes in `alike` are interchangeable in the history so far, so trying one is enough. If the
+        // history continues, a later read may tell them apart, so try them all.
         let enough = if part.has_continuation() { usize::MAX } else { 1 };
         let alike = helpers.alike.iter().copied().filter(is_possible).take(enough);
         for helper in each.chain(alike).collect::<Vec<_>>() {
@@ -297,8 +300,8 @@ impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
         self.words.resize(self.width, 0);
         let index = self.layers.partition_point(|layer| layer.front > front);
         if self.layers.get(index).is_none_or(|layer| layer.front != front) {
-            let visited = Configurations::new(self.width, used.len());
-            self.layers.insert(index, FrontLayer { front, visited, found: Vec::new(), done: 0 });
+            let visited = VisitedConfigurations::new(self.width, used.len());
+            self.layers.insert(index, ConfigurationLayer { front, visited, found: Vec::new(), done: 0 });
         }
         let layer = &mut self.layers[index];
         let visit = layer.visited.visit(&self.words, &used);
@@ -354,7 +357,7 @@ mod tests {
 
     /// The histories are long enough that old states are discarded many times.
     #[test]
-    fn just_in_time_agrees_with_depth_first_search() {
+    fn just_in_time_search_agrees_with_depth_first_search() {
         let mut refuted = 0;
         for seed in 0..30 {
             let workload = Workload {
@@ -385,7 +388,7 @@ mod tests {
                 }
                 assert!(
                     jit.steps() >= jit.front() as u64,
-                    "each placed operation should cost at least one step"
+                    "each linearized operation should cost at least one search step"
                 );
                 assert!(
                     jit.bytes() > jit.states.bytes(),
@@ -400,13 +403,13 @@ mod tests {
                     assert_eq!(
                         jit.front(),
                         search.front(),
-                        "seed {seed}: the searches fail at different operations"
+                        "seed {seed}: both searches should blame the same operation"
                     );
                     refuted += 1;
                 }
-                assert!(jit.layers.len() < 100, "layers before the front should be discarded");
+                assert!(jit.layers.len() < 100, "the search should discard the layers that it has finished");
             }
         }
-        assert!(refuted > 5, "only {refuted} parts were refuted");
+        assert!(refuted > 5, "too few test histories were non-linearizable: {refuted}");
     }
 }

@@ -27,8 +27,8 @@
 //! explains, given the later answers of the operations open at that time.
 
 use crate::parts::{Operation, Part};
-use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, StateStore};
-use crate::search::windows::FrontWindows;
+use crate::search::visited::{ELEMENTS_PER_STEP, StateStore, VisitedConfigurations};
+use crate::search::windows::ConcurrencyWindows;
 use crate::spec::{Helpers, RegisterOp, Spec};
 
 /// How far a search has come.
@@ -81,21 +81,21 @@ impl<S: Spec> ResumableSearch for Search<'_, '_, S> {
 /// A resumable search for a linearization of one part.
 pub struct Search<'p, 'h, S: Spec> {
     part: &'p Part<'h, S>,
-    windows: FrontWindows,
+    windows: ConcurrencyWindows,
     /// Per answered operation, whether it never changes the state.
     is_read: Vec<bool>,
     /// Per answered operation, its helpers, computed on demand.
     helpers: Vec<Option<Box<Helpers>>>,
     states: StateStore<S>,
-    visited: Configurations,
+    visited: VisitedConfigurations,
     /// Per operation, whether it is placed.
     placed: Vec<bool>,
     /// The placed operations of unknown outcome, one bit each.
     used: Vec<u64>,
     /// The configurations in which a target was helped. Set only if operations of unknown outcome may repeat.
-    with_repeats: Option<Configurations>,
-    path: Vec<Placement>,
-    at: Configuration,
+    with_repeats: Option<VisitedConfigurations>,
+    path: Vec<PlacedOperation>,
+    at: SearchPosition,
     longest: LongestPath,
     words: Vec<u64>,
     steps: u64,
@@ -103,17 +103,17 @@ pub struct Search<'p, 'h, S: Spec> {
 
 /// The position of a search, apart from the placed operations.
 #[derive(Clone, Copy)]
-struct Configuration {
+struct SearchPosition {
     front: u32,
     state: u32,
     /// The operation that the helpers placed last must help.
     target: Option<u32>,
-    next: Choice,
+    next: NextCandidate,
 }
 
 /// What is tried next in a configuration.
 #[derive(Clone, Copy)]
-enum Choice {
+enum NextCandidate {
     /// The reads in focus, from this index on.
     Read(u32),
     /// The other operations in focus, from this index on.
@@ -130,17 +130,18 @@ enum Choice {
 
 /// An operation on the current path, with the configuration before it.
 #[derive(Clone, Copy)]
-struct Placement {
+struct PlacedOperation {
     operation: u32,
-    before: Configuration,
+    before: SearchPosition,
 }
 
 impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     /// A search that starts with the object in state `initial`.
     pub fn new(part: &'p Part<'h, S>, initial: &S) -> Self {
-        let windows = FrontWindows::new(part);
+        let windows = ConcurrencyWindows::new(part);
         let optional = part.operations.len() - part.answered;
-        // The words hold the front and the state, then the target if helpers exist, then one bit per open operation.
+        // Count the 64-bit words of an encoded configuration: one for the first unplaced operation and the state, one
+        // for `target` if any outcome is unknown, and one bit for each other concurrent operation.
         let width = 1 + windows.widest().saturating_sub(1).div_ceil(64) + usize::from(optional > 0);
         let mut states = StateStore::new();
         let state = states.start(initial.clone(), 0);
@@ -150,12 +151,12 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
             is_read: part.reads(),
             helpers: vec![None; part.answered],
             states,
-            visited: Configurations::new(width, optional.div_ceil(64)),
+            visited: VisitedConfigurations::new(width, optional.div_ceil(64)),
             placed: vec![false; part.operations.len()],
             used: vec![0; optional.div_ceil(64)],
             with_repeats: None,
             path: Vec::with_capacity(part.operations.len()),
-            at: Configuration { front: 0, state, target: None, next: Choice::Read(0) },
+            at: SearchPosition { front: 0, state, target: None, next: NextCandidate::Read(0) },
             longest: LongestPath::default(),
             words: Vec::with_capacity(width),
             steps: 0,
@@ -166,7 +167,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     /// used. If it finds no order, none exists.
     pub(crate) fn with_repeats(part: &'p Part<'h, S>, initial: &S) -> Self {
         let search = Self::new(part, initial);
-        Self { with_repeats: Some(Configurations::new(search.visited.width(), 0)), ..search }
+        Self { with_repeats: Some(VisitedConfigurations::new(search.visited.width(), 0)), ..search }
     }
 
     /// Runs for about `steps` steps.
@@ -215,56 +216,63 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         loop {
             let focus = self.windows.focus(front);
             match self.at.next {
-                Choice::Read(at) => {
+                NextCandidate::Read(at) => {
                     let Some(&operation) = focus.get(at as usize) else {
-                        self.at.next = Choice::Write(0);
+                        self.at.next = NextCandidate::Write(0);
                         continue;
                     };
-                    self.at.next = Choice::Read(at + 1);
+                    self.at.next = NextCandidate::Read(at + 1);
                     if self.is_read[operation as usize] && !self.placed[operation as usize] {
                         return Some((operation as usize, None));
                     }
                 }
-                Choice::Write(at) => {
+                NextCandidate::Write(at) => {
                     let Some(&operation) = focus.get(at as usize) else {
                         let no_helpers = self.windows.optional(front) == 0;
-                        self.at.next = if no_helpers { Choice::Nothing } else { Choice::Helper(0, 0) };
+                        self.at.next =
+                            if no_helpers { NextCandidate::Nothing } else { NextCandidate::Helper(0, 0) };
                         continue;
                     };
-                    self.at.next = Choice::Write(at + 1);
+                    self.at.next = NextCandidate::Write(at + 1);
                     if !self.is_read[operation as usize] && !self.placed[operation as usize] {
                         return Some((operation as usize, None));
                     }
                 }
-                Choice::Helper(at, from) => {
+                NextCandidate::Helper(at, from) => {
                     let target = *focus.get(at as usize)?;
                     let helper = match self.placed[target as usize] || self.is_helped(target) {
                         true => None,
                         false => self.helper(target, from),
                     };
                     if let Some((helper, next)) = helper {
-                        self.at.next = Choice::Helper(at, next);
+                        self.at.next = NextCandidate::Helper(at, next);
                         return Some((helper, Some(target)));
                     }
-                    self.at.next = Choice::Helper(at + 1, 0);
+                    self.at.next = NextCandidate::Helper(at + 1, 0);
                 }
-                Choice::Target => {
-                    self.at.next = Choice::More(0);
+                NextCandidate::Target => {
+                    self.at.next = NextCandidate::More(0);
                     return Some((
-                        self.at.target.expect("a helper was placed without a target") as usize,
+                        self.at
+                            .target
+                            .expect("an unanswered operation was placed with no answered operation to enable")
+                            as usize,
                         None,
                     ));
                 }
-                Choice::More(from) => {
-                    let target = self.at.target.expect("a helper was placed without a target");
+                NextCandidate::More(from) => {
+                    let target = self
+                        .at
+                        .target
+                        .expect("an unanswered operation was placed with no answered operation to enable");
                     if self.is_helped(target) {
                         return None;
                     }
                     let (helper, next) = self.helper(target, from)?;
-                    self.at.next = Choice::More(next);
+                    self.at.next = NextCandidate::More(next);
                     return Some((helper, Some(target)));
                 }
-                Choice::Nothing => return None,
+                NextCandidate::Nothing => return None,
             }
         }
     }
@@ -274,7 +282,8 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn helper(&mut self, target: u32, from: u32) -> Option<(usize, u32)> {
         let invoked = self.part.answered + self.windows.optional(self.at.front as usize);
         let (part, windows, placed) = (self.part, &self.windows, &self.placed);
-        // Among equal helpers, take the first that is unplaced or may repeat.
+        // Identical operations of unknown outcome are interchangeable. Allow one only if the identical operation before
+        // it is already placed, so that their permutations are not searched.
         let is_possible = |helper: usize| {
             let is_next = |previous_equal: usize| placed[part.answered + previous_equal];
             helper < invoked
@@ -326,29 +335,31 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
         let after = self.states.after(self.at.state, operation as u32, &self.part.operations[operation]);
         self.steps += self.states.extra_steps();
         let Some(after) = after else { return };
-        // A helper must change the state, and the new state must be able to lead to the target.
+        // An operation of unknown outcome is placed only to make the operation `target` valid. Skip it if it leaves the
+        // state unchanged, or if its new state cannot lead to the answer of `target`.
         if let Some(target) = target
             && (after == self.at.state
                 || !self.states.get(after).is_helped(self.part, operation, target as usize))
         {
             return;
         }
-        // A read that fits has no better position, so backtracking tries no alternative to it.
+        // A read changes nothing, so placing it as soon as it matches the state is always safe. Backtracking therefore
+        // skips the alternatives to this read.
         if target.is_none() && self.is_read[operation] {
-            self.at.next = Choice::Nothing;
+            self.at.next = NextCandidate::Nothing;
         }
         if self.with_repeats.is_some() && self.at.target == Some(operation as u32) {
             self.note_helped(operation as u32);
         }
         self.mark(operation, true);
-        self.path.push(Placement { operation: operation as u32, before: self.at });
-        let next = if target.is_some() { Choice::Target } else { Choice::Read(0) };
-        self.at = Configuration { front: self.at.front, state: after, target, next };
+        self.path.push(PlacedOperation { operation: operation as u32, before: self.at });
+        let next = if target.is_some() { NextCandidate::Target } else { NextCandidate::Read(0) };
+        self.at = SearchPosition { front: self.at.front, state: after, target, next };
         while (self.at.front as usize) < self.part.answered && self.placed[self.at.front as usize] {
             self.at.front += 1;
         }
         if (self.at.front as usize) < self.part.answered && !self.visit() {
-            self.at.next = Choice::Nothing;
+            self.at.next = NextCandidate::Nothing;
         }
     }
 
@@ -356,7 +367,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn visit(&mut self) -> bool {
         self.describe(u64::from(self.at.front) << 32 | u64::from(self.at.state), self.at.target);
         let visit = self.visited.visit(&self.words, &self.used);
-        // Scanning the open operations for candidates costs steps too.
+        // Also charge the budget for scanning the concurrent operations for the next candidate.
         let open = self.windows.open(self.at.front as usize).len() as u64;
         self.steps += visit.steps() + open / (2 * ELEMENTS_PER_STEP);
         visit.is_new
@@ -414,7 +425,7 @@ struct LongestPath {
 
 impl LongestPath {
     /// Keeps the path before backtracking, if it is the longest so far.
-    fn note(&mut self, front: u32, path: &[Placement]) {
+    fn note(&mut self, front: u32, path: &[PlacedOperation]) {
         if front > self.front || (front == self.front && path.len() > self.order.len()) {
             self.front = front;
             self.order.truncate(self.shared);

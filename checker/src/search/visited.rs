@@ -142,7 +142,7 @@ impl TransitionCache {
 /// A configuration has a fixed number of words (the placed answered operations and the state) and a set of used
 /// optional operations. With equal words, a subset dominates its supersets. A set is therefore kept only if it is not a
 /// superset of an earlier one.
-pub(crate) struct Configurations {
+pub(crate) struct VisitedConfigurations {
     table: IndexTable,
     width: usize,
     words: Vec<u64>,
@@ -167,7 +167,7 @@ impl VisitResult {
     }
 }
 
-impl Configurations {
+impl VisitedConfigurations {
     pub(crate) fn new(width: usize, set_width: usize) -> Self {
         Self {
             table: IndexTable::new(),
@@ -230,7 +230,7 @@ impl Configurations {
 
 #[cfg(test)]
 mod tests {
-    use super::{Configurations, IndexTable, STEP_BYTES, StateStore, TransitionCache};
+    use super::{IndexTable, STEP_BYTES, StateStore, TransitionCache, VisitedConfigurations};
     use crate::models::kv::Kv;
 
     #[test]
@@ -249,7 +249,11 @@ mod tests {
         let operations = crate::parts::operations(&history).expect("the history should be well formed");
         let second = states.after(first, 0, &operations[0]).expect("a put is valid in every state");
         let beyond = states.bytes() - 100 - STEP_BYTES;
-        assert_eq!(beyond, 64 + 16 + 1, "a new state costs its header, one value slot and one byte");
+        assert_eq!(
+            beyond,
+            64 + 16 + 1,
+            "a new state should add the size of its header, one map slot and a one-byte value"
+        );
         assert_eq!(
             states.after(first, 0, &operations[0]),
             Some(second),
@@ -277,8 +281,8 @@ mod tests {
     }
 
     #[test]
-    fn configuration_using_a_superset_is_dominated() {
-        let mut visited = Configurations::new(2, 1);
+    fn search_skips_a_configuration_that_used_a_superset_of_visited_operations() {
+        let mut visited = VisitedConfigurations::new(2, 1);
         let mut visit = |words: [u64; 2], set: u64| {
             let visit = visited.visit(&words, &[set]);
             (visit.is_new, visit.compared)
@@ -286,7 +290,11 @@ mod tests {
         assert_eq!(visit([1, 2], 0b110), (true, 0));
         assert_eq!(visit([1, 2], 0b111), (false, 1));
         assert_eq!(visit([1, 2], 0b011), (true, 1));
-        assert_eq!(visit([1, 2], 0b111), (false, 1), "the newest set should be compared first");
+        assert_eq!(
+            visit([1, 2], 0b111),
+            (false, 1),
+            "the lookup should match the most recently stored set in one comparison"
+        );
         assert_eq!(visit([1, 2], 0b110), (false, 2));
         assert_eq!(visit([2, 2], 0b111), (true, 0));
         assert!(visited.contains(&[1, 2]) && visited.contains(&[2, 2]) && !visited.contains(&[2, 1]));

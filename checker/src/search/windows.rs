@@ -8,7 +8,7 @@ use crate::parts::{Interval, NEVER, Operation, Part};
 use crate::spec::Spec;
 
 /// Per front, the operations around it.
-pub(crate) struct FrontWindows {
+pub(crate) struct ConcurrencyWindows {
     /// The answered operations that were open at each front's return, itself first, in the order of
     /// their returns.
     open: FlatLists,
@@ -35,7 +35,10 @@ impl FlatLists {
 
     /// Ends the list that `items` were added to.
     fn end(&mut self) {
-        self.starts.push(u32::try_from(self.items.len()).expect("the windows hold fewer than 2^32 entries"));
+        self.starts.push(
+            u32::try_from(self.items.len())
+                .expect("the flattened lists should hold fewer than 2^32 items in total"),
+        );
     }
 
     fn get(&self, list: usize) -> &[u32] {
@@ -43,7 +46,7 @@ impl FlatLists {
     }
 }
 
-impl FrontWindows {
+impl ConcurrencyWindows {
     pub(crate) fn new<S: Spec>(part: &Part<'_, S>) -> Self {
         let range = |o: &Operation<'_, S::Op, S::Ret>| {
             let indices = S::keys(o.op).indices(&part.keys);
@@ -70,7 +73,8 @@ impl FrontWindows {
             previous_equal,
             widest: 0,
         };
-        // Operations of unknown outcome stay open, and may tie keys together.
+        // An operation of unknown outcome is concurrent with everything after its invocation. Collect those that touch
+        // several keys, because they make operations on these keys depend on each other.
         let is_tie = |(_, (from, to)): &(usize, (u32, u32))| to - from > 1;
         let unknown_ranges = ranges.iter().flat_map(|ranges| ranges[answered..].iter().copied());
         let ties: Vec<(usize, (u32, u32))> = unknown_ranges.enumerate().filter(is_tie).collect();
@@ -81,7 +85,7 @@ impl FrontWindows {
             }
             assert!(
                 now_open[0] as usize == front,
-                "the front must be the first open operation in return order"
+                "the operation that returns next must be first in the list of open operations"
             );
             let optional = unknown.partition_point(|o| o.call < operation.end);
             if let (Some(focus), Some(ranges)) = (&mut windows.focus, &ranges) {
@@ -138,7 +142,7 @@ pub(crate) fn equal_predecessors<S: Spec>(part: &Part<'_, S>) -> Vec<Option<u32>
         hasher.finish()
     };
     let hashes: Vec<u64> = unknown.iter().map(hash).collect();
-    // Each class of equal operations is represented by its latest member.
+    // Group identical operations. `kinds` finds an operation's group, and `last` holds each group's latest member.
     let mut kinds = IndexTable::new();
     let mut last: Vec<u32> = Vec::new();
     let mut equal_predecessors = Vec::with_capacity(unknown.len());
@@ -160,7 +164,8 @@ pub(crate) fn pairs(intervals: &[Interval], max: u64) -> u64 {
     let answered = &intervals[..intervals.partition_point(|interval| interval.end != NEVER)];
     let mut pairs = 0;
     for (at, interval) in answered.iter().enumerate() {
-        // The operations that returned while it was open directly precede it, so this takes one step per pair.
+        // `answered` is sorted by return, so the earlier operations that overlap this one come directly before it. The
+        // backward scan can stop at the first operation that does not overlap.
         let earlier = answered[..at].iter().rev().take_while(|earlier| earlier.end > interval.call);
         pairs += 1 + earlier.count() as u64;
         if pairs > max {
@@ -191,16 +196,16 @@ mod tests {
     use contract::kv::{Op, Ret};
     use contract::{ClientId, History, Time};
 
-    use super::{FrontWindows, equal_predecessors, pairs, reach};
+    use super::{ConcurrencyWindows, equal_predecessors, pairs, reach};
     use crate::generate::Draw;
     use crate::models::kv::Kv;
     use crate::parts::{Interval, NEVER, Part, operations};
 
     #[test]
-    fn concurrent_pairs_match_brute_force_count() {
+    fn count_of_concurrent_operation_pairs_matches_brute_force() {
         let mut draw = Draw(3);
         for answered in 0..40 {
-            // Returns are sorted. Calls are even and returns are odd, so a call never ties with a return.
+            // Generate intervals in return order. Calls get even times and returns get odd times, so they never tie.
             let interval = |at: u32| Interval { call: 2 * draw.below(50 * at + 1), end: 100 * at + 1 };
             let mut intervals: Vec<Interval> = (0..answered).map(interval).collect();
             let is_pair = |a: &Interval, b: &Interval| a.call < b.end && b.call < a.end;
@@ -216,14 +221,18 @@ mod tests {
     }
 
     #[test]
-    fn reach_covers_transitively_overlapping_ranges() {
+    fn key_range_grows_to_cover_transitively_overlapping_ranges() {
         assert_eq!(reach((3, 5), [(4, 7), (7, 9), (6, 8), (0, 3), (12, 13)].into_iter()), (3, 9));
         assert_eq!(reach((3, 5), [(2, 4), (0, 1), (1, 3), (5, 6)].into_iter()), (1, 5));
-        assert_eq!(reach((3, 5), [(0, 3), (5, 8)].into_iter()), (3, 5), "adjacent ranges do not overlap");
+        assert_eq!(
+            reach((3, 5), [(0, 3), (5, 8)].into_iter()),
+            (3, 5),
+            "adjacent ranges should not be merged"
+        );
     }
 
     #[test]
-    fn equal_unknown_writes_link_to_their_predecessor() {
+    fn unanswered_write_links_to_the_previous_identical_write() {
         let mut history = History::<Op, Ret>::default();
         for (client, value) in (1..).zip(["a", "b", "a", "a", "b", "c"]) {
             history.invoke(Time(1), ClientId(client), Op::Put { key: "k".into(), value: value.into() });
@@ -235,7 +244,7 @@ mod tests {
         );
         let expected = [None, None, Some(0), Some(2), Some(1), None];
         assert_eq!(equal_predecessors(&part), expected);
-        let windows = FrontWindows::new(&part);
+        let windows = ConcurrencyWindows::new(&part);
         assert_eq!(
             [0, 1, 2, 3, 4, 5].map(|index| windows.previous_equal(index)),
             expected.map(|previous_equal| previous_equal.map(|at| at as usize))

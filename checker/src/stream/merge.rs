@@ -16,8 +16,9 @@ pub(crate) fn merge_configurations<S: Spec>(
     mut reached: Vec<PrefixConfiguration<S>>,
     most: usize,
 ) -> Vec<PrefixConfiguration<S>> {
-    // Compare sets as numbers, newest operation first, so that subsets precede their supersets. This also favours
-    // configurations that use old operations, which are the least likely to be observed later.
+    // Sort by the bit set `used`, read as one large number, so that a subset comes before its supersets. The sort also
+    // puts first the configurations that used only old writes of unknown outcome. Those are the best to keep, because
+    // later reads are more likely to need the recent writes.
     reached.sort_by(|a, b| {
         let newest_first = || a.used.iter().rev().cmp(b.used.iter().rev());
         a.is_merged.cmp(&b.is_merged).then_with(newest_first)
@@ -66,23 +67,24 @@ mod tests {
     }
 
     #[test]
-    fn excess_configurations_merge_per_state() {
+    fn configurations_over_the_limit_are_merged_into_one_per_state() {
         let all = [("a", 0b110), ("a", 0b010), ("a", 0b001), ("a", 0b111), ("a", 0b1100), ("b", 0b100)];
         let all = all.map(|(value, used)| reached(value, used, false));
         let kept = merge_configurations(all.to_vec(), 1);
         let expected = [("a", 0b001, false), ("b", 0b100, false), ("a", 0b000, true)];
         assert_eq!(kept, expected.map(|(value, used, is_merged)| reached(value, used, is_merged)));
-        // With a limit of three, no merge is needed. Supersets are still dropped.
+        // With a limit of three, nothing is merged. A configuration is still dropped if its set of used operations is a
+        // superset of another's.
         let kept = merge_configurations(all.to_vec(), 3);
         let expected = [("a", 0b001), ("a", 0b010), ("b", 0b100), ("a", 0b1100)];
         assert_eq!(kept, expected.map(|(value, used)| reached(value, used, false)));
     }
 
     #[test]
-    fn merged_configurations_stay_merged() {
+    fn merging_already_merged_configurations_keeps_them_marked_as_merged() {
         let kept = merge_configurations(vec![reached("a", 0b11, true), reached("a", 0b110, true)], 16);
         assert_eq!(kept, [reached("a", 0b10, true)]);
-        // An unmerged configuration that dominates a merged one replaces it.
+        // A merged configuration is dropped if an unmerged one has the same state and used a subset of its operations.
         let kept = merge_configurations(vec![reached("a", 0b11, true), reached("a", 0b10, false)], 16);
         assert_eq!(kept, [reached("a", 0b10, false)]);
     }

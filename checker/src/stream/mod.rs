@@ -62,7 +62,7 @@ use self::merge::merge_configurations;
 use crate::explain::Violation;
 use crate::judge::{Budget, Exhausted, Resource, Verdict};
 use crate::linearizability::{ResumableSearch, Status};
-use crate::parts::{Continuation, Malformed, NEVER, Operation, Part, single_keys};
+use crate::parts::{HistoryContinuation, Malformed, NEVER, Operation, Part, single_keys};
 use crate::search::just_in_time::{JustInTimeSearch, PrefixConfiguration};
 use crate::spec::{Keys, RegisterOp, Spec};
 
@@ -81,7 +81,7 @@ pub struct Stream<S: Spec> {
     configurations: usize,
     is_whole: bool,
     /// One channel per key, or a single one under `None` if all keys are judged together.
-    channels: BTreeMap<Option<S::Key>, Channel<S>>,
+    channels: BTreeMap<Option<S::Key>, KeyStreamState<S>>,
     /// Per client, its open operation and that operation's key.
     awaited: BTreeMap<ClientId, (OpId, Option<S::Key>)>,
     events: u64,
@@ -92,7 +92,7 @@ pub struct Stream<S: Spec> {
 }
 
 /// The stream's state for one key.
-struct Channel<S: Spec> {
+struct KeyStreamState<S: Spec> {
     /// In order of return.
     answered: Vec<BufferedOperation<S>>,
     /// The operations of unknown outcome, in invocation order.
@@ -151,7 +151,7 @@ where
     /// shorter ones more time.
     #[must_use]
     pub fn with_stretch(self, operations: usize) -> Self {
-        assert!(operations > 0, "a stretch needs at least one operation");
+        assert!(operations > 0, "the stream must check at least one operation at a time");
         Self { stretch: operations, ..self }
     }
 
@@ -207,7 +207,8 @@ where
                     end: u64::MAX,
                 };
                 let (initial, due) = (&self.initial, self.stretch);
-                let channel = self.channels.entry(key.clone()).or_insert_with(|| Channel::new(initial, due));
+                let channel =
+                    self.channels.entry(key.clone()).or_insert_with(|| KeyStreamState::new(initial, due));
                 channel.open.insert(op, recorded);
                 self.awaited.insert(client, (op, key));
                 Ok(None)
@@ -216,7 +217,10 @@ where
                 let Some((_, key)) = self.awaited.get(&client).filter(|(open, _)| *open == op) else {
                     return Err(Malformed::NotAwaited { event: index, client, op });
                 };
-                let channel = self.channels.get_mut(key).expect("the invocation created its key's channel");
+                let channel = self
+                    .channels
+                    .get_mut(key)
+                    .expect("the key's state should exist since the operation was invoked");
                 channel.complete(op, event.time, at, outcome);
                 let violation =
                     if channel.answered.len() >= channel.due { self.judge(&key.clone(), true) } else { None };
@@ -230,7 +234,8 @@ where
     pub fn finish(mut self) -> Verdict {
         let keys: Vec<Option<S::Key>> = self.channels.keys().cloned().collect();
         for key in keys {
-            let channel = self.channels.get_mut(&key).expect("the key was taken from the map of channels");
+            let channel =
+                self.channels.get_mut(&key).expect("a key listed by the map should still be in the map");
             for recorded in std::mem::take(&mut channel.open).into_values() {
                 channel.add_optional(recorded);
             }
@@ -251,8 +256,10 @@ where
 
     /// Judges as much of a key's history as possible.
     fn judge(&mut self, key: &Option<S::Key>, goes_on: bool) -> Option<Violation> {
-        let channel = self.channels.get_mut(key).expect("a key is judged only after its channel is created");
-        // A stretch of this key ran out of steps, so its configurations are unknown and no later stretch can be judged.
+        let channel =
+            self.channels.get_mut(key).expect("a key's state should exist before the key is checked");
+        // An earlier check of this key ran out of budget. The key's possible states are therefore unknown, and its
+        // later operations cannot be checked.
         if channel.is_exhausted {
             channel.answered.clear();
             return None;
@@ -260,9 +267,9 @@ where
         let first_open = channel.open.values().map(|recorded| recorded.call).min().unwrap_or(u64::MAX);
         let complete = channel.answered.partition_point(|recorded| recorded.end < first_open);
         let (cut, continuation) = match (goes_on, key) {
-            (false, _) => (complete, Continuation::None),
+            (false, _) => (complete, HistoryContinuation::None),
             (true, Some(_)) if !channel.optional.is_empty() => channel.cut(complete),
-            (true, _) => (complete, Continuation::Open),
+            (true, _) => (complete, HistoryContinuation::Open),
         };
         let operations = self.operations as usize;
         let mut left = cut;
@@ -289,7 +296,8 @@ where
                 };
             self.exhausted = self.exhausted.or(exhausted);
         }
-        // Do not retry after every return while an operation stays open.
+        // Wait for `self.stretch` more returns before the next check. Otherwise one long-running operation, which
+        // blocks the check, would cause a futile retry after every return.
         channel.due = channel.answered.len() + self.stretch;
         None
     }
@@ -301,7 +309,7 @@ enum StopReason {
     Exhausted { steps: u64, linearized: usize },
 }
 
-impl<S: Spec> Channel<S>
+impl<S: Spec> KeyStreamState<S>
 where
     S::Op: Clone,
     S::Ret: Clone,
@@ -324,7 +332,8 @@ where
     }
 
     fn complete(&mut self, op: OpId, now: Time, at: u64, outcome: &Outcome<S::Ret>) {
-        let mut recorded = self.open.remove(&op).expect("an awaited operation must be open in its channel");
+        let mut recorded =
+            self.open.remove(&op).expect("a pending operation must be in its key's list of open operations");
         match outcome {
             Outcome::Ok(ret) => {
                 (recorded.ret, recorded.returned, recorded.end) = (Some(ret.clone()), now, at);
@@ -351,7 +360,7 @@ where
     ///
     /// It prefers to cut before the last complete operation that reads or replaces the key's whole content. No later
     /// operation can be the first to observe a write before that cut.
-    fn cut(&self, complete: usize) -> (usize, Continuation) {
+    fn cut(&self, complete: usize) -> (usize, HistoryContinuation) {
         let shows_or_replaces = |recorded: &&BufferedOperation<S>| {
             let known = S::register_op(&recorded.op, recorded.ret.as_ref());
             matches!(known, Some(RegisterOp::Read(_) | RegisterOp::Write(_) | RegisterOp::Swap { .. }))
@@ -359,8 +368,13 @@ where
         let last =
             self.answered[..complete].iter().filter(shows_or_replaces).map(|recorded| recorded.call).max();
         let settled = last.map_or(0, |call| self.answered.partition_point(|recorded| recorded.end < call));
-        // If no such operation is recent, judge everything with an open future.
-        if settled * 2 < complete { (complete, Continuation::Open) } else { (settled, Continuation::Settled) }
+        // If that cut would cover less than half of the `complete` operations, check all of them instead. The check
+        // must then allow for later reads of their writes (`HistoryContinuation::Open`).
+        if settled * 2 < complete {
+            (complete, HistoryContinuation::Open)
+        } else {
+            (settled, HistoryContinuation::Settled)
+        }
     }
 
     /// Judges the first `cut` operations and forgets them.
@@ -368,7 +382,7 @@ where
         &mut self,
         keys: Vec<S::Key>,
         cut: usize,
-        continuation: Continuation,
+        continuation: HistoryContinuation,
         budget: u64,
     ) -> Result<u64, StopReason> {
         let starts = std::mem::take(&mut self.reached);
@@ -404,13 +418,13 @@ where
         Ok(steps)
     }
 
-    fn part(&self, keys: Vec<S::Key>, continuation: Continuation) -> Part<'_, S> {
+    fn part(&self, keys: Vec<S::Key>, continuation: HistoryContinuation) -> Part<'_, S> {
         let base = self.answered.iter().map(|recorded| recorded.call).min().unwrap_or(0);
         let near = |moment: u64| match moment {
             u64::MAX => NEVER,
-            // Earlier events are clamped to just before the stretch.
+            // Renumber events relative to `base`, from 1. Every event before `base` gets the number 0.
             _ => u32::try_from((moment + 1).saturating_sub(base))
-                .expect("a stretch spans fewer than 2^32 events"),
+                .expect("the buffered operations should span fewer than 2^32 events"),
         };
         let operation = |recorded: &'_ BufferedOperation<S>| (near(recorded.call), near(recorded.end));
         let mut operations = Vec::with_capacity(self.answered.len() + self.optional.len());
@@ -471,7 +485,7 @@ mod tests {
     use super::{is_in, set_of, with_gap, without};
 
     #[test]
-    fn inserting_and_removing_a_bit_shifts_the_set() {
+    fn inserting_or_removing_a_bit_shifts_the_higher_bits() {
         let members = [0, 3, 62, 63, 64, 65, 127, 128, 130];
         let indices = |set: &[u64]| (0..300).filter(|index| is_in(set, *index)).collect::<Vec<usize>>();
         let set = set_of(131, |index| members.contains(&index));

@@ -17,14 +17,14 @@ const CLOCKS_MAX: usize = 1 << 25;
 
 /// An operation's line and its position in that line, counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct LinePosition {
+pub(super) struct ProgramOrderPosition {
     pub(super) line: u32,
     pub(super) nth: u32,
 }
 
 /// The operations in their lines.
 pub(super) struct ProgramOrder {
-    pub(super) positions: Vec<LinePosition>,
+    pub(super) positions: Vec<ProgramOrderPosition>,
     /// Per operation, its direct predecessor in its client's order.
     pub(super) own_before: Vec<Option<u32>>,
     /// One line per client with answered operations, then one per operation of unknown outcome.
@@ -38,7 +38,7 @@ impl ProgramOrder {
         let by_call = sorting::sorted(&operations.iter().map(|o| o.call).collect::<Vec<u32>>());
         let mut line_of = vec![None; 1 + operations.iter().map(|o| o.client.0 as usize).max().unwrap_or(0)];
         let mut this = Self {
-            positions: vec![LinePosition { line: 0, nth: 0 }; operations.len()],
+            positions: vec![ProgramOrderPosition { line: 0, nth: 0 }; operations.len()],
             own_before: vec![None; operations.len()],
             lines: Vec::new(),
             clients: 0,
@@ -69,7 +69,8 @@ impl ProgramOrder {
 
     fn add(&mut self, at: u32, line: usize) {
         self.lines[line].push(at);
-        self.positions[at as usize] = LinePosition { line: line as u32, nth: self.lines[line].len() as u32 };
+        self.positions[at as usize] =
+            ProgramOrderPosition { line: line as u32, nth: self.lines[line].len() as u32 };
     }
 }
 
@@ -84,40 +85,44 @@ pub(super) enum EdgeCause {
     Between { reader: u32, source: Option<u32>, other: u32 },
 }
 
-/// The result of the derivation.
-pub(super) enum Derivation {
+/// The result of deriving which operations must precede which.
+pub(super) enum PrecedenceResult {
     /// There is no contradiction.
-    Clocks(Clocks),
+    VectorClocks(VectorClocks),
     /// There is no order. Holds one edge of a cycle.
     Cycle(EdgeCause, u32, u32),
 }
 
 /// Per operation and line, how many operations of the line come no later.
-pub(super) struct Clocks {
+pub(super) struct VectorClocks {
     width: usize,
     numbers: Vec<u32>,
 }
 
-impl Clocks {
+impl VectorClocks {
     pub(super) fn of(&self, at: u32) -> &[u32] {
         &self.numbers[at as usize * self.width..][..self.width]
     }
 
     fn is_before(&self, lines: &ProgramOrder, a: u32, b: u32) -> bool {
-        let LinePosition { line, nth } = lines.positions[a as usize];
+        let ProgramOrderPosition { line, nth } = lines.positions[a as usize];
         self.of(b)[line as usize] >= nth
     }
 }
 
 /// The version that one read saw of one key.
-struct Observation {
+struct ObservedVersion {
     key: usize,
     reader: u32,
     source: Option<u32>,
 }
 
 /// Derives all constraints, or as many as about `steps` steps allow. `None` if that takes too much memory.
-pub(super) fn derive(lines: &ProgramOrder, keys: &[KeyAccesses], steps: &mut u64) -> Option<Derivation> {
+pub(super) fn derive(
+    lines: &ProgramOrder,
+    keys: &[KeyAccesses],
+    steps: &mut u64,
+) -> Option<PrecedenceResult> {
     let (count, width) = (lines.positions.len(), lines.lines.len());
     if count.saturating_mul(width) > CLOCKS_MAX {
         return None;
@@ -128,7 +133,7 @@ pub(super) fn derive(lines: &ProgramOrder, keys: &[KeyAccesses], steps: &mut u64
     for at in 0..count as u32 {
         before[at as usize].extend(lines.own_before[at as usize].map(|own| (own, EdgeCause::Own)));
     }
-    for Observation { reader, source, .. } in &observations {
+    for ObservedVersion { reader, source, .. } in &observations {
         before[*reader as usize].extend(source.map(|source| (source, EdgeCause::Seen)));
     }
     loop {
@@ -144,19 +149,23 @@ pub(super) fn derive(lines: &ProgramOrder, keys: &[KeyAccesses], steps: &mut u64
             }
         }
         if !is_new {
-            return Some(Derivation::Clocks(clocks));
+            return Some(PrecedenceResult::VectorClocks(clocks));
         }
     }
 }
 
 /// Returns the reads' observations, the writes that certainly happened (per key and line, in order), and whether each
 /// operation certainly happened.
-fn facts(lines: &ProgramOrder, keys: &[KeyAccesses]) -> (Vec<Observation>, Vec<Vec<Vec<u32>>>, Vec<bool>) {
+fn facts(
+    lines: &ProgramOrder,
+    keys: &[KeyAccesses],
+) -> (Vec<ObservedVersion>, Vec<Vec<Vec<u32>>>, Vec<bool>) {
     let is_answered = |at: usize| (lines.positions[at].line as usize) < lines.clients;
     let mut is_certain: Vec<bool> = (0..lines.positions.len()).map(is_answered).collect();
     let source =
         |accesses: &KeyAccesses, saw: u32| (saw != START).then(|| accesses.list[saw as usize - 1].at as u32);
-    // An operation of unknown outcome certainly happened if a certain operation observed its write. Follow such chains.
+    // An operation of unknown outcome must have happened if its write was observed by an operation that is known to
+    // have happened. Apply this rule transitively.
     for accesses in keys {
         let mut open: Vec<usize> =
             (0..accesses.list.len()).filter(|index| is_answered(accesses.list[*index].at)).collect();
@@ -178,7 +187,7 @@ fn facts(lines: &ProgramOrder, keys: &[KeyAccesses]) -> (Vec<Observation>, Vec<V
                 by_line[lines.positions[access.at].line as usize].push(at);
             }
             if let Some(saw) = access.saw {
-                observations.push(Observation { key, reader: at, source: source(accesses, saw) });
+                observations.push(ObservedVersion { key, reader: at, source: source(accesses, saw) });
             }
         }
         by_line.retain(|line| !line.is_empty());
@@ -190,12 +199,12 @@ fn facts(lines: &ProgramOrder, keys: &[KeyAccesses]) -> (Vec<Observation>, Vec<V
 /// Adds the constraints that one read implies for the writes of one line. Returns whether any is new.
 fn follow(
     lines: &ProgramOrder,
-    clocks: &Clocks,
-    observation: &Observation,
+    clocks: &VectorClocks,
+    observation: &ObservedVersion,
     writes: &[u32],
     before: &mut [Vec<(u32, EdgeCause)>],
 ) -> bool {
-    let Observation { reader, source, .. } = *observation;
+    let ObservedVersion { reader, source, .. } = *observation;
     let mut is_new = false;
     let mut add = |older: u32, newer: u32, other: u32| {
         if older != newer && !clocks.is_before(lines, older, newer) {
@@ -219,7 +228,11 @@ fn follow(
 }
 
 /// The clocks, unless the operations that certainly happened have no order.
-fn clocks(lines: &ProgramOrder, before: &[Vec<(u32, EdgeCause)>], is_certain: &[bool]) -> Option<Clocks> {
+fn clocks(
+    lines: &ProgramOrder,
+    before: &[Vec<(u32, EdgeCause)>],
+    is_certain: &[bool],
+) -> Option<VectorClocks> {
     let (count, width) = (before.len(), lines.lines.len());
     let mut waits: Vec<u32> = before.iter().map(|before| before.len() as u32).collect();
     let mut after: Vec<Vec<u32>> = vec![Vec::new(); count];
@@ -239,10 +252,10 @@ fn clocks(lines: &ProgramOrder, before: &[Vec<(u32, EdgeCause)>], is_certain: &[
             }
         }
         if is_certain[at as usize] {
-            let LinePosition { line, nth } = lines.positions[at as usize];
+            let ProgramOrderPosition { line, nth } = lines.positions[at as usize];
             assert!(
                 numbers[own + line as usize] < nth,
-                "an operation's predecessors must not include a later operation of its line"
+                "an operation must not be ordered after a later operation of the same client"
             );
             numbers[own + line as usize] = nth;
         }
@@ -253,11 +266,11 @@ fn clocks(lines: &ProgramOrder, before: &[Vec<(u32, EdgeCause)>], is_certain: &[
             }
         }
     }
-    (done == count).then_some(Clocks { width, numbers })
+    (done == count).then_some(VectorClocks { width, numbers })
 }
 
 /// The most informative edge on a cycle.
-fn cycle(before: &[Vec<(u32, EdgeCause)>]) -> Derivation {
+fn cycle(before: &[Vec<(u32, EdgeCause)>]) -> PrecedenceResult {
     let mut order = PrecedenceGraph::new(before.len());
     for (newer, before) in before.iter().enumerate() {
         before.iter().for_each(|(older, why)| order.claim(*older, newer as u32, *why));
@@ -270,5 +283,5 @@ fn cycle(before: &[Vec<(u32, EdgeCause)>]) -> Derivation {
     let contradicted = order.contradicted();
     let (older, newer, why) =
         contradicted.into_iter().min_by_key(says).expect("a graph without a topological order has a cycle");
-    Derivation::Cycle(why, older, newer)
+    PrecedenceResult::Cycle(why, older, newer)
 }

@@ -16,12 +16,12 @@
 use contract::{History, OpId};
 
 use super::Consistency;
-use super::precedence::{self, Clocks, Derivation, EdgeCause, ProgramOrder};
+use super::precedence::{self, EdgeCause, PrecedenceResult, ProgramOrder, VectorClocks};
 use super::versions::{KeyAccesses, by_key};
 use crate::explain::{Violation, describe, short};
 use crate::judge::{self, Budget, Exhausted, Resource, STATE_BYTES_MAX, Verdict};
 use crate::parts::{DisplayOperation, Malformed, Operation, Part, operations, single_keys};
-use crate::search::visited::{Configurations, ELEMENTS_PER_STEP, StateStore};
+use crate::search::visited::{ELEMENTS_PER_STEP, StateStore, VisitedConfigurations};
 use crate::spec::{Helpers, Reason, Spec};
 
 pub(super) fn judge<S: Spec>(
@@ -29,7 +29,8 @@ pub(super) fn judge<S: Spec>(
     initial: &S,
     budget: Budget,
 ) -> Result<Verdict, Malformed> {
-    // Spend at most a quarter of the budget on linearizability.
+    // Linearizability implies sequential consistency and is faster to check. Try it first, with a quarter of the
+    // budget.
     if judge::judge(history, initial, Budget { steps: budget.steps / 4 })? == Verdict::Ok {
         return Ok(Verdict::Ok);
     }
@@ -47,16 +48,16 @@ pub(super) fn judge<S: Spec>(
             return Ok(violation::<S>(&all, at, reason));
         }
         match precedence::derive(&lines, &keys, &mut steps) {
-            Some(Derivation::Cycle(why, older, newer)) => {
+            Some(PrecedenceResult::Cycle(why, older, newer)) => {
                 let (failing, reason) = reason(&shown, why, older as usize, newer as usize);
                 return Ok(violation::<S>(&all, failing, reason));
             }
-            Some(Derivation::Clocks(found)) => clocks = Some(found),
+            Some(PrecedenceResult::VectorClocks(found)) => clocks = Some(found),
             None => {}
         }
     }
     let part = whole::<S>(&all);
-    let mut search = Search::new(&part, initial, &lines, clocks);
+    let mut search = SequentialOrderSearch::new(&part, initial, &lines, clocks);
     Ok(match search.run(steps) {
         SearchResult::Ordered => Verdict::Ok,
         SearchResult::None => {
@@ -129,18 +130,18 @@ enum SearchResult {
     Exhausted(Resource),
 }
 
-struct Search<'p, 'h, S: Spec> {
+struct SequentialOrderSearch<'p, 'h, S: Spec> {
     part: &'p Part<'h, S>,
     lines: &'p ProgramOrder,
-    clocks: Option<Clocks>,
+    clocks: Option<VectorClocks>,
     helpers: Vec<Option<Box<Helpers>>>,
     states: StateStore<S>,
     bytes: u64,
-    visited: Configurations,
+    visited: VisitedConfigurations,
     /// Per line, how many of its operations are placed.
     placed: Vec<u32>,
     used: Vec<u64>,
-    path: Vec<Placement>,
+    path: Vec<PlacedOperation>,
     at: SearchPosition,
     answered: usize,
     longest: usize,
@@ -154,12 +155,12 @@ struct Search<'p, 'h, S: Spec> {
 struct SearchPosition {
     state: u32,
     target: Option<u32>,
-    next: Choice,
+    next: NextCandidate,
 }
 
 /// What is tried next: the next operation of each client, the reads first; then helpers.
 #[derive(Clone, Copy)]
-enum Choice {
+enum NextCandidate {
     Read(u32),
     Write(u32),
     Helper(u32, u32),
@@ -169,13 +170,18 @@ enum Choice {
 }
 
 #[derive(Clone, Copy)]
-struct Placement {
+struct PlacedOperation {
     operation: u32,
     before: SearchPosition,
 }
 
-impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
-    fn new(part: &'p Part<'h, S>, initial: &S, lines: &'p ProgramOrder, clocks: Option<Clocks>) -> Self {
+impl<'p, 'h, S: Spec> SequentialOrderSearch<'p, 'h, S> {
+    fn new(
+        part: &'p Part<'h, S>,
+        initial: &S,
+        lines: &'p ProgramOrder,
+        clocks: Option<VectorClocks>,
+    ) -> Self {
         let optional = part.operations.len() - part.answered;
         let width = 1 + lines.clients.div_ceil(2);
         let mut states = StateStore::new();
@@ -187,11 +193,11 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
             helpers: vec![None; part.answered],
             states,
             bytes: 0,
-            visited: Configurations::new(width, optional.div_ceil(64)),
+            visited: VisitedConfigurations::new(width, optional.div_ceil(64)),
             placed: vec![0; lines.lines.len()],
             used: vec![0; optional.div_ceil(64)],
             path: Vec::with_capacity(part.operations.len()),
-            at: SearchPosition { state, target: None, next: Choice::Read(0) },
+            at: SearchPosition { state, target: None, next: NextCandidate::Read(0) },
             answered: 0,
             longest: 0,
             stuck: (0, None),
@@ -224,7 +230,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     /// The next operation of a client, if all its predecessors are placed.
     fn head(&self, line: usize) -> Option<u32> {
         let at = *self.lines.lines[line].get(self.placed[line] as usize)?;
-        let is_ready = |clocks: &Clocks| {
+        let is_ready = |clocks: &VectorClocks| {
             let others = clocks.of(at).iter().zip(&self.placed).enumerate();
             others.into_iter().all(|(other, (needed, placed))| other == line || needed <= placed)
         };
@@ -249,43 +255,50 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn candidate(&mut self) -> Option<(u32, Option<u32>)> {
         loop {
             match self.at.next {
-                Choice::Read(line) if (line as usize) < self.lines.clients => {
-                    self.at.next = Choice::Read(line + 1);
+                NextCandidate::Read(line) if (line as usize) < self.lines.clients => {
+                    self.at.next = NextCandidate::Read(line + 1);
                     if let Some(at) = self.head(line as usize).filter(|at| self.is_read(*at)) {
                         return Some((at, None));
                     }
                 }
-                Choice::Read(_) => self.at.next = Choice::Write(0),
-                Choice::Write(nth) => {
+                NextCandidate::Read(_) => self.at.next = NextCandidate::Write(0),
+                NextCandidate::Write(nth) => {
                     if let Some(at) = self.writer(nth as usize) {
-                        self.at.next = Choice::Write(nth + 1);
+                        self.at.next = NextCandidate::Write(nth + 1);
                         return Some((at, None));
                     }
                     let no_helpers = self.part.answered == self.part.operations.len();
-                    self.at.next = if no_helpers { Choice::Nothing } else { Choice::Helper(0, 0) };
+                    self.at.next =
+                        if no_helpers { NextCandidate::Nothing } else { NextCandidate::Helper(0, 0) };
                 }
-                Choice::Helper(line, from) if (line as usize) < self.lines.clients => {
+                NextCandidate::Helper(line, from) if (line as usize) < self.lines.clients => {
                     let line_now = line as usize;
                     let target = self.lines.lines[line_now].get(self.placed[line_now] as usize).copied();
                     let helper = target.and_then(|target| Some((self.helper(target, from)?, target)));
                     if let Some(((helper, next), target)) = helper {
-                        self.at.next = Choice::Helper(line, next);
+                        self.at.next = NextCandidate::Helper(line, next);
                         return Some((helper, Some(target)));
                     }
-                    self.at.next = Choice::Helper(line + 1, 0);
+                    self.at.next = NextCandidate::Helper(line + 1, 0);
                 }
-                Choice::Helper(..) | Choice::Nothing => return None,
-                Choice::Target => {
-                    let target = self.at.target.expect("a helper was placed without a target");
-                    self.at.next = Choice::More(0);
+                NextCandidate::Helper(..) | NextCandidate::Nothing => return None,
+                NextCandidate::Target => {
+                    let target = self
+                        .at
+                        .target
+                        .expect("an unanswered operation was placed with no answered operation to enable");
+                    self.at.next = NextCandidate::More(0);
                     if self.head(self.lines.positions[target as usize].line as usize) == Some(target) {
                         return Some((target, None));
                     }
                 }
-                Choice::More(from) => {
-                    let target = self.at.target.expect("a helper was placed without a target");
+                NextCandidate::More(from) => {
+                    let target = self
+                        .at
+                        .target
+                        .expect("an unanswered operation was placed with no answered operation to enable");
                     let (helper, next) = self.helper(target, from)?;
-                    self.at.next = Choice::More(next);
+                    self.at.next = NextCandidate::More(next);
                     return Some((helper, Some(target)));
                 }
             }
@@ -321,7 +334,8 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn place(&mut self, operation: u32, target: Option<u32>) {
         self.steps += 1;
         let after = self.states.after(self.at.state, operation, &self.part.operations[operation as usize]);
-        // Charge for finding this candidate, which examined every client's next operation and its predecessors.
+        // Charge the budget for finding this operation. That took a check of every client's next operation and, with
+        // vector clocks, of each one's predecessors.
         let clients = self.lines.clients as u64;
         let asked = clients * if self.clocks.is_some() { clients } else { 1 };
         self.steps += self.states.extra_steps() + asked / (8 * ELEMENTS_PER_STEP);
@@ -330,14 +344,14 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
             return;
         }
         if target.is_none() && self.is_read(operation) {
-            self.at.next = Choice::Nothing;
+            self.at.next = NextCandidate::Nothing;
         }
-        self.path.push(Placement { operation, before: self.at });
+        self.path.push(PlacedOperation { operation, before: self.at });
         self.mark(operation as usize, true);
-        let next = if target.is_some() { Choice::Target } else { Choice::Read(0) };
+        let next = if target.is_some() { NextCandidate::Target } else { NextCandidate::Read(0) };
         self.at = SearchPosition { state: after, target, next };
         if self.answered < self.part.answered && !self.visit() {
-            self.at.next = Choice::Nothing;
+            self.at.next = NextCandidate::Nothing;
         }
     }
 
@@ -375,7 +389,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn first_left(&self) -> usize {
         let heads = (0..self.lines.clients)
             .filter_map(|line| self.lines.lines[line].get(self.placed[line] as usize).copied());
-        heads.min().expect("a stuck search has an unplaced answered operation") as usize
+        heads.min().expect("a failed search should leave at least one answered operation unordered") as usize
     }
 
     fn mark(&mut self, operation: usize, is_placed: bool) {

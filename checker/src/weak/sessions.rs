@@ -6,7 +6,7 @@
 
 use contract::{ClientId, History};
 
-use super::versions::{Access, KeyAccesses, PrecedenceGraph, START, Version, by_key};
+use super::versions::{KeyAccess, KeyAccesses, PrecedenceGraph, START, Version, by_key};
 use super::{Consistency, WeakError};
 use crate::collections::sorted_map::SortedMap;
 use crate::explain::{Violation, describe, format_time, short};
@@ -16,14 +16,14 @@ use crate::spec::{Reason, Spec};
 
 /// Why one version precedes another. `earlier` and `later` index the two accesses that imply it.
 #[derive(Clone, Copy)]
-struct Claim {
-    kind: ClaimKind,
+struct VersionOrderEvidence {
+    kind: VersionOrderRule,
     earlier: usize,
     later: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ClaimKind {
+enum VersionOrderRule {
     /// The initial version precedes every write.
     Start,
     /// The later operation found the version that the earlier one wrote.
@@ -58,7 +58,7 @@ pub(super) fn judge<S: Spec>(
             chosen.sort_unstable();
             let at = chosen
                 .binary_search(&accesses.list[failing].at)
-                .expect("the chosen operations include the failing one");
+                .expect("the operations in the report should include the failing operation");
             let part = Part::<S>::of(&operations, &chosen, vec![key.clone()]);
             first = Some((end, Violation::of_promise(guarantee.name(), &part, at, reason)));
         }
@@ -76,7 +76,7 @@ pub(super) fn judge<S: Spec>(
 /// One key under one guarantee.
 struct SessionCheck<'s, 'h> {
     operations: &'s [DisplayOperation<'h>],
-    accesses: &'s [Access],
+    accesses: &'s [KeyAccess],
     guarantee: Consistency,
     /// Operations that returned after this event are ignored, as are unanswered ones invoked after it.
     until: u32,
@@ -96,17 +96,18 @@ impl<'h> SessionCheck<'_, 'h> {
         if self.order().contradicted().is_empty() {
             return None;
         }
-        // Bisect for the first return that completes a contradiction. Later returns cannot remove it.
+        // Find the earliest return at which the history violates the guarantee. Binary search is valid, because later
+        // returns cannot undo a violation.
         let mut ends: Vec<u32> = (0..self.accesses.len()).map(|index| self.operation(index).end).collect();
         ends.sort_unstable();
         let is_fine = |end: &u32| SessionCheck { until: *end, ..*self }.order().contradicted().is_empty();
         let until = ends.get(ends.partition_point(is_fine)).copied().unwrap_or(NEVER);
         let order = SessionCheck { until, ..*self }.order();
         let contradicted = order.contradicted();
-        let worth = |(_, _, claim): &&(Version, Version, Claim)| {
+        let worth = |(_, _, claim): &&(Version, Version, VersionOrderEvidence)| {
             (
-                claim.kind == ClaimKind::Promised,
-                claim.kind == ClaimKind::Issued,
+                claim.kind == VersionOrderRule::Promised,
+                claim.kind == VersionOrderRule::Issued,
                 self.operation(claim.later).end,
             )
         };
@@ -116,7 +117,7 @@ impl<'h> SessionCheck<'_, 'h> {
     }
 
     /// All claims about the order of the versions.
-    fn order(&self) -> PrecedenceGraph<Claim> {
+    fn order(&self) -> PrecedenceGraph<VersionOrderEvidence> {
         let mut order = PrecedenceGraph::new(self.accesses.len() + 1);
         self.claim_what_always_holds(&mut order);
         match self.guarantee {
@@ -132,8 +133,8 @@ impl<'h> SessionCheck<'_, 'h> {
     }
 
     /// The accesses up to the event `until`.
-    fn accesses(&self) -> impl Iterator<Item = (usize, &Access)> {
-        let is_seen = |(index, _): &(usize, &Access)| {
+    fn accesses(&self) -> impl Iterator<Item = (usize, &KeyAccess)> {
+        let is_seen = |(index, _): &(usize, &KeyAccess)| {
             let operation = self.operation(*index);
             if operation.is_answered() { operation.end <= self.until } else { operation.call < self.until }
         };
@@ -148,14 +149,22 @@ impl<'h> SessionCheck<'_, 'h> {
         (version != START).then(|| self.operation(version as usize - 1))
     }
 
-    fn claim_what_always_holds(&self, order: &mut PrecedenceGraph<Claim>) {
+    fn claim_what_always_holds(&self, order: &mut PrecedenceGraph<VersionOrderEvidence>) {
         let mut last_write: SortedMap<ClientId, Option<usize>> = SortedMap::default();
         for (index, access) in self.accesses().filter(|(_, access)| access.writes) {
             let own = index as Version + 1;
-            order.claim(START, own, Claim { kind: ClaimKind::Start, earlier: index, later: index });
+            order.claim(
+                START,
+                own,
+                VersionOrderEvidence { kind: VersionOrderRule::Start, earlier: index, later: index },
+            );
             if let Some(found) = access.saw {
                 let earlier = found.saturating_sub(1) as usize;
-                order.claim(found, own, Claim { kind: ClaimKind::Built, earlier, later: index });
+                order.claim(
+                    found,
+                    own,
+                    VersionOrderEvidence { kind: VersionOrderRule::Built, earlier, later: index },
+                );
             }
             let operation = self.operation(index);
             let last_write = last_write.get_or_default(operation.client);
@@ -163,7 +172,7 @@ impl<'h> SessionCheck<'_, 'h> {
                 order.claim(
                     earlier as Version + 1,
                     own,
-                    Claim { kind: ClaimKind::Issued, earlier, later: index },
+                    VersionOrderEvidence { kind: VersionOrderRule::Issued, earlier, later: index },
                 );
             }
             if operation.is_answered() {
@@ -173,7 +182,11 @@ impl<'h> SessionCheck<'_, 'h> {
     }
 
     /// Claims that a client's later reads are no older, within each `group` of versions.
-    fn claim_reads(&self, order: &mut PrecedenceGraph<Claim>, group: impl Fn(Version) -> Option<ClientId>) {
+    fn claim_reads(
+        &self,
+        order: &mut PrecedenceGraph<VersionOrderEvidence>,
+        group: impl Fn(Version) -> Option<ClientId>,
+    ) {
         let mut last = SortedMap::<_, Option<(Version, usize)>>::default();
         for (index, saw) in self.reads() {
             let Some((older, earlier)) =
@@ -181,11 +194,15 @@ impl<'h> SessionCheck<'_, 'h> {
             else {
                 continue;
             };
-            order.claim(older, saw, Claim { kind: ClaimKind::Promised, earlier, later: index });
+            order.claim(
+                older,
+                saw,
+                VersionOrderEvidence { kind: VersionOrderRule::Promised, earlier, later: index },
+            );
         }
     }
 
-    fn claim_own_writes(&self, order: &mut PrecedenceGraph<Claim>) {
+    fn claim_own_writes(&self, order: &mut PrecedenceGraph<VersionOrderEvidence>) {
         let mut last_write: SortedMap<ClientId, Option<usize>> = SortedMap::default();
         for (index, access) in self.accesses() {
             let last_write = last_write.get_or_default(self.operation(index).client);
@@ -193,7 +210,7 @@ impl<'h> SessionCheck<'_, 'h> {
                 order.claim(
                     earlier as Version + 1,
                     saw,
-                    Claim { kind: ClaimKind::Promised, earlier, later: index },
+                    VersionOrderEvidence { kind: VersionOrderRule::Promised, earlier, later: index },
                 );
             }
             if access.writes && self.operation(index).is_answered() {
@@ -202,7 +219,7 @@ impl<'h> SessionCheck<'_, 'h> {
         }
     }
 
-    fn claim_writes_after_reads(&self, order: &mut PrecedenceGraph<Claim>) {
+    fn claim_writes_after_reads(&self, order: &mut PrecedenceGraph<VersionOrderEvidence>) {
         // Per client, the versions that it has read since its last answered write.
         let mut had_read: SortedMap<ClientId, Vec<(Version, usize)>> = SortedMap::default();
         // Per version and client, the index of the client's first read of that version.
@@ -213,7 +230,8 @@ impl<'h> SessionCheck<'_, 'h> {
             let had_read = had_read.get_or_default(client);
             if access.writes {
                 for (saw, earlier) in had_read.iter().copied() {
-                    let claim = Claim { kind: ClaimKind::Promised, earlier, later: index };
+                    let claim =
+                        VersionOrderEvidence { kind: VersionOrderRule::Promised, earlier, later: index };
                     order.claim(saw, index as Version + 1, claim);
                 }
                 if self.operation(index).is_answered() {
@@ -225,7 +243,8 @@ impl<'h> SessionCheck<'_, 'h> {
                 first_read[saw as usize].get_or_default(client).get_or_insert(index);
             }
         }
-        // Per reader and writer, the writer's latest write that the reader saw, and the index of that read.
+        // For each pair of a reading and a writing client: the latest write of the writer that the reader has seen, and
+        // the index of the read that saw it.
         let mut seen: SortedMap<ClientId, SortedMap<ClientId, Option<(usize, usize)>>> = SortedMap::default();
         for (index, saw) in self.reads() {
             let seen = seen.get_or_default(self.operation(index).client);
@@ -233,7 +252,8 @@ impl<'h> SessionCheck<'_, 'h> {
                 if let Some((write, earlier)) = *seen.get_or_default(*writer)
                     && first.is_some_and(|first| first < write)
                 {
-                    let claim = Claim { kind: ClaimKind::Promised, earlier, later: index };
+                    let claim =
+                        VersionOrderEvidence { kind: VersionOrderRule::Promised, earlier, later: index };
                     order.claim(write as Version + 1, saw, claim);
                 }
             }
@@ -248,16 +268,20 @@ impl<'h> SessionCheck<'_, 'h> {
 
     /// The answered reads, with the versions that they saw.
     fn reads(&self) -> impl Iterator<Item = (usize, Version)> {
-        let seen = |(index, access): (usize, &Access)| access.reads.then(|| Some((index, access.saw?)))?;
+        let seen = |(index, access): (usize, &KeyAccess)| access.reads.then(|| Some((index, access.saw?)))?;
         self.accesses().filter_map(seen)
     }
 
-    fn reason(&self, claim: &Claim, chain: &[(Version, Version, Claim)]) -> Reason {
+    fn reason(
+        &self,
+        claim: &VersionOrderEvidence,
+        chain: &[(Version, Version, VersionOrderEvidence)],
+    ) -> Reason {
         let (earlier, later) = (self.operation(claim.earlier), self.operation(claim.later));
         let kind = match (claim.kind, self.guarantee) {
-            (ClaimKind::Promised, Consistency::ReadYourWrites) => "own-write-missed",
-            (ClaimKind::Promised, Consistency::WritesFollowReads) => "overtaken",
-            (ClaimKind::Promised, _) => "went-back",
+            (VersionOrderRule::Promised, Consistency::ReadYourWrites) => "own-write-missed",
+            (VersionOrderRule::Promised, Consistency::WritesFollowReads) => "overtaken",
+            (VersionOrderRule::Promised, _) => "went-back",
             _ => "reordered",
         };
         let shows = match earlier.ret {
@@ -287,14 +311,16 @@ impl<'h> SessionCheck<'_, 'h> {
     }
 
     /// Why one version is older than another.
-    fn because(&self, claim: &Claim) -> String {
+    fn because(&self, claim: &VersionOrderEvidence) -> String {
         let (earlier, later) = (self.operation(claim.earlier), self.operation(claim.later));
         let client = later.client;
         match claim.kind {
-            ClaimKind::Start => "nothing is older than what was there at the start".to_owned(),
-            ClaimKind::Built => format!("{} by {client} replaced the older one", short(later.op)),
-            ClaimKind::Issued => format!("{client} invoked {} before {}", short(earlier.op), short(later.op)),
-            ClaimKind::Promised => {
+            VersionOrderRule::Start => "nothing is older than what was there at the start".to_owned(),
+            VersionOrderRule::Built => format!("{} by {client} replaced the older one", short(later.op)),
+            VersionOrderRule::Issued => {
+                format!("{client} invoked {} before {}", short(earlier.op), short(later.op))
+            }
+            VersionOrderRule::Promised => {
                 format!("{client} had seen them in that order by {}", format_time(later.returned))
             }
         }

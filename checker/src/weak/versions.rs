@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use crate::collections::sorting;
 use crate::parts::Operation;
-use crate::register::reads_from::{InternedOp, RegisterHistory, Source, sources};
+use crate::register::reads_from::{InternedOp, RegisterHistory, ValueSource, sources};
 use crate::spec::{Content, Keys, RegisterOp, Spec};
 
 /// A version: 0 is the initial one, and `n + 1` is the result of the key's operation at index `n`.
@@ -17,7 +17,7 @@ pub(super) const START: Version = 0;
 
 /// An operation on the key.
 #[derive(Clone, Copy)]
-pub(super) struct Access {
+pub(super) struct KeyAccess {
     /// Its index among all operations.
     pub(super) at: usize,
     /// The version that it saw, if unambiguous.
@@ -30,7 +30,7 @@ pub(super) struct Access {
 
 /// The accesses to a key, in invocation order.
 pub(super) struct KeyAccesses {
-    pub(super) list: Vec<Access>,
+    pub(super) list: Vec<KeyAccess>,
     /// The index of the first read of a value that no operation wrote.
     pub(super) from_nowhere: Option<usize>,
     /// Whether every read is unambiguous.
@@ -72,7 +72,7 @@ pub(super) fn by_key<'h, S: Spec>(
     keys.dedup();
     let mut touches: Vec<Vec<KeyEffect<'h>>> = vec![Vec::new(); keys.len()];
     for (key, touch) in single {
-        touches[keys.binary_search(key).expect("the sorted keys include every single-key operation's key")]
+        touches[keys.binary_search(key).expect("every operation's key should be in the sorted key list")]
             .push(touch);
     }
     for (at, call, touched, shown) in several {
@@ -100,28 +100,33 @@ impl KeyAccesses {
             Self { list: Vec::with_capacity(touches.len()), from_nowhere: None, is_certain: true };
         let (made, is_possible) = made(touches, &register.operations, &sources);
         let found = |content: u32| match sources[content as usize] {
-            Some(Source::Operation { before, .. }) => sources[before? as usize],
+            Some(ValueSource::Operation { before, .. }) => sources[before? as usize],
             _ => None,
         };
         for (index, touch) in touches.iter().enumerate() {
             let seen = match register.operations[index] {
                 InternedOp::Read(value) | InternedOp::Swap { old: value, .. } => {
-                    if is_possible[value as usize] { sources[value as usize] } else { Some(Source::Nowhere) }
+                    if is_possible[value as usize] {
+                        sources[value as usize]
+                    } else {
+                        Some(ValueSource::Nowhere)
+                    }
                 }
                 InternedOp::Append(_) => made[index].and_then(found),
                 InternedOp::Write(_) | InternedOp::Refused(_) => None,
             };
             let saw = match seen {
-                Some(Source::Start) => Some(START),
-                Some(Source::Operation { operation, .. }) => Some(operation + 1),
-                Some(Source::Nowhere) => {
-                    // An unanswered swap may not have happened, so its expected value needs no writer.
+                Some(ValueSource::Start) => Some(START),
+                Some(ValueSource::Operation { operation, .. }) => Some(operation + 1),
+                Some(ValueSource::Nowhere) => {
+                    // The value that this operation saw has no writer. That is a violation only if the operation was
+                    // answered, because an unanswered swap may never have happened.
                     if touch.is_answered {
                         accesses.from_nowhere.get_or_insert(index);
                     }
                     None
                 }
-                Some(Source::Several) => {
+                Some(ValueSource::Several) => {
                     accesses.is_certain = false;
                     None
                 }
@@ -130,7 +135,7 @@ impl KeyAccesses {
             let writes = !matches!(touch.op, RegisterOp::Read(_) | RegisterOp::Refused { .. });
             let reads =
                 touch.is_answered && matches!(touch.op, RegisterOp::Read(_) | RegisterOp::Swap { .. });
-            accesses.list.push(Access { at: touch.at, saw, reads, writes });
+            accesses.list.push(KeyAccess { at: touch.at, saw, reads, writes });
         }
         accesses
     }
@@ -141,30 +146,31 @@ impl KeyAccesses {
 fn made(
     touches: &[KeyEffect<'_>],
     operations: &[InternedOp],
-    sources: &[Option<Source>],
+    sources: &[Option<ValueSource>],
 ) -> (Vec<Option<u32>>, Vec<bool>) {
     let mut made = vec![None; touches.len()];
     let (mut is_asked, mut is_possible) = (vec![false; sources.len()], vec![true; sources.len()]);
     for (_, operation) in touches.iter().zip(operations).filter(|(touch, _)| touch.is_answered) {
         let (InternedOp::Read(seen) | InternedOp::Swap { old: seen, .. }) = *operation else { continue };
-        // Walk back to the initial content, or to one already visited.
+        // Follow the values that this value was derived from, back to the initial value. Stop early at a value that an
+        // earlier iteration has visited.
         let (mut contents, mut next) = (Vec::new(), Some(seen));
         while let Some(content) = next.filter(|content| !is_asked[*content as usize]) {
             is_asked[content as usize] = true;
             contents.push(content);
             next = match sources[content as usize] {
-                Some(Source::Operation { before, .. }) => before,
+                Some(ValueSource::Operation { before, .. }) => before,
                 _ => None,
             };
         }
         let mut fits = next.is_none_or(|content| is_possible[content as usize]);
         for content in contents.into_iter().rev() {
             fits &= match sources[content as usize] {
-                Some(Source::Operation { operation, .. }) => {
+                Some(ValueSource::Operation { operation, .. }) => {
                     *made[operation as usize].get_or_insert(content) == content
                 }
-                Some(Source::Nowhere) => false,
-                Some(Source::Start | Source::Several) | None => true,
+                Some(ValueSource::Nowhere) => false,
+                Some(ValueSource::Start | ValueSource::Several) | None => true,
             };
             is_possible[content as usize] = fits;
         }
@@ -279,7 +285,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_claims_on_a_cycle_are_contradicted() {
+    fn only_precedence_edges_on_a_cycle_are_reported_as_contradictions() {
         let mut order = PrecedenceGraph::new(6);
         for (older, newer) in [(0, 1), (1, 2), (2, 3), (3, 1), (3, 4), (5, 0), (2, 3)] {
             order.claim(older, newer, ());

@@ -90,8 +90,8 @@ impl Timeline {
         let Some(Blame { at, seen_after, culprits, .. }) = &self.blame else { return self.events.len() };
         let end = self.events.partition_point(|event| event.at <= *at);
         if culprits.is_empty() {
-            // A monitor fires before the replica's messages are recorded, so include the sends, losses and returns that
-            // follow.
+            // An invariant check fails in the middle of a replica's event, before that event's output is recorded. Also
+            // count the sends, losses and returns that directly follow.
             let seen = seen_after.saturating_sub(self.forgotten).min(end);
             let follows =
                 |event: &&Event| matches!(event.what, What::Send { .. } | What::Lose(..) | What::Return(_));

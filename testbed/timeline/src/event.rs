@@ -158,6 +158,10 @@ mod tests {
     /// Page faults on fresh memory are half the cost of recording, so events must stay small.
     #[test]
     fn event_fits_in_48_bytes() {
-        assert!(size_of::<super::Event>() <= 48, "an event takes {} bytes", size_of::<super::Event>());
+        assert!(
+            size_of::<super::Event>() <= 48,
+            "an event should fit in 48 bytes, but takes {}",
+            size_of::<super::Event>()
+        );
     }
 }

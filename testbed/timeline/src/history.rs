@@ -35,8 +35,8 @@ impl Timeline {
                 Kind::Fail => Outcome::Failed,
                 Kind::Info => Outcome::Unknown,
             };
-            // Null is a real answer to a read. For an operation with an argument, such as a write, null only means
-            // "done".
+            // For a read, a null result is a real answer and is shown. For an operation with an argument, such as a
+            // write, null only means "done" and is omitted.
             let has_answer = !with_value.remove(&client) || !value.is_null();
             timeline.complete(*time, client, outcome, has_answer.then(|| Rc::new(value.to_string()) as Text));
         }
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_history_keeps_culprits_and_witnesses() {
+    fn truncating_a_long_history_keeps_the_operations_named_in_the_failure() {
         let event = |line: usize| Record {
             line,
             time: Time(line as u64),
@@ -118,14 +118,14 @@ mod tests {
         let blame =
             Blame { culprits: vec![(150_000, String::new())], witnesses: vec![3], ..Blame::default() };
         let timeline = Timeline::of_history(&records, Some(blame));
-        let blame = timeline.blame.expect("the timeline should keep its blame");
+        let blame = timeline.blame.expect("the timeline should keep its failure report");
         let named: Vec<_> =
             blame.operations().map(|index| timeline.operations[index].text.to_string()).collect();
         assert_eq!(named, ["read(150000)", "read(3)"]);
         assert_eq!((timeline.operations.len(), blame.at), (OPERATIONS_MAX + 1, Time(300_001)));
         assert!(
             timeline.operations.iter().all(|operation| operation.client == ClientId(1)),
-            "successive processes should share one lane"
+            "processes that never overlap in time should get the same client id"
         );
     }
 }

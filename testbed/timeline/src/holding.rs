@@ -126,7 +126,7 @@ mod tests {
 
     /// Compares every sequence of four writes and truncations with a plain list.
     #[test]
-    fn run_length_terms_match_a_plain_list() {
+    fn run_length_encoded_log_terms_match_an_uncompressed_list() {
         for case in 0..15_u64.pow(4) {
             let (mut terms, mut list) = (Terms::default(), Vec::new());
             for step in (0..4).map(|digit| case / 15_u64.pow(digit) % 15) {

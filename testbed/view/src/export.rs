@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use timeline::{Event, Timeline, What};
 
 use crate::measures;
-use crate::messages::Messages;
+use crate::messages::SentMessages;
 use crate::words::phrase;
 
 /// Chrome's trace events, which Perfetto reads: a process for each node and client, and an arrow for each message.
@@ -36,13 +36,13 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
         (event["pid"], event["tid"], event["ts"]) = (pid.into(), pid.into(), micros(at).into());
         write!(out, ",\n{event}")
     };
-    let messages = Messages::of(timeline);
+    let messages = SentMessages::of(timeline);
     for (index, event) in timeline.events.iter().enumerate() {
         if let Some(traced) = trace_event(timeline, &messages, index) {
             write(event.who, event.at, traced)?;
         }
     }
-    // Faults can overlap without nesting. The format allows that only for asynchronous events (`b` and `e`).
+    // Faults can overlap partly. Chrome's trace format allows that only for asynchronous events (`b` and `e`).
     let faults = timeline.bands.iter().map(|band| (None, "fault", band.text.clone(), band.from, band.until));
     let operations = timeline.operations.iter().map(|operation| {
         let (text, until) =
@@ -60,7 +60,7 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
     out.write_all(b"\n]}\n")
 }
 
-fn trace_event(timeline: &Timeline, messages: &Messages<'_>, index: usize) -> Option<Value> {
+fn trace_event(timeline: &Timeline, messages: &SentMessages<'_>, index: usize) -> Option<Value> {
     let slice = || json!({ "ph": "X", "dur": 0, "cat": "event", "name": phrase(timeline, messages, index) });
     let flow = |id: u64, direction: &str| {
         let mut slice = slice();
@@ -92,7 +92,7 @@ fn trace_event(timeline: &Timeline, messages: &Messages<'_>, index: usize) -> Op
 /// If writing to `out` fails.
 pub fn shiviz(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
     type Clock = BTreeMap<Address, u64>;
-    let messages = Messages::of(timeline);
+    let messages = SentMessages::of(timeline);
     let (mut clocks, mut under_way) = (BTreeMap::<Address, Clock>::new(), BTreeMap::<u64, Clock>::new());
     for (index, Event { at, who, what }) in timeline.events.iter().enumerate() {
         let Some(who) = who.filter(|_| what.queue().is_none()) else {
@@ -112,7 +112,8 @@ pub fn shiviz(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
             _ => {}
         }
         let at = if timeline.counts_steps { format!("step {}:", at.0) } else { format!("at {at}") };
-        // Remove the line terminators that JavaScript's `.` does not match.
+        // The log's viewer parses each event with a JavaScript regex, whose `.` stops at line terminators. Replace them
+        // with spaces.
         let text = phrase(timeline, &messages, index).replace(['\n', '\r', '\u{2028}', '\u{2029}'], " ");
         let times: Vec<String> = clock.iter().map(|(host, time)| format!("\"{host}\":{time}")).collect();
         writeln!(out, "{at} {text}\n{who} {{{}}}", times.join(","))?;

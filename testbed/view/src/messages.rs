@@ -17,9 +17,9 @@ pub(crate) struct Message<'a> {
 }
 
 /// The messages, sorted by id.
-pub(crate) struct Messages<'a>(Vec<Message<'a>>);
+pub(crate) struct SentMessages<'a>(Vec<Message<'a>>);
 
-impl<'a> Messages<'a> {
+impl<'a> SentMessages<'a> {
     pub(crate) fn of(timeline: &'a Timeline) -> Self {
         let mut messages = Self(Vec::new());
         for (index, event) in timeline.events.iter().enumerate() {

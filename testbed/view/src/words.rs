@@ -4,13 +4,13 @@ use std::fmt::Display;
 
 use timeline::{Timeline, What};
 
-use crate::messages::Messages;
+use crate::messages::SentMessages;
 
 /// How many characters of a message, an operation or an answer a sentence quotes.
 const QUOTED_MAX: usize = 100;
 
 /// Describes the event at an index. The text follows the name of its node or client.
-pub(crate) fn phrase(timeline: &Timeline, messages: &Messages<'_>, index: usize) -> String {
+pub(crate) fn phrase(timeline: &Timeline, messages: &SentMessages<'_>, index: usize) -> String {
     match &timeline.events[index].what {
         What::Send { to, text, .. } => format!("sends {} to {to}", quoted(timeline.message(text))),
         What::Receive(id) => messages.get(*id).map_or("receives an earlier message".to_owned(), |message| {

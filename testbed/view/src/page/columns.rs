@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use timeline::{Holding, Terms, Timeline, What};
 
-use crate::messages::Messages;
+use crate::messages::SentMessages;
 use crate::story::{self, Length, Step};
 use crate::words::{phrase, shortened};
 
@@ -87,7 +87,7 @@ struct OperationColumns {
 
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Columns {
+pub(super) struct TimelineColumns {
     counts_steps: bool,
     nodes: u16,
     groups: usize,
@@ -111,9 +111,9 @@ pub(super) struct Columns {
     story: Vec<Step>,
 }
 
-impl Columns {
+impl TimelineColumns {
     pub(super) fn of(timeline: &Timeline) -> Self {
-        // An imported history may use Unix time, so count from its first operation.
+        // An imported history may use Unix timestamps, so measure time from its first operation.
         let origin =
             timeline.operations.first().filter(|_| timeline.nodes == 0).map_or(0, |first| first.invoked.0);
         let mut columns = Self {
@@ -187,7 +187,7 @@ impl Columns {
     }
 
     fn add_events(&mut self, timeline: &Timeline, kept: &[usize]) {
-        let messages = Messages::of(timeline);
+        let messages = SentMessages::of(timeline);
         let operation = |index| kept.binary_search(index).map_or(-1, |new| new as i64);
         for (index, event) in timeline.events.iter().enumerate() {
             let ago = |id: &u64| messages.get(*id).map_or(-1, |message| (index - message.sent) as i64);

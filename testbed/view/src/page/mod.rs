@@ -19,7 +19,7 @@ use sha2::{Digest as _, Sha256};
 use timeline::Timeline;
 
 pub use self::chapter::{Chapter, Mark, Plot, Section, Series, Tone};
-use self::columns::Columns;
+use self::columns::TimelineColumns;
 
 /// A page stays below this size, in bytes.
 pub const BYTES_MAX: usize = 8_000_000;
@@ -61,13 +61,13 @@ impl Chapter {
 /// Packs as much of a timeline as fits. Returns `None` if no event fits.
 fn fit(mut timeline: Timeline, room: usize) -> Option<String> {
     while !timeline.events.is_empty() {
-        let packed = pack(&Columns::of(&timeline));
+        let packed = pack(&TimelineColumns::of(&timeline));
         if packed.len() <= room {
             return Some(packed);
         }
         let all = timeline.events.len();
         let keep = (all as f64 * room as f64 / packed.len() as f64 * 0.9) as usize;
-        // Keep nine tenths of the window before the failure, where its causes are.
+        // Only `keep` events fit on the page. Take nine tenths of them from before the failure, where its causes are.
         let end = (timeline.events_to_failure() + keep / 10).clamp(keep, all);
         timeline.narrow(end - keep..end);
     }
@@ -86,7 +86,8 @@ fn pack(value: &impl Serialize) -> String {
 
 /// The page of some chapters.
 pub fn html(chapters: &[Packed]) -> String {
-    // Browsers convert CRLF to LF before hashing (HTML, "Preprocessing the input stream"), so do the same.
+    // The page's content security policy lists the hashes of its style and script. Browsers convert CRLF to LF before
+    // hashing (HTML, "Preprocessing the input stream"), so do the same.
     let [style, script] = [STYLE, SCRIPT].map(|text| text.replace("\r\n", "\n"));
     let [style_hash, script_hash] =
         [&style, &script].map(|text| BASE64_STANDARD.encode(Sha256::digest(text)));

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use contract::{Address, Epoch, GroupId, Role};
 use timeline::{Holding, Text, Timeline, What};
 
-use super::rank::Rank;
+use super::rank::Importance;
 use super::reaction::Reaction;
 use super::sentence::entries;
 use crate::words::quoted;
@@ -47,9 +47,10 @@ pub(super) fn all<'a>(timeline: &'a Timeline, reactions: &mut [Reaction<'a>]) {
                     tracker.crashed.insert(who, index);
                 }
                 What::Recover => tracker.recover(who, index, reactions),
-                // Flag only answers that the failure names, because a deposed leader may correctly refuse a request.
+                // A deposed leader may correctly reply to a client with a refusal. Its reply is therefore suspect only
+                // if the failure report refers to it.
                 What::Send { to: Address::Client(client), .. }
-                    if reaction.rank >= Rank::Evidence && timeline.groups() == 1 =>
+                    if reaction.rank >= Importance::Evidence && timeline.groups() == 1 =>
                 {
                     if let Some(how) = tracker.deposed(who) {
                         reaction
@@ -72,7 +73,8 @@ impl HintTracker<'_> {
     /// Handles a restart. A message sent before its write was durable gets a hint only if the crash lost that write.
     fn recover(&mut self, who: Address, index: usize, reactions: &mut [Reaction<'_>]) {
         let Some((before, now)) = reactions[index].before.zip(reactions[index].after) else { return };
-        // A recovering replica keeps its log in memory and refetches it from its peers, so it has lost nothing durable.
+        // A replica in the `Recovering` role stores its log only in memory and refetches it from its peers. Its missing
+        // entries are expected, so they get no hint.
         if now.role == Role::Recovering {
             return;
         }
@@ -93,7 +95,7 @@ impl HintTracker<'_> {
         if let Some(lost) = lost {
             reactions[index].bends.push(format!("“a promise survives a crash”: {who} has forgotten {lost}."));
             reactions[index].suspect();
-            self.crashed.get(&who).into_iter().for_each(|crash| reactions[*crash].raise(Rank::Related));
+            self.crashed.get(&who).into_iter().for_each(|crash| reactions[*crash].raise(Importance::Related));
         }
     }
 
@@ -142,7 +144,7 @@ fn commits_old_term(who: Address, reaction: &mut Reaction<'_>) {
             "“a leader commits by entries of its own term” (Raft §5.4.2): {who} leads {} and commits the older entry {entry}.",
             after.epoch
         ));
-        reaction.is_suspect = reaction.rank >= Rank::Related;
-        reaction.raise(Rank::Change);
+        reaction.is_suspect = reaction.rank >= Importance::Related;
+        reaction.raise(Importance::Change);
     }
 }

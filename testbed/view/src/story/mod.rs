@@ -19,9 +19,9 @@ use contract::{Address, GroupId, NodeId, Time};
 use serde::Serialize;
 use timeline::{Holding, Timeline, What};
 
-use self::rank::Rank;
+use self::rank::Importance;
 use self::reaction::Reaction;
-use crate::messages::Messages;
+use crate::messages::SentMessages;
 
 /// How many steps a short story has, if that much happened.
 const STEPS_MIN: usize = 10;
@@ -80,11 +80,11 @@ pub fn tell_within(timeline: &Timeline, span: RangeInclusive<Time>, most: usize)
 }
 
 fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>)) -> Vec<Step> {
-    let messages = Messages::of(timeline);
+    let messages = SentMessages::of(timeline);
     let mut reactions = reaction::all(timeline);
     rank::all(timeline, &messages, &mut reactions);
     hints::all(timeline, &mut reactions);
-    // If no hint marks a suspect, the last fault is the most likely cause.
+    // If the run failed but no reaction was marked as suspect, mark the last fault as the most likely cause.
     if timeline.blame.is_some() && !reactions.iter().any(|reaction| reaction.is_suspect) {
         let is_fault =
             |reaction: &&mut Reaction<'_>| matches!(reaction.cause(timeline), What::Down(_) | What::Fault(_));
@@ -110,16 +110,19 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>))
 
 /// Keeps the highest-ranked reactions. Later reactions win ties.
 fn choose(timeline: &Timeline, reactions: &mut Vec<Reaction<'_>>) {
-    // Before the first reaction that relates to the failure, keep only the last few as context. Demote the others.
+    // Reactions that precede the first failure-related one are only background. Keep the rank of the last
+    // `CONTEXT_STEPS` important ones, and lower the rank of the rest.
     let first = reactions
         .iter()
-        .position(|reaction| (Rank::Related..Rank::Failure).contains(&reaction.rank))
+        .position(|reaction| (Importance::Related..Importance::Failure).contains(&reaction.rank))
         .unwrap_or(0);
-    let earlier = reactions[..first].iter_mut().rev().filter(|reaction| reaction.rank >= Rank::Change);
-    earlier.skip(CONTEXT_STEPS).for_each(|reaction| reaction.rank = Rank::Election);
+    let earlier = reactions[..first].iter_mut().rev().filter(|reaction| reaction.rank >= Importance::Change);
+    earlier.skip(CONTEXT_STEPS).for_each(|reaction| reaction.rank = Importance::Election);
     sort_by_rank(reactions);
-    // Every step of a script or a counterexample was chosen deliberately, so all of them matter.
-    let matter = reactions.partition_point(|reaction| reaction.rank >= Rank::Change || timeline.counts_steps);
+    // In a script or a model checker's counterexample (`counts_steps`), every step was chosen deliberately, so all
+    // reactions count as important.
+    let matter =
+        reactions.partition_point(|reaction| reaction.rank >= Importance::Change || timeline.counts_steps);
     reactions.truncate(matter.clamp(STEPS_MIN, STEPS_MAX));
     sort_by_time(reactions);
 }

@@ -6,12 +6,12 @@ use contract::{Address, Epoch, Index, Role};
 use timeline::{Holding, Timeline, What};
 
 use super::reaction::Reaction;
-use crate::messages::Messages;
+use crate::messages::SentMessages;
 use crate::words::transaction;
 
 /// The importance of a reaction, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
+pub(super) enum Importance {
     /// Nothing visible changes.
     Idle,
     /// A log grows, or a follower commits.
@@ -36,18 +36,19 @@ pub(super) enum Rank {
 
 /// The things that a failure's message names. Terms and entries are written as in traces: `e2`, `7@e2`, `index 7`.
 #[derive(Default)]
-struct FailureMentions {
+struct NamesInFailureMessage {
     operations: BTreeSet<usize>,
     nodes: Vec<Address>,
     epochs: Vec<String>,
     indices: Vec<Index>,
 }
 
-impl FailureMentions {
+impl NamesInFailureMessage {
     fn of(timeline: &Timeline) -> Self {
         let Some(blame) = &timeline.blame else { return Self::default() };
         let mut named = Self { operations: blame.operations().collect(), ..Self::default() };
-        // A message about operations quotes users' keys and values, which could be mistaken for nodes or terms.
+        // If the failure names operations, do not parse its message. The message then quotes keys and values, which
+        // could be mistaken for node names or terms.
         if !named.operations.is_empty() {
             return named;
         }
@@ -72,32 +73,32 @@ impl FailureMentions {
     }
 }
 
-pub(super) fn all<'a>(timeline: &'a Timeline, messages: &Messages<'_>, reactions: &mut [Reaction<'a>]) {
-    let named = FailureMentions::of(timeline);
-    // The clients that are inside a transaction that the failure names.
+pub(super) fn all<'a>(timeline: &'a Timeline, messages: &SentMessages<'_>, reactions: &mut [Reaction<'a>]) {
+    let named = NamesInFailureMessage::of(timeline);
+    // The clients that are currently running one of the transactions named in the failure.
     let mut within = BTreeSet::new();
     for at in 0..reactions.len() {
         let reaction = &mut reactions[at];
         let of_events = reaction.event_kinds(timeline).map(|what| of_event(what, &named)).max();
         reaction.rank = of_events
             .max(reaction.after.map(|after| of_change(reaction, after, &named)))
-            .unwrap_or(Rank::Idle);
+            .unwrap_or(Importance::Idle);
         for what in reaction.event_kinds(timeline) {
             match what {
                 What::Invoke(at) if transaction(timeline, *at).is_some() => {
                     within.insert(reaction.who);
                 }
                 What::Return(_) => drop(within.remove(&reaction.who)),
-                What::Receive(_) if within.contains(&reaction.who) => reaction.raise(Rank::Change),
+                What::Receive(_) if within.contains(&reaction.who) => reaction.raise(Importance::Change),
                 _ => {}
             }
         }
-        // If a received answer or vote is evidence, then the reaction that sent it is evidence too.
-        if let (Rank::Evidence, What::Receive(id)) = (reaction.rank, reaction.cause(timeline))
+        // If receiving a message (an answer or a vote) is evidence for the failure, then sending it is evidence too.
+        if let (Importance::Evidence, What::Receive(id)) = (reaction.rank, reaction.cause(timeline))
             && let Some(message) = messages.get(*id)
         {
             reactions[reactions.partition_point(|reaction| reaction.events.end <= message.sent)]
-                .raise(Rank::Evidence);
+                .raise(Importance::Evidence);
         }
     }
     for node in named.nodes {
@@ -108,43 +109,43 @@ pub(super) fn all<'a>(timeline: &'a Timeline, messages: &Messages<'_>, reactions
             .iter_mut()
             .rfind(is_its_crash)
             .into_iter()
-            .for_each(|reaction| reaction.raise(Rank::Related));
+            .for_each(|reaction| reaction.raise(Importance::Related));
     }
     if let (Some(_), Some(last)) = (&timeline.blame, reactions.last_mut()) {
-        last.rank = Rank::Failure;
+        last.rank = Importance::Failure;
     }
 }
 
-fn of_event(what: &What, named: &FailureMentions) -> Rank {
+fn of_event(what: &What, named: &NamesInFailureMessage) -> Importance {
     match what {
-        What::Invoke(at) | What::Return(at) if named.operations.contains(at) => Rank::Evidence,
-        What::Fault(_) | What::Down(_) => Rank::Fault,
-        What::Heal(_) | What::Up => Rank::Change,
-        What::Write(_) | What::Prompt(_) => Rank::Election,
-        What::Invoke(_) | What::Return(_) => Rank::Progress,
-        _ => Rank::Idle,
+        What::Invoke(at) | What::Return(at) if named.operations.contains(at) => Importance::Evidence,
+        What::Fault(_) | What::Down(_) => Importance::Fault,
+        What::Heal(_) | What::Up => Importance::Change,
+        What::Write(_) | What::Prompt(_) => Importance::Election,
+        What::Invoke(_) | What::Return(_) => Importance::Progress,
+        _ => Importance::Idle,
     }
 }
 
-fn of_change(reaction: &Reaction<'_>, after: &Holding, named: &FailureMentions) -> Rank {
+fn of_change(reaction: &Reaction<'_>, after: &Holding, named: &NamesInFailureMessage) -> Importance {
     let before = reaction.before.unwrap_or(after);
     let commits = after.role == Role::Leader && after.commit() > before.commit();
     let is_named_term = reaction.new_standing().is_some() && named.has_epoch(after.epoch);
     let commits_named =
         commits && named.indices.iter().any(|index| before.commit() < *index && *index <= after.commit());
     if commits_named || is_named_term && after.role == Role::Leader {
-        Rank::Evidence
+        Importance::Evidence
     } else if is_named_term || named.indices.iter().any(|index| before.entry(*index) != after.entry(*index)) {
-        Rank::Related
+        Importance::Related
     } else if reaction.new_leader().is_some() {
-        Rank::Leader
+        Importance::Leader
     } else if before.first_dropped_by(after).is_some() {
-        Rank::Change
+        Importance::Change
     } else if reaction.new_standing().is_some() {
-        Rank::Election
+        Importance::Election
     } else if commits {
-        Rank::Progress
+        Importance::Progress
     } else {
-        Rank::Replication
+        Importance::Replication
     }
 }

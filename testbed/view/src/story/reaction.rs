@@ -6,7 +6,7 @@ use std::ops::Range;
 use contract::{Address, Role};
 use timeline::{Holding, Timeline, What};
 
-use super::rank::Rank;
+use super::rank::Importance;
 
 /// What one node or client does at one moment, for one cause.
 pub(super) struct Reaction<'a> {
@@ -16,7 +16,7 @@ pub(super) struct Reaction<'a> {
     /// The replica's state before and after, if it changed.
     pub(super) before: Option<&'a Holding>,
     pub(super) after: Option<&'a Holding>,
-    pub(super) rank: Rank,
+    pub(super) rank: Importance,
     pub(super) bends: Vec<String>,
     /// Whether it is a likely cause of the failure.
     pub(super) is_suspect: bool,
@@ -45,10 +45,10 @@ impl<'a> Reaction<'a> {
     /// Marks it as a likely cause of the failure.
     pub(super) fn suspect(&mut self) {
         self.is_suspect = true;
-        self.raise(Rank::Related);
+        self.raise(Importance::Related);
     }
 
-    pub(super) fn raise(&mut self, rank: Rank) {
+    pub(super) fn raise(&mut self, rank: Importance) {
         self.rank = self.rank.max(rank);
     }
 }
@@ -76,7 +76,7 @@ pub(super) fn all(timeline: &Timeline) -> Vec<Reaction<'_>> {
             _ => false,
         };
         if !goes_on {
-            let (rank, bends) = (Rank::Idle, Vec::new());
+            let (rank, bends) = (Importance::Idle, Vec::new());
             reactions.push(Reaction {
                 who: event.who,
                 events: index..index,
@@ -88,7 +88,7 @@ pub(super) fn all(timeline: &Timeline) -> Vec<Reaction<'_>> {
             });
         }
         let reaction =
-            reactions.last_mut().expect("the event either continues a reaction or has just started one");
+            reactions.last_mut().expect("the list of reactions should be non-empty once an event is added");
         reaction.events.end = index + 1;
         if let (Some(who), What::Holds(now)) = (event.who, &event.what) {
             let before = holdings.insert((who, now.group), now);

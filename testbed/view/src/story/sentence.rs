@@ -4,7 +4,7 @@ use contract::Index;
 use timeline::{Holding, Timeline, What};
 
 use super::reaction::Reaction;
-use crate::messages::Messages;
+use crate::messages::SentMessages;
 use crate::words::{listed, phrase, quoted};
 
 /// How many distinct messages of a reaction are quoted. The others are counted.
@@ -12,13 +12,14 @@ const MESSAGES_MAX: usize = 2;
 /// How many writes and flushes before a crash are listed.
 const REQUESTS_MAX: usize = 6;
 
-pub(super) fn of<'a>(timeline: &'a Timeline, messages: &Messages<'_>, reaction: &Reaction<'a>) -> String {
+pub(super) fn of<'a>(timeline: &'a Timeline, messages: &SentMessages<'_>, reaction: &Reaction<'a>) -> String {
     let mut subject = reaction.who.map_or(String::new(), |who| format!("{who} "));
     let mut clauses = Vec::new();
     let mut is_call = false;
     for (index, what) in reaction.events.clone().zip(reaction.event_kinds(timeline)) {
         match what {
-            // Describe only the operation: its request and response messages would repeat it.
+            // For an invocation or a return, describe only the operation. Its request or response message would say the
+            // same thing again.
             What::Invoke(operation) | What::Return(operation) => {
                 subject = format!("c{} ", timeline.operations[*operation].process);
                 clauses = vec![phrase(timeline, messages, index)];
@@ -89,7 +90,7 @@ pub(super) fn entries(of: &Holding, first: Index, last: Index) -> String {
     }
 }
 
-fn sends<'a>(timeline: &'a Timeline, messages: &Messages<'_>, reaction: &Reaction<'a>) -> Vec<String> {
+fn sends<'a>(timeline: &'a Timeline, messages: &SentMessages<'_>, reaction: &Reaction<'a>) -> Vec<String> {
     let mut alike: Vec<(String, Vec<String>)> = Vec::new();
     for what in reaction.event_kinds(timeline) {
         let What::Send { id, to, text } = what else { continue };
