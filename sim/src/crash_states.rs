@@ -14,8 +14,8 @@ use std::rc::Rc;
 
 use crate::config::Persistence;
 use crate::disk::inode::Inode;
-use crate::disk::loss::{CrashSemantics, Fate, LossDecider, UndecidedUnit, UnitOutcome};
-use crate::disk::tree::NameTree;
+use crate::disk::loss::{CrashSemantics, Fate, PowerLossDecider, UndecidedWriteUnit, WriteUnitOutcome};
+use crate::disk::tree::DirectoryTree;
 
 /// The maximum number of independently surviving name changes to enumerate.
 const NAME_CHANGES_MAX: u64 = 16;
@@ -30,25 +30,25 @@ pub struct CrashStates {
     semantics: CrashSemantics,
     /// How many files the disk ever had.
     files: u64,
-    names: Vec<NameOutcome>,
+    names: Vec<DirectoryCrashOutcome>,
 }
 
 /// One combination of surviving name changes, and the files that it leaves.
 #[derive(Debug)]
-struct NameOutcome {
+struct DirectoryCrashOutcome {
     /// Whether each change survives, in order.
     survive: Vec<bool>,
-    tree: NameTree,
-    files: Vec<FileOutcomes>,
+    tree: DirectoryTree,
+    files: Vec<FileCrashOutcomes>,
 }
 
 /// The possible outcomes of a power loss for one file.
 #[derive(Debug)]
-struct FileOutcomes {
+struct FileCrashOutcomes {
     id: u64,
     path: Rc<str>,
     /// The undecided units, indexed by the number of surviving size changes.
-    outcomes: Vec<Vec<UndecidedUnit>>,
+    outcomes: Vec<Vec<UndecidedWriteUnit>>,
     /// The surviving file, if there is only one possibility.
     settled: Option<Inode>,
 }
@@ -58,29 +58,29 @@ struct FileOutcomes {
 pub struct Choices {
     names: usize,
     /// Per file: how many size changes survive, and the outcome of each undecided unit.
-    files: Vec<(usize, Vec<UnitOutcome>)>,
+    files: Vec<(usize, Vec<WriteUnitOutcome>)>,
 }
 
 /// A disk after a power loss or a kill. A node can [boot](crate::World::put_disk) from it.
 #[derive(Debug)]
 pub struct Image {
-    pub(crate) tree: NameTree,
+    pub(crate) tree: DirectoryTree,
     pub(crate) files: u64,
 }
 
 /// Replays given choices.
-struct ChoiceReplay<'a> {
+struct ScriptedLossDecider<'a> {
     sizes: u64,
-    unit_outcomes: std::slice::Iter<'a, UnitOutcome>,
+    unit_outcomes: std::slice::Iter<'a, WriteUnitOutcome>,
 }
 
-impl LossDecider for ChoiceReplay<'_> {
+impl PowerLossDecider for ScriptedLossDecider<'_> {
     fn sizes(&mut self, _: u64) -> u64 {
         self.sizes
     }
 
-    fn unit(&mut self, _: UndecidedUnit) -> UnitOutcome {
-        *self.unit_outcomes.next().expect("the choices have an outcome for each undecided unit")
+    fn unit(&mut self, _: UndecidedWriteUnit) -> WriteUnitOutcome {
+        *self.unit_outcomes.next().expect("`Choices` should hold an outcome for each unflushed write unit")
     }
 
     fn is_garbage(&mut self, _: u64, _: u32) -> bool {
@@ -89,19 +89,19 @@ impl LossDecider for ChoiceReplay<'_> {
 }
 
 /// Records the undecided units.
-struct UnitCollector {
+struct UndecidedWriteCollector {
     sizes: u64,
-    open: Vec<UndecidedUnit>,
+    open: Vec<UndecidedWriteUnit>,
 }
 
-impl LossDecider for UnitCollector {
+impl PowerLossDecider for UndecidedWriteCollector {
     fn sizes(&mut self, _: u64) -> u64 {
         self.sizes
     }
 
-    fn unit(&mut self, open: UndecidedUnit) -> UnitOutcome {
+    fn unit(&mut self, open: UndecidedWriteUnit) -> WriteUnitOutcome {
         self.open.push(open);
-        UnitOutcome::DROPPED
+        WriteUnitOutcome::DROPPED
     }
 
     fn is_garbage(&mut self, _: u64, _: u32) -> bool {
@@ -109,7 +109,7 @@ impl LossDecider for UnitCollector {
     }
 }
 
-impl UnitOutcome {
+impl WriteUnitOutcome {
     const DROPPED: Self = Self { fate: Fate::Dropped, content: 1, bits: 0 };
 
     /// Digit 0 drops the unit. Any other digit keeps the content with that number.
@@ -136,15 +136,15 @@ fn odometer(radices: Vec<u64>) -> impl Iterator<Item = Vec<u64>> {
     })
 }
 
-fn fresh_copy(tree: &NameTree) -> NameTree {
+fn fresh_copy(tree: &DirectoryTree) -> DirectoryTree {
     tree.with_files(|file| Rc::new(RefCell::new(file.borrow().clone())))
 }
 
-impl FileOutcomes {
+impl FileCrashOutcomes {
     fn new(path: &Rc<str>, file: &Inode, semantics: CrashSemantics) -> Self {
         let mut settled = None;
         let way = |sizes| {
-            let mut collector = UnitCollector { sizes, open: Vec::new() };
+            let mut collector = UndecidedWriteCollector { sizes, open: Vec::new() };
             let mut file = file.clone();
             let _ = file.power_loss(semantics, &mut collector, |_, _| ());
             settled = Some(file);
@@ -156,16 +156,16 @@ impl FileOutcomes {
     }
 }
 
-impl NameOutcome {
+impl DirectoryCrashOutcome {
     /// `tree` must be an unshared copy.
-    fn new(mut tree: NameTree, survive: Vec<bool>, semantics: CrashSemantics) -> Self {
+    fn new(mut tree: DirectoryTree, survive: Vec<bool>, semantics: CrashSemantics) -> Self {
         if semantics.persistence == Persistence::PosixWeak {
             let _ = tree.power_loss_in_any_order(|number| survive[number as usize]);
         } else {
             tree.power_loss(survive.iter().filter(|survives| **survives).count() as u64);
         }
         let outcomes = |(path, file): (&Rc<str>, &Rc<RefCell<Inode>>)| {
-            FileOutcomes::new(path, &file.borrow(), semantics)
+            FileCrashOutcomes::new(path, &file.borrow(), semantics)
         };
         let files = tree.named_files().map(outcomes).collect();
         Self { survive, tree, files }
@@ -177,20 +177,20 @@ impl NameOutcome {
     }
 
     /// The undecided units of each file.
-    fn units<'a>(&'a self, sizes: &'a [u64]) -> impl Iterator<Item = &'a [UndecidedUnit]> {
+    fn units<'a>(&'a self, sizes: &'a [u64]) -> impl Iterator<Item = &'a [UndecidedWriteUnit]> {
         self.files.iter().zip(sizes).map(|(file, sizes)| &*file.outcomes[*sizes as usize])
     }
 }
 
 impl CrashStates {
     /// Builds the crash states of a frozen, unshared tree.
-    pub(crate) fn new(tree: &NameTree, semantics: CrashSemantics, files: u64) -> Self {
+    pub(crate) fn new(tree: &DirectoryTree, semantics: CrashSemantics, files: u64) -> Self {
         let all = match semantics.persistence {
             Persistence::PosixWeak => {
                 let names = tree.unsynced_names();
                 assert!(
                     names <= NAME_CHANGES_MAX,
-                    "cannot enumerate all subsets of {names} unsynced name changes"
+                    "{names} unsynced directory changes are too many to enumerate all their subsets"
                 );
                 odometer(vec![2; names as usize])
                     .map(|bits| bits.into_iter().map(|bit| bit == 1).collect())
@@ -201,16 +201,18 @@ impl CrashStates {
                 (0..=changes).map(|survive| (0..changes).map(|at| at < survive).collect()).collect::<Vec<_>>()
             }
         };
-        let names =
-            all.into_iter().map(|survive| NameOutcome::new(fresh_copy(tree), survive, semantics)).collect();
+        let names = all
+            .into_iter()
+            .map(|survive| DirectoryCrashOutcome::new(fresh_copy(tree), survive, semantics))
+            .collect();
         Self { semantics, files, names }
     }
 
     /// The largest number of undecided items in any image: name changes, size changes and units.
     pub fn open(&self) -> usize {
-        let of = |names: &NameOutcome| -> usize {
+        let of = |names: &DirectoryCrashOutcome| -> usize {
             let sizes: usize = names.files.iter().map(|file| file.outcomes.len() - 1).sum();
-            let units = |file: &FileOutcomes| file.outcomes.iter().map(Vec::len).max().unwrap_or(0);
+            let units = |file: &FileCrashOutcomes| file.outcomes.iter().map(Vec::len).max().unwrap_or(0);
             names.survive.len() + sizes + names.files.iter().map(units).sum::<usize>()
         };
         self.names.iter().map(of).max().unwrap_or(0)
@@ -218,13 +220,14 @@ impl CrashStates {
 
     /// How many images [`CrashStates::choices`] lists; at most `u64::MAX`.
     pub fn count(&self) -> u64 {
-        let of_file = |file: &FileOutcomes| -> u64 {
-            let of_way = |units: &Vec<UndecidedUnit>| {
+        let of_file = |file: &FileCrashOutcomes| -> u64 {
+            let of_way = |units: &Vec<UndecidedWriteUnit>| {
                 units.iter().fold(1_u64, |product, unit| product.saturating_mul(unit.contents + 1))
             };
             file.outcomes.iter().map(of_way).fold(0, u64::saturating_add)
         };
-        let of_names = |names: &NameOutcome| names.files.iter().map(of_file).fold(1, u64::saturating_mul);
+        let of_names =
+            |names: &DirectoryCrashOutcome| names.files.iter().map(of_file).fold(1, u64::saturating_mul);
         self.names.iter().map(of_names).fold(0, u64::saturating_add)
     }
 
@@ -234,8 +237,8 @@ impl CrashStates {
             let radices = self.names[number].units(&sizes).flatten().map(|unit| unit.contents + 1).collect();
             odometer(radices).map(move |digits| {
                 let mut digits = digits.into_iter();
-                let mut unit_outcomes = |units: &[UndecidedUnit]| {
-                    digits.by_ref().take(units.len()).map(UnitOutcome::of).collect::<Vec<_>>()
+                let mut unit_outcomes = |units: &[UndecidedWriteUnit]| {
+                    digits.by_ref().take(units.len()).map(WriteUnitOutcome::of).collect::<Vec<_>>()
                 };
                 let files = self.names[number].units(&sizes).map(&mut unit_outcomes);
                 let files = sizes.iter().map(|size| *size as usize).zip(files).collect();
@@ -249,16 +252,18 @@ impl CrashStates {
     /// twice: with all other units dropped, and with all kept.
     pub fn spoiled(&self) -> impl Iterator<Item = Choices> + '_ {
         self.metadata_outcomes().flat_map(move |(number, sizes)| {
-            let units: Vec<UndecidedUnit> = self.names[number].units(&sizes).flatten().copied().collect();
+            let units: Vec<UndecidedWriteUnit> =
+                self.names[number].units(&sizes).flatten().copied().collect();
             let spoiled = (0..units.len())
                 .flat_map(|at| self.damaging_outcomes(units[at]).map(move |outcome| (at, outcome)));
             let both = spoiled.flat_map(|spoiled| [(spoiled, false), (spoiled, true)]);
             let mut all = Vec::new();
             for ((at, outcome), kept) in both {
                 let mut first_unit = 0;
-                let mut unit_outcomes = |own: &[UndecidedUnit]| {
-                    let others = own.iter().map(|unit| UnitOutcome::of(if kept { unit.contents } else { 0 }));
-                    let mut unit_outcomes: Vec<UnitOutcome> = others.collect();
+                let mut unit_outcomes = |own: &[UndecidedWriteUnit]| {
+                    let others =
+                        own.iter().map(|unit| WriteUnitOutcome::of(if kept { unit.contents } else { 0 }));
+                    let mut unit_outcomes: Vec<WriteUnitOutcome> = others.collect();
                     if let Some(unit_outcomes) = unit_outcomes.get_mut(at.wrapping_sub(first_unit)) {
                         *unit_outcomes = outcome;
                     }
@@ -273,13 +278,13 @@ impl CrashStates {
         })
     }
 
-    fn damaging_outcomes(&self, unit: UndecidedUnit) -> impl Iterator<Item = UnitOutcome> + use<> {
+    fn damaging_outcomes(&self, unit: UndecidedWriteUnit) -> impl Iterator<Item = WriteUnitOutcome> + use<> {
         let tears = self.semantics.tears_sectors_at().map_or(&[][..], |_| &TEARS);
         let contents = 1..=unit.contents;
         let torn = contents.flat_map(move |content| {
-            tears.iter().map(move |bits| UnitOutcome { fate: Fate::Torn, content, bits: *bits })
+            tears.iter().map(move |bits| WriteUnitOutcome { fate: Fate::Torn, content, bits: *bits })
         });
-        let garbage = UnitOutcome { fate: Fate::Garbage, content: unit.contents, bits: unit.first };
+        let garbage = WriteUnitOutcome { fate: Fate::Garbage, content: unit.contents, bits: unit.first };
         torn.chain(unit.fresh.then_some(garbage))
     }
 
@@ -294,19 +299,27 @@ impl CrashStates {
     /// If the choices are those of other crash states.
     pub fn image(&self, choices: &Choices) -> Image {
         let names = &self.names[choices.names];
-        assert_eq!(names.files.len(), choices.files.len(), "the choices belong to another `CrashStates`");
+        assert_eq!(
+            names.files.len(),
+            choices.files.len(),
+            "the `Choices` passed to `image` must come from this `CrashStates`"
+        );
         let tree = names.tree.with_files(|file| {
             let file = file.borrow();
             let at = names.files.iter().position(|outcomes| outcomes.id == file.id);
-            let at = at.expect("every named file has a list of outcomes");
+            let at = at.expect("every file in the directory tree should have a list of crash outcomes");
             if let Some(settled) = &names.files[at].settled {
                 return Rc::new(RefCell::new(settled.clone()));
             }
             let (sizes, unit_outcomes) = &choices.files[at];
-            let mut chosen = ChoiceReplay { sizes: *sizes as u64, unit_outcomes: unit_outcomes.iter() };
+            let mut chosen =
+                ScriptedLossDecider { sizes: *sizes as u64, unit_outcomes: unit_outcomes.iter() };
             let mut left = file.clone();
             let _ = left.power_loss(self.semantics, &mut chosen, |_, _| ());
-            assert!(chosen.unit_outcomes.next().is_none(), "the choices belong to another `CrashStates`");
+            assert!(
+                chosen.unit_outcomes.next().is_none(),
+                "the `Choices` passed to `image` must come from this `CrashStates`"
+            );
             Rc::new(RefCell::new(left))
         });
         Image { tree, files: self.files }

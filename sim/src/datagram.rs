@@ -4,12 +4,12 @@ use std::hash::Hash;
 
 use contract::{Address, Time, WireSize};
 
-use crate::digest::{EventKind, content_hash};
+use crate::digest::{DigestEventKind, content_hash};
 use crate::gate::HeldEvent;
 use crate::kernel::{Incarnation, KernelState};
 use crate::network::blocks::ParkedMessage;
 use crate::network::{MessageFate, SendOutcome};
-use crate::queue::EventTopic;
+use crate::queue::QueuedEventKind;
 use crate::slab::SlabTicket;
 use crate::tap::Sight;
 use crate::world::{Event, WorldInner};
@@ -53,7 +53,7 @@ impl<M: Clone + Hash + WireSize> WorldInner<M> {
             fate => fate as u64,
         };
         let words = [state.now.0, state.pair(from, to.endpoint), hash, fate];
-        state.digest.event(EventKind::Send, words);
+        state.digest.event(DigestEventKind::Send, words);
         if state.is_traced() {
             let text = (self.format.borrow())(&message);
             let fate = match outcome.fate {
@@ -66,20 +66,26 @@ impl<M: Clone + Hash + WireSize> WorldInner<M> {
         }
         let id = state.stats.messages_sent;
         self.show_sent(state, (from, to.endpoint), &message, hash);
-        // If the receiver is down, address its next incarnation (the next odd number): it may restart before arrival.
+        // An endpoint's incarnation number is odd while it is up, and even while it is down. A receiver that is down
+        // may restart before the message arrives, so round its number up to odd.
         let to = Incarnation { number: to.number | 1, ..to };
         if let (Some((latency, tie)), true) = (outcome.copy, outcome.fate != MessageFate::Cut) {
             let arrival = Time(leaves.saturating_add(latency));
             state.stats.messages_duplicated += 1;
-            state.digest.event(EventKind::Duplicate, [arrival.0]);
+            state.digest.event(DigestEventKind::Duplicate, [arrival.0]);
             state.trace(|_| format!("duplicate arrives {arrival}"));
             let copy = Datagram { id, from, to, hash, bytes, message: message.clone() };
             let ticket = self.datagrams.borrow_mut().insert(copy);
-            state.queue.push(arrival, tie, EventTopic::Message, ticket);
+            state.queue.push(arrival, tie, QueuedEventKind::Message, ticket);
         }
         if outcome.fate == MessageFate::Arrives {
             let ticket = self.datagrams.borrow_mut().insert(Datagram { id, from, to, hash, bytes, message });
-            state.dispatch_message((from, to.endpoint), (arrival, outcome.tie), EventTopic::Message, ticket);
+            state.dispatch_message(
+                (from, to.endpoint),
+                (arrival, outcome.tie),
+                QueuedEventKind::Message,
+                ticket,
+            );
         } else {
             state.lose(id, outcome.fate);
         }
@@ -101,7 +107,7 @@ impl<M> WorldInner<M> {
             && !blocks.loses_arriving(from as usize, to as usize)
             && state.gates.is_shut(to, state.now);
         if shut {
-            state.hold(to, HeldEvent::Event(EventTopic::Message, ticket));
+            state.hold(to, HeldEvent::Event(QueuedEventKind::Message, ticket));
         }
         shut
     }
@@ -119,7 +125,7 @@ impl<M> WorldInner<M> {
         state.stats.events += 1;
         let cut = state.network.blocks.loses_arriving(from as usize, to.endpoint as usize);
         let down = !state.is_alive(to);
-        let kind = if cut || down { EventKind::Drop } else { EventKind::Deliver };
+        let kind = if cut || down { DigestEventKind::Drop } else { DigestEventKind::Deliver };
         state.digest.event(kind, [state.now.0, state.pair(from, to.endpoint), hash]);
         if state.is_traced() {
             let text = (self.format.borrow())(&arriving.message);
@@ -145,7 +151,8 @@ impl<M> WorldInner<M> {
                 state.charge(to.endpoint, bytes);
             }
         }
-        // Take the message out of the slab last. It is the largest field, and this order copies it only once.
+        // Remove the datagram from the slab only after its small fields were read. The large message is then copied
+        // just once.
         let message = datagrams.take(ticket).message;
         if cut || down {
             return None;

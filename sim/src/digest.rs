@@ -62,7 +62,7 @@ impl<'de> Deserialize<'de> for Digest {
 /// The kind of an event: the first word it feeds. The numbers are part of the digest.
 #[derive(Clone, Copy, Debug)]
 #[repr(u64)]
-pub(crate) enum EventKind {
+pub(crate) enum DigestEventKind {
     Send = 1,
     Deliver,
     Drop,
@@ -113,7 +113,7 @@ impl RollingDigest {
 
     /// Covers one event: its kind, then its words.
     #[inline]
-    pub(crate) fn event<const N: usize>(&mut self, kind: EventKind, words: [u64; N]) {
+    pub(crate) fn event<const N: usize>(&mut self, kind: DigestEventKind, words: [u64; N]) {
         self.word(kind as u64);
         for word in words {
             self.word(word);
@@ -261,7 +261,7 @@ mod tests {
     #[test]
     fn digest_of_fixed_events_matches_pinned_value() {
         let mut rolling = RollingDigest::new(Seed(1));
-        rolling.event(EventKind::Timer, [1, 2, 3]);
+        rolling.event(DigestEventKind::Timer, [1, 2, 3]);
         rolling.words(&[content_hash(&("text", 5_usize, -1_i8, Some(7_u16)))]);
         assert_eq!(rolling.digest().to_string(), "7918970f50bb964a4670740ccf398b66");
     }

@@ -12,10 +12,10 @@ use std::task::Poll;
 use contract::{Address, DirLock, File, Fs, FsError, Holder, OpenMode};
 
 use crate::config::Persistence;
-use crate::digest::{EventKind, bytes_hash};
-use crate::disk::device::{Access, Completion};
-use crate::disk::faults::{DrawKind, SyncFailure};
-use crate::disk::requests::RequestFuture;
+use crate::digest::{DigestEventKind, bytes_hash};
+use crate::disk::device::{Access, CompletionTime};
+use crate::disk::faults::{FaultDecisionKind, SyncFailure};
+use crate::disk::requests::DiskRequestFuture;
 use crate::disk::tree::{DirEntry, SharedInode, parent};
 use crate::disk::{DiskOperation, FlushFate, WriteFate};
 use crate::kernel::{Incarnation, Kernel, KernelState};
@@ -41,7 +41,7 @@ pub struct SimFile {
 }
 
 /// A submitted request: complete or pending.
-enum RequestStatus {
+enum DiskRequestStatus {
     Done(DiskOperation),
     Waits(SlabTicket),
 }
@@ -119,7 +119,7 @@ impl SimFs {
     fn record(&self, state: &mut KernelState, what: MetadataChange, file: u64, len: u64, path: &str) {
         let node = self.owner.endpoint;
         let words = [state.now.0, state.code(node), what as u64, file, len, bytes_hash(path.as_bytes())];
-        state.digest.event(EventKind::Directory, words);
+        state.digest.event(DigestEventKind::Directory, words);
         state.trace(|state| format!("disk {} {what:?} {path} {len}", state.address(node)));
     }
 
@@ -131,7 +131,7 @@ impl SimFs {
         bytes: usize,
         work: DiskOperation,
         path: &str,
-    ) -> RequestStatus {
+    ) -> DiskRequestStatus {
         let node = self.owner.endpoint;
         let disk = &mut state.disks[node as usize];
         let (file, offset, hash, position) = match &work {
@@ -164,7 +164,7 @@ impl SimFs {
             }
         }
         let words = [state.now.0, state.code(node), access as u64, file, offset, bytes as u64, hash];
-        state.digest.event(EventKind::DiskRequest, words);
+        state.digest.event(DigestEventKind::DiskRequest, words);
         let disk = &mut state.disks[node as usize];
         let slow = disk.slow_permille();
         let mut due = disk.device.submit(state.now, access, (position, bytes), slow);
@@ -176,12 +176,12 @@ impl SimFs {
             let node = state.address(node);
             let path = if path.is_empty() { "/" } else { path };
             let until = match due {
-                Completion::At(done, _) => format!("until {done}"),
-                Completion::Arm(_) => "for the arm".to_owned(),
+                CompletionTime::At(done, _) => format!("until {done}"),
+                CompletionTime::Arm(_) => "for the arm".to_owned(),
             };
             format!("disk {node} {access:?} {path} at {offset}, {bytes} bytes, {until}")
         });
-        let waits = stalled || !matches!(due, Completion::At(done, _) if done <= state.now);
+        let waits = stalled || !matches!(due, CompletionTime::At(done, _) if done <= state.now);
         state.show(|state| Sight::Disk {
             node: state.address(node),
             access,
@@ -191,13 +191,19 @@ impl SimFs {
             bytes,
             waits,
         });
-        if waits { RequestStatus::Waits(state.request(node, work, due)) } else { RequestStatus::Done(work) }
+        if waits {
+            DiskRequestStatus::Waits(state.request(node, work, due))
+        } else {
+            DiskRequestStatus::Done(work)
+        }
     }
 
-    async fn finish(&self, submitted: RequestStatus) -> DiskOperation {
+    async fn finish(&self, submitted: DiskRequestStatus) -> DiskOperation {
         match submitted {
-            RequestStatus::Waits(ticket) => RequestFuture { kernel: Rc::clone(&self.kernel), ticket }.await,
-            RequestStatus::Done(work) => {
+            DiskRequestStatus::Waits(ticket) => {
+                DiskRequestFuture { kernel: Rc::clone(&self.kernel), ticket }.await
+            }
+            DiskRequestStatus::Done(work) => {
                 self.with(|state, node| work.take_effect(&mut state.disks[node].tree));
                 work
             }
@@ -211,7 +217,7 @@ impl SimFs {
         let node = self.owner.endpoint;
         state.stats.disk_troubles += 1;
         let words = [state.now.0, state.code(node), bytes_hash(what.as_bytes())];
-        state.digest.event(EventKind::DiskError, words);
+        state.digest.event(DigestEventKind::DiskError, words);
         state.trace(|state| format!("disk {} {what} {path}", state.address(node)));
         state.show(|state| Sight::DiskTrouble { node: state.address(node), what, path });
     }
@@ -433,7 +439,7 @@ impl SimFile {
         self.fs.with(|state, node| {
             let faults = &mut state.disks[node].faults;
             let ppm = faults.sum()?.short_read_ppm;
-            let [word, ..] = faults.happens(DrawKind::ShortRead, ppm)?;
+            let [word, ..] = faults.happens(FaultDecisionKind::ShortRead, ppm)?;
             self.fs.record_fault(state, "cuts short a read of", &self.path);
             let rest = len.saturating_sub(1) as u64;
             Some(len.min(1) + ((u64::from(word) * rest) >> 32) as usize)
@@ -445,7 +451,7 @@ impl SimFile {
             let (id, before) = (self.inode.borrow().id, self.inode.borrow().size());
             self.inode.borrow_mut().set_len(len);
             if state.machine.is_some() && matches!(what, MetadataChange::Allocate) {
-                // A real server preallocates by writing zeros, so charge the cost of that write.
+                // A real server preallocates a file by writing zeros, so simulate the cost of writing the added bytes.
                 state.wrote((self.fs.owner.endpoint, id), len - before);
             }
             self.fs.record(state, what, id, len, &self.path);
@@ -469,8 +475,8 @@ impl File for SimFile {
                 .with(|state, node| state.disks[node].faults.sum().map_or(0, |fault| fault.read_error_ppm));
             let unreadable = self.inode.borrow().is_bad(offset, len);
             let fails = self.fs.with(|state, node| {
-                let fails =
-                    unreadable || state.disks[node].faults.happens(DrawKind::ReadError, ppm).is_some();
+                let fails = unreadable
+                    || state.disks[node].faults.happens(FaultDecisionKind::ReadError, ppm).is_some();
                 if fails {
                     self.fs.record_fault(state, "fails a read of", &self.path);
                 }
@@ -525,7 +531,7 @@ impl File for SimFile {
             let work = DiskOperation::Flush { file: self.file(), generation, fate };
             self.fs.submit(state, access, 0, work, &self.path)
         });
-        // With ext4's `data=journal`, the failing sync succeeds and the next sync reports the error.
+        // On ext4 with `data=journal`, a sync whose write fails still returns success. The next sync reports the error.
         let reports_late = matches!(
             self.fs.finish(submitted).await,
             DiskOperation::Flush { fate: FlushFate::Fails(SyncFailure::Ext4Data), .. }

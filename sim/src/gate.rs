@@ -12,19 +12,19 @@ use crate::config::CpuConfig;
 use crate::kernel::{Incarnation, KernelState};
 use crate::latency::nanos;
 use crate::machine::OutgoingMessage;
-use crate::queue::EventTopic;
+use crate::queue::QueuedEventKind;
 use crate::slab::SlabTicket;
 
 /// An event that waits at a gate.
 #[derive(Debug)]
 pub(crate) enum HeldEvent {
-    Event(EventTopic, SlabTicket),
+    Event(QueuedEventKind, SlabTicket),
     /// The waker of a task whose disk request has completed.
     Wake(Waker),
 }
 
 #[derive(Debug, Default)]
-struct Gate {
+struct EndpointEventGate {
     paused: bool,
     busy_until: u64,
     /// A fault's slowdown: a factor on the configured cost in thousandths, and extra nanoseconds per message.
@@ -33,12 +33,12 @@ struct Gate {
     inbox: VecDeque<HeldEvent>,
     /// An event is queued that opens it.
     opening: bool,
-    /// Counted in [`Gates::shut`].
+    /// Counted in [`EndpointEventGates::shut`].
     shut: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct Gates {
+pub(crate) struct EndpointEventGates {
     cpu: CpuConfig,
     /// How many gates are paused, slowed down or have something waiting.
     shut: usize,
@@ -46,20 +46,20 @@ pub(crate) struct Gates {
     costly: bool,
     /// Events always wait, until a [machine](crate::machine) admits them. The clients then share a last gate.
     all_shut: bool,
-    gates: Vec<Gate>,
+    gates: Vec<EndpointEventGate>,
 }
 
-impl Gates {
+impl EndpointEventGates {
     pub(crate) fn new(cpu: CpuConfig, nodes: usize) -> Self {
         let mut gates = Vec::new();
-        gates.resize_with(nodes, Gate::default);
+        gates.resize_with(nodes, EndpointEventGate::default);
         Self { cpu, shut: 0, costly: !cpu.is_free(), all_shut: false, gates }
     }
 
     /// Hands the gates over to a machine.
     pub(crate) fn shut_all(&mut self) {
         (self.costly, self.all_shut) = (true, true);
-        self.gates.push(Gate::default());
+        self.gates.push(EndpointEventGate::default());
     }
 
     /// Whether any gate may hold events.
@@ -90,7 +90,7 @@ impl Gates {
         let endpoint = endpoint.min(self.gates.len() as u32 - 1);
         let gate = &mut self.gates[endpoint as usize];
         match pending {
-            HeldEvent::Event(EventTopic::Timer, ticket) => gate.timers.push_back(ticket),
+            HeldEvent::Event(QueuedEventKind::Timer, ticket) => gate.timers.push_back(ticket),
             pending => gate.inbox.push_back(pending),
         }
         let opens = gate.opens(now);
@@ -117,7 +117,7 @@ impl Gates {
     /// Takes the next event, unless the endpoint is paused.
     pub(crate) fn admit(&mut self, gate: u32) -> Option<HeldEvent> {
         let gate = Some(&mut self.gates[gate as usize]).filter(|gate| !gate.paused)?;
-        let timer = gate.timers.pop_front().map(|ticket| HeldEvent::Event(EventTopic::Timer, ticket));
+        let timer = gate.timers.pop_front().map(|ticket| HeldEvent::Event(QueuedEventKind::Timer, ticket));
         timer.or_else(|| gate.inbox.pop_front())
     }
 
@@ -169,7 +169,7 @@ impl Gates {
     }
 }
 
-impl Gate {
+impl EndpointEventGate {
     /// When an event must open the gate, unless one is queued or nothing waits.
     fn opens(&mut self, now: Time) -> Option<Time> {
         if self.paused || self.opening || self.inbox.is_empty() && self.timers.is_empty() {
@@ -197,7 +197,7 @@ impl KernelState {
         &mut self,
         link: (u32, u32),
         (arrival, tie): (Time, u32),
-        topic: EventTopic,
+        topic: QueuedEventKind,
         ticket: SlabTicket,
     ) {
         match self.machine {
@@ -207,16 +207,17 @@ impl KernelState {
     }
 
     /// Holds a timer or wake-up if its endpoint's gate is shut. Returns whether it did.
-    pub(crate) fn holds_back(&mut self, topic: EventTopic, ticket: SlabTicket) -> bool {
+    pub(crate) fn holds_back(&mut self, topic: QueuedEventKind, ticket: SlabTicket) -> bool {
         let endpoint = match topic {
-            EventTopic::Timer => self.timers.endpoint(ticket),
-            EventTopic::Sleep => match self.sleepers.get_mut(ticket) {
+            QueuedEventKind::Timer => self.timers.endpoint(ticket),
+            QueuedEventKind::Sleep => match self.sleepers.get_mut(ticket) {
                 Some(sleeper) => sleeper.endpoint,
                 None => return false,
             },
             _ => return false,
         };
-        // Client timers model users, who need no CPU core, so only the timers of nodes wait at a gate.
+        // Only a node's timers are delayed while it is busy or paused. A client's timers model a user's waiting, which
+        // needs no CPU.
         let shut = (endpoint as usize) < self.disks.len() && self.gates.is_shut(endpoint, self.now);
         if shut {
             self.hold(endpoint, HeldEvent::Event(topic, ticket));
@@ -233,7 +234,7 @@ impl KernelState {
         if self.machine.is_some() {
             self.wake_endpoint(endpoint);
         } else if let Some(at) = at {
-            self.queue.push(at, 0, EventTopic::Gate, SlabTicket { slot: endpoint, generation: 0 });
+            self.queue.push(at, 0, QueuedEventKind::Gate, SlabTicket { slot: endpoint, generation: 0 });
         }
     }
 

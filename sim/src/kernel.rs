@@ -11,24 +11,24 @@ use contract::{Address, NodeId, Time, TimerId};
 use crate::clock::Clock;
 use crate::config::{StreamConfig, WorldConfig, WorldSettings};
 use crate::crash_states::{CrashStates, Image};
-use crate::digest::{EventKind, RollingDigest};
+use crate::digest::{DigestEventKind, RollingDigest};
 use crate::disk::inode::SECTOR;
 use crate::disk::{Disk, DiskRequest, PowerLossEffect};
 use crate::fault::ActiveFaults;
-use crate::fault::swizzle::SwizzleAction;
-use crate::gate::Gates;
+use crate::fault::swizzle::ScheduledClogChange;
+use crate::gate::EndpointEventGates;
 use crate::latency::nanos;
 use crate::machine::SharedMachine;
 use crate::network::stream::{Connections, StreamDirection};
 use crate::network::{Network, code};
-use crate::queue::{EventTopic, Queue};
+use crate::queue::{EventQueue, QueuedEventKind};
 use crate::rng::{Keys, Purpose, philox, up_to};
 use crate::slab::{Slab, SlabTicket};
 use crate::stats::{CrashReport, WorldStats};
 use crate::tap::{Sight, Tap};
-use crate::task::{TaskInfo, Tasks};
+use crate::task::{TaskExecutor, TaskInfo};
 use crate::timer::Timers;
-use crate::world::FlushAlarm;
+use crate::world::FlushCallback;
 
 /// A node or a client. Nodes are indexed first, then clients.
 #[derive(Debug)]
@@ -117,7 +117,7 @@ type TraceSink = Box<dyn FnMut(&str)>;
 
 pub(crate) struct KernelState {
     pub(crate) now: Time,
-    pub(crate) queue: Queue,
+    pub(crate) queue: EventQueue,
     pub(crate) endpoints: Vec<Endpoint>,
     pub(crate) network: Network,
     pub(crate) timers: Timers,
@@ -127,11 +127,11 @@ pub(crate) struct KernelState {
     pub(crate) requests_made: u64,
     pub(crate) controls: Slab<u64>,
     pub(crate) break_point: Option<BreakPoint>,
-    pub(crate) gates: Gates,
+    pub(crate) gates: EndpointEventGates,
     pub(crate) machine: Option<Box<SharedMachine>>,
     pub(crate) connections: Connections,
     pub(crate) streams: StreamConfig,
-    pub(crate) swizzle_actions: Slab<SwizzleAction>,
+    pub(crate) swizzle_actions: Slab<ScheduledClogChange>,
     pub(crate) faults: ActiveFaults,
     pub(crate) digest: RollingDigest,
     pub(crate) stats: WorldStats,
@@ -139,13 +139,13 @@ pub(crate) struct KernelState {
     pub(crate) acting: Option<u32>,
     sink: Option<TraceSink>,
     pub(crate) tap: Option<Tap>,
-    pub(crate) flush_alarm: Option<FlushAlarm>,
+    pub(crate) flush_alarm: Option<FlushCallback>,
 }
 
 /// The part of a world that knows nothing of its messages.
 pub(crate) struct Kernel {
     pub(crate) state: RefCell<KernelState>,
-    pub(crate) tasks: Tasks,
+    pub(crate) tasks: TaskExecutor,
     /// Mirrors `KernelState::break_point.is_some()`, because every event checks it.
     pub(crate) holding: Cell<bool>,
 }
@@ -162,7 +162,7 @@ impl Kernel {
         let node_count = usize::from(config.nodes);
         let mut state = KernelState {
             now: Time::ZERO,
-            queue: Queue::default(),
+            queue: EventQueue::default(),
             network: Network::new(&config.net, &config.links, keys, addresses),
             timers: Timers::new(endpoints.len()),
             sleepers: Slab::default(),
@@ -171,7 +171,7 @@ impl Kernel {
             requests_made: 0,
             controls: Slab::default(),
             break_point: None,
-            gates: Gates::new(config.cpu, node_count),
+            gates: EndpointEventGates::new(config.cpu, node_count),
             machine: None,
             connections: Connections::default(),
             streams: config.streams,
@@ -188,7 +188,7 @@ impl Kernel {
         if let Some(machine) = settings.machine {
             state.install_machine(machine);
         }
-        Self { state: RefCell::new(state), tasks: Tasks::default(), holding: Cell::new(false) }
+        Self { state: RefCell::new(state), tasks: TaskExecutor::default(), holding: Cell::new(false) }
     }
 
     pub(crate) fn is_alive(&self, incarnation: Incarnation) -> bool {
@@ -338,7 +338,7 @@ impl KernelState {
     #[inline]
     fn task_runs(&mut self, endpoint: u32, number: u32) {
         self.acting = Some(endpoint);
-        self.digest.event(EventKind::Task, [self.now.0, self.code(endpoint), number.into()]);
+        self.digest.event(DigestEventKind::Task, [self.now.0, self.code(endpoint), number.into()]);
         self.trace(|state| format!("run {} task {number}", state.address(endpoint)));
     }
 
@@ -361,7 +361,7 @@ impl KernelState {
         self.stats.events += 1;
         self.stats.timers_fired += 1;
         self.acting = Some(endpoint);
-        self.digest.event(EventKind::Timer, [self.now.0, self.code(endpoint), timer.0.into()]);
+        self.digest.event(DigestEventKind::Timer, [self.now.0, self.code(endpoint), timer.0.into()]);
         self.trace(|state| format!("timer {} {timer}", state.address(endpoint)));
         self.show(|state| Sight::Timer(state.address(endpoint)));
         Some((self.address(endpoint), timer))
@@ -381,7 +381,7 @@ impl KernelState {
             waker,
         };
         let ticket = self.sleepers.insert(sleeper);
-        self.queue.push(deadline, draw[3], EventTopic::Sleep, ticket);
+        self.queue.push(deadline, draw[3], QueuedEventKind::Sleep, ticket);
         ticket
     }
 
@@ -391,12 +391,12 @@ impl KernelState {
         let sleeper = self.sleepers.get_mut(ticket)?;
         let owner = Incarnation { endpoint: sleeper.endpoint, number: sleeper.number };
         let frozen = self.endpoints[owner.endpoint as usize].frozen;
-        // The endpoint's clock stopped during this sleep, so postpone the deadline by the length of the stop.
+        // The endpoint's clock was frozen for part of this sleep. Postpone the deadline by the time spent frozen.
         if frozen > sleeper.frozen {
             sleeper.deadline = sleeper.deadline + (frozen - sleeper.frozen);
             sleeper.frozen = frozen;
             if sleeper.deadline > self.now {
-                self.queue.push(sleeper.deadline, 0, EventTopic::Sleep, ticket);
+                self.queue.push(sleeper.deadline, 0, QueuedEventKind::Sleep, ticket);
                 return None;
             }
         }
@@ -405,7 +405,7 @@ impl KernelState {
             return None;
         }
         self.stats.events += 1;
-        self.digest.event(EventKind::Wake, [self.now.0, self.code(owner.endpoint)]);
+        self.digest.event(DigestEventKind::Wake, [self.now.0, self.code(owner.endpoint)]);
         self.trace(|state| format!("wake {}", state.address(owner.endpoint)));
         Some(sleeper.waker)
     }
@@ -417,14 +417,14 @@ impl KernelState {
     pub(crate) fn schedule(&mut self, at: Time, what: u64) {
         assert!(at >= self.now, "cannot schedule an event in the past: {at} is before {}", self.now);
         let ticket = self.controls.insert(what);
-        self.queue.push(at, Self::LAST_TIE_BREAK, EventTopic::Control, ticket);
+        self.queue.push(at, Self::LAST_TIE_BREAK, QueuedEventKind::Control, ticket);
     }
 
     pub(crate) fn control_pops(&mut self, ticket: SlabTicket) -> Option<u64> {
         let what = self.controls.remove(ticket)?;
         self.stats.events += 1;
         self.acting = None;
-        self.digest.event(EventKind::Control, [self.now.0, what]);
+        self.digest.event(DigestEventKind::Control, [self.now.0, what]);
         self.trace(|_| format!("control {what}"));
         Some(what)
     }
@@ -487,7 +487,7 @@ impl KernelState {
         for (_, request) in self.requests.iter_mut().filter(|(_, request)| request.node == node) {
             request.abandoned = true;
         }
-        self.digest.event(EventKind::Crash, [self.now.0, self.code(node), 1]);
+        self.digest.event(DigestEventKind::Crash, [self.now.0, self.code(node), 1]);
         self.stats.kills += 1;
         self.trace(|state| format!("kill {}", state.address(node)));
         self.show(|_| Sight::Killed(NodeId::new(node as u16 + 1)));
@@ -509,18 +509,18 @@ impl KernelState {
         self.endpoints[node as usize].powered = false;
         let mut requests = self.requests.drain_where(|request| request.node == node);
         requests.sort_unstable_by_key(|request| request.number);
-        self.digest.event(EventKind::Crash, [self.now.0, self.code(node)]);
+        self.digest.event(DigestEventKind::Crash, [self.now.0, self.code(node)]);
         let (digest, mut sectors) = (&mut self.digest, Vec::new());
         let report = self.disks[node as usize].power_loss(&requests, |aftermath| match aftermath {
             PowerLossEffect::Sector { file, sector, fate } => {
-                digest.event(EventKind::Sector, [file, sector, fate as u64]);
+                digest.event(DigestEventKind::Sector, [file, sector, fate as u64]);
                 sectors.extend(self.tap.is_some().then_some((file, sector * SECTOR as u64, fate)));
             }
-            PowerLossEffect::Size { file, size } => digest.event(EventKind::Size, [file, size]),
+            PowerLossEffect::Size { file, size } => digest.event(DigestEventKind::Size, [file, size]),
         });
         let CrashReport { sectors_kept, sectors_dropped, sectors_torn, directory_changes_lost, .. } = report;
         let words = [sectors_kept, sectors_dropped, sectors_torn, directory_changes_lost];
-        self.digest.event(EventKind::Lost, words);
+        self.digest.event(DigestEventKind::Lost, words);
         self.stats.crashes += 1;
         self.stats.lost.add(&report);
         self.trace(|state| format!("crash {} {report}", state.address(node)));
@@ -558,7 +558,7 @@ impl KernelState {
             endpoint.incarnation += 1;
             endpoint.powered = true;
             let code = endpoint.code;
-            self.digest.event(EventKind::Restart, [self.now.0, code]);
+            self.digest.event(DigestEventKind::Restart, [self.now.0, code]);
             self.trace(|_| format!("restart {node}"));
             self.show(|_| Sight::Restarted(node));
         }

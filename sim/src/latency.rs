@@ -184,7 +184,8 @@ mod tests {
     fn sampled_percentiles_match_the_configured_distribution() {
         let micros = Duration::from_micros;
         let lognormal = Latency::LogNormal { median: micros(250), p99: micros(2_000) };
-        // exp(mu + sigma z) at the 10th, 50th, 90th and 99th percentile: 250 µs * 8^(z / z99).
+        // The expected latency in ns at the standard normal quantile `z`. The median is 250 µs, and p99 is 8 times
+        // that.
         let lognormal_at = |z: f64| 250_000.0 * libm::pow(8.0, z / Z99);
         let z90 = 1.281_551_565_544_600_4;
         let cases = [

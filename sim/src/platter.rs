@@ -8,7 +8,7 @@ use contract::Seed;
 
 use crate::config::DiskConfig;
 use crate::disk::inode::Inode;
-use crate::disk::loss::{CrashSemantics, RandomDecider};
+use crate::disk::loss::{CrashSemantics, RandomLossDecider};
 use crate::rng::{Keys, Purpose, philox};
 use crate::stats::CrashReport;
 
@@ -65,6 +65,6 @@ impl Platter {
     pub fn power_loss(&mut self, seed: Seed) -> CrashReport {
         let key = Keys::new(seed).key(Purpose::POWER_LOSS, 0);
         let draw = |sector: Option<u64>| philox(key, 1, sector.map_or(0, |sector| sector + 1));
-        self.file.power_loss(self.semantics, &mut RandomDecider::new(draw), |_, _| ())
+        self.file.power_loss(self.semantics, &mut RandomLossDecider::new(draw), |_, _| ())
     }
 }

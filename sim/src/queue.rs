@@ -17,7 +17,7 @@ use crate::slab::SlabTicket;
 /// What an event is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum EventTopic {
+pub(crate) enum QueuedEventKind {
     Message,
     Timer,
     Sleep,
@@ -31,7 +31,7 @@ pub(crate) enum EventTopic {
     Swizzle,
 }
 
-impl EventTopic {
+impl QueuedEventKind {
     const ALL: [Self; 8] = [
         Self::Message,
         Self::Timer,
@@ -138,7 +138,8 @@ impl TimingWheel {
         if rest != 0 {
             return Some(slot + 1 + u64::from(rest.trailing_zeros()));
         }
-        // Search the word that contains `from` last: its bits below `from` are almost a whole revolution ahead.
+        // Search the other words of the bitmap in circular order. The word that contains `from` comes last, because its
+        // bits below `from` stand for the slots furthest in the future.
         let words = self.words.rotate_right(from as u32 / 64 + 1);
         if words == 0 {
             return None;
@@ -169,7 +170,7 @@ impl TimingWheel {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Queue {
+pub(crate) struct EventQueue {
     /// The current slot. All events on the wheel are later. It never passes the clock.
     slot: u64,
     /// The current slot's events from the wheel, last first.
@@ -180,8 +181,8 @@ pub(crate) struct Queue {
     sequence: u32,
 }
 
-impl Queue {
-    pub(crate) fn push(&mut self, time: Time, tie: u32, topic: EventTopic, ticket: SlabTicket) {
+impl EventQueue {
+    pub(crate) fn push(&mut self, time: Time, tie: u32, topic: QueuedEventKind, ticket: SlabTicket) {
         self.sequence = self.sequence.wrapping_add(1);
         let order = u64::from(tie) << 32 | u64::from(self.sequence);
         let what = u64::from(ticket.slot) << 32 | u64::from(ticket.generation) << 3 | topic as u64;
@@ -196,7 +197,7 @@ impl Queue {
 
     /// Takes the first event if it is due by `until`.
     #[inline]
-    pub(crate) fn pop(&mut self, until: Time) -> Option<(Time, EventTopic, SlabTicket)> {
+    pub(crate) fn pop(&mut self, until: Time) -> Option<(Time, QueuedEventKind, SlabTicket)> {
         if self.present.is_empty() {
             self.advance_slot(until);
         }
@@ -212,13 +213,13 @@ impl Queue {
         };
         let generation = (entry.what >> 3) as u32 & SlabTicket::GENERATION_MASK;
         let ticket = SlabTicket { slot: (entry.what >> 32) as u32, generation };
-        Some((Time(entry.time), EventTopic::ALL[(entry.what & 7) as usize], ticket))
+        Some((Time(entry.time), QueuedEventKind::ALL[(entry.what & 7) as usize], ticket))
     }
 
     /// When the first event is due.
     pub(crate) fn first(&self) -> Option<Time> {
         let rest = self.rest.peek().map(|entry| entry.time);
-        // Events of the current slot precede all events that are still on the wheel.
+        // `present` holds the events of the current time slot, which are earlier than all events on the timing wheel.
         let near = self.present.last().map(|entry| entry.time).or_else(|| self.wheel.first(self.slot));
         near.into_iter().chain(rest).min().map(Time)
     }
@@ -250,15 +251,15 @@ mod tests {
     use crate::rng::philox;
 
     #[test]
-    fn events_pop_by_time_then_tie_then_sequence() {
-        let mut queue = Queue::default();
+    fn events_are_ordered_by_time_then_tie_breaker_then_insertion() {
+        let mut queue = EventQueue::default();
         let ticket = |slot| SlabTicket { slot, generation: SlabTicket::GENERATION_MASK - slot };
         for (slot, (time, tie)) in [(5, 0), (3, 9), (3, 1), (3, 1), (4, 7)].into_iter().enumerate() {
-            queue.push(Time(time), tie, EventTopic::ALL[slot], ticket(slot as u32));
+            queue.push(Time(time), tie, QueuedEventKind::ALL[slot], ticket(slot as u32));
         }
         let mut popped = Vec::new();
         while let Some((time, topic, found)) = queue.pop(Time(4)) {
-            assert_eq!((topic, found), (EventTopic::ALL[found.slot as usize], ticket(found.slot)));
+            assert_eq!((topic, found), (QueuedEventKind::ALL[found.slot as usize], ticket(found.slot)));
             popped.push((time.0, found.slot));
         }
         assert_eq!(popped, [(3, 2), (3, 3), (3, 1), (4, 4)]);
@@ -269,15 +270,15 @@ mod tests {
     /// between events.
     #[test]
     fn queue_pops_in_the_order_of_a_sorted_set() {
-        let (mut queue, mut expected) = (Queue::default(), BTreeSet::new());
+        let (mut queue, mut expected) = (EventQueue::default(), BTreeSet::new());
         let (mut now, mut popped) = (0, 0);
         for round in 0..200_000_u64 {
             let [scale, far, tie, pops] = philox(7, 0, round);
             let ahead = u64::from(far) >> (scale % 33);
-            // Round most times to whole microseconds, so that many events tie.
+            // Round most event times up to whole microseconds, so that many events are due at the same time.
             let at = if far % 4 == 0 { now + ahead } else { (now + ahead).next_multiple_of(1000) };
             let slot = round as u32;
-            queue.push(Time(at), tie % 2, EventTopic::Timer, SlabTicket { slot, generation: 0 });
+            queue.push(Time(at), tie % 2, QueuedEventKind::Timer, SlabTicket { slot, generation: 0 });
             expected.insert((at, tie % 2, slot));
             assert_eq!(queue.first(), expected.first().map(|first| Time(first.0)));
             for _ in 0..pops % 8 / 3 {

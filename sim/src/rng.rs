@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_differ_by_seed_purpose_and_entity() {
+    fn rng_keys_differ_for_each_seed_purpose_and_entity() {
         let key = Keys::new(Seed(1)).key(Purpose::LINK, 1);
         assert_eq!(key, Keys::new(Seed(1)).key(Purpose::LINK, 1));
         assert_ne!(key, Keys::new(Seed(2)).key(Purpose::LINK, 1));
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn up_to_includes_both_bounds() {
+    fn random_range_includes_both_bounds() {
         assert_eq!((up_to(9, 0), up_to(9, u64::MAX), up_to(0, u64::MAX)), (0, 9, 0));
         assert_eq!(up_to(u64::MAX, u64::MAX), u64::MAX);
         assert!(unit(0) > 0.0 && unit(u64::MAX) < 1.0);

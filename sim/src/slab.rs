@@ -16,12 +16,12 @@ impl SlabTicket {
 /// copied in pieces that stall the processor.
 #[derive(Debug)]
 #[repr(u32)]
-enum Slot<T> {
+enum SlabSlot<T> {
     Vacant { generation: u32 },
     Taken { generation: u32, value: T },
 }
 
-impl<T> Slot<T> {
+impl<T> SlabSlot<T> {
     fn taken(&self) -> Option<(u32, &T)> {
         match self {
             Self::Vacant { .. } => None,
@@ -33,7 +33,7 @@ impl<T> Slot<T> {
 /// Values by [`SlabTicket`]. A ticket of a value that is gone finds nothing.
 #[derive(Debug)]
 pub(crate) struct Slab<T> {
-    slots: Vec<Slot<T>>,
+    slots: Vec<SlabSlot<T>>,
     free: Vec<u32>,
 }
 
@@ -52,7 +52,7 @@ impl<T> Slab<T> {
             None => u32::try_from(self.slots.len()).expect("a slab holds fewer than 2^32 values"),
         };
         let generation = match self.slots.get(slot as usize) {
-            Some(Slot::Vacant { generation } | Slot::Taken { generation, .. }) => *generation,
+            Some(SlabSlot::Vacant { generation } | SlabSlot::Taken { generation, .. }) => *generation,
             None => 0,
         };
         SlabTicket { slot, generation }
@@ -63,12 +63,14 @@ impl<T> Slab<T> {
     pub(crate) fn insert(&mut self, value: T) -> SlabTicket {
         if let Some(slot) = self.free.pop() {
             let entry = &mut self.slots[slot as usize];
-            let Slot::Vacant { generation } = *entry else { panic!("the free list names an occupied slot") };
-            *entry = Slot::Taken { generation, value };
+            let SlabSlot::Vacant { generation } = *entry else {
+                panic!("the free list names an occupied slot")
+            };
+            *entry = SlabSlot::Taken { generation, value };
             return SlabTicket { slot, generation };
         }
         let ticket = self.vacant();
-        self.slots.push(Slot::Taken { generation: 0, value });
+        self.slots.push(SlabSlot::Taken { generation: 0, value });
         ticket
     }
 
@@ -81,7 +83,7 @@ impl<T> Slab<T> {
     #[inline]
     pub(crate) fn get_mut(&mut self, ticket: SlabTicket) -> Option<&mut T> {
         match self.slots.get_mut(ticket.slot as usize)? {
-            Slot::Taken { generation, value } if *generation == ticket.generation => Some(value),
+            SlabSlot::Taken { generation, value } if *generation == ticket.generation => Some(value),
             _ => None,
         }
     }
@@ -92,12 +94,13 @@ impl<T> Slab<T> {
     pub(crate) fn take(&mut self, ticket: SlabTicket) -> T {
         self.free.push(ticket.slot);
         let entry = &mut self.slots[ticket.slot as usize];
-        let is_there = matches!(entry, Slot::Taken { generation, .. } if *generation == ticket.generation);
+        let is_there =
+            matches!(entry, SlabSlot::Taken { generation, .. } if *generation == ticket.generation);
         assert!(is_there, "stale ticket: the slab value was already removed");
-        let vacant = Slot::Vacant { generation: (ticket.generation + 1) & SlabTicket::GENERATION_MASK };
+        let vacant = SlabSlot::Vacant { generation: (ticket.generation + 1) & SlabTicket::GENERATION_MASK };
         match std::mem::replace(entry, vacant) {
-            Slot::Taken { value, .. } => value,
-            Slot::Vacant { .. } => unreachable!("the slot was checked to be occupied"),
+            SlabSlot::Taken { value, .. } => value,
+            SlabSlot::Vacant { .. } => unreachable!("the slot cannot be vacant after the assertion above"),
         }
     }
 
@@ -115,8 +118,8 @@ impl<T> Slab<T> {
     /// All values with their tickets, in order of their slots, to be changed.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (SlabTicket, &mut T)> {
         self.slots.iter_mut().enumerate().filter_map(|(slot, entry)| match entry {
-            Slot::Vacant { .. } => None,
-            Slot::Taken { generation, value } => {
+            SlabSlot::Vacant { .. } => None,
+            SlabSlot::Taken { generation, value } => {
                 Some((SlabTicket { slot: slot as u32, generation: *generation }, value))
             }
         })
@@ -135,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stale_ticket_does_not_match_a_reused_slot() {
+    fn stale_slab_key_does_not_find_the_value_in_a_reused_slot() {
         let mut slab = Slab::default();
         let old = slab.insert('a');
         assert_eq!(slab.remove(old), Some('a'));

@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use contract::{Address, StreamId, Time, WireSize};
 
-use crate::digest::{EventKind, content_hash};
+use crate::digest::{DigestEventKind, content_hash};
 use crate::gate::HeldEvent;
 use crate::kernel::{Incarnation, KernelState};
 use crate::latency::nanos;
 use crate::network::blocks::ParkedMessage;
 use crate::network::stream::{SegmentAction, StreamDirection};
 use crate::network::{MessageFate, SendOutcome};
-use crate::queue::EventTopic;
+use crate::queue::QueuedEventKind;
 use crate::slab::SlabTicket;
 use crate::tap::Sight;
 use crate::world::{Event, WorldInner};
@@ -67,7 +67,7 @@ impl<M: Hash + WireSize> WorldInner<M> {
         self.show_sent(state, (from, to), &message, hash);
         let Some((epoch, number, opens)) = state.connections.send(direction) else {
             state.lose(id, MessageFate::Cut);
-            state.digest.event(EventKind::Unheard, [state.now.0, state.direction(direction), hash]);
+            state.digest.event(DigestEventKind::Unheard, [state.now.0, state.direction(direction), hash]);
             return state.trace(|state| {
                 format!("segment {} > {} to a stream that has ended", state.address(from), state.address(to))
             });
@@ -104,7 +104,7 @@ impl<M> WorldInner<M> {
         }
         let arrival = Time(state.now.0 + delay + outcome.latency);
         let words = [state.now.0, state.direction(direction), segment.hash, outcome.fate as u64, arrival.0];
-        state.digest.event(EventKind::Segment, words);
+        state.digest.event(DigestEventKind::Segment, words);
         let (epoch, number) = (segment.epoch, segment.number);
         state.trace(|state| {
             let (from, to) = (state.address(from), state.address(to));
@@ -113,7 +113,7 @@ impl<M> WorldInner<M> {
         match outcome.fate {
             MessageFate::Arrives => {
                 segment.phase = SegmentState::Flying;
-                state.dispatch_message((from, to), (arrival, outcome.tie), EventTopic::Stream, ticket);
+                state.dispatch_message((from, to), (arrival, outcome.tie), QueuedEventKind::Stream, ticket);
             }
             fate => {
                 state.lose(segment.id, fate);
@@ -135,11 +135,11 @@ impl<M> WorldInner<M> {
         let early_segments = state
             .connections
             .close(direction, epoch)
-            .expect("begin_close returns the epoch of the current connection");
+            .expect("the connection that `begin_close` returned should still be open");
         for ticket in early_segments {
             drop(self.segments.borrow_mut().remove(ticket));
         }
-        state.digest.event(EventKind::Close, [state.now.0, state.direction(direction), epoch.into()]);
+        state.digest.event(DigestEventKind::Close, [state.now.0, state.direction(direction), epoch.into()]);
         state.trace(|state| format!("close {} > {} {epoch}", state.address(from), state.address(to)));
         let outcome = state.network.draw_stream(state.now, from as usize, to as usize, 0);
         self.reset_after(state, direction, epoch, outcome);
@@ -202,7 +202,7 @@ impl<M> WorldInner<M> {
                         if let Some(follower) = follower {
                             let number = segment.number + 1;
                             state.connections.no_longer_early(direction, number);
-                            state.queue.push(state.now, 0, EventTopic::Stream, follower);
+                            state.queue.push(state.now, 0, QueuedEventKind::Stream, follower);
                         }
                     }
                     SegmentAction::Early => {
@@ -220,8 +220,9 @@ impl<M> WorldInner<M> {
                     SegmentAction::Supersedes(old) => {
                         drop(segments);
                         self.end_connection(state, direction, old);
-                        // Retry the segment with a later tie-break, so that the old connection's end is reported first.
-                        state.queue.push(state.now, 1, EventTopic::Stream, ticket);
+                        // The segment belongs to a newer connection. Queue it again at the same time but with a lower
+                        // priority, so that the receiver is first told that the old connection has ended.
+                        state.queue.push(state.now, 1, QueuedEventKind::Stream, ticket);
                         return None;
                     }
                 }
@@ -229,7 +230,7 @@ impl<M> WorldInner<M> {
             SegmentState::Accepted => {}
         }
         if !is_admitted && state.gates.any() && state.gates.is_shut(to, state.now) {
-            state.hold(to, HeldEvent::Event(EventTopic::Stream, ticket));
+            state.hold(to, HeldEvent::Event(QueuedEventKind::Stream, ticket));
             segment.phase = SegmentState::Accepted;
             return None;
         }
@@ -247,13 +248,14 @@ impl<M> WorldInner<M> {
         }
         let Some(ticket) = state.connections.missing(direction) else { return };
         let mut segments = self.segments.borrow_mut();
-        // Reinsert the segment under a new ticket, which invalidates its pending retransmission timer.
+        // Remove the segment and insert it again under a new slab key. The pending retransmission timer still holds the
+        // old key, so that timer will do nothing.
         let mut segment =
             segments.remove(ticket).expect("a lost segment stays stored until its retransmission");
         segment.timeout /= 2;
         let back = state.network.draw_stream(state.now, to as usize, from as usize, 0).latency;
         let ticket = segments.insert(segment);
-        state.queue.push(Time(state.now.0 + back), 0, EventTopic::Stream, ticket);
+        state.queue.push(Time(state.now.0 + back), 0, QueuedEventKind::Stream, ticket);
     }
 
     /// Delivers a segment, if its connection is still the receiver's current one.
@@ -269,7 +271,7 @@ impl<M> WorldInner<M> {
             }
             state
                 .digest
-                .event(EventKind::Disconnect, [state.now.0, state.direction(direction), epoch.into()]);
+                .event(DigestEventKind::Disconnect, [state.now.0, state.direction(direction), epoch.into()]);
             state.trace(|_| format!("disconnect {to_address} < {from_address} {epoch}"));
             state.stats.disconnects += 1;
             state.show(|_| Sight::Disconnected { at: to_address, peer: from_address });
@@ -278,7 +280,7 @@ impl<M> WorldInner<M> {
         if !state.is_up(to) || !state.connections.is_current(direction.back(), epoch) {
             return None;
         }
-        state.digest.event(EventKind::Deliver, [state.now.0, state.direction(direction), hash]);
+        state.digest.event(DigestEventKind::Deliver, [state.now.0, state.direction(direction), hash]);
         if state.is_traced() {
             let text = (self.format.borrow())(&message);
             state.trace(|_| format!("deliver {to_address} < {from_address} {epoch}#{number}: {text}"));
@@ -305,7 +307,7 @@ impl<M> WorldInner<M> {
             ..end_notice(state.now, direction, epoch)
         };
         let ticket = segments.insert(notice);
-        state.queue.push(state.now, 0, EventTopic::Stream, ticket);
+        state.queue.push(state.now, 0, QueuedEventKind::Stream, ticket);
     }
 
     fn reset_after(
@@ -318,7 +320,12 @@ impl<M> WorldInner<M> {
         let cut = state.network.blocks.loses_sent(direction.from as usize, direction.to as usize);
         if outcome.fate == MessageFate::Arrives && !cut {
             let ticket = self.segments.borrow_mut().insert(end_notice(state.now, direction, epoch));
-            state.queue.push(Time(state.now.0 + outcome.latency), outcome.tie, EventTopic::Stream, ticket);
+            state.queue.push(
+                Time(state.now.0 + outcome.latency),
+                outcome.tie,
+                QueuedEventKind::Stream,
+                ticket,
+            );
         }
     }
 
@@ -363,5 +370,5 @@ fn schedule_retransmit<M>(state: &mut KernelState, segment: &mut Segment<M>, tic
     if state.connections.is_current(direction, epoch) {
         state.connections.lose(direction, number, ticket);
     }
-    state.queue.push(again, 0, EventTopic::Stream, ticket);
+    state.queue.push(again, 0, QueuedEventKind::Stream, ticket);
 }

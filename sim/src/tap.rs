@@ -97,7 +97,7 @@ impl<M> WorldInner<M> {
                 .message_cache
                 .borrow_mut()
                 .as_mut()
-                .expect("set_tap installs the message cache")
+                .expect("`set_tap` should have created the message cache")
                 .of(message, hash),
         });
     }

@@ -33,7 +33,7 @@ pub(crate) struct TaskInfo {
 pub(crate) type ReadyTask = Runnable<TaskInfo>;
 
 #[derive(Debug)]
-pub(crate) struct Tasks {
+pub(crate) struct TaskExecutor {
     world: u64,
     /// Last first.
     batch: RefCell<Vec<ReadyTask>>,
@@ -41,7 +41,7 @@ pub(crate) struct Tasks {
     handles: RefCell<Vec<Vec<Task<(), TaskInfo>>>>,
 }
 
-impl Default for Tasks {
+impl Default for TaskExecutor {
     fn default() -> Self {
         let world = WORLDS.get();
         WORLDS.set(world + 1);
@@ -49,11 +49,11 @@ impl Default for Tasks {
     }
 }
 
-impl Tasks {
+impl TaskExecutor {
     /// Adds a task, ready to run.
     pub(crate) fn spawn(&self, endpoint: u32, number: u32, future: impl Future<Output = ()> + 'static) {
         let identity = TaskInfo { world: self.world, endpoint, number, runs: AtomicU32::new(0) };
-        // If the thread is exiting and `WOKEN` is already destroyed, waking a task drops it.
+        // `WOKEN` may already be destroyed if the thread is exiting. In that case the woken task is simply dropped.
         let wake = |task| {
             let _ = WOKEN.try_with(|woken| woken.borrow_mut().push(task));
         };
@@ -109,7 +109,8 @@ impl Tasks {
     #[must_use]
     pub(crate) fn end(&self, endpoint: Option<u32>) -> Vec<impl Sized> {
         let is_selected = |number: u32| endpoint.is_none_or(|endpoint| endpoint == number);
-        // Dropping a handle cancels its task and schedules the task once more. Collect those to drop their futures.
+        // Dropping a task's handle cancels the task, but its future stays alive in a run queue. So drop the handles
+        // first, and then take the cancelled tasks out of the queues for the caller to drop.
         let mut handles = self.handles.borrow_mut();
         (0..).zip(&mut *handles).filter(|(number, _)| is_selected(*number)).for_each(|(_, own)| own.clear());
         let is_over = |task: &mut ReadyTask| {
@@ -133,7 +134,7 @@ mod tests {
 
     #[test]
     fn task_woken_twice_runs_once() {
-        let tasks = Tasks::default();
+        let tasks = TaskExecutor::default();
         let wakers: Rc<RefCell<Vec<Waker>>> = Rc::default();
         for number in 0..2 {
             let wakers = Rc::clone(&wakers);
@@ -169,11 +170,11 @@ mod tests {
     }
 
     #[test]
-    fn worlds_on_one_thread_have_separate_tasks() {
-        let (one, other) = (Tasks::default(), Tasks::default());
+    fn two_simulations_on_one_thread_do_not_share_tasks() {
+        let (one, other) = (TaskExecutor::default(), TaskExecutor::default());
         one.spawn(0, 1, std::future::ready(()));
         other.spawn(0, 2, std::future::ready(()));
-        let next = |tasks: &Tasks| tasks.next(|_, _| [0; 4]).map(|task| task.metadata().number);
+        let next = |tasks: &TaskExecutor| tasks.next(|_, _| [0; 4]).map(|task| task.metadata().number);
         assert_eq!([next(&one), next(&one)], [Some(1), None]);
         drop(one.end(None));
         assert_eq!([next(&other), next(&other)], [Some(2), None]);
@@ -188,7 +189,7 @@ mod tests {
                 self.0.set(self.0.get() + 1);
             }
         }
-        let (tasks, dropped) = (Tasks::default(), Rc::new(Cell::new(0)));
+        let (tasks, dropped) = (TaskExecutor::default(), Rc::new(Cell::new(0)));
         let spawn = |endpoint, number| {
             let own = DropCounter(Rc::clone(&dropped));
             tasks.spawn(endpoint, number, async move {

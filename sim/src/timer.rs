@@ -11,7 +11,7 @@ use std::time::Duration;
 use contract::{Time, TimerId};
 
 use crate::latency::nanos;
-use crate::queue::{EventTopic, Queue};
+use crate::queue::{EventQueue, QueuedEventKind};
 use crate::rng::{philox, up_to, wide};
 use crate::slab::SlabTicket;
 
@@ -78,7 +78,7 @@ impl Timers {
     #[inline]
     pub(crate) fn arm(
         &mut self,
-        (now, queue): (Time, &mut Queue),
+        (now, queue): (Time, &mut EventQueue),
         (endpoint, key): (u32, u64),
         id: TimerId,
         within: &RangeInclusive<Duration>,
@@ -99,7 +99,7 @@ impl Timers {
     }
 
     /// Replaces the keys, and draws each open deadline again from the part of its range that is still to come.
-    pub(crate) fn reseed(&mut self, now: Time, queue: &mut Queue, key: impl Fn(u32) -> u64) {
+    pub(crate) fn reseed(&mut self, now: Time, queue: &mut EventQueue, key: impl Fn(u32) -> u64) {
         for slot in 0..self.timers.len() {
             let Timer { endpoint, id, deadline, leeway: (earlier, later), .. } = self.timers[slot];
             self.timers[slot].key = key(endpoint);
@@ -133,7 +133,8 @@ impl Timers {
     pub(crate) fn postpone(&mut self, endpoint: u32, by: Duration) {
         for index in self.indices[endpoint as usize].iter().filter(|index| **index > 0) {
             let timer = &mut self.timers[*index as usize - 1];
-            // Only move the deadline. The queued event sees the new deadline when it pops, and is queued again.
+            // Update the deadline, but leave the timer's event in the queue. When that event fires too early, it is
+            // queued again for the new deadline.
             if timer.deadline != Time::FAR {
                 timer.deadline = timer.deadline + by;
             }
@@ -142,7 +143,12 @@ impl Timers {
 
     /// Handles a queued event. Returns the endpoint and timer, unless the timer was disarmed or re-armed.
     #[inline]
-    pub(crate) fn pop(&mut self, now: Time, ticket: SlabTicket, queue: &mut Queue) -> Option<(u32, TimerId)> {
+    pub(crate) fn pop(
+        &mut self,
+        now: Time,
+        ticket: SlabTicket,
+        queue: &mut EventQueue,
+    ) -> Option<(u32, TimerId)> {
         let timer = &mut self.timers[ticket.slot as usize];
         if timer.generation != ticket.generation {
             return None;
@@ -167,9 +173,14 @@ impl Timer {
         philox(self.key, u64::from(self.id.0), self.arms - 1)
     }
 
-    fn enqueue(&mut self, slot: u32, draw: Option<[u32; 4]>, queue: &mut Queue) {
+    fn enqueue(&mut self, slot: u32, draw: Option<[u32; 4]>, queue: &mut EventQueue) {
         let [.., tie] = draw.unwrap_or_else(|| self.draw());
-        queue.push(self.deadline, tie, EventTopic::Timer, SlabTicket { slot, generation: self.generation });
+        queue.push(
+            self.deadline,
+            tie,
+            QueuedEventKind::Timer,
+            SlabTicket { slot, generation: self.generation },
+        );
         self.queued = self.deadline;
     }
 }

@@ -9,21 +9,22 @@ use contract::{Address, NodeId, StreamId, Time, TimerId};
 use crate::config::{Groups, Links, WorldConfig, WorldSettings};
 use crate::crash_states::{CrashStates, Image};
 use crate::datagram::Datagram;
-use crate::digest::{Digest, EventKind, content_hash};
+use crate::digest::{Digest, DigestEventKind, content_hash};
 use crate::env::SimEnv;
 use crate::fs::SimFs;
 use crate::gate::HeldEvent;
 use crate::kernel::Kernel;
 use crate::network::PartitionId;
 use crate::network::blocks::{self, Blocking};
-use crate::queue::EventTopic;
+use crate::queue::QueuedEventKind;
 use crate::slab::Slab;
 use crate::stats::{CrashReport, WorldStats};
 use crate::stream::Segment;
 use crate::tap::MessageCache;
 
 /// An event that the caller of [`World::next`] must dispatch.
-// An explicit `repr` keeps the enum tag out of the message's niches, so the message is moved in one copy.
+// The explicit `repr` stops the compiler from storing the enum tag inside the message. Moving the message is then a
+// single copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[repr(u64)]
 pub enum Event<M> {
@@ -64,7 +65,7 @@ pub enum Event<M> {
     },
 }
 
-pub(crate) type FlushAlarm = Box<dyn Fn(NodeId, &str) -> Option<u64>>;
+pub(crate) type FlushCallback = Box<dyn Fn(NodeId, &str) -> Option<u64>>;
 
 /// The part of a world that depends on the message type.
 pub(crate) struct WorldInner<M> {
@@ -186,10 +187,11 @@ impl<M> World<M> {
             };
             debug_assert!(time >= state.now, "time ran backward from {} to {time}", state.now);
             state.now = time;
-            // An event that a gate has just admitted must not be held again.
+            // Events for a busy or paused endpoint wait in a queue, its gate. `is_admitted` is true if this event has
+            // just left that queue or has no need to wait, so that it is not queued again.
             let mut is_admitted = true;
             let (mut topic, mut ticket) = (topic, ticket);
-            if topic == EventTopic::Gate {
+            if topic == QueuedEventKind::Gate {
                 match state.gate_pops(ticket.slot) {
                     Some(HeldEvent::Event(held, held_ticket)) => (topic, ticket) = (held, held_ticket),
                     Some(HeldEvent::Wake(waker)) => {
@@ -206,35 +208,37 @@ impl<M> World<M> {
                 }
             }
             let waker = match topic {
-                EventTopic::Message => {
+                QueuedEventKind::Message => {
                     drop(state);
                     match self.inner.deliver(ticket, is_admitted) {
                         Some(event) => return Some(event),
                         None => continue,
                     }
                 }
-                EventTopic::Stream => {
+                QueuedEventKind::Stream => {
                     drop(state);
                     match self.inner.segment_pops(ticket, is_admitted) {
                         Some(event) => return Some(event),
                         None => continue,
                     }
                 }
-                EventTopic::Swizzle => {
+                QueuedEventKind::Swizzle => {
                     state.swizzle_action_pops(ticket);
                     continue;
                 }
-                EventTopic::Gate => unreachable!("a gate never holds back another gate event"),
-                EventTopic::Timer => match state.timer_pops(ticket) {
+                QueuedEventKind::Gate => unreachable!(
+                    "a `Gate` event should have been replaced above by the event that it releases"
+                ),
+                QueuedEventKind::Timer => match state.timer_pops(ticket) {
                     Some((at, timer)) => return Some(Event::Timer { at, timer }),
                     None => continue,
                 },
-                EventTopic::Control => match state.control_pops(ticket) {
+                QueuedEventKind::Control => match state.control_pops(ticket) {
                     Some(what) => return Some(Event::Control(what)),
                     None => continue,
                 },
-                EventTopic::Sleep => state.sleep_ends(ticket),
-                EventTopic::Disk => state.disk_pops(ticket),
+                QueuedEventKind::Sleep => state.sleep_ends(ticket),
+                QueuedEventKind::Disk => state.disk_pops(ticket),
             };
             drop(state);
             if let Some(waker) = waker {
@@ -314,7 +318,7 @@ impl<M> World<M> {
         state.disks[node.slot()].put(image);
         for file in state.disks[node.slot()].tree.files() {
             let file = file.borrow();
-            state.digest.event(EventKind::Size, [file.id, file.size()]);
+            state.digest.event(DigestEventKind::Size, [file.id, file.size()]);
         }
     }
 
@@ -365,16 +369,16 @@ impl<M> World<M> {
             words.push(group.len() as u64);
             words.extend(group.iter().map(|node| state.code(state.index((*node).into()))));
         }
-        state.digest.event(EventKind::Partition, []);
+        state.digest.event(DigestEventKind::Partition, []);
         state.digest.words(&words);
-        state.trace(|_| format!("partition {}", crate::fault::partition::GroupList(groups)));
+        state.trace(|_| format!("partition {}", crate::fault::partition::NodeGroupsDisplay(groups)));
         state.block(blocks::between(groups), Blocking::Drop)
     }
 
     /// Blocks all messages over some links. Where blocks overlap, dropping wins over holding.
     pub fn block(&self, links: &[Links], blocking: Blocking) -> PartitionId {
         let state = &mut *self.kernel().state.borrow_mut();
-        state.digest.event(EventKind::Partition, [state.now.0, content_hash(links), blocking as u64]);
+        state.digest.event(DigestEventKind::Partition, [state.now.0, content_hash(links), blocking as u64]);
         state.trace(|_| format!("block {}", crate::fault::cut::Cut { links: links.to_vec(), blocking }));
         state.block(links.to_vec(), blocking)
     }
@@ -393,7 +397,7 @@ impl<M> World<M> {
     pub fn heal(&self, partition: PartitionId) {
         let state = &mut *self.kernel().state.borrow_mut();
         state.unblock(partition);
-        state.digest.event(EventKind::Heal, [state.now.0]);
+        state.digest.event(DigestEventKind::Heal, [state.now.0]);
         state.trace(|_| "heal".to_owned());
     }
 
@@ -407,7 +411,7 @@ impl<M> World<M> {
     /// Records a caller's event: its words go into the digest, its text into the trace.
     pub fn note(&self, words: &[u64], text: impl FnOnce() -> String) {
         let state = &mut *self.kernel().state.borrow_mut();
-        state.digest.event(EventKind::Note, [state.now.0]);
+        state.digest.event(DigestEventKind::Note, [state.now.0]);
         state.digest.words(words);
         state.trace(|_| format!("note {}", text()));
     }

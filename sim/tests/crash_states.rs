@@ -115,7 +115,7 @@ fn drawn_images(disk: DiskConfig, n: u64, in_flight: bool, numbers: u64) -> BTre
 
 /// A kill keeps the page cache. Its unflushed data is still exposed to the next power loss.
 #[test]
-fn kill_keeps_cached_data_without_making_it_durable() {
+fn process_kill_keeps_cached_data_but_does_not_make_it_durable() {
     let calm = disk(Persistence::Journalled, 512);
     let mut lost = 0;
     for (n, in_flight) in (4..=10).flat_map(|n| [(n, false), (n, true)]) {
@@ -132,7 +132,8 @@ fn kill_keeps_cached_data_without_making_it_durable() {
         while killed.next(Time::FAR).is_some() {}
         killed.restart(NODE);
         assert_eq!(files(&machine(frozen.image_after_kill(NODE))), files(&killed), "operation {n}");
-        // The kill must not make the cached data durable.
+        // Killing the process must not make cached data durable: a power loss after the kill can lose as much as a
+        // power loss before it.
         let again = machine(frozen.image_after_kill(NODE));
         let barest = |states: seedbed_sim::CrashStates| {
             let barest = states.choices().next().expect("there is always at least one crash state");
@@ -169,18 +170,21 @@ fn enumerated_crash_states_match_random_crashes() {
             assert_eq!(
                 missed,
                 0,
-                "{persistence:?}, operation {n}: no crash left {missed} of {} images",
+                "{persistence:?}, operation {n}: random crashes never produced {missed} of {} possible images",
                 all.len()
             );
             most = most.max(all.len());
         }
     }
-    assert!(most > 10, "some crash point should have over 10 images, but the maximum is {most}");
+    assert!(
+        most > 10,
+        "some crash point should have more than 10 possible disk images, but the maximum is {most}"
+    );
 }
 
 /// The files have no data, so no image contains garbage.
 #[test]
-fn posix_weak_keeps_any_subset_of_name_changes() {
+fn weak_posix_model_lets_any_subset_of_directory_changes_survive() {
     async fn names(fs: SimFs) {
         for name in ["a", "b"] {
             fs.open(name, OpenMode::Create).await.expect("the root directory should exist");
@@ -194,11 +198,15 @@ fn posix_weak_keeps_any_subset_of_name_changes() {
     let states = frozen.crash_states(NODE);
     let all: BTreeSet<Vec<String>> =
         states.choices().map(|choices| boot(states.image(&choices)).into_keys().collect()).collect();
-    assert_eq!(all.len(), 8, "every subset of a, b and c should be possible: {all:?}");
+    assert_eq!(
+        all.len(),
+        8,
+        "any subset of the files a, b and c should be able to survive the crash: {all:?}"
+    );
 }
 
 #[test]
-fn writes_tear_only_between_atomic_units() {
+fn writes_tear_only_at_multiples_of_the_atomic_write_size() {
     async fn overwrite(fs: SimFs) {
         let file = fs.open("f", OpenMode::Create).await.expect("the root directory should exist");
         file.write_at(0, vec![1; 8192]).await.0.expect("file I/O should succeed without disk faults");
@@ -224,11 +232,11 @@ fn writes_tear_only_between_atomic_units() {
             some |= content.iter().any(|byte| *byte != content[0]);
             inside |= torn(&content);
         }
-        assert!(some, "some crash should tear the write between units of {torn_unit} bytes");
+        assert!(some, "some crash should tear the write at a multiple of {torn_unit} bytes");
         assert_eq!(
             inside,
             torn_unit == 1,
-            "only a torn_unit of 1 should tear within sectors, and it is {torn_unit}"
+            "writes should tear inside a sector if and only if torn_unit is 1 (it is {torn_unit})"
         );
         let states = frozen.crash_states(NODE);
         assert_eq!(states.count(), 1 << if torn_unit == 1 { 16 } else { whole_units });
@@ -236,7 +244,7 @@ fn writes_tear_only_between_atomic_units() {
         assert_eq!(
             spoiled > 0,
             torn_unit == 1,
-            "only a torn_unit of 1 should give torn images, and there are {spoiled}"
+            "disk images with torn sectors should exist if and only if torn_unit is 1 (found {spoiled})"
         );
     }
 }

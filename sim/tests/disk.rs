@@ -73,8 +73,8 @@ fn flush_covers_only_writes_completed_before_it() {
             fs.sync_dir("").await.expect("the root directory should exist");
             file
         });
-        // Two writes complete during the flush. One began before the flush. The other begins during the flush, and
-        // hits the page that is being flushed.
+        // Two writes complete while a flush is running. `early` begins before the flush. `late` begins during the
+        // flush, and overwrites the page that is being flushed.
         let (early, syncing, late) = (file.clone(), file.clone(), file);
         let env = world.env(NODE);
         start(&world, async move { early.write_at(4096, vec![2; 4096]).await });
@@ -145,7 +145,7 @@ fn write_in_flight_may_survive_partially() {
 
 /// A crash keeps a prefix of the name changes since the last sync. So it can leave each past state, and no other.
 #[test]
-fn crash_keeps_a_prefix_of_name_changes() {
+fn crash_keeps_a_prefix_of_the_unsynced_directory_changes() {
     let states = |synced: bool| -> BTreeSet<Vec<String>> {
         let state = |seed| {
             let world = world(seed, "ideal");
@@ -179,7 +179,7 @@ fn crash_keeps_a_prefix_of_name_changes() {
 
 /// A sync of one directory promises nothing about later changes in another, but all before its own.
 #[test]
-fn directory_sync_also_persists_earlier_changes_elsewhere() {
+fn syncing_a_directory_also_persists_earlier_changes_to_other_directories() {
     let found = |synced: &'static str| -> BTreeSet<(bool, bool)> {
         let after_crash = |seed| {
             let world = world(seed, "nvme");
@@ -203,7 +203,7 @@ fn directory_sync_also_persists_earlier_changes_elsewhere() {
 }
 
 #[test]
-fn lost_rename_restores_both_files() {
+fn rename_undone_by_a_crash_restores_source_and_target() {
     let found: BTreeSet<_> = (0..32)
         .map(|seed| {
             let world = world(seed, "nvme");
@@ -290,7 +290,7 @@ fn direct_reads_bypass_the_page_cache() {
 }
 
 #[test]
-fn flush_after_size_change_takes_longer() {
+fn flush_takes_longer_when_the_file_size_has_changed() {
     let at = |micros| Latency::Constant(Duration::from_micros(micros));
     let (read, write, flush, flush_metadata) = (at(1), at(10), at(100), at(1000));
     let disk = DiskConfig {
@@ -325,7 +325,7 @@ fn flush_after_size_change_takes_longer() {
 
 /// Enumerates every point at which a small store could crash.
 #[test]
-fn break_point_stops_before_its_disk_operation() {
+fn disk_breakpoint_pauses_before_the_chosen_operation() {
     let commit = |fs: seedbed_sim::SimFs| async move {
         let file = fs.open("tmp", OpenMode::Create).await.expect("the root directory should exist");
         file.write_at(0, vec![1; 100]).await.0.expect("file I/O should succeed without disk faults");

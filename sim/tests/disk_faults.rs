@@ -157,7 +157,7 @@ fn lost_and_misdirected_writes_report_no_error() {
         assert_eq!(
             read(&world, "f", 1024),
             Ok(vec![1; 1024]),
-            "the old content should return after the flush"
+            "after the flush, a read should return the old content, because the disk lost the write"
         );
         world.recover(injected);
         let elsewhere = read(&world, "other", 65_536).expect("the fault should cause no read error");
@@ -170,7 +170,7 @@ fn lost_and_misdirected_writes_report_no_error() {
 }
 
 #[test]
-fn a_lying_flush_makes_nothing_durable() {
+fn flush_that_falsely_reports_success_makes_nothing_durable() {
     let survived = |lies: bool| {
         let survives = |seed| {
             let world = world(seed);
@@ -262,7 +262,7 @@ fn slow_disk_fault_multiplies_latency() {
 /// Requests in flight slow down when the fault begins. When it ends, they and the queued requests return to normal
 /// speed, and each completes once.
 #[test]
-fn slow_disk_fault_rescales_requests_in_flight() {
+fn slow_disk_fault_also_affects_requests_already_in_flight() {
     for disk in ["nvme", "hdd"] {
         let world = world_with(1, disk_profile(disk).expect("the built-in profile should exist"));
         let file = file_of(&world, "f", vec![1; 4096]);
@@ -319,7 +319,7 @@ fn retrying_a_failed_sync_does_not_persist_data() {
             assert_eq!(
                 [now, sync(&world, &file).is_err()],
                 errors,
-                "{manner:?}: the wrong sync reported the failure"
+                "{manner:?}: the failure should be reported by the expected one of the two syncs"
             );
             assert_eq!(sync(&world, &file), Ok(()), "a handle should report a sync failure only once");
             assert!(sync(&world, &second).is_err(), "every open handle should report the sync failure");
@@ -331,12 +331,15 @@ fn retrying_a_failed_sync_does_not_persist_data() {
             cycle_power(&world);
             survivors += usize::from(read(&world, "f", 4096) == Ok(vec![2; 4096]));
         }
-        assert!(survivors < 20, "{manner:?}: the failed write survived {survivors} of 40 crashes");
+        assert!(
+            survivors < 20,
+            "{manner:?}: the failed write should survive fewer than 20 of 40 crashes, but survived {survivors}"
+        );
     }
 }
 
 #[test]
-fn new_handle_reports_an_unreported_sync_failure() {
+fn reopened_file_reports_an_earlier_sync_failure_once() {
     let world = world(1);
     let file = file_of(&world, "f", vec![1; 4096]);
     let manner = SyncFailure::Ext4Data;
@@ -373,7 +376,7 @@ fn outcomes(persistence: Persistence, garbage: bool, play: impl Fn(&World<()>)) 
 }
 
 #[test]
-fn garbage_fault_leaves_bytes_that_were_never_written() {
+fn garbage_fault_makes_a_crash_leave_bytes_that_were_never_written() {
     let overwrite = |world: &World<()>| {
         let file = file_of(world, "f", vec![1; 512]);
         assert_eq!(write(world, &file, 0, vec![2; 512]), Ok(()));
@@ -436,10 +439,13 @@ fn unsynced_rename_outcome_depends_on_the_file_system() {
     assert_eq!(
         xfs,
         BTreeSet::from([Some(Vec::new()), old, new]),
-        "XFS should also be able to leave an empty file"
+        "on XFS a crash should leave the old content, the new content or an empty file"
     );
     let weak = outcomes(Persistence::PosixWeak, false, replace);
-    assert!(weak.is_superset(&xfs), "posix-weak should allow every outcome of XFS: {weak:?}");
+    assert!(
+        weak.is_superset(&xfs),
+        "the posix-weak model should allow every crash outcome that XFS allows: {weak:?}"
+    );
 }
 
 #[test]
@@ -461,7 +467,9 @@ fn btrfs_never_tears_a_page() {
 fn elevator_scheduling_is_faster_than_fifo() {
     let took = |schedule| {
         let hdd = disk_profile("hdd").expect("the built-in profile should exist");
-        let Mechanics::Arm(arm) = hdd.mechanics else { unreachable!("the hdd profile has arm mechanics") };
+        let Mechanics::Arm(arm) = hdd.mechanics else {
+            unreachable!("the hdd profile should use `Mechanics::Arm`")
+        };
         let mechanics = Mechanics::Arm(Arm { cache_bytes: 0, schedule, ..arm });
         let world = world_with(1, DiskConfig { mechanics, ..hdd });
         let before = world.now();
@@ -479,12 +487,15 @@ fn elevator_scheduling_is_faster_than_fifo() {
         world.now().since(before)
     };
     let (fifo, elevator) = (took(Schedule::Fifo), took(Schedule::Elevator));
-    assert!(elevator * 3 < fifo * 2, "the elevator took {elevator:?}, and FIFO {fifo:?}");
+    assert!(
+        elevator * 3 < fifo * 2,
+        "elevator scheduling ({elevator:?}) should take under two thirds of the time of FIFO ({fifo:?})"
+    );
 }
 
 /// A disk fault that is over leaves times and contents as if it had never been.
 #[test]
-fn ended_disk_fault_has_no_later_effect() {
+fn disk_fault_has_no_effect_after_it_ends() {
     let (node, ppm) = (NODE, 1_000_000);
     let run_all = |fault: Option<Fault>| {
         let world = world(7);

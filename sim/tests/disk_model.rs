@@ -126,7 +126,8 @@ impl FileModel {
         for (offset, data) in &self.in_flight {
             after.wrote(*offset, data);
         }
-        // The file may have had this size more than once. One occurrence must explain all sectors.
+        // The file may have had the observed size at several points in its history. Accept the content if all its
+        // sectors are consistent with at least one of those points.
         let numbers = (0..after.sizes.list.len()).filter(|at| after.sizes.list[*at] == found.len());
         let mismatches: Vec<String> =
             numbers.map(|at| after.mismatch_at(at + after.sizes.durable, found)).collect::<Option<_>>()?;
@@ -264,7 +265,10 @@ fn power_loss_loses_only_unflushed_data() {
 
 /// Shows that the model check above can fail.
 #[test]
-fn file_model_detects_skipped_flushes() {
+fn reference_model_detects_data_loss_when_flushes_are_skipped() {
     let noticed = (0..100).filter(|seed| play(*seed, false).is_some()).count();
-    assert!(noticed > 50, "only {noticed} of 100 seeds lost anything");
+    assert!(
+        noticed > 50,
+        "the model should detect lost data in more than 50 of 100 seeds, but did in {noticed}"
+    );
 }

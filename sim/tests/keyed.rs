@@ -21,15 +21,15 @@ const CLIENTS: u16 = 1;
 const EXTRA_NODE: NodeId = NodeId(NODES + 1);
 
 #[derive(Clone, Debug, Hash)]
-struct Number(u64);
+struct NumberMessage(u64);
 
-impl std::fmt::Display for Number {
+impl std::fmt::Display for NumberMessage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}", self.0)
     }
 }
 
-impl WireSize for Number {
+impl WireSize for NumberMessage {
     fn wire_size(&self) -> usize {
         200
     }
@@ -40,7 +40,7 @@ fn ms(number: u64) -> Duration {
 }
 
 /// A node's software: two files, and a stream to the next of the four.
-fn start(world: &World<Number>, node: NodeId) {
+fn start(world: &World<NumberMessage>, node: NodeId) {
     world.env(node).set_timer(TimerId(0), ms(1)..=ms(7));
     let (env, fs) = (world.env(node), world.fs(node));
     let next = Address::Node(NodeId(node.0 % NODES + 1));
@@ -52,7 +52,7 @@ fn start(world: &World<Number>, node: NodeId) {
                 let _ = file.read_at(0, vec![0; 9_000]).await;
                 let _ = file.write_at(i * 300 % 9_000, vec![i as u8; 600]).await;
             }
-            env.send_stream(next, Number(i));
+            env.send_stream(next, NumberMessage(i));
             env.sleep(ms(3)).await;
         }
     });
@@ -82,7 +82,8 @@ fn watched(nodes: u16, clients: u16, fault: Option<&Fault>) -> Vec<String> {
         .chain((1..=clients).map(|client| Address::Client(ClientId(client))))
         .collect();
     let mut injected = None;
-    // Control 0 crashes node 2, and control 1 restarts it. Control 2 injects the fault, and control 3 ends it.
+    // Schedule four control events, as (time in ms, id). Id 0 crashes node 2 and id 1 restarts it. Id 2 injects the
+    // fault and id 3 ends it.
     for (at, what) in [(201, 0), (250, 1), (100, 2), (400, 3)] {
         world.schedule(Time(at * 1_000_000), what);
     }
@@ -90,9 +91,10 @@ fn watched(nodes: u16, clients: u16, fault: Option<&Fault>) -> Vec<String> {
         match event {
             Event::Timer { at, timer } => {
                 world.env(at).set_timer(timer, ms(1)..=ms(7));
-                // Send to the additional endpoints first. If random streams were shared, that would shift later draws.
+                // Send in reverse order, so that the endpoints that exist only in the larger world come first. If links
+                // wrongly shared one random generator, those sends would change the latencies of all other links.
                 for to in everybody.iter().rev().filter(|to| **to != at) {
-                    world.env(at).send(*to, Number(world.now().0));
+                    world.env(at).send(*to, NumberMessage(world.now().0));
                 }
             }
             Event::Control(0) => drop(world.crash(NodeId(2))),
@@ -135,7 +137,7 @@ fn assert_same_trace(what: &str, plain: &[String], found: &[String]) {
 }
 
 #[test]
-fn extra_endpoints_leave_other_endpoints_traces_unchanged() {
+fn adding_endpoints_does_not_change_the_traces_of_existing_ones() {
     let plain = watched(NODES, CLIENTS, None);
     for word in ["arrives", "lost", "deliver", "segment", "timer", "wake", "run", "disk", "done", "crash n2"]
     {
@@ -149,7 +151,7 @@ fn extra_endpoints_leave_other_endpoints_traces_unchanged() {
 }
 
 #[test]
-fn faults_on_one_node_leave_other_traces_unchanged() {
+fn fault_on_one_node_does_not_change_the_traces_of_other_nodes() {
     let plain = watched(NODES + 1, CLIENTS, None);
     let (node, ppm, permille, by) = (EXTRA_NODE, 500_000, 9_000, ms(20));
     let links = Links::at(node);

@@ -11,15 +11,15 @@ use seedbed_sim::fault::{
 use seedbed_sim::{Blocking, Event, Fault, World, WorldConfig, net_profile};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Number(u64);
+struct NumberMessage(u64);
 
-impl fmt::Display for Number {
+impl fmt::Display for NumberMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "number {}", self.0)
     }
 }
 
-impl WireSize for Number {
+impl WireSize for NumberMessage {
     fn wire_size(&self) -> usize {
         1000
     }
@@ -37,16 +37,16 @@ fn constant(latency: Duration) -> NetConfig {
     NetConfig::with_latency(Latency::Constant(latency))
 }
 
-fn world_of(net: NetConfig, links: Vec<LinkRule>) -> World<Number> {
+fn world_of(net: NetConfig, links: Vec<LinkRule>) -> World<NumberMessage> {
     World::new(&WorldConfig { seed: Seed(5), nodes: 5, clients: 1, net, links, ..WorldConfig::default() })
 }
 
 /// Sends numbers over one link, one per `every`. Returns each arrival with its time.
-fn arrivals(world: &World<Number>, count: u64, every: Duration) -> Vec<(u64, Time)> {
+fn arrivals(world: &World<NumberMessage>, count: u64, every: Duration) -> Vec<(u64, Time)> {
     let mut arrived = Vec::new();
     let start = world.now();
     for i in 0..count {
-        world.env(n(1)).send(n(2).into(), Number(i));
+        world.env(n(1)).send(n(2).into(), NumberMessage(i));
         while let Some(event) = world.next(start + every * (i as u32 + 1)) {
             arrived.extend(number(world, event));
         }
@@ -57,9 +57,9 @@ fn arrivals(world: &World<Number>, count: u64, every: Duration) -> Vec<(u64, Tim
     arrived
 }
 
-fn number(world: &World<Number>, event: Event<Number>) -> Option<(u64, Time)> {
+fn number(world: &World<NumberMessage>, event: Event<NumberMessage>) -> Option<(u64, Time)> {
     match event {
-        Event::Message { message: Number(number), .. } => Some((number, world.now())),
+        Event::Message { message: NumberMessage(number), .. } => Some((number, world.now())),
         _ => None,
     }
 }
@@ -90,7 +90,7 @@ fn loss_duplication_and_corruption_match_their_rates() {
         assert_eq!(
             counted,
             (arrived.len() as u64).abs_diff(10_000),
-            "{fault}: the counters should match the arrivals"
+            "{fault}: the fault counters should equal the number of missing or extra messages"
         );
         world.recover(injected);
         assert_eq!(
@@ -103,7 +103,7 @@ fn loss_duplication_and_corruption_match_their_rates() {
 
 #[test]
 fn reorder_fault_lets_messages_overtake_each_other() {
-    let overtaken = |world: &World<Number>| {
+    let overtaken = |world: &World<NumberMessage>| {
         let arrived = arrivals(world, 1000, ms(1));
         assert_eq!(arrived.len(), 1000);
         arrived.windows(2).filter(|pair| pair[0].0 > pair[1].0).count()
@@ -118,8 +118,8 @@ fn reorder_fault_lets_messages_overtake_each_other() {
 }
 
 #[test]
-fn slow_link_and_slow_node_multiply_latency() {
-    let latency = |world: &World<Number>| arrivals(world, 1, ms(1))[0].1;
+fn slow_link_and_slow_node_faults_multiply_latency() {
+    let latency = |world: &World<NumberMessage>| arrivals(world, 1, ms(1))[0].1;
     let world = world_of(constant(ms(10)), Vec::new());
     let slow = Fault::SlowLink(SlowLink { links: Links::into(n(2)), permille: 3000, extra: ms(5) });
     let injected = world.inject(&slow);
@@ -138,7 +138,7 @@ fn throttled_link_queues_and_then_drops_messages() {
     let world = world_of(constant(ms(1)), Vec::new());
     let injected = world.inject(&Fault::Throttle(Throttle { links: Links::all(), bandwidth }));
     for i in 0..20 {
-        world.env(n(1)).send(n(2).into(), Number(i));
+        world.env(n(1)).send(n(2).into(), NumberMessage(i));
     }
     assert_eq!(
         world.queued_bytes(n(1), n(2)),
@@ -155,7 +155,7 @@ fn throttled_link_queues_and_then_drops_messages() {
 }
 
 #[test]
-fn bad_spells_do_not_depend_on_traffic() {
+fn periods_of_link_degradation_do_not_depend_on_traffic() {
     let bad_spells = |every: u64| -> Vec<u64> {
         let weather = Weather { spell: ms(100), bad: 0.2, loss: 0.0, slowdown: 10.0 };
         let world = world_of(NetConfig { weather: Some(weather), ..constant(ms(1)) }, Vec::new());
@@ -169,14 +169,21 @@ fn bad_spells_do_not_depend_on_traffic() {
         spells
     };
     let bad = bad_spells(5);
-    assert!((20..80).contains(&bad.len()), "about 40 of 200 spells should be bad: {bad:?}");
-    assert_eq!(bad_spells(5), bad_spells(20), "bad spells should not depend on the traffic");
+    assert!(
+        (20..80).contains(&bad.len()),
+        "the link should be slow in about 40 of 200 time intervals: {bad:?}"
+    );
+    assert_eq!(
+        bad_spells(5),
+        bad_spells(20),
+        "the link should be slow in the same time intervals at any message rate"
+    );
 }
 
 /// The pairs of sender and receiver, among five nodes, whose messages arrive.
-fn reach(world: &World<Number>) -> Vec<(u16, u16)> {
+fn reach(world: &World<NumberMessage>) -> Vec<(u16, u16)> {
     for (from, to) in (1..=5).flat_map(|from| (1..=5).map(move |to| (from, to))).filter(|(a, b)| a != b) {
-        world.env(n(from)).send(n(to).into(), Number(0));
+        world.env(n(from)).send(n(to).into(), NumberMessage(0));
     }
     let mut reached = Vec::new();
     while let Some(Event::Message { to: Address::Node(to), from: Address::Node(from), .. }) =
@@ -189,7 +196,7 @@ fn reach(world: &World<Number>) -> Vec<(u16, u16)> {
 }
 
 #[test]
-fn partition_shapes_cut_the_expected_links() {
+fn each_partition_topology_cuts_the_expected_links() {
     let nodes: Vec<NodeId> = (1..=5).map(n).collect();
     let neighbours = |joined: &dyn Fn(u16, u16) -> bool| -> Vec<(u16, u16)> {
         let pairs = (1..=5).flat_map(|a| (1..=5).map(move |b| (a, b)));
@@ -223,25 +230,25 @@ fn partition_shapes_cut_the_expected_links() {
 }
 
 #[test]
-fn blocking_inbound_links_also_blocks_clients() {
+fn blocking_links_into_a_node_also_blocks_messages_from_clients() {
     let world = world_of(constant(ms(1)), Vec::new());
     let cut = world.block(&[Links::into(n(1))], Blocking::Drop);
-    world.env(ClientId(1)).send(n(1).into(), Number(0));
-    world.env(n(1)).send(ClientId(1).into(), Number(1));
-    assert!(matches!(world.next(Time::FAR), Some(Event::Message { message: Number(1), .. })));
+    world.env(ClientId(1)).send(n(1).into(), NumberMessage(0));
+    world.env(n(1)).send(ClientId(1).into(), NumberMessage(1));
+    assert!(matches!(world.next(Time::FAR), Some(Event::Message { message: NumberMessage(1), .. })));
     assert_eq!(world.next(Time::FAR), None);
     world.heal(cut);
 }
 
 /// A partition drops or holds the messages in flight. A clog also holds new messages.
 #[test]
-fn blocking_mode_drops_or_holds_messages_in_flight() {
+fn blocked_link_drops_or_delays_messages_as_configured() {
     let arrived = |blocking| -> Vec<(u64, Time)> {
         let world = world_of(constant(ms(10)), Vec::new());
-        world.env(n(1)).send(n(2).into(), Number(0));
+        world.env(n(1)).send(n(2).into(), NumberMessage(0));
         assert_eq!(world.next(Time(5_000_000)), None);
         let block = world.block(&[Links::one_way(n(1), n(2))], blocking);
-        world.env(n(1)).send(n(2).into(), Number(1));
+        world.env(n(1)).send(n(2).into(), NumberMessage(1));
         assert_eq!(world.next(Time(50_000_000)), None);
         world.heal(block);
         std::iter::from_fn(|| world.next(Time::FAR).and_then(|event| number(&world, event))).collect()
@@ -252,20 +259,27 @@ fn blocking_mode_drops_or_holds_messages_in_flight() {
 }
 
 #[test]
-fn swizzle_delays_messages_without_losing_any() {
+fn clogging_nodes_in_turn_delays_messages_without_losing_any() {
     let world = world_of(constant(ms(1)), Vec::new());
     let swizzle = Fault::Swizzle(Swizzle { nodes: vec![n(1), n(2), n(3)], over: ms(1000) });
     let injected = world.inject(&swizzle);
     let arrived = arrivals(&world, 1000, ms(2));
     assert_eq!(arrived.len(), 1000);
     let late = arrived.iter().filter(|(number, at)| at.0 > number * 2_000_000 + 1_000_000).count();
-    assert!((100..500).contains(&late), "the swizzle should delay 100 to 500 messages, but delayed {late}");
+    assert!(
+        (100..500).contains(&late),
+        "the `Swizzle` fault should delay 100 to 500 messages, but delayed {late}"
+    );
     assert!(arrived.iter().all(|(number, at)| *number < 500 || at.0 == number * 2_000_000 + 1_000_000));
     world.recover(injected);
     let ended = world.inject(&swizzle);
     assert!(world.next(world.now() + ms(450)).is_none());
     world.recover(ended);
-    assert_eq!(arrivals(&world, 10, ms(2)).len(), 10, "a swizzle that ends early should unclog all nodes");
+    assert_eq!(
+        arrivals(&world, 10, ms(2)).len(),
+        10,
+        "ending a `Swizzle` fault early should unblock the links of all nodes"
+    );
     assert_eq!(world.stats().messages_delivered, 1010);
 }
 
@@ -275,14 +289,14 @@ fn links_between_zones_use_their_own_latency() {
     let world = world_of(constant(ms(1)), LinkRule::zones(&zones, constant(ms(40))));
     for (to, latency) in [(2, 1), (3, 40)] {
         let start = world.now();
-        world.env(n(1)).send(n(to).into(), Number(0));
+        world.env(n(1)).send(n(to).into(), NumberMessage(0));
         assert!(world.next(Time::FAR).is_some());
         assert_eq!(world.now(), start + ms(latency));
     }
 }
 
 /// Traffic of five nodes; every event with its time, from the start of that traffic on.
-fn traffic(prepare: impl FnOnce(&World<Number>), links: Vec<LinkRule>) -> Vec<String> {
+fn traffic(prepare: impl FnOnce(&World<NumberMessage>), links: Vec<LinkRule>) -> Vec<String> {
     let lan = NetConfig { loss: 0.02, ..net_profile("lan").expect("the built-in profile should exist") };
     let world = world_of(lan, links);
     prepare(&world);
@@ -297,10 +311,10 @@ fn traffic(prepare: impl FnOnce(&World<Number>), links: Vec<LinkRule>) -> Vec<St
             Event::Timer { at, timer } => {
                 world.env(at).set_timer(timer, ms(1)..=ms(9));
                 let others = (1..=5).map(|node| Address::Node(n(node))).filter(|to| *to != at);
-                others.for_each(|to| world.env(at).send(to, Number(1)));
+                others.for_each(|to| world.env(at).send(to, NumberMessage(1)));
             }
-            Event::Message { to, from, message: Number(hops) } if hops < 3 => {
-                world.env(to).send(from, Number(hops + 1));
+            Event::Message { to, from, message: NumberMessage(hops) } if hops < 3 => {
+                world.env(to).send(from, NumberMessage(hops + 1));
             }
             _ => {}
         }
@@ -311,7 +325,7 @@ fn traffic(prepare: impl FnOnce(&World<Number>), links: Vec<LinkRule>) -> Vec<St
 
 /// Also checks that a link rule which repeats the default configuration changes nothing.
 #[test]
-fn ended_fault_has_no_effect_on_later_traffic() {
+fn network_fault_has_no_effect_after_it_ends() {
     let plain = traffic(|_| (), Vec::new());
     let bandwidth = Bandwidth { bytes_per_second: 1000, queue_bytes: 10_000 };
     let (links, ppm, node) = (Links::all(), 500_000, n(2));
@@ -329,7 +343,7 @@ fn ended_fault_has_no_effect_on_later_traffic() {
         Fault::Pause(Pause { node, clock_stops: false }),
         Fault::ClockDrift(ClockDrift { node, ppm: 100 }),
     ] {
-        let over = |world: &World<Number>| {
+        let over = |world: &World<NumberMessage>| {
             let injected = world.inject(&fault);
             assert_eq!(world.next(Time(500_000_000)), None);
             world.recover(injected);
@@ -345,7 +359,7 @@ fn ended_fault_has_no_effect_on_later_traffic() {
 
 /// A link fault changes neither the latencies of other links nor those of the messages that it spares.
 #[test]
-fn link_fault_keeps_latencies_of_unaffected_messages() {
+fn link_fault_does_not_change_the_latency_of_other_messages() {
     let run = |fault: Option<Fault>| -> Vec<(u64, Time)> {
         let world = world_of(net_profile("lan").expect("the built-in profile should exist"), Vec::new());
         if let Some(fault) = &fault {

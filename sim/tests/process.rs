@@ -8,9 +8,9 @@ use seedbed_sim::fault::{ClockDrift, ClockJump, Kill, Pause, SlowCpu, Wipe};
 use seedbed_sim::{Event, Fault, Injected, World, WorldConfig, disk_profile};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Number(u64);
+struct NumberMessage(u64);
 
-impl WireSize for Number {
+impl WireSize for NumberMessage {
     fn wire_size(&self) -> usize {
         1000
     }
@@ -23,7 +23,7 @@ fn ms(number: u64) -> Duration {
     Duration::from_millis(number)
 }
 
-fn world(cpu: CpuConfig) -> World<Number> {
+fn world(cpu: CpuConfig) -> World<NumberMessage> {
     World::new(&WorldConfig {
         seed: Seed(3),
         nodes: 2,
@@ -34,7 +34,7 @@ fn world(cpu: CpuConfig) -> World<Number> {
     })
 }
 
-fn free() -> World<Number> {
+fn free() -> World<NumberMessage> {
     world(CpuConfig::default())
 }
 
@@ -63,9 +63,9 @@ fn clock_drift_also_affects_timers() {
 }
 
 #[test]
-fn each_node_draws_its_own_clock_drift() {
+fn each_node_gets_its_own_random_clock_drift() {
     let config = WorldConfig { seed: Seed(1), nodes: 50, clock_drift_ppm: 100, ..WorldConfig::default() };
-    let world = World::<Number>::new(&config);
+    let world = World::<NumberMessage>::new(&config);
     assert_eq!(world.next(Time(1_000_000_000)), None);
     let shown: Vec<u64> = (1..=50).map(|node| world.env(NodeId(node)).now().0).collect();
     assert!(shown.iter().all(|shown| shown.abs_diff(1_000_000_000) <= 100_000));
@@ -77,7 +77,7 @@ fn each_node_draws_its_own_clock_drift() {
 }
 
 #[test]
-fn clock_jumps_forward_and_back_without_moving_timers() {
+fn clock_jumps_in_either_direction_do_not_affect_timers() {
     let world = free();
     assert_eq!(world.next(Time(5_000_000_000)), None);
     for (by_ns, shown) in [(2_000_000_000, 7_000_000_000), (-3_000_000_000, 4_000_000_000)] {
@@ -97,14 +97,14 @@ fn pause_defers_messages_timers_and_wake_ups() {
         let sleeper = env.clone();
         env.spawn(async move {
             sleeper.sleep(ms(50)).await;
-            sleeper.send(TWO.into(), Number(99));
+            sleeper.send(TWO.into(), NumberMessage(99));
         });
         env.set_timer(TimerId(7), ms(60)..=ms(60));
         world.run_tasks();
         assert_eq!(world.next(Time(10_000_000)), None);
         let paused = world.inject(&Fault::Pause(Pause { node: ONE, clock_stops }));
         for i in 0..3 {
-            world.env(TWO).send(ONE.into(), Number(i));
+            world.env(TWO).send(ONE.into(), NumberMessage(i));
             assert_eq!(world.next(Time(20_000_000 + i)), None);
         }
         assert_eq!(world.next(Time(100_000_000)), None);
@@ -129,22 +129,22 @@ fn pause_defers_messages_timers_and_wake_ups() {
         assert_eq!(
             behind,
             if clock_stops { 90_000_000 } else { 0 },
-            "the clock should lag only if it stopped during the pause"
+            "the node's clock should lag only if the pause had `clock_stops` set"
         );
     }
 }
 
 #[test]
-fn a_crash_ends_a_pause() {
+fn crashing_a_paused_node_ends_the_pause() {
     let world = free();
     let paused = world.inject(&Fault::Pause(Pause { node: ONE, clock_stops: false }));
-    world.env(TWO).send(ONE.into(), Number(0));
+    world.env(TWO).send(ONE.into(), NumberMessage(0));
     assert_eq!(world.next(Time(5_000_000)), None);
     world.crash(ONE);
     world.restart(ONE);
-    world.env(TWO).send(ONE.into(), Number(1));
+    world.env(TWO).send(ONE.into(), NumberMessage(1));
     world.recover(paused);
-    assert!(matches!(world.next(Time::FAR), Some(Event::Message { message: Number(1), .. })));
+    assert!(matches!(world.next(Time::FAR), Some(Event::Message { message: NumberMessage(1), .. })));
     assert_eq!(world.next(Time::FAR), None);
 }
 
@@ -152,10 +152,10 @@ fn a_crash_ends_a_pause() {
 #[test]
 fn cpu_cost_delays_each_message() {
     let cpu = CpuConfig { per_message: ms(1), ps_per_byte: 1_000_000 };
-    let arrivals = |world: &World<Number>| -> Vec<u64> {
+    let arrivals = |world: &World<NumberMessage>| -> Vec<u64> {
         let start = world.now();
         for i in 0..3 {
-            world.env(TWO).send(ONE.into(), Number(i));
+            world.env(TWO).send(ONE.into(), NumberMessage(i));
         }
         let arrived =
             std::iter::from_fn(|| world.next(Time::FAR).map(|_| world.now().since(start).as_millis() as u64));
@@ -176,21 +176,22 @@ fn cpu_cost_delays_each_message() {
 fn overlapping_faults_can_end_in_either_order() {
     let slow = |extra| Fault::SlowCpu(SlowCpu { node: ONE, permille: 1000, per_message: ms(extra) });
     let drift = |ppm| Fault::ClockDrift(ClockDrift { node: ONE, ppm });
-    // `computing` measures node 1's CPU time per message. `rate` measures how far its clock advances in one second.
-    let computing = |world: &World<Number>| {
-        world.env(TWO).send(ONE.into(), Number(0));
-        world.env(TWO).send(ONE.into(), Number(1));
+    // Two probes: `computing` returns node 1's CPU time per message, and `rate` returns how far node 1's clock advances
+    // in one simulated second.
+    let computing = |world: &World<NumberMessage>| {
+        world.env(TWO).send(ONE.into(), NumberMessage(0));
+        world.env(TWO).send(ONE.into(), NumberMessage(1));
         let arrived = [(); 2].map(|()| world.next(Time::FAR).map(|_| world.now().0));
         let [Some(first), Some(second)] = arrived else { panic!("both messages should arrive") };
         assert_eq!(world.next(world.now() + ms(50)), None);
         (second - first) / 1_000_000
     };
-    let rate = |world: &World<Number>| {
+    let rate = |world: &World<NumberMessage>| {
         let before = world.env(ONE).now();
         assert_eq!(world.next(world.now() + ms(1000)), None);
         world.env(ONE).now().since(before).as_millis() as u64
     };
-    type Probe<'a> = &'a dyn Fn(&World<Number>) -> u64;
+    type Probe<'a> = &'a dyn Fn(&World<NumberMessage>) -> u64;
     let kinds: [(_, _, Probe<'_>, _); 2] = [
         (slow(5), slow(9), &computing, [0, 5, 9]),
         (drift(100_000), drift(-50_000), &rate, [1000, 1100, 950]),
@@ -200,11 +201,15 @@ fn overlapping_faults_can_end_in_either_order() {
             let world = free();
             let one = world.inject(&first);
             let two = world.inject(&second);
-            assert_eq!(measure(&world), of_second, "the later fault `{second}` should apply");
+            assert_eq!(
+                measure(&world),
+                of_second,
+                "while both faults are active, the newer one, `{second}`, should be in effect"
+            );
             let (sooner, later, left) =
                 if first_ends_first { (one, two, of_second) } else { (two, one, of_first) };
             world.recover(sooner);
-            assert_eq!(measure(&world), left, "the remaining fault should apply");
+            assert_eq!(measure(&world), left, "after one fault has ended, the other should be in effect");
             world.recover(later);
             assert_eq!(
                 measure(&world),
@@ -216,8 +221,8 @@ fn overlapping_faults_can_end_in_either_order() {
 }
 
 /// Writes something without a sync, and ends the node in some way; whether it is there afterwards.
-fn survives(seed: u64, end: impl Fn(&World<Number>)) -> bool {
-    let world = World::<Number>::new(&WorldConfig {
+fn survives(seed: u64, end: impl Fn(&World<NumberMessage>)) -> bool {
+    let world = World::<NumberMessage>::new(&WorldConfig {
         seed: Seed(seed),
         nodes: 1,
         disk: disk_profile("nvme").expect("the built-in profile should exist"),
@@ -245,13 +250,13 @@ fn survives(seed: u64, end: impl Fn(&World<Number>)) -> bool {
 
 #[test]
 fn page_cache_survives_a_process_kill() {
-    let kill = |world: &World<Number>| {
+    let kill = |world: &World<NumberMessage>| {
         assert_eq!(world.inject(&Fault::Kill(Kill { node: ONE })), Injected::Crash(ONE));
     };
     assert!((0..20).all(|seed| survives(seed, kill)));
-    let crash = |world: &World<Number>| drop(world.crash(ONE).to_string());
+    let crash = |world: &World<NumberMessage>| drop(world.crash(ONE).to_string());
     assert!((0..20).filter(|seed| survives(*seed, crash)).count() < 10);
-    let wipe = |world: &World<Number>| {
+    let wipe = |world: &World<NumberMessage>| {
         assert_eq!(world.inject(&Fault::Wipe(Wipe { node: ONE })), Injected::Crash(ONE));
     };
     assert!((0..20).all(|seed| !survives(seed, wipe)));
@@ -264,7 +269,7 @@ fn write_in_flight_completes_after_a_kill() {
     world.env(ONE).spawn(async move {
         let file = fs.open("f", OpenMode::Create).await.expect("the root directory should exist");
         file.write_at(0, vec![7; 4096]).await.0.expect("file I/O should succeed without disk faults");
-        unreachable!("the process is killed before its write completes");
+        unreachable!("the process should have been killed before its write completed");
     });
     assert_eq!(world.next(Time(1_000)), None);
     world.kill(ONE);
@@ -275,8 +280,8 @@ fn write_in_flight_completes_after_a_kill() {
         let file = fs.open("f", OpenMode::Existing).await.expect("the file should survive the kill");
         env.send(
             Address::Node(TWO),
-            Number(file.len().await.expect("file I/O should succeed without disk faults")),
+            NumberMessage(file.len().await.expect("file I/O should succeed without disk faults")),
         );
     });
-    assert!(matches!(world.next(Time::FAR), Some(Event::Message { message: Number(4096), .. })));
+    assert!(matches!(world.next(Time::FAR), Some(Event::Message { message: NumberMessage(4096), .. })));
 }

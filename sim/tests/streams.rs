@@ -8,9 +8,9 @@ use seedbed_sim::fault::Pause;
 use seedbed_sim::{Blocking, Event, Fault, World, WorldConfig};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Number(u64);
+struct NumberMessage(u64);
 
-impl WireSize for Number {
+impl WireSize for NumberMessage {
     fn wire_size(&self) -> usize {
         8
     }
@@ -28,7 +28,7 @@ fn ms(number: u64) -> Duration {
     Duration::from_millis(number)
 }
 
-fn world(seed: u64, loss: f64) -> World<Number> {
+fn world(seed: u64, loss: f64) -> World<NumberMessage> {
     let latency = Latency::Exponential { mean: ms(2) };
     let net = NetConfig {
         loss,
@@ -40,16 +40,16 @@ fn world(seed: u64, loss: f64) -> World<Number> {
     World::new(&WorldConfig { seed: Seed(seed), nodes: 3, net, ..WorldConfig::default() })
 }
 
-fn all(world: &World<Number>, until: Time) -> Vec<Event<Number>> {
+fn all(world: &World<NumberMessage>, until: Time) -> Vec<Event<NumberMessage>> {
     std::iter::from_fn(|| world.next(until)).collect()
 }
 
-fn disconnect(at: NodeId, peer: NodeId) -> Event<Number> {
+fn disconnect(at: NodeId, peer: NodeId) -> Event<NumberMessage> {
     Event::Disconnect { at: at.into(), peer: peer.into(), stream: StreamId(0) }
 }
 
-fn numbers(events: &[Event<Number>], to: NodeId) -> Vec<u64> {
-    let number = |event: &Event<Number>| match event {
+fn numbers(events: &[Event<NumberMessage>], to: NodeId) -> Vec<u64> {
+    let number = |event: &Event<NumberMessage>| match event {
         Event::Message { to: Address::Node(receiver), message, .. } if *receiver == to => Some(message.0),
         _ => None,
     };
@@ -63,8 +63,8 @@ fn stream_delivers_all_messages_in_order() {
         let world = world(seed, 0.2);
         let mut events = Vec::new();
         for i in 0..200 {
-            world.env(ONE).send_stream(TWO.into(), Number(i));
-            world.env(TWO).send_stream(ONE.into(), Number(1000 + i));
+            world.env(ONE).send_stream(TWO.into(), NumberMessage(i));
+            world.env(TWO).send_stream(ONE.into(), NumberMessage(1000 + i));
             events.extend(all(&world, Time(i * 1_000_000)));
         }
         events.extend(all(&world, Time::FAR));
@@ -88,9 +88,9 @@ fn fast_retransmit_avoids_the_retransmission_timeout() {
         for i in 0..400 {
             let now = world.now();
             sent.push(now);
-            world.env(ONE).send_stream(TWO.into(), Number(i));
+            world.env(ONE).send_stream(TWO.into(), NumberMessage(i));
             while let Some(event) = world.next(Time((i + 1) * 1_000_000)) {
-                if let Event::Message { message: Number(number), .. } = &event {
+                if let Event::Message { message: NumberMessage(number), .. } = &event {
                     latest = latest.max(world.now().since(sent[*number as usize]));
                 }
                 events.push(event);
@@ -100,16 +100,16 @@ fn fast_retransmit_avoids_the_retransmission_timeout() {
         assert_eq!(numbers(&events, TWO), (0..400).collect::<Vec<_>>(), "seed {seed}");
         slow += usize::from(latest > ms(100));
     }
-    assert!(slow < 5, "in {slow} of 20 worlds a lost segment waited for its timer");
+    assert!(slow < 5, "fewer than 5 of 20 runs should wait for a retransmission timeout, but {slow} did");
 }
 
 #[test]
 fn short_partition_delays_and_long_partition_disconnects() {
     let world = world(1, 0.0);
-    world.env(ONE).send_stream(TWO.into(), Number(0));
+    world.env(ONE).send_stream(TWO.into(), NumberMessage(0));
     assert_eq!(numbers(&all(&world, Time(1_000_000_000)), TWO), [0]);
     let cut = world.block(&[Links::at(ONE)], Blocking::Drop);
-    world.env(ONE).send_stream(TWO.into(), Number(1));
+    world.env(ONE).send_stream(TWO.into(), NumberMessage(1));
     assert_eq!(all(&world, Time(2_000_000_000)), []);
     world.heal(cut);
     assert_eq!(
@@ -119,17 +119,21 @@ fn short_partition_delays_and_long_partition_disconnects() {
     );
 
     let cut = world.block(&[Links::at(ONE)], Blocking::Drop);
-    world.env(ONE).send_stream(TWO.into(), Number(2));
-    world.env(ONE).send_stream(TWO.into(), Number(3));
+    world.env(ONE).send_stream(TWO.into(), NumberMessage(2));
+    world.env(ONE).send_stream(TWO.into(), NumberMessage(3));
     assert_eq!(
         all(&world, Time(60_000_000_000)),
         [disconnect(ONE, TWO)],
         "the sender should get exactly one disconnect"
     );
     world.heal(cut);
-    world.env(ONE).send_stream(TWO.into(), Number(4));
+    world.env(ONE).send_stream(TWO.into(), NumberMessage(4));
     let events = all(&world, Time::FAR);
-    assert_eq!(events[0], disconnect(TWO, ONE), "a new connection should first disconnect the old one");
+    assert_eq!(
+        events[0],
+        disconnect(TWO, ONE),
+        "the receiver should see the old connection's disconnect before any new message"
+    );
     assert_eq!(numbers(&events, TWO), [4], "messages of the old connection should never arrive");
 }
 
@@ -137,7 +141,7 @@ fn short_partition_delays_and_long_partition_disconnects() {
 fn kill_resets_connections_but_power_loss_does_not() {
     for power_loss in [false, true] {
         let world = world(2, 0.0);
-        world.env(ONE).send_stream(TWO.into(), Number(0));
+        world.env(ONE).send_stream(TWO.into(), NumberMessage(0));
         assert_eq!(all(&world, Time(1_000_000_000)).len(), 1);
         if power_loss {
             drop(world.crash(TWO).to_string())
@@ -147,12 +151,13 @@ fn kill_resets_connections_but_power_loss_does_not() {
         let events = all(&world, Time(2_000_000_000));
         assert_eq!(events, if power_loss { vec![] } else { vec![disconnect(ONE, TWO)] });
         world.restart(TWO);
-        world.env(ONE).send_stream(TWO.into(), Number(1));
+        world.env(ONE).send_stream(TWO.into(), NumberMessage(1));
         let events = all(&world, Time(4_000_000_000));
-        // After a power loss, the sender still uses the old connection. The restarted node resets that connection.
+        // A power loss sends no reset, so node 1 sent this message on the old connection. The restarted node 2 drops
+        // the message and resets that connection.
         assert_eq!(events.contains(&disconnect(ONE, TWO)), power_loss);
         assert_eq!(numbers(&events, TWO), if power_loss { vec![] } else { vec![1] });
-        world.env(ONE).send_stream(TWO.into(), Number(2));
+        world.env(ONE).send_stream(TWO.into(), NumberMessage(2));
         assert_eq!(numbers(&all(&world, Time::FAR), TWO), [2]);
     }
 }
@@ -164,19 +169,19 @@ fn closed_stream_reconnects_on_the_next_send() {
         let world = world(seed, 0.0);
         let (one, two) = (world.env(ONE), world.env(TWO));
         one.close_stream(TWO.into(), StreamId(0));
-        one.send_stream(TWO.into(), Number(0));
+        one.send_stream(TWO.into(), NumberMessage(0));
         assert_eq!(
             numbers(&all(&world, Time(1_000_000_000)), TWO),
             [0],
             "closing an unopened stream should have no effect"
         );
-        one.send_stream(TWO.into(), Number(1));
-        two.send_stream(ONE.into(), Number(10));
+        one.send_stream(TWO.into(), NumberMessage(1));
+        two.send_stream(ONE.into(), NumberMessage(10));
         let cut = reset_is_lost.then(|| world.block(&[Links::one_way(ONE, TWO)], Blocking::Drop));
         one.close_stream(TWO.into(), StreamId(0));
         one.close_stream(TWO.into(), StreamId(0));
         cut.into_iter().for_each(|cut| world.heal(cut));
-        one.send_stream(TWO.into(), Number(2));
+        one.send_stream(TWO.into(), NumberMessage(2));
         let events = all(&world, Time::FAR);
         let disconnect_at = events
             .iter()
@@ -195,9 +200,9 @@ fn closing_one_stream_leaves_the_others_intact() {
         let world = world(seed, 0.2);
         let (one, two) = (world.env(ONE), world.env(TWO));
         for number in 0..10 {
-            one.send_stream(TWO.into(), Number(number));
-            one.send_stream(TWO.into(), Number(10_000 + number));
-            two.send_stream(ONE.into(), Number(10_000 + number));
+            one.send_stream(TWO.into(), NumberMessage(number));
+            one.send_stream(TWO.into(), NumberMessage(10_000 + number));
+            two.send_stream(ONE.into(), NumberMessage(10_000 + number));
         }
         one.close_stream(TWO.into(), StreamId(0));
         let events = all(&world, Time::FAR);
@@ -217,21 +222,21 @@ fn closing_one_stream_leaves_the_others_intact() {
 /// A paused process's messages are lost until it learns of the disconnect, even if its peer has opened a new
 /// connection. It uses the new connection after the notice, or after it closes the stream itself.
 #[test]
-fn messages_sent_before_the_disconnect_notice_are_lost() {
+fn messages_sent_before_the_sender_learns_of_a_disconnect_are_lost() {
     for (seed, gives_up) in (0..40).map(|seed| (seed, seed % 2 == 1)) {
         let world = world(seed, 0.0);
         let one = world.env(ONE);
-        one.send_stream(TWO.into(), Number(0));
+        one.send_stream(TWO.into(), NumberMessage(0));
         assert_eq!(numbers(&all(&world, Time(1_000_000_000)), TWO), [0]);
         let pause = world.inject(&Fault::Pause(Pause { node: ONE, clock_stops: false }));
         world.kill(TWO);
         world.restart(TWO);
-        world.env(TWO).send_stream(ONE.into(), Number(10));
+        world.env(TWO).send_stream(ONE.into(), NumberMessage(10));
         assert!(all(&world, Time(2_000_000_000)).is_empty(), "a paused node should receive no events");
-        one.send_stream(TWO.into(), Number(1));
+        one.send_stream(TWO.into(), NumberMessage(1));
         if gives_up {
             one.close_stream(TWO.into(), StreamId(0));
-            one.send_stream(TWO.into(), Number(2));
+            one.send_stream(TWO.into(), NumberMessage(2));
         }
         world.recover(pause);
         let events = all(&world, Time(3_000_000_000));
@@ -239,7 +244,7 @@ fn messages_sent_before_the_disconnect_notice_are_lost() {
         assert_eq!(numbers(&events, ONE), [10], "seed {seed}");
         assert_eq!(events.first() == Some(&disconnect(ONE, TWO)), !gives_up, "seed {seed}");
         assert_eq!(world.stats().disconnects, u64::from(!gives_up), "seed {seed}");
-        one.send_stream(TWO.into(), Number(3));
+        one.send_stream(TWO.into(), NumberMessage(3));
         assert_eq!(numbers(&all(&world, Time::FAR), TWO), [3], "seed {seed}");
     }
 }
@@ -263,10 +268,10 @@ fn messages_within_one_connection_have_no_gaps() {
                 20 => cut.take().into_iter().for_each(|cut| world.heal(cut)),
                 _ => {}
             }
-            world.env(ONE).send_stream(TWO.into(), Number(i));
+            world.env(ONE).send_stream(TWO.into(), NumberMessage(i));
             for event in all(&world, Time((i + 1) * 60_000_000)) {
                 match event {
-                    Event::Message { message: Number(number), .. } => {
+                    Event::Message { message: NumberMessage(number), .. } => {
                         assert!(
                             expected.is_none_or(|next| next == number),
                             "seed {seed}: received {number}, but expected {expected:?}"

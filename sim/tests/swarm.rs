@@ -13,15 +13,15 @@ use seedbed_sim::{
 };
 
 #[derive(Clone, Debug, Hash)]
-struct Number(u64);
+struct NumberMessage(u64);
 
-impl std::fmt::Display for Number {
+impl std::fmt::Display for NumberMessage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}", self.0)
     }
 }
 
-impl WireSize for Number {
+impl WireSize for NumberMessage {
     fn wire_size(&self) -> usize {
         100
     }
@@ -30,27 +30,28 @@ impl WireSize for Number {
 const NODES: u16 = 5;
 
 /// Parameters within the ranges of the fault table.
-struct RandomParameters<'a> {
+struct RandomFaultParameters<'a> {
     kind: &'a Row,
     unit: f64,
     word: usize,
     lasts: Duration,
 }
 
-impl Parameters for RandomParameters<'_> {
+impl Parameters for RandomFaultParameters<'_> {
     fn measure(&self, measure: Measure) -> f64 {
         // This test's messages are small, so only a tiny bandwidth and queue make a link overflow.
         if let Measure::Bandwidth | Measure::Queue = measure {
             return 2e3;
         }
         let range = self.kind.measures.iter().find(|(known, ..)| *known == measure);
-        let (_, least, most) = range.expect("a fault should read only the measures in its table entry");
+        let (_, least, most) =
+            range.expect("a fault should request only the numeric parameters that its kind declares");
         least + self.unit * (most - least)
     }
 
     fn setting(&self, setting: Setting) -> Word {
         let words = self.kind.settings.iter().find(|(known, _)| *known == setting);
-        let (_, words) = words.expect("a fault should read only the settings in its table entry");
+        let (_, words) = words.expect("a fault should request only the settings that its kind declares");
         words[self.word % words.len()]
     }
 
@@ -70,11 +71,14 @@ fn faults(kind: &Row, rng: &mut ChaCha8Rng) -> Planned {
         Scope::Groups => Struck::Groups(vec![vec![node], vec![other]]),
     };
     let lasts = Duration::from_millis(rng.random_range(0..100));
-    kind.faults(struck, &RandomParameters { kind, unit: rng.random(), word: rng.random_range(0..100), lasts })
+    kind.faults(
+        struck,
+        &RandomFaultParameters { kind, unit: rng.random(), word: rng.random_range(0..100), lasts },
+    )
 }
 
 /// Gossip over datagrams and streams, and files that are written, synced and read, whatever fails.
-fn start(world: &World<Number>, node: NodeId) {
+fn start(world: &World<NumberMessage>, node: NodeId) {
     let env = world.env(node);
     env.set_timer(TimerId(0), Duration::from_millis(5)..=Duration::from_millis(10));
     for task in 0..2_u64 {
@@ -85,7 +89,7 @@ fn start(world: &World<Number>, node: NodeId) {
                     let _ = file.write_at(i * 331 % 20_000, vec![i as u8; 1000]).await;
                     let _ = file.sync_data().await;
                     let (_, buf) = file.read_at(0, vec![0; 30_000]).await;
-                    env.send_stream(NodeId(node.0 % NODES + 1).into(), Number(u64::from(buf[9])));
+                    env.send_stream(NodeId(node.0 % NODES + 1).into(), NumberMessage(u64::from(buf[9])));
                     let _ = fs.rename(&format!("f{task}"), &format!("g{task}")).await;
                 }
                 env.sleep(Duration::from_millis(2)).await;
@@ -128,7 +132,7 @@ fn run(seed: u64, traced: bool) -> (Digest, WorldStats) {
                     let env = world.env(at);
                     env.set_timer(timer, Duration::from_millis(5)..=Duration::from_millis(10));
                     for to in (1..=NODES).map(|node| Address::Node(NodeId(node))).filter(|to| *to != at) {
-                        env.send(to, Number(env.now().0));
+                        env.send(to, NumberMessage(env.now().0));
                     }
                 }
                 Event::Message { .. } | Event::Disconnect { .. } => {}

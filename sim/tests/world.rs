@@ -11,15 +11,15 @@ use seedbed_sim::fault::{Crash, Partition};
 use seedbed_sim::{DiskConfig, Event, Fault, Injected, World, WorldConfig, disk_profile, net_profile};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Number(u64);
+struct NumberMessage(u64);
 
-impl fmt::Display for Number {
+impl fmt::Display for NumberMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "number {}", self.0)
     }
 }
 
-impl WireSize for Number {
+impl WireSize for NumberMessage {
     fn wire_size(&self) -> usize {
         8
     }
@@ -27,7 +27,7 @@ impl WireSize for Number {
 
 fn config(seed: u64, nodes: u16, clients: u16) -> WorldConfig {
     let net = net_profile("lan").expect("the built-in profile should exist");
-    // Let sectors tear too, so that a power loss can produce every outcome.
+    // With `torn_unit: 1`, a power loss can tear a write at any byte, which gives the widest range of outcomes.
     let disk =
         DiskConfig { torn_unit: 1, ..disk_profile("nvme").expect("the built-in profile should exist") };
     let clock_skew = Duration::from_millis(100);
@@ -49,7 +49,7 @@ fn exactly(duration: Duration) -> std::ops::RangeInclusive<Duration> {
 /// A bit of everything: gossip with lost messages, timers that are put off, journals, sleepers on
 /// clients, crashes, restarts and a partition.
 struct MixedWorkload {
-    world: World<Number>,
+    world: World<NumberMessage>,
 }
 
 impl MixedWorkload {
@@ -65,7 +65,7 @@ impl MixedWorkload {
             env.clone().spawn(async move {
                 for i in 0.. {
                     env.sleep(ms(u64::from(client.0))).await;
-                    env.send(n(1 + (i % 5) as u16).into(), Number(i));
+                    env.send(n(1 + (i % 5) as u16).into(), NumberMessage(i));
                 }
             });
         }
@@ -105,17 +105,17 @@ impl MixedWorkload {
         let (mut partition, mut down) = (None, None);
         while let Some(event) = self.world.next(until) {
             match event {
-                Event::Message { to: Address::Node(to), message: Number(hops), .. } => {
+                Event::Message { to: Address::Node(to), message: NumberMessage(hops), .. } => {
                     let env = self.world.env(to);
                     let neighbour = n(1 + (to.0 + hops as u16) % Self::NODES);
                     if hops < 20 {
-                        env.send(neighbour.into(), Number(hops + 1));
+                        env.send(neighbour.into(), NumberMessage(hops + 1));
                     }
                     env.set_timer(TimerId(1), ms(2)..=ms(4));
                 }
                 Event::Timer { at, timer } => {
                     let env = self.world.env(at);
-                    env.send(n(1).into(), Number(timer.0.into()));
+                    env.send(n(1).into(), NumberMessage(timer.0.into()));
                     env.set_timer(timer, ms(5)..=ms(10));
                 }
                 Event::Control(second) if second % 3 == 1 => {
@@ -143,7 +143,7 @@ impl MixedWorkload {
 /// Same seed, same digest; with and without a trace; in debug and in release (the digest is fixed
 /// here, and both builds compare with it). Another seed, another digest.
 #[test]
-fn seed_determines_the_digest_with_or_without_tracing() {
+fn same_seed_gives_the_same_digest_with_or_without_tracing() {
     let lines = Rc::new(RefCell::new(Vec::new()));
     let digest = |seed, traced| {
         let mix = MixedWorkload::new(&config(seed, MixedWorkload::NODES, 3));
@@ -186,7 +186,7 @@ fn disabled_features_do_not_change_the_digest() {
 
 /// When messages among three nodes and a client arrive, and when a timer fires, while others talk too.
 fn arrivals(nodes: u16, clients: u16) -> Vec<(Time, Address, String)> {
-    let world = World::<Number>::new(&config(7, nodes, clients));
+    let world = World::<NumberMessage>::new(&config(7, nodes, clients));
     let known = |address| match address {
         Address::Node(node) => node < n(4),
         Address::Client(client) => client == ClientId(1),
@@ -194,11 +194,11 @@ fn arrivals(nodes: u16, clients: u16) -> Vec<(Time, Address, String)> {
     let mut seen = Vec::new();
     for i in 0..200 {
         for from in 1..=nodes {
-            world.env(n(from)).send(n(1 + from % nodes.min(3)).into(), Number(i));
+            world.env(n(from)).send(n(1 + from % nodes.min(3)).into(), NumberMessage(i));
         }
         for client in 1..=clients {
-            world.env(ClientId(client)).send(n(1).into(), Number(i));
-            world.env(n(1)).send(ClientId(client).into(), Number(i));
+            world.env(ClientId(client)).send(n(1).into(), NumberMessage(i));
+            world.env(n(1)).send(ClientId(client).into(), NumberMessage(i));
         }
         world.env(n(2)).set_timer(TimerId(3), ms(0)..=ms(9));
         while let Some(event) = world.next(Time(i * 10_000_000)) {
@@ -224,8 +224,8 @@ fn extra_endpoints_do_not_change_arrival_times() {
 }
 
 #[test]
-fn clocks_are_skewed_and_survive_a_restart() {
-    let world = World::<Number>::new(&config(3, 3, 1));
+fn node_clocks_have_different_offsets_that_survive_a_restart() {
+    let world = World::<NumberMessage>::new(&config(3, 3, 1));
     let ahead: Vec<Time> = (1..=3).map(|node| world.env(n(node)).now()).collect();
     assert!(ahead.iter().all(|time| time.0 <= 100_000_000) && ahead[0] != ahead[1]);
     assert_eq!(world.env(ClientId(1)).now(), Time::ZERO);
@@ -237,7 +237,7 @@ fn clocks_are_skewed_and_survive_a_restart() {
 }
 
 /// The receivers of all messages that arrive from now on.
-fn receivers(world: &World<Number>) -> Vec<Address> {
+fn receivers(world: &World<NumberMessage>) -> Vec<Address> {
     let receiver = |event| match event {
         Event::Message { to, .. } => to,
         other => unreachable!("unexpected event {other:?}"),
@@ -248,11 +248,11 @@ fn receivers(world: &World<Number>) -> Vec<Address> {
 }
 
 #[test]
-fn partitions_overlap_and_heal() {
-    let world = World::<Number>::new(&config(1, 4, 1));
+fn overlapping_partitions_can_be_healed_separately() {
+    let world = World::<NumberMessage>::new(&config(1, 4, 1));
     let broadcast = |from: Address| {
         let others = (1..=4).map(|node| Address::Node(n(node))).chain([ClientId(1).into()]);
-        others.filter(|to| *to != from).for_each(|to| world.env(from).send(to, Number(0)));
+        others.filter(|to| *to != from).for_each(|to| world.env(from).send(to, NumberMessage(0)));
         receivers(&world)
     };
     let all_but_1: Vec<Address> = vec![n(2).into(), n(3).into(), n(4).into(), ClientId(1).into()];
@@ -268,7 +268,7 @@ fn partitions_overlap_and_heal() {
     world.heal(second);
     assert_eq!(broadcast(n(1).into()), all_but_1);
 
-    world.env(n(1)).send(n(2).into(), Number(0));
+    world.env(n(1)).send(n(2).into(), NumberMessage(0));
     let late = world.inject(&Fault::Partition(Partition { groups: vec![vec![n(1)], vec![n(2)]] }));
     assert_eq!(receivers(&world), [], "a partition should drop messages in flight");
     assert_eq!(world.recover(late), None);
@@ -277,15 +277,15 @@ fn partitions_overlap_and_heal() {
 
 #[test]
 fn loopback_message_arrives_without_delay() {
-    let world = World::<Number>::new(&config(1, 1, 0));
-    world.env(n(1)).send(n(1).into(), Number(5));
+    let world = World::<NumberMessage>::new(&config(1, 1, 0));
+    world.env(n(1)).send(n(1).into(), NumberMessage(5));
     assert_eq!(receivers(&world), [n(1).into()]);
     assert_eq!(world.now(), Time::ZERO);
 }
 
 #[test]
 fn rearmed_timer_fires_once_at_its_new_deadline() {
-    let world = World::<Number>::new(&config(1, 1, 0));
+    let world = World::<NumberMessage>::new(&config(1, 1, 0));
     let env = world.env(n(1));
     let (a, b, c) = (TimerId(0), TimerId(1), TimerId(2));
     env.set_timer(a, exactly(ms(10)));
@@ -312,8 +312,8 @@ impl Drop for DropCounter {
 }
 
 #[test]
-fn handles_of_a_crashed_incarnation_do_nothing() {
-    let world = World::<Number>::new(&config(1, 2, 0));
+fn handles_obtained_before_a_crash_have_no_effect_afterwards() {
+    let world = World::<NumberMessage>::new(&config(1, 2, 0));
     let (old, fs) = (world.env(n(1)), world.fs(n(1)));
     let (dropped, done) = (Rc::new(Cell::new(0)), Rc::new(Cell::new(0)));
     let sleep = old.sleep(ms(1));
@@ -338,10 +338,10 @@ fn handles_of_a_crashed_incarnation_do_nothing() {
     old.spawn(async move {
         env.sleep(ms(1)).await;
         drop(counter);
-        unreachable!("the crash drops the task before its sleep ends");
+        unreachable!("the crash should have dropped this task before its sleep ended");
     });
     old.set_timer(TimerId(0), exactly(ms(1)));
-    world.env(n(2)).send(n(1).into(), Number(1));
+    world.env(n(2)).send(n(1).into(), NumberMessage(1));
     world.run_tasks();
 
     let crashed = world.inject(&Fault::Crash(Crash { node: n(1) }));
@@ -353,12 +353,12 @@ fn handles_of_a_crashed_incarnation_do_nothing() {
     assert!(world.is_up(n(1)));
 
     for dead in [&old, &while_down] {
-        dead.send(n(2).into(), Number(2));
+        dead.send(n(2).into(), NumberMessage(2));
         dead.set_timer(TimerId(1), exactly(ms(1)));
         let counter = DropCounter(Rc::clone(&dropped));
         dead.spawn(async move {
             drop(counter);
-            unreachable!("a crashed incarnation cannot run tasks");
+            unreachable!("a task spawned through a handle from before the crash should never run");
         });
     }
     assert_eq!(dropped.get(), 3);
@@ -366,14 +366,14 @@ fn handles_of_a_crashed_incarnation_do_nothing() {
         fs.exists("f").await.expect("file I/O should succeed without disk faults");
     }));
     assert_eq!(world.next(Time::FAR), None);
-    assert_eq!(done.get(), 0, "futures of a crashed incarnation should never complete");
+    assert_eq!(done.get(), 0, "futures that a node created before its crash should never complete");
     let stats = world.stats();
     assert_eq!((stats.messages_sent, stats.messages_to_down, stats.timers_fired), (1, 1, 0));
 }
 
 #[test]
 fn a_task_may_crash_its_own_node() {
-    let world = World::<Number>::new(&config(1, 1, 0));
+    let world = World::<NumberMessage>::new(&config(1, 1, 0));
     let dropped = Rc::new(Cell::new(0));
     let (handle, counter) = (world.clone(), DropCounter(Rc::clone(&dropped)));
     world.env(n(1)).spawn(async move {
@@ -388,7 +388,7 @@ fn a_task_may_crash_its_own_node() {
 
 #[test]
 fn dropping_the_world_drops_its_tasks() {
-    let world = World::<Number>::new(&config(1, 1, 0));
+    let world = World::<NumberMessage>::new(&config(1, 1, 0));
     let dropped = Rc::new(Cell::new(0));
     let (env, counter) = (world.env(n(1)), DropCounter(Rc::clone(&dropped)));
     env.clone().spawn(async move {
@@ -402,9 +402,9 @@ fn dropping_the_world_drops_its_tasks() {
 
 /// Tasks that one event makes ready run in every order, over the seeds.
 #[test]
-fn the_seed_orders_ready_tasks() {
+fn order_of_ready_tasks_depends_on_the_seed() {
     let order = |seed| {
-        let world = World::<Number>::new(&config(seed, 1, 0));
+        let world = World::<NumberMessage>::new(&config(seed, 1, 0));
         let order = Rc::new(RefCell::new(Vec::new()));
         for task in 0..3 {
             let order = Rc::clone(&order);
@@ -422,7 +422,7 @@ fn the_seed_orders_ready_tasks() {
 
 #[test]
 fn control_events_fire_at_their_scheduled_times() {
-    let world = World::<Number>::new(&config(1, 1, 0));
+    let world = World::<NumberMessage>::new(&config(1, 1, 0));
     world.schedule(Time(20), 2);
     world.schedule(Time(10), 1);
     assert_eq!((world.next(Time(30)), world.now()), (Some(Event::Control(1)), Time(10)));

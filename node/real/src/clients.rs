@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::local_node::LocalNode;
-use crate::memory::{ClientMemory, OWN_BYTES};
+use crate::memory::{ClientMemoryLimiter, OWN_BYTES};
 use crate::metrics::Metrics;
 use crate::peers;
 use crate::redis::resp::{self, ParseOutcome, Reply};
@@ -31,24 +31,24 @@ const LINGER: Duration = Duration::from_secs(1);
 const FIRST_BYTES: usize = 512;
 
 /// The state that all client connections share.
-pub(crate) struct Frontend {
+pub(crate) struct ClientFrontend {
     pub(crate) node: Rc<LocalNode>,
     pub(crate) metrics: Metrics,
     pub(crate) cursors: ScanCursors,
-    pub(crate) clients: GuardCount,
+    pub(crate) clients: LiveGuardCounter,
     pub(crate) max_clients: usize,
     /// The connections that are between a command and the end of its reply.
-    pub(crate) busy: GuardCount,
+    pub(crate) busy: LiveGuardCounter,
     pub(crate) is_stopping: Cell<bool>,
-    spare: GuardCount,
-    memory: ClientMemory,
+    spare: LiveGuardCounter,
+    memory: ClientMemoryLimiter,
 }
 
 /// Counts the guards that exist.
 #[derive(Default)]
-pub(crate) struct GuardCount(Rc<()>);
+pub(crate) struct LiveGuardCounter(Rc<()>);
 
-impl GuardCount {
+impl LiveGuardCounter {
     pub(crate) fn get(&self) -> usize {
         Rc::strong_count(&self.0) - 1
     }
@@ -62,18 +62,18 @@ impl GuardCount {
     }
 }
 
-impl Frontend {
+impl ClientFrontend {
     pub(crate) fn new(node: Rc<LocalNode>, max_clients: usize) -> Self {
         Self {
             node,
             metrics: Metrics::new(),
             cursors: ScanCursors::new(),
-            clients: GuardCount::default(),
+            clients: LiveGuardCounter::default(),
             max_clients,
-            busy: GuardCount::default(),
+            busy: LiveGuardCounter::default(),
             is_stopping: Cell::new(false),
-            spare: GuardCount::default(),
-            memory: ClientMemory::new(),
+            spare: LiveGuardCounter::default(),
+            memory: ClientMemoryLimiter::new(),
         }
     }
 
@@ -135,7 +135,8 @@ impl Frontend {
 
     async fn serve_client(&self, stream: &mut TcpStream) -> io::Result<()> {
         let (mut input, mut output, mut client) = (Vec::new(), Vec::new(), ClientState::default());
-        // The shared memory reserved for a large request: the permit, its size in bytes, and the request's deadline.
+        // While a large request is being read, this holds its memory reservation: the semaphore permit, the reserved
+        // bytes, and the request's deadline.
         let mut large = None;
         let (mut used, mut busy) = (0, None);
         while !self.is_stopping.get() {
@@ -165,7 +166,8 @@ impl Frontend {
             busy = None;
             input.drain(..used);
             if std::mem::take(&mut used) > 0 {
-                // A request ended. Keep the reservation, with a new deadline, only if the next one is large too.
+                // A request has just been consumed. If the remaining input is still large, keep the memory reservation
+                // and renew its deadline. Otherwise release the reservation.
                 input.shrink_to(input.len().max(OWN_BYTES));
                 large = large.filter(|_| input.len() >= OWN_BYTES);
                 large = large.map(|(permit, bytes, _)| (permit, bytes, Instant::now() + REQUEST_TIME));
@@ -177,7 +179,7 @@ impl Frontend {
             let limit = large.as_ref().map_or(OWN_BYTES, |(_, bytes, _)| at_most.min(*bytes));
             assert!(
                 input.len() < limit,
-                "the buffer limit must leave space for the rest of a partial request"
+                "the input buffer must have room for more bytes while a request is incomplete"
             );
             input.reserve_exact(input.len().max(FIRST_BYTES).min(limit - input.len()));
             let mut allowed = (&mut *stream).take((limit - input.len()) as u64);

@@ -139,21 +139,21 @@ mod tests {
     }
 
     #[test]
-    fn non_loopback_addresses_require_insecure_flag() {
+    fn non_loopback_addresses_are_refused_without_the_insecure_flag() {
         for near in ["127.0.0.1:1", "127.8.9.1:1", "[::1]:1", "[::ffff:127.0.0.1]:1"] {
-            assert!(config(near, &[]).check().is_ok(), "the loopback address {near} was refused");
+            assert!(config(near, &[]).check().is_ok(), "the loopback address {near} should be accepted");
         }
         for far in ["0.0.0.0:1", "[::]:1", "192.0.2.1:1", "[::ffff:192.0.2.1]:1", "[::127.0.0.1]:1"] {
             let metrics = Config { metrics: far.parse().ok(), ..config("127.0.0.1:1", &[]) };
             for config in [config(far, &[]), config("127.0.0.1:1", &["127.0.0.1:1", far]), metrics] {
                 assert!(
                     matches!(config.check(), Err(ServerError::Exposed(_))),
-                    "an exposed address was not refused: {config:?}"
+                    "a non-loopback address should be refused: {config:?}"
                 );
             }
             assert!(
                 Config { insecure: true, ..config(far, &[]) }.check().is_ok(),
-                "{far} was refused despite `insecure`"
+                "the address {far} should be accepted when `insecure` is set"
             );
         }
     }

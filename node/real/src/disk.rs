@@ -13,7 +13,7 @@ use contract::{DirLock, File, Fs, FsError, OpenMode};
 use futures::lock::Mutex;
 use storage::{StdFile, StdFs};
 
-use crate::pace::Pacer;
+use crate::pace::WorkPacer;
 
 /// The folder, with slow calls on tokio's pool of threads.
 pub(crate) fn folder(root: &Path) -> StdFs {
@@ -36,7 +36,7 @@ pub(crate) async fn create_folder(path: &Path) -> Result<(), FsError> {
 pub(crate) struct Disk {
     fs: StdFs,
     /// Reads block, so they count as work.
-    pacer: Pacer,
+    pacer: WorkPacer,
     /// `None` unless a kill should lose unflushed writes.
     unflushed: Option<Rc<RefCell<PendingWritesByPath>>>,
 }
@@ -54,12 +54,12 @@ struct PendingWrites {
 #[derive(Clone)]
 pub(crate) struct DiskFile {
     file: StdFile,
-    pacer: Pacer,
+    pacer: WorkPacer,
     unflushed: Option<Rc<PendingWrites>>,
 }
 
 impl Disk {
-    pub(crate) fn new(fs: StdFs, pacer: Pacer, lose_unflushed: bool) -> Self {
+    pub(crate) fn new(fs: StdFs, pacer: WorkPacer, lose_unflushed: bool) -> Self {
         Self { fs, pacer, unflushed: lose_unflushed.then(Rc::default) }
     }
 
@@ -149,7 +149,8 @@ impl File for DiskFile {
         self.pacer.spend(buf.len()).await;
         let (read, mut buf) = self.file.read_at(offset, buf).await;
         let (Some(unflushed), Ok(mut read)) = (&self.unflushed, read.clone()) else { return (read, buf) };
-        // `StdFile` reads short only at the end of the file. A gap before a later write reads as zeros.
+        // A short read means that the file on disk ends here. Buffered writes may extend the file, and any gap before
+        // them must read as zeros, so clear the rest of the buffer.
         buf[read..].fill(0);
         let index_in_buf = |at: u64| at.saturating_sub(offset).min(buf.len() as u64) as usize;
         let ranges: Vec<_> = {
@@ -183,7 +184,8 @@ impl File for DiskFile {
     }
 
     async fn allocate(&self, len: u64) -> Result<(), FsError> {
-        // Wait for writes on their way to the kernel, so that the allocation's zeros cannot overwrite them.
+        // Allocation fills the file with zeros. Wait for any write-back in progress, so that the zeros cannot overwrite
+        // its data.
         let _guard = match &self.unflushed {
             Some(unflushed) => Some(unflushed.write_back_lock.lock().await),
             None => None,
@@ -214,9 +216,9 @@ mod tests {
     }
 
     #[test]
-    fn unflushed_writes_are_readable_but_not_on_disk() {
+    fn unflushed_writes_can_be_read_back_before_they_reach_the_disk() {
         let folder = tempfile::tempdir().expect("creating a temporary folder should succeed");
-        let disk = Disk::new(StdFs::new(folder.path()), Pacer::default(), true);
+        let disk = Disk::new(StdFs::new(folder.path()), WorkPacer::default(), true);
         let (mut random, mut name) = (fastrand::Rng::with_seed(1), "a");
         let (mut written, mut flushed) = (Vec::new(), Vec::new());
         for _ in 0..2000 {

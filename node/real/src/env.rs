@@ -14,9 +14,9 @@ use protocols::multi::{Multi, Outcome};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::identity::Identity;
-use crate::links::Link;
-use crate::pace::{ITEM_BYTES, Pacer};
+use crate::identity::NodeIdentity;
+use crate::links::PeerLink;
+use crate::pace::{ITEM_BYTES, WorkPacer};
 use crate::sessions::{SessionPool, owner};
 use crate::timers::Timers;
 use crate::wire::Frame;
@@ -28,11 +28,11 @@ pub(crate) struct RealEnv(Rc<EnvState>);
 pub(crate) struct EnvState {
     pub(crate) me: NodeId,
     pub(crate) started: Instant,
-    pub(crate) pacer: Pacer,
+    pub(crate) pacer: WorkPacer,
     pub(crate) timers: Timers,
     pub(crate) sessions: SessionPool,
     /// One for each node. This node's own stays unused.
-    links: Vec<Link>,
+    links: Vec<PeerLink>,
     panic: Cell<Option<Box<dyn Any + Send>>>,
     panicked: Notify,
 }
@@ -46,20 +46,20 @@ impl Deref for RealEnv {
 }
 
 impl RealEnv {
-    pub(crate) fn new(identity: &Identity) -> Self {
+    pub(crate) fn new(identity: &NodeIdentity) -> Self {
         Self(Rc::new(EnvState {
             me: identity.node,
             started: Instant::now(),
-            pacer: Pacer::default(),
+            pacer: WorkPacer::default(),
             timers: Timers::default(),
             sessions: SessionPool::new(identity.node, identity.starts),
-            links: (0..identity.nodes).map(|_| Link::default()).collect(),
+            links: (0..identity.nodes).map(|_| PeerLink::default()).collect(),
             panic: Cell::default(),
             panicked: Notify::new(),
         }))
     }
 
-    pub(crate) fn link(&self, peer: NodeId) -> &Link {
+    pub(crate) fn link(&self, peer: NodeId) -> &PeerLink {
         assert_ne!(peer, self.me, "a node has no link to itself");
         &self.links[peer.slot()]
     }

@@ -21,7 +21,7 @@ const FORMAT: u32 = 1;
 const BYTES_MAX: usize = 64 << 10;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Identity {
+pub(crate) struct NodeIdentity {
     format: u32,
     pub(crate) cluster: String,
     pub(crate) node: NodeId,
@@ -34,7 +34,7 @@ pub(crate) struct Identity {
     pub(crate) folders: BTreeMap<NodeId, String>,
 }
 
-impl Identity {
+impl NodeIdentity {
     /// The identity of a new folder.
     pub(crate) fn new(config: &Config, node: NodeId) -> Self {
         let addresses: Vec<_> = config.nodes().iter().map(ToString::to_string).collect();
@@ -65,7 +65,8 @@ impl Identity {
             identity.check(config, me)?;
             accept(&identity).map(|accepted| (identity, accepted))
         };
-        // Check once before locking, so that a refused folder gets no lock file. Check again under the lock.
+        // Validate the data folder before locking it, so that no lock file is left in a folder that we reject. Validate
+        // it again under the lock, in case it changed in between.
         find().await?;
         crate::disk::create_folder(&config.data).await.map_err(failed())?;
         let _lock = fs.lock("", LOCK).await.map_err(failed())?;

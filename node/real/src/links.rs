@@ -20,7 +20,7 @@ const CROWDED_BYTES: usize = 16 << 20;
 pub(crate) type PeerConnection = (TcpStream, u32);
 
 #[derive(Default)]
-pub(crate) struct Link {
+pub(crate) struct PeerLink {
     outbox: RefCell<Vec<u8>>,
     filled: Notify,
     generation: Cell<u64>,
@@ -34,7 +34,7 @@ pub(crate) struct Link {
     pub(crate) version: Cell<Option<u32>>,
 }
 
-impl Link {
+impl PeerLink {
     pub(crate) fn send(&self, to: NodeId, frame: &Frame) {
         let waiting = self.outbox.borrow().len();
         if self.is_broken.get() || waiting > CROWDED_BYTES && !matches!(frame, Frame::Message(_)) {
@@ -46,7 +46,7 @@ impl Link {
         }
         let pushed = wire::push(&mut self.outbox.borrow_mut(), |out| frame.write(out));
         match pushed {
-            // The sending task waits only while the outbox is empty.
+            // The outbox was empty, so the sending task may be waiting for a frame. Wake it.
             Ok(()) if waiting == 0 => self.filled.notify_one(),
             Ok(()) => {}
             Err(error) => {
@@ -64,7 +64,7 @@ impl Link {
         self.ended.notify_one();
     }
 
-    /// Ends the stream, and drops all frames until [`Link::take_loss`].
+    /// Ends the stream, and drops all frames until [`PeerLink::take_loss`].
     pub(crate) fn lose(&self) {
         self.close();
         self.is_broken.set(true);
@@ -113,6 +113,8 @@ impl Link {
 
     pub(crate) async fn accept(&self) -> PeerConnection {
         self.offered().await;
-        self.offered.take().expect("`offered` returns only once a connection is stored")
+        self.offered
+            .take()
+            .expect("`offered()` should return only after the peer's incoming connection is stored")
     }
 }

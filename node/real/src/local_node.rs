@@ -12,7 +12,7 @@ use storage::StdFs;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::env::RealEnv;
-use crate::identity::Identity;
+use crate::identity::NodeIdentity;
 use crate::observer::ReplicaObserver;
 use crate::replica::{GROUP, ReplicaServer};
 use crate::sessions::owner;
@@ -36,7 +36,7 @@ pub(crate) struct LocalNode {
     pub(crate) observer: Rc<ReplicaObserver>,
     pub(crate) fs: StdFs,
     /// Locked while it is written.
-    pub(crate) identity: Mutex<Identity>,
+    pub(crate) identity: Mutex<NodeIdentity>,
     /// The latest refusals of peers that were logged.
     pub(crate) refusals: RefCell<Vec<String>>,
 }
@@ -53,7 +53,7 @@ impl LocalNode {
     pub(crate) fn on_frame(&self, from: NodeId, payload: &[u8]) -> Result<(), WireError> {
         let generation = self.env.link(from).generation();
         self.fire_timers();
-        // Drop the frame if one of the timers closed the stream that it arrived on.
+        // A timer that has just fired may have closed the stream that this frame arrived on. If so, drop the frame.
         if self.env.link(from).generation() != generation {
             return Ok(());
         }
@@ -65,7 +65,7 @@ impl LocalNode {
             Frame::Request(request) if owner(request.client) == from && request.seq > 0 => {
                 self.on_request(request)
             }
-            // A peer may only use its own sessions, and sequence numbers are never 0.
+            // Reject the request: its client id does not belong to the sending peer, or its sequence number is 0.
             Frame::Request(_) => return Err(WireError::Undecodable),
             Frame::Response(client, response) => self.env.sessions.answer(client, response),
         }
@@ -78,7 +78,7 @@ impl LocalNode {
 
     /// Reports to the replica that frames to a peer were lost, if any were since the last call.
     pub(crate) fn report_loss(&self, peer: NodeId) {
-        // A protocol on datagrams tolerates lost messages, so only a protocol on streams is notified.
+        // Notify the replica only if its protocol relies on ordered streams. A datagram protocol expects losses anyway.
         if self.env.link(peer).take_loss() && self.channel == Channel::Stream {
             self.replica.on_disconnect(peer, StreamId::from(GROUP));
         }

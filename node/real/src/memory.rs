@@ -13,7 +13,7 @@ const REQUEST_BYTES: usize = 32 << 20;
 /// Larger replies share this much. Beyond it, the client that has been slow the longest is dropped.
 const REPLY_BYTES: usize = 64 << 20;
 
-pub(crate) struct ClientMemory {
+pub(crate) struct ClientMemoryLimiter {
     requests: Semaphore,
     /// The size of each reply that waits for its reader, oldest first, and how to evict it.
     replies: RefCell<VecDeque<(usize, Rc<Notify>)>>,
@@ -22,11 +22,11 @@ pub(crate) struct ClientMemory {
 
 /// A reply that waits for its reader.
 pub(crate) struct PendingReply<'a> {
-    memory: &'a ClientMemory,
+    memory: &'a ClientMemoryLimiter,
     pub(crate) evicted: Rc<Notify>,
 }
 
-impl ClientMemory {
+impl ClientMemoryLimiter {
     pub(crate) fn new() -> Self {
         Self {
             requests: Semaphore::new(REQUEST_BYTES),

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
-use crate::clients::Frontend;
+use crate::clients::ClientFrontend;
 
 /// From the OpenMetrics 1.0 specification, "Overall Structure".
 const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -45,7 +45,7 @@ impl Metrics {
     }
 }
 
-fn text(frontend: &Frontend) -> String {
+fn text(frontend: &ClientFrontend) -> String {
     let (own, node, mut all) = (&frontend.metrics, &frontend.node, Registry::with_prefix("seedbed"));
     let (view, stats) = (node.view(), node.replica.stats());
     all.register_with_unit("read", "Time to answer a read", Unit::Seconds, own.reads.clone());
@@ -76,7 +76,7 @@ fn text(frontend: &Frontend) -> String {
     text
 }
 
-pub(crate) async fn serve(frontend: Rc<Frontend>, listener: TcpListener) {
+pub(crate) async fn serve(frontend: Rc<ClientFrontend>, listener: TcpListener) {
     let frontend = &*frontend;
     let scrape = |accepted: io::Result<(TcpStream, _)>| async move {
         match accepted {
@@ -88,7 +88,7 @@ pub(crate) async fn serve(frontend: Rc<Frontend>, listener: TcpListener) {
     accepted.for_each_concurrent(SCRAPES_AT_ONCE, scrape).await;
 }
 
-async fn answer(frontend: &Frontend, stream: TcpStream) -> io::Result<()> {
+async fn answer(frontend: &ClientFrontend, stream: TcpStream) -> io::Result<()> {
     let (mut stream, mut head) = (stream.take(HEAD_BYTES_MAX), Vec::new());
     let (status, kind, body) = loop {
         if stream.read_buf(&mut head).await? == 0 {

@@ -71,7 +71,7 @@ impl Observer<AnyReplica> for ReplicaObserver {
             (*sizes, *sum) = (VecDeque::new(), 0);
             self.overgrown.notify_one();
         } else if sizes.len() as u64 > LOG_ENTRIES {
-            *sum -= sizes.pop_front().expect("the queue of entry sizes is longer than LOG_ENTRIES");
+            *sum -= sizes.pop_front().expect("a queue longer than LOG_ENTRIES cannot be empty");
         }
     }
 

@@ -13,9 +13,9 @@ pub(crate) const ITEM_BYTES: usize = 512;
 
 /// The work since the last pause. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct Pacer(Rc<Cell<usize>>);
+pub(crate) struct WorkPacer(Rc<Cell<usize>>);
 
-impl Pacer {
+impl WorkPacer {
     /// Counts work, and yields to sockets and timers after each [`TURN_BYTES`].
     pub(crate) async fn spend(&self, bytes: usize) {
         self.0.update(|spent| spent + bytes);

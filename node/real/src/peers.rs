@@ -11,9 +11,11 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::links::{Link, PeerConnection};
+use crate::links::{PeerConnection, PeerLink};
 use crate::local_node::LocalNode;
-use crate::wire::{self, Frame, GREETING_BYTES_MAX, Greeting, HEADER_BYTES, Hello, MAGIC, PAYLOAD_BYTES_MAX};
+use crate::wire::{
+    self, Frame, GREETING_BYTES_MAX, HEADER_BYTES, HandshakeMessage, MAGIC, PAYLOAD_BYTES_MAX, PeerHello,
+};
 
 /// An idle connection sends a ping this often.
 const PING: Duration = Duration::from_millis(500);
@@ -54,7 +56,8 @@ pub(crate) async fn keep_connected(node: &LocalNode, peer: NodeId, address: Sock
         drop(stream);
         link.version.set(None);
         tracing::info!("lost the connection to {peer}: {why}");
-        // The connection failed while its stream was still open, so frames may be lost.
+        // The generation is unchanged, so this node did not close the stream on purpose. Record that frames in flight
+        // may have been lost.
         if link.generation() == generation {
             link.lose();
         }
@@ -77,7 +80,7 @@ async fn expire_frames(node: &LocalNode, peer: NodeId) -> Infallible {
     }
 }
 
-async fn send(link: &Link, mut to: WriteHalf<'_>) -> io::Result<Infallible> {
+async fn send(link: &PeerLink, mut to: WriteHalf<'_>) -> io::Result<Infallible> {
     let mut buffer = Vec::new();
     loop {
         match timeout(PING, link.filled()).await {
@@ -123,10 +126,10 @@ async fn dial(node: &LocalNode, peer: NodeId, address: SocketAddr) -> PeerConnec
             let mut stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
             let ours = node.hello(peer).await;
-            write_greeting(&mut stream, &Greeting::Hello(ours.clone())).await?;
+            write_greeting(&mut stream, &HandshakeMessage::Hello(ours.clone())).await?;
             let agreed = match read_greeting(&mut stream).await? {
-                Greeting::Hello(theirs) => node.admit(&ours, &theirs).await,
-                Greeting::Refused(why) => Err(why),
+                HandshakeMessage::Hello(theirs) => node.admit(&ours, &theirs).await,
+                HandshakeMessage::Refused(why) => Err(why),
             };
             io::Result::Ok(agreed.map(|version| (stream, version)))
         };
@@ -146,7 +149,7 @@ async fn dial(node: &LocalNode, peer: NodeId, address: SocketAddr) -> PeerConnec
 
 /// Greets a connection that claims to be a peer's, and hands it to its link.
 pub(crate) async fn accept_peer(node: &LocalNode, mut stream: TcpStream) -> io::Result<()> {
-    let Greeting::Hello(theirs) = read_greeting(&mut stream).await? else { return Ok(()) };
+    let HandshakeMessage::Hello(theirs) = read_greeting(&mut stream).await? else { return Ok(()) };
     let ours = node.hello(theirs.from).await;
     let agreed = match ours.agree(&theirs) {
         Ok(_) if !(1..ours.from.0).contains(&theirs.from.0) => {
@@ -156,18 +159,18 @@ pub(crate) async fn accept_peer(node: &LocalNode, mut stream: TcpStream) -> io::
     };
     match agreed {
         Ok(version) => {
-            write_greeting(&mut stream, &Greeting::Hello(ours)).await?;
+            write_greeting(&mut stream, &HandshakeMessage::Hello(ours)).await?;
             node.env.link(theirs.from).offer((stream, version));
             Ok(())
         }
         Err(why) => {
             node.log_refusal(format!("a peer at {}", stream.peer_addr()?.ip()), &why);
-            write_greeting(&mut stream, &Greeting::Refused(why)).await
+            write_greeting(&mut stream, &HandshakeMessage::Refused(why)).await
         }
     }
 }
 
-async fn write_greeting(stream: &mut TcpStream, greeting: &Greeting) -> io::Result<()> {
+async fn write_greeting(stream: &mut TcpStream, greeting: &HandshakeMessage) -> io::Result<()> {
     let mut bytes = MAGIC.to_vec();
     let json = |out: &mut Vec<u8>| {
         serde_json::to_writer(out, greeting).expect("serializing a greeting to JSON cannot fail")
@@ -177,7 +180,7 @@ async fn write_greeting(stream: &mut TcpStream, greeting: &Greeting) -> io::Resu
 }
 
 /// Reads exactly the greeting, and nothing after it.
-async fn read_greeting(stream: &mut TcpStream) -> io::Result<Greeting> {
+async fn read_greeting(stream: &mut TcpStream) -> io::Result<HandshakeMessage> {
     fn invalid(error: impl ToString) -> io::Error {
         io::Error::new(io::ErrorKind::InvalidData, error.to_string())
     }
@@ -192,14 +195,14 @@ async fn read_greeting(stream: &mut TcpStream) -> io::Result<Greeting> {
     stream.read_exact(&mut frame[HEADER_BYTES..]).await?;
     let payload = wire::payload(&frame, GREETING_BYTES_MAX)
         .map_err(invalid)?
-        .expect("the whole greeting frame was read above");
+        .expect("the greeting frame should be complete after `read_exact`");
     serde_json::from_slice(payload).map_err(invalid)
 }
 
 impl LocalNode {
-    async fn hello(&self, to: NodeId) -> Hello {
+    async fn hello(&self, to: NodeId) -> PeerHello {
         let identity = self.identity.lock().await;
-        Hello {
+        PeerHello {
             versions: wire::VERSIONS,
             cluster: identity.cluster.clone(),
             protocol: identity.protocol.clone(),
@@ -211,7 +214,7 @@ impl LocalNode {
     }
 
     /// Checks a peer's greeting, and records its folder's id at the first meeting. Returns the wire version.
-    async fn admit(&self, ours: &Hello, theirs: &Hello) -> Result<u32, String> {
+    async fn admit(&self, ours: &PeerHello, theirs: &PeerHello) -> Result<u32, String> {
         let version = ours.agree(theirs)?;
         let mut identity = self.identity.lock().await;
         match identity.folders.get(&theirs.from) {

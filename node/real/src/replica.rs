@@ -15,7 +15,7 @@ use crate::config::{Config, engine_options};
 use crate::disk::Disk;
 use crate::env::RealEnv;
 use crate::error::ServerError;
-use crate::identity::Identity;
+use crate::identity::NodeIdentity;
 use crate::observer::ReplicaObserver;
 
 /// The default for `snapshot-entries`. Half as many are kept after a trim, so that a short lag needs no snapshot.
@@ -37,12 +37,15 @@ pub struct Protocol {
 }
 
 /// The protocols that a server can run.
-pub const PROTOCOLS: [Protocol; OFFERED.1] = *OFFERED.0.first_chunk().expect("the count fits the array");
+pub const PROTOCOLS: [Protocol; OFFERED.1] = *OFFERED
+    .0
+    .first_chunk()
+    .expect("the number of offered protocols cannot exceed the number of all protocols");
 
 /// An array that begins with the protocols that the table offers on real servers, and their count.
 const OFFERED: ([Protocol; ProtocolKind::ALL.len()], usize) = {
     let (mut offered, mut count) = ([Protocol::of(ProtocolKind::ALL[0]); _], 0);
-    // Constants cannot use iterators.
+    // Use a `while let` loop, because iterators are not available in a const context.
     let mut kinds = ProtocolKind::ALL;
     while let [kind, rest @ ..] = kinds {
         if kind.runs_on_real_servers() {
@@ -82,7 +85,7 @@ pub(crate) struct ReplicaSettings {
 
 impl ReplicaSettings {
     /// Looks up the protocol and the engine that `identity` names, and checks the protocol's options.
-    pub(crate) fn new(config: &Config, identity: &Identity) -> Result<Self, ServerError> {
+    pub(crate) fn new(config: &Config, identity: &NodeIdentity) -> Result<Self, ServerError> {
         let unknown = || ServerError::Unknown { what: "protocol", name: identity.protocol.clone() };
         let protocol = Protocol::named(&identity.protocol).ok_or_else(unknown)?;
         let options = protocol.kind.read_options(Value::Object(Protocol::options(&config.options)));

@@ -12,12 +12,12 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::time::{sleep, timeout};
 
-use crate::clients::{Frontend, SPARE_CONNECTIONS};
+use crate::clients::{ClientFrontend, SPARE_CONNECTIONS};
 use crate::config::Config;
 use crate::disk::{self, Disk};
 use crate::env::RealEnv;
 use crate::error::ServerError;
-use crate::identity::Identity;
+use crate::identity::NodeIdentity;
 use crate::local_node::LocalNode;
 use crate::observer::ReplicaObserver;
 use crate::replica::ReplicaSettings;
@@ -45,8 +45,8 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
     let scrapes = config.metrics.map(listen).transpose()?;
     let fs = disk::folder(&config.data);
     let (identity, settings) =
-        Identity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
-    let Identity { nodes, protocol, engine, .. } = &identity;
+        NodeIdentity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
+    let NodeIdentity { nodes, protocol, engine, .. } = &identity;
     tracing::info!("node {me} of {nodes}, {protocol} on {engine}, in {:?}", config.data);
     if !settings.protocol.is_durable {
         tracing::warn!("{protocol} keeps its log in memory: a majority must never be down at once");
@@ -93,8 +93,8 @@ fn open(
     node: &Rc<LocalNode>,
     listener: TcpListener,
     scrapes: Option<TcpListener>,
-) -> Rc<Frontend> {
-    let (env, frontend) = (&node.env, Rc::new(Frontend::new(Rc::clone(node), clients_allowed(config))));
+) -> Rc<ClientFrontend> {
+    let (env, frontend) = (&node.env, Rc::new(ClientFrontend::new(Rc::clone(node), clients_allowed(config))));
     let (timer_node, trim_node) = (Rc::clone(node), Rc::clone(node));
     env.run(async move {
         loop {
@@ -105,7 +105,8 @@ fn open(
     env.run(async move {
         loop {
             trim_node.observer.overgrown.notified().await;
-            // Compaction drops the entries that the previous flush made durable. The new flush prepares the next one.
+            // The log has grown too large. Compaction can drop only entries whose effects are already flushed, so also
+            // start a flush, which lets the next compaction drop more.
             trim_node.replica.control(&Control::Compact);
             trim_node.replica.flush();
         }
@@ -124,7 +125,7 @@ fn open(
 }
 
 /// Answers the commands in flight, then transfers leadership. Acknowledged writes are already durable.
-async fn close(frontend: &Frontend) {
+async fn close(frontend: &ClientFrontend) {
     let node = &frontend.node;
     tracing::info!("stopping");
     frontend.is_stopping.set(true);

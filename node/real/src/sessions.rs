@@ -46,7 +46,7 @@ impl SessionPool {
     pub(crate) fn new(me: NodeId, starts: u64) -> Self {
         assert!(
             starts > 0 && starts.leading_zeros() >= COUNT_BITS,
-            "the start count {starts} must be from 1 to 2^20 - 1"
+            "the number of times this node has started must be from 1 to 2^20 - 1, but is {starts}"
         );
         let slot = |_| SessionSlot {
             seq: Cell::new(starts << COUNT_BITS),
@@ -73,7 +73,7 @@ impl SessionPool {
         let slot = self.slots.get(usize::from(client.0.wrapping_sub(self.first)));
         let Some(slot) = slot.filter(|slot| slot.seq.get() == response.seq) else { return };
         let mut answer = slot.answer.borrow_mut();
-        // A rejection of a retry must not replace a success.
+        // A retried request can get several responses. Once one has succeeded, ignore the later ones.
         if !matches!(*answer, Some(Ok(_))) {
             *answer = Some(response.result);
             slot.answered.notify_one();

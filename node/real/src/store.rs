@@ -13,7 +13,7 @@ use crate::config::engine_options;
 use crate::disk::{Disk, create_folder};
 use crate::error::ServerError;
 use crate::identity;
-use crate::pace::Pacer;
+use crate::pace::WorkPacer;
 
 /// A store that is open, and locked against other processes.
 pub struct Store {
@@ -36,7 +36,7 @@ fn poll_to_end<T>(future: impl Future<Output = T>) -> T {
 /// # Errors
 /// If the store is damaged.
 pub fn verify_store(root: &Path, folder: &str, kind: Kind) -> Result<Sound, Box<dyn Error>> {
-    poll_to_end(verify_on(&Disk::new(StdFs::new(root), Pacer::default(), false), folder, kind))
+    poll_to_end(verify_on(&Disk::new(StdFs::new(root), WorkPacer::default(), false), folder, kind))
 }
 
 impl Store {
@@ -82,7 +82,8 @@ impl Store {
                 Err(ServerError::Mismatch { folder, what: "engine", found, given })
             }
             (Some(own), given) => Self::open_engine(folder, given.unwrap_or(own)).map(Some),
-            // A store that was never written has only files with the number 0, such as its lock. Treat it as empty.
+            // A store's file names begin with a file number. If all numbers are 0, as the lock file's is, no data was
+            // ever written, so treat the folder as empty.
             (None, _) if names.iter().all(|name| name.starts_with("0000000000.")) => Ok(None),
             (None, _) => foreign("it holds files, but no store", "give an empty folder, or that of a store"),
         }
@@ -90,7 +91,7 @@ impl Store {
 
     fn open_engine(folder: &Path, engine: &str) -> Result<Self, ServerError> {
         let (disk, options) =
-            (Disk::new(StdFs::new(folder), Pacer::default(), false), engine_options(engine, Bugs::NONE)?);
+            (Disk::new(StdFs::new(folder), WorkPacer::default(), false), engine_options(engine, Bugs::NONE)?);
         let engine =
             poll_to_end(AnyEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
         Ok(Self { folder: folder.to_owned(), engine })

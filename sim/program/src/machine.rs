@@ -21,7 +21,7 @@ use crate::net::udp::DatagramInbox;
 use crate::on_tokio::{MachineTasks, Runtime, SpawnQueue};
 use crate::operator::OperatorInbox;
 use crate::packet::Packet;
-use crate::points::PointsSlot;
+use crate::points::FaultPointsSlot;
 use crate::task::within;
 use crate::views::{Listener, ReportedViews};
 
@@ -36,7 +36,7 @@ pub struct Shared {
     /// How many connections there have been.
     connections: Cell<u32>,
     pub(crate) views: ReportedViews,
-    pub(crate) points: PointsSlot,
+    pub(crate) points: FaultPointsSlot,
     pub(crate) carried_out: RefCell<Vec<Control>>,
     /// The queue of new tasks, if tokio runs them.
     tokio: Option<Rc<SpawnQueue>>,
@@ -51,7 +51,7 @@ impl Shared {
     /// Creates the state for a world with `nodes` nodes and `clients` clients.
     pub fn new(seed: Seed, nodes: u16, clients: u16) -> Rc<Self> {
         let (starts, connections) = (RefCell::default(), Cell::new(0));
-        let (views, points) = (ReportedViews::default(), PointsSlot::default());
+        let (views, points) = (ReportedViews::default(), FaultPointsSlot::default());
         let keys = Cell::new(Keys::new(seed));
         Rc::new(Self {
             keys,
@@ -280,7 +280,8 @@ impl Node {
             Address::Node(node) => u64::from(node.0),
             Address::Client(client) => 1 << 16 | u64::from(client.0),
         };
-        // Pack a unique stream id: 17 bits for the machine, 23 for the incarnation and 24 for the generator.
+        // Build a unique id for the random stream: 17 bits identify the machine, 23 count its restarts, and 24 count
+        // the calls of this method.
         let entity = machine << 47 | self.0.incarnation << 24 | ordinal;
         self.0.shared.keys.get().stream(Purpose::new("program"), entity)
     }

@@ -6,7 +6,7 @@
 //! - Tokio's timers fire up to two milliseconds late, as on a real machine, because deadlines and waits are rounded to
 //!   whole milliseconds. All machines share this clock, and clock faults do not affect it.
 //! - A task inherits its machine from the task that spawned it. After a crash, none of the machine's tasks runs again
-//!   ([`CrashedTaskUnwind`]). The tasks of a paused machine keep running, but their sends are deferred.
+//!   ([`CrashPanicPayload`]). The tasks of a paused machine keep running, but their sends are deferred.
 //! - `select!` draws from the seed. Like the rest, this needs the hooks that tokio has under `--cfg tokio_unstable`.
 
 use std::cell::{Cell, RefCell};
@@ -48,7 +48,7 @@ pub(crate) struct MachineTasks {
 /// Only a task's handle can abort it, and the program holds that. But tokio has taken the task off its queue when it calls the
 /// hook, and still counts it as notified (`Context::run_task` in its `scheduler/current_thread`). So no waker queues it again, and
 /// it is dropped with the runtime. The test `a_crash_ends_spawned_tasks` checks that tokio behaves like this.
-struct CrashedTaskUnwind;
+struct CrashPanicPayload;
 
 /// Tasks spawned while the runtime was not running, with their owners.
 #[derive(Default)]
@@ -90,7 +90,8 @@ fn spawn_tracked(handles: &RefCell<Vec<AbortHandle>>, task: impl Future<Output =
         handles.reserve(handles.len() + 1);
     }
     let task = spawn_local(task).abort_handle();
-    // Do not track this task in `owners`: it sets its own machine, and a crash aborts it through its handle.
+    // Remove the task from `owners`, the map that tokio's hooks use to find a task's machine. This task does not need
+    // the hooks: it sets the current machine itself, and a crash aborts it through `handles`.
     with_clock_sync(|clock_sync| drop(clock_sync.owners.borrow_mut().remove(&task.id())));
     handles.push(task);
 }
@@ -191,7 +192,8 @@ impl Runtime {
         loop {
             self.work(until);
             let at = world.next_at().map_or(until, |at| at.min(until));
-            // The world may wake tasks without returning an event, for example on disk completion. So run them again.
+            // `world.next` can wake tasks without returning an event, for example when a disk request completes. In
+            // that case, loop to run those tasks.
             match world.next(at) {
                 None if at < until => {}
                 event => return event,
@@ -201,21 +203,21 @@ impl Runtime {
 
     /// Runs all tasks that are ready, or become ready before the world's next event.
     fn work(&self, until: Time) {
-        struct ResetGuard;
-        impl Drop for ResetGuard {
+        struct ClockSyncResetGuard;
+        impl Drop for ClockSyncResetGuard {
             fn drop(&mut self) {
                 CLOCK_SYNC.take();
             }
         }
         self.clock_sync.until.set(until);
         CLOCK_SYNC.set(Some(Rc::clone(&self.clock_sync)));
-        let _guard = ResetGuard;
+        let _guard = ClockSyncResetGuard;
         let run = || {
             self.clock_sync.state.set(RuntimeState::Starting);
             self.tokio.block_on(std::future::poll_fn(|context| self.clock_sync.poll(context)));
         };
         while let Err(unwound) = catch_unwind(AssertUnwindSafe(run)) {
-            if !unwound.is::<CrashedTaskUnwind>() {
+            if !unwound.is::<CrashPanicPayload>() {
                 resume_unwind(unwound);
             }
         }
@@ -253,7 +255,8 @@ impl ClockSync {
             RuntimeState::Waiting(_) if self.alarm.borrow_mut().as_mut().poll(context).is_pending() => {
                 return Poll::Pending;
             }
-            // The alarm fired. Other timers may have fired at the same time, so run the tasks again.
+            // Our `alarm` timer has fired. The program's timers may have fired at the same instant, so run the tasks
+            // again.
             RuntimeState::Waiting(_) => {}
             RuntimeState::Idle if !self.spawn_queue.tasks.borrow().is_empty() => {}
             RuntimeState::Idle => {
@@ -320,7 +323,7 @@ fn install_hooks(builder: &mut Builder, seed: Seed) {
         with_clock_sync(|clock_sync| {
             let owner = clock_sync.owners.borrow().get(&task.id()).cloned();
             if owner.iter().flat_map(|node| &node.0.tokio).any(|tasks| tasks.has_crashed.get()) {
-                resume_unwind(Box::new(CrashedTaskUnwind));
+                resume_unwind(Box::new(CrashPanicPayload));
             }
             set_current(owner);
         });

@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn segments_have_expected_wire_size_and_trace_text() {
+    fn tcp_segments_have_the_expected_size_and_display_text() {
         let shown = |part| {
             let packet = Packet::Segment(Segment { connection: StreamId(7), from: 49_152, to: 80, part });
             (packet.wire_size(), packet.to_string())

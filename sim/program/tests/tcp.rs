@@ -169,7 +169,10 @@ fn broken_by(strike: impl FnOnce(&mut TwoNodeWorld)) -> (io::Result<usize>, io::
         let mut stream =
             TcpStream::connect("n2:80").await.expect("connecting to a listening port should succeed");
         sleep(seconds(2)).await;
-        stream.write_all(b"hello").await.expect("a write should succeed before the break is detected");
+        stream
+            .write_all(b"hello")
+            .await
+            .expect("a write should succeed until the sender detects the broken connection");
         sleep(seconds(15)).await;
         assert_eq!(
             stream.read(&mut [0; 10]).await.expect("data received before the reset should stay readable"),
@@ -342,7 +345,7 @@ fn full_window_blocks_the_writer() {
 
 /// Counts connections by their outcome.
 #[derive(Clone, Default)]
-struct OutcomeCounts {
+struct ConnectionOutcomeCounts {
     whole: Rc<Cell<u32>>,
     broken: Rc<Cell<u32>>,
     /// The read timed out.
@@ -351,7 +354,7 @@ struct OutcomeCounts {
 
 /// Repeatedly has a peer echo a large payload. The answer must be a prefix of the payload, and all of it if the
 /// connection closes normally.
-async fn request_echoes(peer: &'static str, counts: OutcomeCounts) {
+async fn request_echoes(peer: &'static str, counts: ConnectionOutcomeCounts) {
     let content = Rc::new(pattern(100_000));
     loop {
         sleep(ms(50)).await;
@@ -369,7 +372,7 @@ async fn request_echoes(peer: &'static str, counts: OutcomeCounts) {
                 written
                     .await
                     .expect("the spawned task should not be aborted")
-                    .expect("the write should succeed if the echo was complete");
+                    .expect("the write should have succeeded, because all its data was echoed back");
                 assert_eq!(answer.len(), content.len());
                 &counts.whole
             }
@@ -379,7 +382,7 @@ async fn request_echoes(peer: &'static str, counts: OutcomeCounts) {
 }
 
 /// Two nodes echo data while random faults hit them. `is_lossy` adds faults that can lose a reset.
-fn run_with_random_faults(seed: u64, is_lossy: bool, counts: &OutcomeCounts) {
+fn run_with_random_faults(seed: u64, is_lossy: bool, counts: &ConnectionOutcomeCounts) {
     let mut lab = TwoNodeWorld::new(seed, bad(if is_lossy { 0.02 } else { 0.0 }));
     let begin = |lab: &TwoNodeWorld, node: NodeId| {
         lab.machines[node.slot()].run(echo());
@@ -423,17 +426,18 @@ fn run_with_random_faults(seed: u64, is_lossy: bool, counts: &OutcomeCounts) {
 #[test]
 fn faults_never_corrupt_or_silently_truncate_data() {
     for is_lossy in [false, true] {
-        let counts = OutcomeCounts::default();
+        let counts = ConnectionOutcomeCounts::default();
         (0..6).for_each(|seed| run_with_random_faults(seed, is_lossy, &counts));
         assert!(
             counts.broken.get() > 5,
-            "the faults should break over 5 connections, but broke {}",
+            "the faults should break more than 5 connections, but broke {}",
             counts.broken.get()
         );
-        // A side that only reads cannot detect a power loss or a lost reset, so lossy faults may leave it hanging.
+        // An endpoint that only reads never learns that its peer lost power, or that the peer's RST was lost. So
+        // connections are allowed to hang if the run injects such faults.
         assert!(
             is_lossy || counts.silent.get() == 0,
-            "{} connections hung although no reset was lost",
+            "no connection should hang unless a fault can lose its RST, but {} hung",
             counts.silent.get()
         );
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use contract::Time;
 
-use super::device::{Access, SpeedChange};
+use super::device::{Access, DiskSpeedChange};
 use crate::config::{Arm, Schedule};
 use crate::latency::nanos;
 use crate::slab::SlabTicket;
@@ -21,7 +21,7 @@ const COMMAND_OVERHEAD_NS: u64 = 20_000;
 
 /// A request for the arm.
 #[derive(Clone, Copy, Debug)]
-struct ArmJob {
+struct QueuedHardDiskRequest {
     access: Access,
     position: u64,
     bytes: u64,
@@ -33,20 +33,20 @@ struct ArmJob {
 }
 
 #[derive(Debug)]
-pub(crate) struct ArmState {
+pub(crate) struct HardDiskState {
     arm: Arm,
     seek: [f64; 3],
     cylinder: u64,
     current: Option<SlabTicket>,
     /// In arrival order. Only the first `depth` can be scheduled.
-    waiting: Vec<ArmJob>,
+    waiting: Vec<QueuedHardDiskRequest>,
     depth: usize,
     /// The cached byte ranges, from start to end.
     dirty: BTreeMap<u64, u64>,
     dirty_bytes: u64,
 }
 
-impl ArmState {
+impl HardDiskState {
     /// `depth` is the number of queued requests that the scheduler can choose from.
     pub(crate) fn new(arm: Arm, depth: usize) -> Self {
         let [min, mean, max] = [arm.seek_min, arm.seek_mean, arm.seek_max].map(|time| nanos(time) as f64);
@@ -104,7 +104,15 @@ impl ArmState {
         (extra, slow_permille, tie): (u64, u64, u32),
         ticket: SlabTicket,
     ) -> Option<Time> {
-        self.waiting.push(ArmJob { access, position, bytes, extra, slow_permille, tie, ticket });
+        self.waiting.push(QueuedHardDiskRequest {
+            access,
+            position,
+            bytes,
+            extra,
+            slow_permille,
+            tie,
+            ticket,
+        });
         if self.current.is_some() {
             return None;
         }
@@ -127,12 +135,13 @@ impl ArmState {
         let here = self.cylinder * self.cylinder_bytes();
         let next = match self.arm.schedule {
             Schedule::Fifo => 0,
-            // Serve positions upward from the arm, then wrap around to the lowest. Arrival order breaks ties.
+            // Serve the nearest request at or above the disk head's position. If there is none, wrap around to the
+            // lowest position. Arrival order breaks ties.
             Schedule::Elevator => {
                 let rank = |at: &usize| (self.waiting[*at].position < here, self.waiting[*at].position, *at);
                 (0..self.waiting.len().min(self.depth))
                     .min_by_key(rank)
-                    .expect("the arm's queue is not empty")
+                    .expect("the disk's request queue should not be empty here")
             }
         };
         let job = self.waiting.remove(next);
@@ -142,11 +151,12 @@ impl ArmState {
         Some((job.ticket, Time(now.0 + took.max(1)), job.tie))
     }
 
-    fn work(&mut self, now: u64, job: &ArmJob) -> u64 {
+    fn work(&mut self, now: u64, job: &QueuedHardDiskRequest) -> u64 {
         match job.access {
             Access::Read => self.access_extent(now, job.position, job.bytes),
             Access::Write if self.arm.cache_bytes == 0 => self.access_extent(now, job.position, job.bytes),
-            // A write reaches the arm only if the cache was full, so destage the cache first.
+            // This disk has a write cache, and a write is queued here only if that cache was full. So write the cache
+            // out to the platter first, and then cache the new data.
             Access::Write => {
                 let done = self.destage(now);
                 self.add_dirty(job.position, job.bytes);
@@ -191,7 +201,7 @@ impl ArmState {
     }
 
     /// Rescales the waiting jobs. The kernel reschedules the current one.
-    pub(crate) fn change_speed(&mut self, speed: SpeedChange) {
+    pub(crate) fn change_speed(&mut self, speed: DiskSpeedChange) {
         for job in &mut self.waiting {
             job.slow_permille = speed.stretch(job.slow_permille);
         }

@@ -22,7 +22,7 @@ use std::collections::BinaryHeap;
 
 use contract::Time;
 
-use super::arm::ArmState;
+use super::arm::HardDiskState;
 use crate::config::{DiskConfig, Flash, Mechanics, Submission, Volume};
 use crate::latency::{LatencySampler, nanos};
 use crate::rng::{philox, unit, wide};
@@ -48,23 +48,23 @@ pub enum Access {
 
 /// When a request will be done.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Completion {
+pub(crate) enum CompletionTime {
     At(Time, u32),
     /// It depends on the arm: see [`Device::queue_for_arm`].
-    Arm(ArmRequest),
+    Arm(HardDiskRequest),
 }
 
 /// A request that the arm must serve.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ArmRequest {
+pub(crate) struct HardDiskRequest {
     job: (Access, u64, u64),
     cost: (u64, u64, u32),
 }
 
 #[derive(Debug)]
-enum MechanicsState {
+enum DeviceState {
     Units,
-    Arm(ArmState),
+    Arm(HardDiskState),
     Flash(FlashState),
     Volume { volume: Volume, operations_free: u64, bytes_free: u64 },
 }
@@ -89,13 +89,13 @@ struct FlashState {
 
 /// A change of a device's speed, in thousandths of its normal service time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SpeedChange {
+pub(crate) struct DiskSpeedChange {
     pub(crate) now: Time,
     pub(crate) from: u64,
     pub(crate) to: u64,
 }
 
-impl SpeedChange {
+impl DiskSpeedChange {
     /// Rescales a duration.
     pub(crate) fn stretch(self, nanos: u64) -> u64 {
         (u128::from(nanos) * u128::from(self.to) / u128::from(self.from)) as u64
@@ -109,7 +109,7 @@ impl SpeedChange {
 
 /// The flush that was begun or planned last.
 #[derive(Clone, Copy, Debug, Default)]
-struct FlushInterval {
+struct FlushTimes {
     start: u64,
     done: u64,
 }
@@ -124,8 +124,8 @@ pub(crate) struct Device {
     /// When each unit that was ever busy is free.
     units: BinaryHeap<Reverse<u64>>,
     bus_free: u64,
-    flushes: [FlushInterval; 2],
-    mechanics: MechanicsState,
+    flushes: [FlushTimes; 2],
+    mechanics: DeviceState,
     pub(super) key: u64,
     /// Requests so far. The count survives crashes, so that no draw repeats.
     requests: u64,
@@ -137,7 +137,7 @@ pub(crate) struct Device {
 
 impl Device {
     pub(crate) fn new(config: &DiskConfig, key: u64, spell_key: u64) -> Self {
-        assert!(config.parallel > 0, "a disk needs at least one parallel unit");
+        assert!(config.parallel > 0, "`DiskConfig::parallel` must be at least 1");
         let torn_unit = config.torn_unit;
         assert!(
             torn_unit.is_power_of_two() && torn_unit <= 4096,
@@ -151,13 +151,13 @@ impl Device {
         };
         let mut parallel = usize::from(config.parallel);
         let mechanics = match config.mechanics {
-            Mechanics::Units => MechanicsState::Units,
-            Mechanics::Arm(arm) => MechanicsState::Arm(ArmState::new(arm, depth)),
+            Mechanics::Units => DeviceState::Units,
+            Mechanics::Arm(arm) => DeviceState::Arm(HardDiskState::new(arm, depth)),
             Mechanics::Flash(flash) => {
                 parallel = parallel.min(flash.queue_depth.into());
-                MechanicsState::Flash(FlashState::new(flash))
+                DeviceState::Flash(FlashState::new(flash))
             }
-            Mechanics::Volume(volume) => MechanicsState::Volume { volume, operations_free: 0, bytes_free: 0 },
+            Mechanics::Volume(volume) => DeviceState::Volume { volume, operations_free: 0, bytes_free: 0 },
         };
         Self {
             submitter: SubmissionQueue::new(config.submission),
@@ -166,7 +166,7 @@ impl Device {
             parallel,
             units: BinaryHeap::new(),
             bus_free: 0,
-            flushes: [FlushInterval::default(); 2],
+            flushes: [FlushTimes::default(); 2],
             mechanics,
             key,
             requests: 0,
@@ -179,7 +179,7 @@ impl Device {
     /// The capacity in bytes, if position affects latency.
     pub(crate) fn capacity(&self) -> Option<u64> {
         match &self.mechanics {
-            MechanicsState::Arm(arm) => Some(arm.capacity()),
+            DeviceState::Arm(arm) => Some(arm.capacity()),
             _ => None,
         }
     }
@@ -204,28 +204,28 @@ impl Device {
         access: Access,
         (position, bytes): (u64, usize),
         slow_permille: u64,
-    ) -> Completion {
+    ) -> CompletionTime {
         let draw = philox(self.key, 0, self.requests);
         self.requests += 1;
         let slow = self.slowness(now) * slow_permille / 1000;
         let latency = self.latency[access as usize].sample(wide(draw[1], draw[2])) * slow / 1000;
         let transfer = (bytes as u64).saturating_mul(self.transfer_ps_per_byte) / 1000;
         let issued = self.submitter.issue(now.0);
-        if let MechanicsState::Arm(arm) = &mut self.mechanics
+        if let DeviceState::Arm(arm) = &mut self.mechanics
             && !(access == Access::Write && arm.caches(position, bytes as u64))
         {
             let extra = if access == Access::Write { 0 } else { latency } + (issued - now.0);
-            return Completion::Arm(ArmRequest {
+            return CompletionTime::Arm(HardDiskRequest {
                 job: (access, position, bytes as u64),
                 cost: (extra, slow, draw[3]),
             });
         }
         let done = match access {
-            // Fast path: an ideal disk completes a request at once, without occupying a unit.
+            // Fast path: a disk with no latency and no transfer time completes the request immediately.
             _ if latency == 0
                 && transfer == 0
                 && self.units.is_empty()
-                && matches!(self.mechanics, MechanicsState::Units) =>
+                && matches!(self.mechanics, DeviceState::Units) =>
             {
                 issued
             }
@@ -236,7 +236,7 @@ impl Device {
             }
         };
         self.submitter.completes(done);
-        Completion::At(Time(done), draw[3])
+        CompletionTime::At(Time(done), draw[3])
     }
 
     /// Sends a request over the bus to a unit. Returns its completion time.
@@ -261,7 +261,7 @@ impl Device {
         let line = &mut self.flushes[usize::from(access == Access::FlushMetadata)];
         if line.start <= now {
             let start = line.done.max(now);
-            *line = FlushInterval { start, done: start + latency };
+            *line = FlushTimes { start, done: start + latency };
         }
         line.done
     }
@@ -270,11 +270,11 @@ impl Device {
     fn admit(&mut self, now: u64, access: Access, (position, bytes): (u64, u64), word: u32) -> u64 {
         let units = self.parallel as u64;
         match &mut self.mechanics {
-            MechanicsState::Units | MechanicsState::Arm(_) => now,
-            MechanicsState::Flash(state) => {
+            DeviceState::Units | DeviceState::Arm(_) => now,
+            DeviceState::Flash(state) => {
                 state.admit(now, access, (position, bytes), (u64::from(word) * units) >> 32 == 0)
             }
-            MechanicsState::Volume { volume, operations_free, bytes_free } => {
+            DeviceState::Volume { volume, operations_free, bytes_free } => {
                 let operations = bytes.div_ceil(volume.unit_bytes).max(1);
                 let admit = |free: &mut u64, amount: u64, per_second: u64| {
                     let earliest = (*free).max(now.saturating_sub(BUCKET_NS));
@@ -291,11 +291,11 @@ impl Device {
     pub(crate) fn queue_for_arm(
         &mut self,
         now: Time,
-        job: ArmRequest,
+        job: HardDiskRequest,
         ticket: SlabTicket,
     ) -> Option<(Time, u32)> {
-        let MechanicsState::Arm(arm) = &mut self.mechanics else {
-            unreachable!("only a hard disk queues requests for an arm")
+        let DeviceState::Arm(arm) = &mut self.mechanics else {
+            unreachable!("`queue_for_arm` must be called only on a hard disk")
         };
         arm.submit(now, job.job, job.cost, ticket).map(|done| (done, job.cost.2))
     }
@@ -303,13 +303,13 @@ impl Device {
     /// Completes a request. Returns the arm's next job and its completion time.
     pub(crate) fn finished(&mut self, now: Time, ticket: SlabTicket) -> Option<(SlabTicket, Time, u32)> {
         match &mut self.mechanics {
-            MechanicsState::Arm(arm) => arm.finished(now, ticket),
+            DeviceState::Arm(arm) => arm.finished(now, ticket),
             _ => None,
         }
     }
 
     /// Rescales the remaining time of queued and in-flight requests.
-    pub(crate) fn change_speed(&mut self, speed: SpeedChange) {
+    pub(crate) fn change_speed(&mut self, speed: DiskSpeedChange) {
         let of_heap = |times: &mut BinaryHeap<Reverse<u64>>| {
             *times = times.drain().map(|Reverse(time)| Reverse(speed.of(Time(time)).0)).collect();
         };
@@ -319,7 +319,7 @@ impl Device {
         for time in lines.chain([&mut self.bus_free]) {
             *time = speed.of(Time(*time)).0;
         }
-        if let MechanicsState::Arm(arm) = &mut self.mechanics {
+        if let DeviceState::Arm(arm) = &mut self.mechanics {
             arm.change_speed(speed);
         }
     }
@@ -329,13 +329,13 @@ impl Device {
         self.submitter = SubmissionQueue::new(self.submitter.submission);
         self.units.clear();
         self.bus_free = 0;
-        self.flushes = [FlushInterval::default(); 2];
+        self.flushes = [FlushTimes::default(); 2];
         match &mut self.mechanics {
-            MechanicsState::Arm(arm) => arm.power_loss(),
-            MechanicsState::Flash(state) => {
+            DeviceState::Arm(arm) => arm.power_loss(),
+            DeviceState::Flash(state) => {
                 (state.cached, state.backlog, state.reclaims_until) = (0, 0, 0);
             }
-            MechanicsState::Units | MechanicsState::Volume { .. } => {}
+            DeviceState::Units | DeviceState::Volume { .. } => {}
         }
     }
 }
@@ -367,7 +367,7 @@ impl SubmissionQueue {
                 self.free = self.free.max(now) + nanos(syscall);
                 let mut start = self.free;
                 while self.in_flight.len() >= depth.into() {
-                    let Reverse(done) = self.in_flight.pop().expect("a full ring has a request in flight");
+                    let Reverse(done) = self.in_flight.pop().expect("a full submission ring cannot be empty");
                     start = start.max(done);
                 }
                 start
@@ -422,7 +422,7 @@ impl FlashState {
             start = self.cache(now, bytes, programmed);
             self.reclaim(start, programmed);
         }
-        // Only requests that reach the cells can hit a stalled unit. A cached write does not.
+        // Reads and uncached writes must wait for a block erasure on their flash unit. Cached writes do not wait.
         if hits_erasing_unit && (access == Access::Read || self.flash.cache_bytes == 0) {
             start = start.max(self.reclaims_until);
         }
@@ -485,13 +485,13 @@ mod tests {
 
     fn done(device: &mut Device, now: u64, access: Access, bytes: usize) -> u64 {
         match device.submit(Time(now), access, (0, bytes), 1000) {
-            Completion::At(Time(done), _) => done,
-            Completion::Arm(_) => unreachable!("the test device is not a hard disk"),
+            CompletionTime::At(Time(done), _) => done,
+            CompletionTime::Arm(_) => unreachable!("the test device is not a hard disk"),
         }
     }
 
     #[test]
-    fn throughput_is_unit_count_divided_by_latency() {
+    fn disk_throughput_equals_parallelism_divided_by_latency() {
         for parallel in [1, 4, 32] {
             let mut device = device(parallel, 0);
             let last = (0..6400).map(|_| done(&mut device, 7, Access::Write, 4096)).max();
@@ -500,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn concurrent_transfers_queue_for_one_bus() {
+    fn concurrent_disk_transfers_share_the_bus_bandwidth() {
         let mut device = device(1000, 1000);
         let times: Vec<u64> = (0..3).map(|_| done(&mut device, 0, Access::Read, 4096)).collect();
         assert_eq!(times, [4196, 8292, 12388]);
@@ -508,19 +508,19 @@ mod tests {
     }
 
     #[test]
-    fn waiting_flushes_merge_into_one() {
+    fn flushes_queued_behind_a_running_flush_finish_together() {
         let mut device = device(4, 0);
         let times = [0, 10, 99, 100, 150].map(|now| done(&mut device, now, Access::Flush, 0));
         assert_eq!(
             times,
             [100, 200, 200, 300, 300],
-            "flushes that arrive during a flush should share the next one"
+            "flushes requested while another is running should finish together"
         );
     }
 
     /// A full cache accepts writes at the drain rate. A unit that erases a block delays reads.
     #[test]
-    fn full_cache_and_block_erasure_delay_flash_requests() {
+    fn ssd_requests_are_delayed_by_a_full_cache_or_a_block_erasure() {
         let mut device = device(4, 0);
         let flash = Flash {
             queue_depth: 64,
@@ -530,19 +530,19 @@ mod tests {
             reclaim: Duration::from_micros(50),
             over_provisioning_permille: 0,
         };
-        device.mechanics = MechanicsState::Flash(FlashState::new(flash));
+        device.mechanics = DeviceState::Flash(FlashState::new(flash));
         let times: Vec<u64> = (0..4).map(|_| done(&mut device, 0, Access::Write, 4096)).collect();
         assert_eq!(times, [100, 100, 4196, 8292]);
         let reads: Vec<u64> = (0..64).map(|_| done(&mut device, 20_000, Access::Read, 4096)).collect();
         assert!(
             reads.contains(&20_100) && reads.iter().any(|done| *done > 200_000),
-            "an erasure should delay some reads, but not all: {reads:?}"
+            "a block erasure should delay some reads, but not all: {reads:?}"
         );
     }
 
     /// A full drive programs a randomly written byte (1 + OP)/(2 OP) times, and a sequentially written byte once.
     #[test]
-    fn flash_amplifies_only_random_writes() {
+    fn ssd_write_amplification_affects_only_random_writes() {
         let seconds = |over_provisioning_permille, stride: u64| {
             let mut device = device(4, 0);
             let flash = Flash {
@@ -553,11 +553,11 @@ mod tests {
                 reclaim: Duration::ZERO,
                 over_provisioning_permille,
             };
-            device.mechanics = MechanicsState::Flash(FlashState::new(flash));
+            device.mechanics = DeviceState::Flash(FlashState::new(flash));
             let mut last = 0;
             for number in 0..10_000_u64 {
                 let position = (number * stride % 10_000, 4096);
-                let Completion::At(Time(done), _) =
+                let CompletionTime::At(Time(done), _) =
                     device.submit(Time(last), Access::Write, (position.0 * 4096, position.1), 1000)
                 else {
                     unreachable!("the test device is not a hard disk")
@@ -567,7 +567,7 @@ mod tests {
             last as f64 / 1e9
         };
         let once = seconds(0, 7);
-        assert!((once - 10.0).abs() < 0.01, "unamplified writes should take 10 s, but took {once}");
+        assert!((once - 10.0).abs() < 0.01, "the baseline writes should take 10 s, but took {once}");
         for (op, amplification) in [(70, 7.64), (280, 2.29)] {
             let measured = seconds(op, 7) / once;
             assert!(
@@ -579,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn ring_depth_limits_requests_in_flight() {
+    fn submission_queue_depth_limits_requests_in_flight() {
         let latency = Latency::Uniform { min: Duration::from_micros(50), max: Duration::from_micros(150) };
         let submission = Submission::Ring { syscall: Duration::from_nanos(200), depth: 8 };
         let ideal = disk_profile("ideal").expect("the built-in profile should exist");

@@ -60,7 +60,7 @@ impl DiskFault {
 
 /// The decision that a draw is for. The discriminants select the draws, so their order affects digests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DrawKind {
+pub(crate) enum FaultDecisionKind {
     ReadError,
     WriteError,
     ShortRead,
@@ -112,14 +112,14 @@ impl DiskFaults {
         }
     }
 
-    pub(crate) fn draw(&mut self, kind: DrawKind) -> [u32; 4] {
+    pub(crate) fn draw(&mut self, kind: FaultDecisionKind) -> [u32; 4] {
         let position = &mut self.draw_counts[kind as usize];
         *position += 1;
         philox(self.key, kind as u64, *position)
     }
 
     /// Draws whether the fault strikes. If so, returns three more random words.
-    pub(crate) fn happens(&mut self, kind: DrawKind, ppm: u32) -> Option<[u32; 3]> {
+    pub(crate) fn happens(&mut self, kind: FaultDecisionKind, ppm: u32) -> Option<[u32; 3]> {
         if ppm == 0 {
             return None;
         }

@@ -39,11 +39,11 @@ pub(super) struct UndoRecord {
     pub(super) page: usize,
     /// Which sectors, one bit each.
     pub(super) sectors: u8,
-    pub(super) before: OldContent,
+    pub(super) before: OldPageContent,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum OldContent {
+pub(super) enum OldPageContent {
     Page(PageContent),
     /// Sectors not listed were zeros. Most writes are small and need not save a whole page.
     Sectors(Vec<(u8, [u8; SECTOR])>),
@@ -53,8 +53,8 @@ impl UndoRecord {
     /// The old content of one of its sectors. `None`: zeros.
     pub(super) fn before(&self, sector: usize) -> Option<&[u8; SECTOR]> {
         match &self.before {
-            OldContent::Page(content) => Some(&sectors(content)[sector]),
-            OldContent::Sectors(list) => {
+            OldPageContent::Page(content) => Some(&sectors(content)[sector]),
+            OldPageContent::Sectors(list) => {
                 list.iter().find(|(own, _)| usize::from(*own) == sector).map(|(_, content)| content)
             }
         }
@@ -218,7 +218,7 @@ impl Inode {
             Some(record) => record,
             None => {
                 let generation = self.generation;
-                let before = OldContent::Sectors(Vec::new());
+                let before = OldPageContent::Sectors(Vec::new());
                 self.undo.push_back(UndoRecord { generation, page: number, sectors: 0, before });
                 page.record = self.undo_dropped + self.undo.len() as u64;
                 self.undo.back_mut().expect("the undo log is not empty after a push")
@@ -228,9 +228,9 @@ impl Inode {
         record.sectors |= new;
         if new == u8::MAX && bytes == (0..PAGE) {
             if let Some(content) = page.content.take() {
-                record.before = OldContent::Page(content);
+                record.before = OldPageContent::Page(content);
             }
-        } else if let (Some(content), OldContent::Sectors(list)) = (&page.content, &mut record.before) {
+        } else if let (Some(content), OldPageContent::Sectors(list)) = (&page.content, &mut record.before) {
             let saved = (0_u8..).zip(sectors(content)).filter(|(sector, _)| new & 1 << sector != 0);
             list.reserve_exact(new.count_ones() as usize);
             list.extend(saved.map(|(sector, content)| (sector, *content)));

@@ -8,7 +8,7 @@
 //! A unit is the device's atomic write size: a sector, or an aligned block of several. A sector can be torn only if the
 //! device promises less than that.
 //!
-//! [`LossDecider`] makes the decisions. A [crash](crate::World::crash) draws them from the seed, and [crash
+//! [`PowerLossDecider`] makes the decisions. A [crash](crate::World::crash) draws them from the seed, and [crash
 //! states](crate::CrashStates) enumerate them.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,7 +60,7 @@ impl CrashSemantics {
 
 /// A unit whose content after a power loss is undecided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct UndecidedUnit {
+pub(crate) struct UndecidedWriteUnit {
     /// Its first sector in the file.
     pub(crate) first: u64,
     /// How many contents beside its durable one it may have, oldest first.
@@ -71,7 +71,7 @@ pub(crate) struct UndecidedUnit {
 
 /// The decision for one unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct UnitOutcome {
+pub(crate) struct WriteUnitOutcome {
     pub(crate) fate: Fate,
     /// Which of its contents, from 1, if it is kept or torn.
     pub(crate) content: u64,
@@ -80,23 +80,23 @@ pub(crate) struct UnitOutcome {
 }
 
 /// Decides which parts of a file survive a power loss.
-pub(crate) trait LossDecider {
+pub(crate) trait PowerLossDecider {
     /// How many of the `changes` unsynced size changes survive.
     fn sizes(&mut self, changes: u64) -> u64;
     /// What becomes of a unit.
-    fn unit(&mut self, open: UndecidedUnit) -> UnitOutcome;
+    fn unit(&mut self, open: UndecidedWriteUnit) -> WriteUnitOutcome;
     /// Whether a sector that is dropped is garbage, with a share in parts per million.
     fn is_garbage(&mut self, sector: u64, share: u32) -> bool;
 }
 
 /// Draws the decisions from the seed.
-pub(crate) struct RandomDecider<D> {
+pub(crate) struct RandomLossDecider<D> {
     draw: D,
     odds: SurvivalOdds,
     sizes: [u32; 3],
 }
 
-impl<D: Fn(Option<u64>) -> [u32; 4]> RandomDecider<D> {
+impl<D: Fn(Option<u64>) -> [u32; 4]> RandomLossDecider<D> {
     /// `draw` gives 128 random bits per sector, and `None` stands for the file as a whole.
     pub(crate) fn new(draw: D) -> Self {
         let [keep, tear, high, low] = draw(None);
@@ -104,18 +104,18 @@ impl<D: Fn(Option<u64>) -> [u32; 4]> RandomDecider<D> {
     }
 }
 
-impl<D: Fn(Option<u64>) -> [u32; 4]> LossDecider for RandomDecider<D> {
+impl<D: Fn(Option<u64>) -> [u32; 4]> PowerLossDecider for RandomLossDecider<D> {
     fn sizes(&mut self, changes: u64) -> u64 {
         let [tear, high, low] = self.sizes;
         if tear.is_multiple_of(2) { 0 } else { up_to(changes, wide(high, low)) }
     }
 
-    fn unit(&mut self, open: UndecidedUnit) -> UnitOutcome {
+    fn unit(&mut self, open: UndecidedWriteUnit) -> WriteUnitOutcome {
         let bits = (self.draw)(Some(open.first));
         let fate = self.odds.fate(bits[0], bits[3]);
         let content = 1 + up_to(open.contents - 1, wide(bits[1], bits[2]));
         let bits = if fate == Fate::Torn { bits[2].into() } else { wide(bits[0], bits[1]) };
-        UnitOutcome { fate, content, bits }
+        WriteUnitOutcome { fate, content, bits }
     }
 
     fn is_garbage(&mut self, sector: u64, share: u32) -> bool {
@@ -128,7 +128,7 @@ impl Inode {
     pub(crate) fn power_loss(
         &mut self,
         semantics: CrashSemantics,
-        decider: &mut impl LossDecider,
+        decider: &mut impl PowerLossDecider,
         mut on_effect: impl FnMut(u64, Fate),
     ) -> CrashReport {
         let survive = decider.sizes(self.sizes.len() as u64);
@@ -142,16 +142,16 @@ impl Inode {
             by_page.entry(record.page).or_default().push(record);
         }
         let forgotten = self.sector_faults_at_power_loss(&mut by_page);
-        let rules = FileRules { semantics, size, durable_size, forgotten };
+        let rules = FilePowerLossRules { semantics, size, durable_size, forgotten };
         let mut report = CrashReport::default();
         for (number, records) in &by_page {
-            // Skip a page beyond both the current and the surviving size: it was appended and then truncated.
+            // The page is missing if it was appended and later truncated away. There is nothing to restore, so skip it.
             let Some(page) = self.pages.get_mut(*number) else { continue };
             let newest = page.content.clone();
             let after = page.content.get_or_insert_with(zeros);
             for at in (0..SECTORS).step_by(semantics.sectors_of_unit()) {
                 let sectors = at..at + semantics.sectors_of_unit();
-                let unit = WriteUnit::new(*number, sectors, records, &newest, &cuts);
+                let unit = AtomicWriteUnit::new(*number, sectors, records, &newest, &cuts);
                 unit.settle(&rules, decider, after, |sector, fate| {
                     report.count(fate);
                     on_effect(sector, fate);
@@ -190,7 +190,7 @@ impl Inode {
 }
 
 /// The rules for all units of one file at one power loss.
-struct FileRules {
+struct FilePowerLossRules {
     semantics: CrashSemantics,
     size: u64,
     durable_size: u64,
@@ -198,7 +198,7 @@ struct FileRules {
     forgotten: BTreeSet<u64>,
 }
 
-impl FileRules {
+impl FilePowerLossRules {
     /// What a sector's fate must be, if the rules leave no choice.
     fn forced(&self, sector: u64) -> Option<Fate> {
         let start = sector * SECTOR as u64;
@@ -223,7 +223,7 @@ impl FileRules {
 }
 
 /// Sectors of a page that share a fate.
-struct WriteUnit<'a> {
+struct AtomicWriteUnit<'a> {
     /// The number of the page's first sector.
     base: u64,
     /// Relative to the page.
@@ -234,7 +234,7 @@ struct WriteUnit<'a> {
     versions: Vec<SectorVersions<'a>>,
 }
 
-impl<'a> WriteUnit<'a> {
+impl<'a> AtomicWriteUnit<'a> {
     fn new(
         page: usize,
         sectors: Range<usize>,
@@ -267,8 +267,8 @@ impl<'a> WriteUnit<'a> {
     /// Decides the unit's surviving content.
     fn settle(
         &self,
-        rules: &FileRules,
-        decider: &mut impl LossDecider,
+        rules: &FilePowerLossRules,
+        decider: &mut impl PowerLossDecider,
         after: &mut PageContent,
         mut on_effect: impl FnMut(u64, Fate),
     ) {
@@ -283,14 +283,15 @@ impl<'a> WriteUnit<'a> {
         let is_open = |(sector, versions): (usize, &SectorVersions<'_>)| {
             open(versions) && rules.forced(self.base + sector as u64).is_none()
         };
-        // Skip the decider if every sector's fate is forced, so that crash states list only real choices.
+        // Ask the decider only if some sector has more than one possible outcome. Otherwise the enumeration of crash
+        // states would contain duplicates.
         let outcome = match self.sectors.clone().zip(&self.versions).any(is_open) {
-            true => decider.unit(UndecidedUnit {
+            true => decider.unit(UndecidedWriteUnit {
                 first: self.base + self.sectors.start as u64,
                 contents: contents.len() as u64,
                 fresh: self.versions.iter().all(|versions| versions.is_zero(versions.base)),
             }),
-            false => UnitOutcome { fate: Fate::Dropped, content: 1, bits: 0 },
+            false => WriteUnitOutcome { fate: Fate::Dropped, content: 1, bits: 0 },
         };
         for (sector, versions) in self.sectors.clone().zip(&self.versions) {
             let absolute = self.base + sector as u64;
@@ -335,7 +336,8 @@ impl<'a> WriteUnit<'a> {
                     for (at, part) in (0..).zip(target.as_chunks_mut::<4>().0) {
                         *part = philox(outcome.bits, absolute, at)[0].to_le_bytes();
                     }
-                    // Restore the bytes that no write changed: garbage must not damage durable data in the same sector.
+                    // Garbage may replace only the bytes that an unflushed write changed. Restore the sector's other
+                    // bytes.
                     for (byte, (old, new)) in target.iter_mut().zip(durable.iter().zip(&written)) {
                         if old == new {
                             *byte = *old;
@@ -359,8 +361,8 @@ struct SurvivalOdds {
 
 impl SurvivalOdds {
     fn new(keep: u32, tear: u32) -> Self {
-        // Maps the lowest `none` eighths of the draws to probability 0, and the highest `all` eighths to 1. The draws
-        // between them scale linearly.
+        // Turns 32 random bits into a probability, scaled to 2^32. The result is 0 in `none` out of 8 cases, 1 in `all`
+        // out of 8 cases, and uniformly distributed otherwise.
         let spread = |bits: u32, none: u64, all: u64| {
             (u64::from(bits).saturating_sub(none << 29) * 8 / (8 - none - all)).min(1 << 32)
         };
@@ -413,7 +415,8 @@ impl<'a> SectorVersions<'a> {
         (survivor, lost): (Option<u64>, Option<u64>),
     ) -> Self {
         let changes = || records.iter().copied().filter(|record| record.sectors & 1 << sector != 0);
-        // Counts the sector's changes before `generation`. That count indexes the sector's content at that point.
+        // Returns how many times the sector changed before `generation`. This is also the index of the version that the
+        // sector held when `generation` began.
         let since = |generation| changes().take_while(|record| record.generation < generation).count();
         let base = survivor.map_or(0, |cut| since(cut + 1));
         let newest = lost.map_or(changes().count(), since);

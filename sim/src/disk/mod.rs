@@ -20,11 +20,11 @@ use std::task::Waker;
 use contract::Time;
 
 use self::device::Device;
-use self::faults::{DiskFaults, DrawKind, SyncFailure};
+use self::faults::{DiskFaults, FaultDecisionKind, SyncFailure};
 use self::inode::{Inode, SECTOR};
 use self::locks::DirectoryLocks;
-use self::loss::{CrashSemantics, Fate, RandomDecider};
-use self::tree::{NameTree, SharedInode};
+use self::loss::{CrashSemantics, Fate, RandomLossDecider};
+use self::tree::{DirectoryTree, SharedInode};
 use crate::config::{DiskConfig, Persistence};
 use crate::crash_states::{CrashStates, Image};
 use crate::digest::bytes_hash;
@@ -35,7 +35,7 @@ use crate::stats::CrashReport;
 #[derive(Debug)]
 pub(crate) struct Disk {
     pub(crate) device: Device,
-    pub(crate) tree: NameTree,
+    pub(crate) tree: DirectoryTree,
     pub(crate) locks: DirectoryLocks,
     /// Operations that changed something, since the world's start.
     pub(crate) operations: u64,
@@ -58,7 +58,7 @@ impl Disk {
     pub(crate) fn new(config: &DiskConfig, keys: &Keys, node: u64) -> Self {
         Self {
             device: Device::new(config, keys.key(Purpose::DISK, node), keys.key(Purpose::SPELL, node)),
-            tree: NameTree::default(),
+            tree: DirectoryTree::default(),
             locks: DirectoryLocks::default(),
             operations: 0,
             break_at: None,
@@ -93,7 +93,8 @@ impl Disk {
     /// Where on the device a part of a file begins.
     pub(crate) fn position(&self, file: &SharedInode, offset: u64) -> u64 {
         let file = file.borrow();
-        // Without an arm, positions only identify sequential writes. So give each file a range of its own.
+        // Only a hard disk has a capacity and real positions. Other devices use the position just to detect sequential
+        // writes, so it is enough to give each file a separate range.
         self.device.capacity().map_or(file.id << 40 | offset, |capacity| (file.position + offset) % capacity)
     }
 
@@ -107,14 +108,14 @@ impl Disk {
         let mut tree = self.frozen(in_flight);
         if let Some(number) = power_loss {
             let draw = philox(self.power_loss_key, u64::MAX, number);
-            let draws = PowerLossDraws { key: wide(draw[0], draw[1]), slot: 0 };
+            let draws = PowerLossRng { key: wide(draw[0], draw[1]), slot: 0 };
             let _ = draws.power_loss(&mut tree, self.semantics(), |_| ());
         }
         Image { tree, files: self.files }
     }
 
     /// A copy of all files, with the writes in flight applied.
-    fn frozen(&self, in_flight: &[&DiskRequest]) -> NameTree {
+    fn frozen(&self, in_flight: &[&DiskRequest]) -> DirectoryTree {
         let mut frozen = BTreeMap::new();
         let tree = self.tree.with_files(|file| {
             let copy = Rc::new(RefCell::new(file.borrow().clone()));
@@ -142,7 +143,7 @@ impl Disk {
 
     /// Empties the disk. Draw positions are kept, so that no draw repeats.
     pub(crate) fn wipe(&mut self) {
-        self.tree = NameTree::default();
+        self.tree = DirectoryTree::default();
     }
 
     /// Whether the device answers nothing.
@@ -164,13 +165,13 @@ impl Disk {
         let Some(disk_fault) = self.faults.sum() else { return WriteFate::Done };
         let (error, lost, misdirected) =
             (disk_fault.write_error_ppm, disk_fault.lost_write_ppm, disk_fault.misdirected_ppm);
-        if self.faults.happens(DrawKind::WriteError, error).is_some() {
+        if self.faults.happens(FaultDecisionKind::WriteError, error).is_some() {
             return WriteFate::Fails;
         }
-        if self.faults.happens(DrawKind::LostWrite, lost).is_some() {
+        if self.faults.happens(FaultDecisionKind::LostWrite, lost).is_some() {
             return WriteFate::Lost(None);
         }
-        match self.faults.happens(DrawKind::Misdirected, misdirected) {
+        match self.faults.happens(FaultDecisionKind::Misdirected, misdirected) {
             Some([high, low, _]) if bytes > 0 => WriteFate::Lost(self.random_sector(wide(high, low))),
             _ => WriteFate::Done,
         }
@@ -183,7 +184,9 @@ impl Disk {
             return FlushFate::Lies;
         }
         let Some((ppm, manner)) = disk_fault.sync_error else { return FlushFate::Done };
-        self.faults.happens(DrawKind::SyncError, ppm).map_or(FlushFate::Done, |_| FlushFate::Fails(manner))
+        self.faults
+            .happens(FaultDecisionKind::SyncError, ppm)
+            .map_or(FlushFate::Done, |_| FlushFate::Fails(manner))
     }
 
     /// A random sector of a written page, if any file has one.
@@ -206,7 +209,7 @@ impl Disk {
     pub(crate) fn damage(&mut self, clusters: u32, sectors: u32, unreadable: bool) -> u64 {
         let mut hit = 0;
         for _ in 0..clusters {
-            let draw = self.faults.draw(DrawKind::Damage);
+            let draw = self.faults.draw(FaultDecisionKind::Damage);
             let Some((file, first)) = self.random_sector(wide(draw[0], draw[1])) else { continue };
             let mut file = file.borrow_mut();
             let id = file.id;
@@ -242,7 +245,7 @@ impl Disk {
             }
         }
         self.stalled.clear();
-        let draws = PowerLossDraws { key: self.power_loss_key, slot: self.crashes << 40 };
+        let draws = PowerLossRng { key: self.power_loss_key, slot: self.crashes << 40 };
         let semantics = self.semantics();
         draws.power_loss(&mut self.tree, semantics, on_effect)
     }
@@ -251,15 +254,15 @@ impl Disk {
 /// The random draws of one power loss. A draw's slot has the crash number in its upper 24 bits, and below it the file
 /// id (0 for the name tree). Its ordinal is the sector number plus one.
 #[derive(Clone, Copy)]
-struct PowerLossDraws {
+struct PowerLossRng {
     key: u64,
     slot: u64,
 }
 
-impl PowerLossDraws {
+impl PowerLossRng {
     fn power_loss(
         self,
-        tree: &mut NameTree,
+        tree: &mut DirectoryTree,
         semantics: CrashSemantics,
         mut on_effect: impl FnMut(PowerLossEffect),
     ) -> CrashReport {
@@ -278,7 +281,7 @@ impl PowerLossDraws {
             let mut file = file.borrow_mut();
             let id = file.id;
             let draw = |sector: Option<u64>| philox(key, slot | id, sector.map_or(0, |sector| sector + 1));
-            report.add(&file.power_loss(semantics, &mut RandomDecider::new(draw), |sector, fate| {
+            report.add(&file.power_loss(semantics, &mut RandomLossDecider::new(draw), |sector, fate| {
                 on_effect(PowerLossEffect::Sector { file: id, sector, fate })
             }));
             on_effect(PowerLossEffect::Size { file: id, size: file.size() });
@@ -360,7 +363,7 @@ fn rot(file: u64, sector: u64, content: &mut [u8]) {
 impl DiskOperation {
     /// The request is done: it takes effect.
     #[inline]
-    pub(crate) fn take_effect(&self, tree: &mut NameTree) {
+    pub(crate) fn take_effect(&self, tree: &mut DirectoryTree) {
         match self {
             Self::Read { file, offset, len } => {
                 let mut file = file.borrow_mut();

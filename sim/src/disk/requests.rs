@@ -6,29 +6,30 @@ use std::task::{Context, Poll, Waker};
 
 use contract::{NodeId, Time};
 
-use super::device::{Completion, SpeedChange};
+use super::device::{CompletionTime, DiskSpeedChange};
 use super::faults::{DiskFault, DiskFaultId, DiskFaults};
 use super::{DiskOperation, DiskRequest};
-use crate::digest::EventKind;
+use crate::digest::DigestEventKind;
 use crate::gate::HeldEvent;
 use crate::kernel::{Kernel, KernelState};
-use crate::queue::EventTopic;
+use crate::queue::QueuedEventKind;
 use crate::slab::SlabTicket;
 use crate::tap::Sight;
 
 impl KernelState {
     /// Queues a request at a device.
-    pub(crate) fn request(&mut self, node: u32, work: DiskOperation, due: Completion) -> SlabTicket {
+    pub(crate) fn request(&mut self, node: u32, work: DiskOperation, due: CompletionTime) -> SlabTicket {
         self.requests_made += 1;
         let number = self.requests_made;
-        // The completion time is unknown while a request waits for the arm.
+        // Use a placeholder for the completion time: a hard disk knows that time only once it starts serving the
+        // request.
         let unknown = Time::ZERO;
         let request =
             DiskRequest { node, number, work, due: unknown, done: false, abandoned: false, waker: None };
         let ticket = self.requests.insert(request);
         let due = match due {
-            Completion::At(done, tie) => Some((done, tie)),
-            Completion::Arm(job) => self.disks[node as usize].device.queue_for_arm(self.now, job, ticket),
+            CompletionTime::At(done, tie) => Some((done, tie)),
+            CompletionTime::Arm(job) => self.disks[node as usize].device.queue_for_arm(self.now, job, ticket),
         };
         if let Some((done, tie)) = due {
             self.request_is_due(done, tie, ticket);
@@ -40,7 +41,7 @@ impl KernelState {
     fn request_is_due(&mut self, at: Time, tie: u32, ticket: SlabTicket) {
         if let Some(request) = self.requests.get_mut(ticket) {
             request.due = at;
-            self.queue.push(at, tie, EventTopic::Disk, ticket);
+            self.queue.push(at, tie, QueuedEventKind::Disk, ticket);
         }
     }
 
@@ -64,7 +65,7 @@ impl KernelState {
             self.request_is_due(done, tie, next);
         }
         self.stats.events += 1;
-        self.digest.event(EventKind::DiskDone, [self.now.0, self.code(node), number]);
+        self.digest.event(DigestEventKind::DiskDone, [self.now.0, self.code(node), number]);
         self.trace(|state| format!("done {} disk request {number}", state.address(node)));
         self.show(|state| Sight::DiskDone(state.address(node)));
         if self.gates.any() && self.gates.is_shut(node, self.now) {
@@ -100,7 +101,7 @@ impl KernelState {
         let disk = &mut self.disks[node.slot()];
         let before = disk.slow_permille();
         let changed = change(&mut disk.faults);
-        let speed = SpeedChange { now, from: before, to: disk.slow_permille() };
+        let speed = DiskSpeedChange { now, from: before, to: disk.slow_permille() };
         if speed.from == speed.to {
             return changed;
         }
@@ -122,17 +123,17 @@ impl KernelState {
 }
 
 /// Waits for a disk request. Dropping it abandons the request.
-pub(crate) struct RequestFuture {
+pub(crate) struct DiskRequestFuture {
     pub(crate) kernel: Rc<Kernel>,
     pub(crate) ticket: SlabTicket,
 }
 
-impl Future for RequestFuture {
+impl Future for DiskRequestFuture {
     type Output = DiskOperation;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<DiskOperation> {
         let state = &mut *self.kernel.state.borrow_mut();
-        // A missing or abandoned request belongs to a crashed incarnation, so this future never completes.
+        // If the request is missing or abandoned, its node has crashed since issuing it. The future then stays pending.
         let Some(request) = state.requests.get_mut(self.ticket).filter(|request| !request.abandoned) else {
             return Poll::Pending;
         };
@@ -148,7 +149,7 @@ impl Future for RequestFuture {
     }
 }
 
-impl Drop for RequestFuture {
+impl Drop for DiskRequestFuture {
     fn drop(&mut self) {
         let mut state = self.kernel.state.borrow_mut();
         if let Some(request) = state.requests.get_mut(self.ticket) {

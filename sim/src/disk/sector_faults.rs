@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::faults::SyncFailure;
-use super::inode::{Inode, OldContent, PAGE, SECTOR, SECTORS, UndoRecord, zeros};
+use super::inode::{Inode, OldPageContent, PAGE, SECTOR, SECTORS, UndoRecord, zeros};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SectorFaults {
@@ -167,7 +167,7 @@ impl Inode {
         for (sector, before) in std::mem::take(&mut faults.stuck) {
             let (page, bit) = (sector as usize / SECTORS, sector as usize % SECTORS);
             let before =
-                OldContent::Sectors(before.into_iter().map(|content| (bit as u8, content)).collect());
+                OldPageContent::Sectors(before.into_iter().map(|content| (bit as u8, content)).collect());
             by_page
                 .entry(page)
                 .or_default()

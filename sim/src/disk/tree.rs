@@ -22,7 +22,7 @@ pub(crate) enum DirEntry {
 
 /// One atomic change of names.
 #[derive(Clone, Debug)]
-struct NameChange {
+struct DirectoryChange {
     /// The directories whose entries changed.
     directories: [Rc<str>; 2],
     /// The names' previous targets, in the order of their change.
@@ -35,9 +35,9 @@ struct NameChange {
 
 /// One node's names. The root is the empty path.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct NameTree {
+pub(crate) struct DirectoryTree {
     nodes: BTreeMap<Rc<str>, DirEntry>,
-    unsynced: VecDeque<NameChange>,
+    unsynced: VecDeque<DirectoryChange>,
     /// How many changes are durable.
     synced: u64,
 }
@@ -47,7 +47,7 @@ pub(crate) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(directory, _)| directory)
 }
 
-impl NameTree {
+impl DirectoryTree {
     pub(crate) fn is_directory(&self, path: &str) -> bool {
         path.is_empty() || matches!(self.nodes.get(path), Some(DirEntry::Directory))
     }
@@ -91,7 +91,7 @@ impl NameTree {
             (path, before)
         };
         let before = names.into_iter().map(set).collect();
-        self.unsynced.push_back(NameChange { directories, before, after, flushes_first });
+        self.unsynced.push_back(DirectoryChange { directories, before, after, flushes_first });
     }
 
     pub(crate) fn create(&mut self, path: &str, node: DirEntry) {
@@ -119,7 +119,10 @@ impl NameTree {
     /// A sync completed.
     pub(crate) fn sync_ends(&mut self, covered: u64) {
         while self.synced < covered {
-            let change = self.unsynced.pop_front().expect("a directory sync covers only recorded changes");
+            let change = self
+                .unsynced
+                .pop_front()
+                .expect("a directory sync cannot cover more changes than are unsynced");
             if let Some((file, generation)) = change.flushes_first {
                 file.borrow_mut().flush_ends(generation);
             }
@@ -135,7 +138,10 @@ impl NameTree {
     /// Applies a power loss that keeps only the first `survive` unsynced changes.
     pub(crate) fn power_loss(&mut self, survive: u64) {
         while self.unsynced() > survive {
-            let change = self.unsynced.pop_back().expect("an unsynced change remains to be undone");
+            let change = self
+                .unsynced
+                .pop_back()
+                .expect("the list of unsynced changes cannot be empty while its length exceeds `survive`");
             for (path, before) in change.before.into_iter().rev() {
                 match before {
                     Some(node) => self.nodes.insert(path, node),

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::Injected;
 use super::parameters::Parameters;
 use crate::config::Links;
-use crate::network::disturb::Disturbance;
+use crate::network::disturb::LinkDisturbance;
 use crate::world::World;
 
 /// Messages over some links arrive damaged: a checksum finds it, and they are dropped and counted.
@@ -25,7 +25,7 @@ impl Corrupt {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.disturb(&self.links, Disturbance { corrupt_ppm: self.ppm, ..Disturbance::default() })
+        world.disturb(&self.links, LinkDisturbance { corrupt_ppm: self.ppm, ..LinkDisturbance::default() })
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::Injected;
 use super::parameters::Parameters;
 use crate::config::Links;
-use crate::network::disturb::Disturbance;
+use crate::network::disturb::LinkDisturbance;
 use crate::world::World;
 
 /// Datagrams over some links arrive twice.
@@ -25,7 +25,7 @@ impl Duplicate {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.disturb(&self.links, Disturbance { duplicate_ppm: self.ppm, ..Disturbance::default() })
+        world.disturb(&self.links, LinkDisturbance { duplicate_ppm: self.ppm, ..LinkDisturbance::default() })
     }
 }
 

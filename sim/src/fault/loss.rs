@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::Injected;
 use super::parameters::Parameters;
 use crate::config::Links;
-use crate::network::disturb::Disturbance;
+use crate::network::disturb::LinkDisturbance;
 use crate::world::World;
 
 /// More of the messages over some links are lost.
@@ -25,7 +25,7 @@ impl Loss {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.disturb(&self.links, Disturbance { loss_ppm: self.ppm, ..Disturbance::default() })
+        world.disturb(&self.links, LinkDisturbance { loss_ppm: self.ppm, ..LinkDisturbance::default() })
     }
 }
 

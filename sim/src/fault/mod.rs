@@ -42,16 +42,16 @@ use std::fmt;
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
-use self::parameters::Target;
+use self::parameters::FaultTarget;
 pub use self::parameters::{Harm, Length, Measure, Parameters, Scope, Setting, Struck, Unit, Word};
 use crate::config::Links;
-use crate::digest::{EventKind, content_hash};
+use crate::digest::{DigestEventKind, content_hash};
 use crate::disk::faults::{DiskFault, DiskFaultId};
 use crate::kernel::{Incarnation, KernelState};
 use crate::network::PartitionId;
 use crate::network::blocks::{Blocking, ParkedMessage};
-use crate::network::disturb::{Disturbance, DisturbanceId};
-use crate::queue::EventTopic;
+use crate::network::disturb::{LinkDisturbance, LinkDisturbanceId};
+use crate::queue::QueuedEventKind;
 use crate::rng::Keys;
 use crate::tap::Sight;
 use crate::world::World;
@@ -178,13 +178,13 @@ impl Row {
     /// Builds the concrete faults for these targets and parameters.
     pub fn faults(&self, struck: Struck, with: &dyn Parameters) -> Planned {
         let mut faults = (self.planned)(struck, with);
-        // Drop cuts that have no links. A partition of too few nodes produces those.
+        // Partitioning too few nodes can produce a `Cut` fault that cuts no links. Drop such faults.
         faults.retain(|(fault, _)| !matches!(fault, Fault::Cut(cut) if cut.links.is_empty()));
         faults
     }
 }
 
-fn planned<W: Target, F: Into<Fault>>(
+fn planned<W: FaultTarget, F: Into<Fault>>(
     one: impl Fn(W, &dyn Parameters) -> F,
     struck: Struck,
     with: &dyn Parameters,
@@ -193,7 +193,7 @@ fn planned<W: Target, F: Into<Fault>>(
     each.map(|(node, fault)| (fault, node)).collect()
 }
 
-const fn is_of_several<W: Target, F>(_: fn(W, &dyn Parameters) -> F) -> bool {
+const fn is_of_several<W: FaultTarget, F>(_: fn(W, &dyn Parameters) -> F) -> bool {
     W::SEVERAL
 }
 
@@ -268,7 +268,7 @@ pub struct FaultId(u64);
 /// How a fault is undone.
 #[derive(Debug)]
 pub(crate) enum UndoAction {
-    RemoveDisturbance(DisturbanceId),
+    RemoveDisturbance(LinkDisturbanceId),
     Swizzle(u64),
     Resume(Incarnation),
     Set(u32, NodeProperty),
@@ -313,7 +313,7 @@ impl ActiveFaults {
 
 impl KernelState {
     fn fault_event(&mut self, what: u64, text: impl FnOnce() -> String) {
-        self.digest.event(EventKind::Fault, [self.now.0, what]);
+        self.digest.event(DigestEventKind::Fault, [self.now.0, what]);
         self.trace(|_| format!("fault {}", text()));
     }
 
@@ -326,7 +326,7 @@ impl KernelState {
     pub(crate) fn unblock(&mut self, id: PartitionId) {
         let addresses = self.network.addresses().to_vec();
         for ParkedMessage { is_stream, ticket, .. } in self.network.blocks.remove(id, &addresses) {
-            let topic = if is_stream { EventTopic::Stream } else { EventTopic::Message };
+            let topic = if is_stream { QueuedEventKind::Stream } else { QueuedEventKind::Message };
             self.queue.push(self.now, 0, topic, ticket);
         }
     }
@@ -378,7 +378,7 @@ impl KernelState {
 impl<M> World<M> {
     /// Injects a fault now.
     pub fn inject(&self, fault: &Fault) -> Injected {
-        // Skip the fault kinds that write their own digest and trace events when they are applied.
+        // Record the fault in the digest and the trace. The four kinds listed here record themselves in `apply`.
         if !matches!(fault, Fault::Partition(_) | Fault::Cut(_) | Fault::Crash(_) | Fault::Kill(_)) {
             let state = &mut *self.kernel().state.borrow_mut();
             state.fault_event(content_hash(fault), || fault.to_string());
@@ -405,7 +405,7 @@ impl<M> World<M> {
             Injected::Fault(FaultId(number)) => {
                 let state = &mut *self.kernel().state.borrow_mut();
                 if let Some(undo) = state.faults.in_force.remove(&number) {
-                    state.digest.event(EventKind::FaultEnds, [state.now.0, number]);
+                    state.digest.event(DigestEventKind::FaultEnds, [state.now.0, number]);
                     state.trace(|_| format!("fault {number} ends"));
                     state.undo(number, undo);
                 }
@@ -421,7 +421,7 @@ impl<M> World<M> {
         state.disks[node.slot()].wipe();
     }
 
-    fn disturb(&self, links: &Links, disturbance: Disturbance) -> Injected {
+    fn disturb(&self, links: &Links, disturbance: LinkDisturbance) -> Injected {
         let state = &mut *self.kernel().state.borrow_mut();
         let id = state.network.disturb(links.clone(), disturbance);
         state.faults.begin(|_| UndoAction::RemoveDisturbance(id)).0

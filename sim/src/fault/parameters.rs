@@ -231,7 +231,7 @@ pub enum Struck {
 }
 
 /// The target of one concrete fault: a single node, or everything struck.
-pub(super) trait Target: Sized {
+pub(super) trait FaultTarget: Sized {
     /// Whether it is several nodes.
     const SEVERAL: bool = false;
 
@@ -243,7 +243,7 @@ pub(super) trait Target: Sized {
     }
 }
 
-impl Target for NodeId {
+impl FaultTarget for NodeId {
     fn among(struck: Struck) -> Vec<Self> {
         Vec::<Self>::among(struck).concat()
     }
@@ -253,7 +253,7 @@ impl Target for NodeId {
     }
 }
 
-impl Target for Vec<NodeId> {
+impl FaultTarget for Vec<NodeId> {
     const SEVERAL: bool = true;
 
     fn among(struck: Struck) -> Vec<Self> {
@@ -265,7 +265,7 @@ impl Target for Vec<NodeId> {
     }
 }
 
-impl Target for Links {
+impl FaultTarget for Links {
     fn among(struck: Struck) -> Vec<Self> {
         match struck {
             Struck::Links(links) => vec![links],
@@ -274,7 +274,7 @@ impl Target for Links {
     }
 }
 
-impl Target for Struck {
+impl FaultTarget for Struck {
     fn among(struck: Struck) -> Vec<Self> {
         vec![struck]
     }

@@ -28,7 +28,9 @@ impl Partition {
             Struck::Groups(groups) if blocking == Blocking::Drop => Self { groups }.into(),
             Struck::Groups(groups) => Cut { links: Links::between_groups(&groups), blocking }.into(),
             Struck::Shape(links) => Cut { links, blocking }.into(),
-            other => unreachable!("a partition needs groups or a shape as its target, but got {other:?}"),
+            other => unreachable!(
+                "a partition's target must be `Struck::Groups` or `Struck::Shape`, but is {other:?}"
+            ),
         }
     }
 
@@ -39,14 +41,14 @@ impl Partition {
 
 impl fmt::Display for Partition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "partition {}", GroupList(&self.groups))
+        write!(f, "partition {}", NodeGroupsDisplay(&self.groups))
     }
 }
 
 /// Groups as a trace prints them: `n1 n2 | n3`.
-pub(crate) struct GroupList<'a>(pub(crate) &'a Groups);
+pub(crate) struct NodeGroupsDisplay<'a>(pub(crate) &'a Groups);
 
-impl fmt::Display for GroupList<'_> {
+impl fmt::Display for NodeGroupsDisplay<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (at, group) in self.0.iter().enumerate() {
             f.write_str(if at > 0 { " | " } else { "" })?;

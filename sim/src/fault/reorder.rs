@@ -9,7 +9,7 @@ use super::Injected;
 use super::parameters::Parameters;
 use crate::config::Links;
 use crate::latency::nanos;
-use crate::network::disturb::Disturbance;
+use crate::network::disturb::LinkDisturbance;
 use crate::world::World;
 
 /// Some messages over some links are held up, so that later ones overtake them.
@@ -31,7 +31,11 @@ impl Reorder {
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
         world.disturb(
             &self.links,
-            Disturbance { reorder_ppm: self.ppm, reorder_by: nanos(self.by), ..Disturbance::default() },
+            LinkDisturbance {
+                reorder_ppm: self.ppm,
+                reorder_by: nanos(self.by),
+                ..LinkDisturbance::default()
+            },
         )
     }
 }

@@ -9,7 +9,7 @@ use super::Injected;
 use super::parameters::Parameters;
 use crate::config::Links;
 use crate::latency::nanos;
-use crate::network::disturb::Disturbance;
+use crate::network::disturb::LinkDisturbance;
 use crate::world::World;
 
 /// Messages over some links take longer.
@@ -31,10 +31,10 @@ impl SlowLink {
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
         world.disturb(
             &self.links,
-            Disturbance {
+            LinkDisturbance {
                 latency_permille: self.permille,
                 latency_extra: nanos(self.extra),
-                ..Disturbance::default()
+                ..LinkDisturbance::default()
             },
         )
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Injected;
 use super::parameters::Parameters;
 use crate::config::Links;
-use crate::network::disturb::Disturbance;
+use crate::network::disturb::LinkDisturbance;
 use crate::world::World;
 
 /// All messages to and from a node take longer.
@@ -27,7 +27,10 @@ impl SlowNode {
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
         let latency_permille = self.permille;
-        world.disturb(&Links::at(self.node), Disturbance { latency_permille, ..Disturbance::default() })
+        world.disturb(
+            &Links::at(self.node),
+            LinkDisturbance { latency_permille, ..LinkDisturbance::default() },
+        )
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::Injected;
 use super::parameters::{Measure, Parameters};
 use crate::config::{Bandwidth, Links};
-use crate::network::disturb::Disturbance;
+use crate::network::disturb::LinkDisturbance;
 use crate::world::World;
 
 /// Messages over some links leave one after the other, and wait in a queue that overflows.
@@ -26,7 +26,10 @@ impl Throttle {
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
-        world.disturb(&self.links, Disturbance { bandwidth: Some(self.bandwidth), ..Disturbance::default() })
+        world.disturb(
+            &self.links,
+            LinkDisturbance { bandwidth: Some(self.bandwidth), ..LinkDisturbance::default() },
+        )
     }
 }
 

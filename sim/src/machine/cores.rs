@@ -22,14 +22,14 @@ const SPELL_NS: u64 = 50_000_000;
 const UNIT_FACTOR: Duration = Duration::from_millis(1);
 
 #[derive(Debug)]
-struct Core {
+struct CpuCore {
     idle_since: Option<u64>,
     ready: VecDeque<u32>,
 }
 
 #[derive(Debug)]
 pub(super) struct CoreScheduler {
-    cores: Vec<Core>,
+    cores: Vec<CpuCore>,
     /// For each thread: its last core, and how often it has woken one.
     threads: Vec<(usize, u64)>,
     wake_up: LatencySampler,
@@ -41,7 +41,7 @@ pub(super) struct CoreScheduler {
 
 impl CoreScheduler {
     pub(super) fn new(machine: &Machine, threads: usize, keys: &Keys) -> Self {
-        let idle = |_| Core { idle_since: Some(0), ready: VecDeque::new() };
+        let idle = |_| CpuCore { idle_since: Some(0), ready: VecDeque::new() };
         Self {
             cores: (0..threads.min(machine.cores.into())).map(idle).collect(),
             threads: vec![(0, 0); threads],
@@ -63,7 +63,8 @@ impl CoreScheduler {
     /// How long some CPU time takes now.
     pub(super) fn time_for(&self, now: u64, cost: u64) -> u64 {
         let draw = philox(self.spell_key, 0, now / SPELL_NS);
-        // Round to the nearest value. The sampler truncates, so a factor of exactly 1 could come out just below 1.
+        // `factor` is the slowdown in thousandths. Round it to the nearest integer: the sampler rounds down, so
+        // truncating here could turn 1000 into 999.
         let factor = (self.slowness.sample(wide(draw[1], draw[2])) + 500) / 1000;
         cost.saturating_mul(factor) / (nanos(UNIT_FACTOR) / 1000)
     }

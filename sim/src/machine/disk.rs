@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use contract::Time;
 
-use crate::disk::device::{Access, Completion};
+use crate::disk::device::{Access, CompletionTime};
 use crate::kernel::KernelState;
 use crate::latency::nanos;
 
@@ -60,18 +60,18 @@ impl KernelState {
         file: (u32, u64),
         access: Access,
         bytes: usize,
-        due: Completion,
-    ) -> Completion {
+        due: CompletionTime,
+    ) -> CompletionTime {
         match (access, due) {
             (Access::Write, _) => self.wrote(file, bytes as u64),
-            (Access::Flush | Access::FlushMetadata, Completion::At(done, tie)) => {
+            (Access::Flush | Access::FlushMetadata, CompletionTime::At(done, tie)) => {
                 let (now, shared) = (self.now.0, self.shared());
                 let (disk, drawn) = (&mut shared.disk, done.0 - now);
                 let transfer =
                     by_size(shared.costs.per_flushed_kib, disk.unflushed.remove(&file).unwrap_or(0));
                 disk.free = disk.free.max(now).saturating_add(transfer);
                 let latency = if access == Access::Flush { disk.latency(now, drawn) } else { drawn };
-                return Completion::At(Time(disk.free.saturating_add(latency)), tie);
+                return CompletionTime::At(Time(disk.free.saturating_add(latency)), tie);
             }
             _ => {}
         }

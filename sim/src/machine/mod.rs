@@ -24,7 +24,7 @@ use crate::config::Machine;
 use crate::gate::HeldEvent;
 use crate::kernel::KernelState;
 use crate::latency::nanos;
-use crate::queue::EventTopic;
+use crate::queue::QueuedEventKind;
 use crate::rng::Keys;
 use crate::slab::SlabTicket;
 use crate::world::World;
@@ -73,7 +73,7 @@ pub(crate) struct OutgoingMessage {
     /// The sending and the receiving endpoint.
     pub(crate) link: (u32, u32),
     pub(crate) latency: u64,
-    pub(crate) topic: EventTopic,
+    pub(crate) topic: QueuedEventKind,
     pub(crate) ticket: SlabTicket,
 }
 
@@ -148,7 +148,7 @@ impl KernelState {
 /// All of these require a machine.
 impl KernelState {
     fn shared(&mut self) -> &mut SharedMachine {
-        self.machine.as_mut().expect("this method requires a shared machine")
+        self.machine.as_mut().expect("this method requires that the nodes share a simulated machine")
     }
 
     fn thread(&mut self, thread: u32) -> &mut Thread {
@@ -213,7 +213,7 @@ impl KernelState {
 
     fn proceed(&mut self, thread: u32, phase: ThreadPhase, at: u64) {
         self.thread(thread).phase = phase;
-        self.queue.push(Time(at), 0, EventTopic::Gate, SlabTicket { slot: thread, generation: 0 });
+        self.queue.push(Time(at), 0, QueuedEventKind::Gate, SlabTicket { slot: thread, generation: 0 });
     }
 
     /// Moves a thread that has a core to its next phase. Returns the event that it handles, if any.
@@ -283,12 +283,15 @@ impl KernelState {
 
     /// Pays for the turn and sends its packets. Returns when the last has left.
     fn close_turn(&mut self, thread: u32) -> u64 {
-        let (now, shared) =
-            (self.now.0, self.machine.as_mut().expect("this method requires a shared machine"));
+        let (now, shared) = (
+            self.now.0,
+            self.machine.as_mut().expect("this method requires that the nodes share a simulated machine"),
+        );
         let own = &mut shared.threads[thread as usize];
         let mut time = now.saturating_add(shared.cores.time_for(now, take(&mut own.pending_cpu_ns)));
         let per_packet = shared.cores.time_for(now, nanos(shared.costs.per_packet));
-        // A packet has the latency of its last message, which waits longest where bandwidth is limited.
+        // All messages for one link travel as one packet. Give the packet the latency of its last message, because that
+        // latency includes the time to transmit the earlier ones.
         let mut latencies = BTreeMap::new();
         latencies.extend(own.outbox.iter().map(|message| (message.link, message.latency)));
         for OutgoingMessage { link, topic, ticket, .. } in own.outbox.drain(..) {

@@ -26,7 +26,7 @@ pub enum Blocking {
 
 /// How many active blocks drop or hold the messages of one link.
 #[derive(Clone, Copy, Debug, Default)]
-struct BlockCounts {
+struct LinkBlockageCounts {
     lost_when_sent: u16,
     lost_on_arrival: u16,
     held: u16,
@@ -42,18 +42,18 @@ pub(crate) struct ParkedMessage {
 }
 
 #[derive(Debug)]
-pub(crate) struct Blocks {
+pub(crate) struct LinkBlockages {
     nodes: usize,
     in_force: Vec<(PartitionId, Vec<Links>, Blocking)>,
     made: u64,
     /// By sender * `width` + receiver. Empty: nothing is blocked.
-    counts: Vec<BlockCounts>,
+    counts: Vec<LinkBlockageCounts>,
     /// How many endpoints the table covers: the nodes, or all.
     width: usize,
     parked: Vec<ParkedMessage>,
 }
 
-impl Blocks {
+impl LinkBlockages {
     pub(crate) fn new(nodes: usize) -> Self {
         Self { nodes, in_force: Vec::new(), made: 0, counts: Vec::new(), width: 0, parked: Vec::new() }
     }
@@ -63,9 +63,9 @@ impl Blocks {
         self.counts.is_empty()
     }
 
-    fn counts(&self, from: usize, to: usize) -> BlockCounts {
+    fn counts(&self, from: usize, to: usize) -> LinkBlockageCounts {
         let covered = from < self.width && to < self.width;
-        if covered { self.counts[from * self.width + to] } else { BlockCounts::default() }
+        if covered { self.counts[from * self.width + to] } else { LinkBlockageCounts::default() }
     }
 
     /// Whether a message sent over the link now is lost.
@@ -82,7 +82,8 @@ impl Blocks {
 
     /// Holds an arriving message if its link is clogged. Returns whether it did.
     pub(crate) fn park(&mut self, parked: ParkedMessage) -> bool {
-        let BlockCounts { lost_on_arrival, held, .. } = self.counts(parked.from as usize, parked.to as usize);
+        let LinkBlockageCounts { lost_on_arrival, held, .. } =
+            self.counts(parked.from as usize, parked.to as usize);
         let clogged = held > 0 && lost_on_arrival == 0;
         if clogged {
             self.parked.push(parked);
@@ -127,7 +128,7 @@ impl Blocks {
         let links = || self.in_force.iter().flat_map(|(_, links, _)| links);
         let nodes_only = links().all(|links| among_nodes(&links.from) && among_nodes(&links.to));
         self.width = if nodes_only { self.nodes } else { addresses.len() };
-        self.counts.resize(self.width * self.width, BlockCounts::default());
+        self.counts.resize(self.width * self.width, LinkBlockageCounts::default());
         let everyone: Vec<usize> = (0..self.width).collect();
         let index = |address: &Address| match address {
             Address::Node(node) => node.slot(),
@@ -137,7 +138,8 @@ impl Blocks {
             if list.is_empty() { everyone.clone() } else { list.iter().map(index).collect() }
         };
         for (_, links, blocking) in &self.in_force {
-            // Deduplicate the links, so that each block counts only once for a link.
+            // One partition may name the same link several times. Collect its links in a set, so that each is counted
+            // once.
             let mut own = std::collections::BTreeSet::new();
             for links in links {
                 let (from, to) = (indices(&links.from), indices(&links.to));

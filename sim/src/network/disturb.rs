@@ -6,11 +6,11 @@ use crate::config::Bandwidth;
 
 /// Names a disturbance that is in force.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct DisturbanceId(pub(crate) u32);
+pub(crate) struct LinkDisturbanceId(pub(crate) u32);
 
 /// Effects on top of a link's configuration. Shares are in parts per million of messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Disturbance {
+pub(crate) struct LinkDisturbance {
     pub(crate) loss_ppm: u32,
     pub(crate) duplicate_ppm: u32,
     pub(crate) corrupt_ppm: u32,

@@ -2,8 +2,8 @@
 
 use contract::Time;
 
-use super::disturb::Disturbance;
-use super::{DrawPosition, of_2_32};
+use super::disturb::LinkDisturbance;
+use super::{RngPosition, of_2_32};
 use crate::config::{Bandwidth, Latency, NetConfig};
 use crate::latency::{LatencySampler, nanos};
 use crate::rng::{Keys, Purpose, philox, up_to, wide};
@@ -32,13 +32,13 @@ pub(crate) struct SendOutcome {
 
 /// The limits of a transmitter.
 #[derive(Clone, Copy, Debug)]
-struct Transmitter {
+struct BandwidthLimit {
     ps_per_byte: u64,
     /// The longest wait before the queue overflows, in nanoseconds.
     wait_max: u64,
 }
 
-impl From<Bandwidth> for Transmitter {
+impl From<Bandwidth> for BandwidthLimit {
     fn from(bandwidth: Bandwidth) -> Self {
         assert!(bandwidth.bytes_per_second > 0, "a link's bandwidth must be above zero");
         let ps_per_byte = 1_000_000_000_000 / bandwidth.bytes_per_second;
@@ -56,7 +56,7 @@ struct LinkParameters {
     corrupt: u64,
     reorder: u64,
     reorder_by: u64,
-    transmitter: Option<Transmitter>,
+    transmitter: Option<BandwidthLimit>,
     /// Length in slots, share of bad ones, loss in bad ones, slowdown.
     weather: Option<(u64, u64, u64, f64)>,
     latency_permille: u64,
@@ -69,7 +69,7 @@ pub(crate) struct LinkEffects {
     /// The version of the world's disturbances that `rules` reflects. Initially it matches none.
     pub(crate) version: u32,
     rules: LinkParameters,
-    pub(crate) stream: DrawPosition,
+    pub(crate) stream: RngPosition,
     key: u64,
     weather_key: u64,
     /// When the transmitter is free.
@@ -82,7 +82,7 @@ impl LinkEffects {
         Self {
             version: u32::MAX,
             rules: LinkParameters::new(&plain),
-            stream: DrawPosition { key: keys.key(Purpose::STREAM, entity), slot: 0, ordinal: 0 },
+            stream: RngPosition { key: keys.key(Purpose::STREAM, entity), slot: 0, ordinal: 0 },
             key: keys.key(Purpose::LINK_MORE, entity),
             weather_key: keys.key(Purpose::WEATHER, entity),
             free: 0,
@@ -95,7 +95,11 @@ impl LinkEffects {
     }
 
     /// Rebuilds the rules from a configuration and its disturbances.
-    pub(crate) fn rule<'a>(&mut self, base: &NetConfig, disturbances: impl Iterator<Item = &'a Disturbance>) {
+    pub(crate) fn rule<'a>(
+        &mut self,
+        base: &NetConfig,
+        disturbances: impl Iterator<Item = &'a LinkDisturbance>,
+    ) {
         self.rules = LinkParameters::new(base);
         for disturbance in disturbances {
             self.rules.disturb(disturbance);
@@ -175,14 +179,14 @@ impl LinkParameters {
             corrupt: of_2_32(net.corrupt),
             reorder: of_2_32(net.reorder),
             reorder_by: nanos(net.reorder_by),
-            transmitter: net.bandwidth.map(Transmitter::from),
+            transmitter: net.bandwidth.map(BandwidthLimit::from),
             weather,
             latency_permille: 1000,
             latency_extra: 0,
         }
     }
 
-    fn disturb(&mut self, disturbance: &Disturbance) {
+    fn disturb(&mut self, disturbance: &LinkDisturbance) {
         let add = |share: &mut u64, ppm: u32| {
             *share = (*share + (u64::from(ppm) << 32) / 1_000_000).min(1 << 32);
         };
@@ -195,7 +199,7 @@ impl LinkParameters {
             self.latency_permille = self.latency_permille * u64::from(disturbance.latency_permille) / 1000;
         }
         self.latency_extra += disturbance.latency_extra;
-        if let Some(narrow) = disturbance.bandwidth.map(Transmitter::from) {
+        if let Some(narrow) = disturbance.bandwidth.map(BandwidthLimit::from) {
             let wider = self.transmitter.filter(|own| own.ps_per_byte >= narrow.ps_per_byte);
             self.transmitter = Some(wider.unwrap_or(narrow));
         }
@@ -210,7 +214,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn bad_spells_occur_at_the_configured_rate() {
+    fn links_are_degraded_for_the_configured_fraction_of_time() {
         let mut bad = Vec::new();
         for entity in 0..100 {
             let mut effects = LinkEffects::new(&Keys::new(Seed(5)), 1 << 32 | entity);
@@ -223,6 +227,9 @@ mod tests {
             bad.push((0..200).filter(|spell| effects.is_bad(spell * 100)).count());
         }
         let sum: usize = bad.iter().sum();
-        assert!(sum.abs_diff(4000) < 200, "about 4000 spells should be bad, but {sum} were: {bad:?}");
+        assert!(
+            sum.abs_diff(4000) < 200,
+            "the links should be degraded in about 4000 time intervals, but were in {sum}: {bad:?}"
+        );
     }
 }

@@ -17,8 +17,8 @@ pub(crate) mod stream;
 
 use contract::{Address, Time};
 
-use self::blocks::Blocks;
-use self::disturb::{Disturbance, DisturbanceId};
+use self::blocks::LinkBlockages;
+use self::disturb::{LinkDisturbance, LinkDisturbanceId};
 use self::effects::LinkEffects;
 pub(crate) use self::effects::{MessageFate, SendOutcome};
 use crate::config::{LinkRule, Links, NetConfig};
@@ -32,14 +32,14 @@ pub(crate) const SLOT: u64 = 1_000_000;
 
 /// A position in the draws of a link.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct DrawPosition {
+pub(crate) struct RngPosition {
     /// 0: not known yet.
     key: u64,
     slot: u64,
     ordinal: u64,
 }
 
-impl DrawPosition {
+impl RngPosition {
     #[inline]
     pub(crate) fn next(&mut self, now: Time) -> (u64, u64, [u32; 4]) {
         let slot = now.0 / SLOT;
@@ -54,7 +54,7 @@ impl DrawPosition {
 
 #[derive(Debug, Default)]
 struct Link {
-    datagrams: DrawPosition,
+    datagrams: RngPosition,
     /// State for effects beyond loss and delay, allocated on demand.
     effects: Option<Box<LinkEffects>>,
 }
@@ -72,8 +72,8 @@ pub(crate) struct Network {
     rules: Vec<LinkRule>,
     /// Indexed by sender and receiver. Each sender's list grows on demand.
     links: Vec<Vec<Link>>,
-    pub(crate) blocks: Blocks,
-    disturbances: Vec<(DisturbanceId, Links, Disturbance)>,
+    pub(crate) blocks: LinkBlockages,
+    disturbances: Vec<(LinkDisturbanceId, Links, LinkDisturbance)>,
     disturbances_made: u32,
 }
 
@@ -102,7 +102,7 @@ impl Network {
             keys,
             rules: rules.to_vec(),
             links: Vec::new(),
-            blocks: Blocks::new(nodes),
+            blocks: LinkBlockages::new(nodes),
             disturbances: Vec::new(),
             disturbances_made: 0,
             addresses,
@@ -169,7 +169,8 @@ impl Network {
         if outgoing.len() <= to {
             outgoing.resize_with(to + 1, Link::default);
         }
-        // Key 0 marks an uninitialised link. A link whose real key is 0 is initialised repeatedly, which is harmless.
+        // A key of 0 means that the link is not initialised yet. If the derived key happens to be 0, this function just
+        // runs again for each message, which is harmless.
         outgoing[to].datagrams.key = self.keys.key(Purpose::LINK, entity);
     }
 
@@ -195,16 +196,16 @@ impl Network {
     }
 
     /// Makes links worse.
-    pub(crate) fn disturb(&mut self, links: Links, disturbance: Disturbance) -> DisturbanceId {
+    pub(crate) fn disturb(&mut self, links: Links, disturbance: LinkDisturbance) -> LinkDisturbanceId {
         self.disturbances_made += 1;
-        let id = DisturbanceId(self.disturbances_made);
+        let id = LinkDisturbanceId(self.disturbances_made);
         self.disturbances.push((id, links, disturbance));
         self.update_plain();
         id
     }
 
     /// Removes a disturbance.
-    pub(crate) fn remove_disturbance(&mut self, id: DisturbanceId) {
+    pub(crate) fn remove_disturbance(&mut self, id: LinkDisturbanceId) {
         self.disturbances_made += 1;
         self.disturbances.retain(|(other, ..)| *other != id);
         self.update_plain();

@@ -96,7 +96,8 @@ impl Connections {
         }
         let opens = own.epoch == 0;
         if opens {
-            // If the peer has just opened a connection that this side has not seen, share it (simultaneous open).
+            // Simultaneous open: if the peer has just opened a connection that this side has not seen yet, use that
+            // connection instead of opening a second one.
             let joins = own.seen < *newest && peer.epoch == *newest;
             *newest += u32::from(!joins);
             own.open(*newest);
@@ -213,7 +214,11 @@ impl Connections {
 
 impl ConnectionSide {
     fn open(&mut self, epoch: u32) {
-        assert!(epoch > self.seen, "epoch {epoch} is opened again after {}", self.seen);
+        assert!(
+            epoch > self.seen,
+            "a new connection's epoch {epoch} must exceed the last used epoch {}",
+            self.seen
+        );
         (self.epoch, self.seen, self.sent, self.received) = (epoch, epoch, 0, 0);
     }
 

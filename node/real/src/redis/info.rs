@@ -1,17 +1,17 @@
 //! `INFO`: sections of `field:value` lines.
 
-use crate::clients::Frontend;
+use crate::clients::ClientFrontend;
 
 /// Clients choose their features by `redis_version`. This version introduced `HELLO` and RESP3.
 pub(super) const REDIS_VERSION: &str = "6.0.0";
 
 /// What Redis calls this node's role.
-fn role(frontend: &Frontend) -> &'static str {
+fn role(frontend: &ClientFrontend) -> &'static str {
     let leads = frontend.node.leader().is_some_and(|(leader, _)| leader == frontend.node.env.me);
     if leads { "master" } else { "slave" }
 }
 
-pub(super) async fn info(frontend: &Frontend, wanted: &[&[u8]]) -> String {
+pub(super) async fn info(frontend: &ClientFrontend, wanted: &[&[u8]]) -> String {
     let (node, env) = (&frontend.node, &frontend.node.env);
     let identity = node.identity.lock().await.clone();
     let view = node.view();

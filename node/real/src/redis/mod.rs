@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use self::resp::{Reply, RespVersion};
 pub(crate) use self::scan::ScanCursors;
-use crate::clients::Frontend;
+use crate::clients::ClientFrontend;
 use crate::local_node::COMMAND_TIMEOUT;
 
 const KEY_BYTES_MAX: usize = 4000;
@@ -36,7 +36,7 @@ pub(crate) struct ClientState {
 }
 
 impl ClientState {
-    pub(crate) async fn run(&mut self, frontend: &Frontend, words: &[&[u8]]) -> Reply {
+    pub(crate) async fn run(&mut self, frontend: &ClientFrontend, words: &[&[u8]]) -> Reply {
         let name = String::from_utf8_lossy(&words[0][..words[0].len().min(64)]).to_ascii_lowercase();
         let answer = match self.connection_command(&name, &words[1..]) {
             Some(answer) => answer,
@@ -50,8 +50,8 @@ impl ClientState {
         let refuse = |text| Err(Reply::error(text));
         let is = |word: &[u8], any: &[&str]| any.iter().any(|it| word.eq_ignore_ascii_case(it.as_bytes()));
         Some(match (name, arguments) {
-            // A web page can make a browser send HTTP to loopback. Close on `POST` or `Host:`, so that the
-            // request's body never runs as commands.
+            // A malicious web page can make a browser send an HTTP request to this port. Close the connection on `POST`
+            // or `Host:`, so that the HTTP body is never run as Redis commands.
             ("quit" | "post" | "host:", _) => {
                 self.should_close = true;
                 if name == "quit" { Ok(Reply::OK) } else { refuse("ERR this is not an HTTP server") }
@@ -106,7 +106,7 @@ impl ClientState {
 
 const NO_PASSWORDS: &str = "ERR this server has no passwords; connect without one";
 
-async fn command(frontend: &Frontend, name: &str, arguments: &[&[u8]]) -> CommandResult {
+async fn command(frontend: &ClientFrontend, name: &str, arguments: &[&[u8]]) -> CommandResult {
     let each = |keys: &[&[u8]], step: fn(Bytes) -> Step| -> Result<Vec<_>, Reply> {
         keys.iter().map(|name| key(name).map(step)).collect()
     };
@@ -152,7 +152,7 @@ async fn command(frontend: &Frontend, name: &str, arguments: &[&[u8]]) -> Comman
 }
 
 /// `SET key value [NX | IFEQ old] [GET]`.
-async fn set(frontend: &Frontend, key: Bytes, new: Bytes, mut options: &[&[u8]]) -> CommandResult {
+async fn set(frontend: &ClientFrontend, key: Bytes, new: Bytes, mut options: &[&[u8]]) -> CommandResult {
     let (mut expected, mut steps) = (None, Vec::with_capacity(2));
     while let [option, rest @ ..] = options {
         options = rest;
@@ -179,7 +179,7 @@ async fn set(frontend: &Frontend, key: Bytes, new: Bytes, mut options: &[&[u8]])
     })
 }
 
-async fn run(frontend: &Frontend, steps: Vec<Step>) -> Result<Vec<Stepped>, Reply> {
+async fn run(frontend: &ClientFrontend, steps: Vec<Step>) -> Result<Vec<Stepped>, Reply> {
     let (multi, began, metrics) = (Multi(steps), Instant::now(), &frontend.metrics);
     let times = if MultiService::is_read(&multi) { &metrics.reads } else { &metrics.writes };
     let outcome = frontend.node.call(multi).await;
@@ -204,7 +204,7 @@ fn reply(result: Stepped) -> Reply {
         Stepped::Kv(Ret::Swapped(is_swapped)) => Reply::Integer(is_swapped.into()),
         Stepped::Length(length) => Reply::Integer(length.unwrap_or(0)),
         Stepped::Kv(Ret::Pairs(_)) | Stepped::Keys(_) => {
-            unreachable!("only SCAN produces range results, and it formats them itself")
+            unreachable!("only SCAN returns a list of keys or pairs, and SCAN does not call this function")
         }
     }
 }

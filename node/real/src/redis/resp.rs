@@ -189,14 +189,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn truncated_request_parses_as_partial_with_sufficient_bound() {
+    fn incomplete_request_reports_an_upper_bound_on_its_length() {
         let array = &b"*3\r\n$3\r\nSET\r\n$0\r\n\r\n$4\r\na\r\nb\r\n"[..];
         for (request, last) in [(array, &b"a\r\nb"[..]), (b" SET \"\"  'a b'\r\n", b"a b")] {
             for cut in 0..request.len() {
                 let parsed = parse(&request[..cut]);
                 assert!(
                     matches!(parsed, Ok(ParseOutcome::Partial { at_most }) if at_most >= request.len()),
-                    "the first {cut} bytes should parse as partial, with a bound that fits the request"
+                    "the first {cut} bytes should parse as `Partial`, with `at_most` no less than the request's length"
                 );
             }
             let words = vec![&b"SET"[..], b"", last];

@@ -10,7 +10,7 @@ use protocols::multi::{Step, Stepped};
 
 use super::resp::{Reply, number};
 use super::{CommandResult, glob, run, syntax};
-use crate::clients::Frontend;
+use crate::clients::ClientFrontend;
 
 const CURSORS_MAX: usize = 4096;
 /// The default and the largest `COUNT`. The default is that of Redis. A page of the longest keys must fit a reply.
@@ -44,7 +44,7 @@ impl ScanCursors {
     }
 }
 
-pub(super) async fn scan(frontend: &Frontend, cursor: &[u8], options: &[&[u8]]) -> CommandResult {
+pub(super) async fn scan(frontend: &ClientFrontend, cursor: &[u8], options: &[&[u8]]) -> CommandResult {
     let (mut pattern, mut count, mut is_wanted) = (&b"*"[..], COUNT.0, true);
     for option in options.chunks(2) {
         match (&option[0].to_ascii_uppercase()[..], option.get(1)) {

@@ -18,13 +18,13 @@ pub(crate) const PAYLOAD_BYTES_MAX: usize = 256 << 20;
 /// The first frame in each direction. It is JSON in every version, so that any two builds can refuse each other.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Greeting {
-    Hello(Hello),
+pub(crate) enum HandshakeMessage {
+    Hello(PeerHello),
     Refused(String),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Hello {
+pub(crate) struct PeerHello {
     pub(crate) versions: (u32, u32),
     pub(crate) cluster: String,
     pub(crate) protocol: String,
@@ -100,7 +100,8 @@ impl Frame {
     pub(crate) fn read(payload: &[u8], protocol: ProtocolKind) -> Result<Self, WireError> {
         let decode = || {
             let mut from = postcard::Deserializer::from_bytes(payload);
-            // `()` takes no bytes, so this stops just before a message.
+            // Decode the frame with `()` as its message type, which consumes no bytes. The protocol's own decoder then
+            // reads the message from the remaining input.
             let frame = match Frame::<()>::deserialize(&mut from)? {
                 Frame::Ping => Self::Ping,
                 Frame::Message(()) => Self::Message(protocol.read_message(&mut from)?),
@@ -116,7 +117,7 @@ impl Frame {
     }
 }
 
-impl Hello {
+impl PeerHello {
     /// Compares a peer's greeting with ours. Returns the newest version that both speak, or why they cannot talk.
     pub(crate) fn agree(&self, theirs: &Self) -> Result<u32, String> {
         let differ = |what, ours: &dyn std::fmt::Debug, other: &dyn std::fmt::Debug| {

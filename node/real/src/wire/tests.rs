@@ -6,9 +6,9 @@ use protocols::multi::{Step, Stepped};
 
 use super::*;
 
-fn hello(versions: (u32, u32), from: u16, to: u16) -> Hello {
+fn hello(versions: (u32, u32), from: u16, to: u16) -> PeerHello {
     let (cluster, protocol, folder) = ("one".to_owned(), "raft".to_owned(), String::new());
-    Hello { versions, cluster, protocol, nodes: 3, from: NodeId(from), to: NodeId(to), folder }
+    PeerHello { versions, cluster, protocol, nodes: 3, from: NodeId(from), to: NodeId(to), folder }
 }
 
 #[test]
@@ -26,12 +26,12 @@ fn handshake_refuses_mismatched_peer_with_reason() {
     let (ours, peer) = (hello(VERSIONS, 1, 2), hello(VERSIONS, 2, 1));
     for (stranger, why) in [
         (
-            Hello { cluster: "two".to_owned(), ..peer.clone() },
+            PeerHello { cluster: "two".to_owned(), ..peer.clone() },
             r#"n1 has the cluster id "one", but n2 has "two""#,
         ),
-        (Hello { protocol: "zab".to_owned(), ..peer.clone() }, "protocol"),
-        (Hello { nodes: 5, ..peer.clone() }, "node count"),
-        (Hello { to: NodeId(3), ..peer.clone() }, "n2 expected n3 and met n1"),
+        (PeerHello { protocol: "zab".to_owned(), ..peer.clone() }, "protocol"),
+        (PeerHello { nodes: 5, ..peer.clone() }, "node count"),
+        (PeerHello { to: NodeId(3), ..peer.clone() }, "n2 expected n3 and met n1"),
     ] {
         assert!(
             ours.agree(&stranger).is_err_and(|said| said.contains(why)),
@@ -107,7 +107,7 @@ fn wire_version_1_matches_golden_bytes() {
         [Outcome::Done(results.collect()), Outcome::ValueTooLarge, Outcome::AnswerTooLarge].map(Ok);
     let not_leader = Rejection::NotLeader { leader: Some(NodeId(2)) };
     let rejections = [not_leader, Rejection::Overloaded, Rejection::Lost, Rejection::Stale].map(Err);
-    // Frames other than messages are the same in every protocol.
+    // Only `Frame::Message` is encoded differently by each protocol, so any protocol will do for the frames below.
     let line = |frame| line(&frame, ProtocolKind::Raft);
     let mut text = line(Frame::Ping);
     text += &line(Frame::Request(Request { client: ClientId(1024), seq: 7, op: Multi(steps.collect()) }));

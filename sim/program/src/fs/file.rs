@@ -371,7 +371,8 @@ impl File {
         let mut work = Box::pin(work);
         self.pending = Some(match work.as_mut().poll(context) {
             Poll::Ready(done) => PendingOperation::Finished(done),
-            // Finish the operation in its own task. If the caller cancels, the position lock must still be released.
+            // Spawn the operation as a task, so that it finishes and releases the lock on the file position even if the
+            // caller stops polling.
             Poll::Pending => PendingOperation::Running(spawn(work)),
         });
     }
@@ -385,7 +386,9 @@ impl File {
         }
         Poll::Ready(self.pending.take().map(|pending| match pending {
             PendingOperation::Finished(done) => done,
-            PendingOperation::Running(_) => unreachable!("the file operation has finished at this point"),
+            PendingOperation::Running(_) => {
+                unreachable!("a running file operation should have been awaited above")
+            }
         }))
     }
 
@@ -401,7 +404,8 @@ impl File {
             match ready!(self.poll_done(context)) {
                 Some(OperationResult::Read(read)) => {
                     let mut data = read?;
-                    // The data may come from a cancelled read with a larger buffer. Rewind over the excess bytes.
+                    // The data may come from an earlier, cancelled read that had a larger buffer. Move the file
+                    // position back by the bytes that do not fit into this caller's buffer.
                     self.open.rewind(data.len().saturating_sub(most));
                     data.truncate(most);
                     return Poll::Ready(Ok(data));
@@ -438,7 +442,8 @@ impl File {
         }
         loop {
             match ready!(self.poll_done(context)) {
-                // This is the caller's own write, or a cancelled write that the caller retries. Do not write it twice.
+                // The finished write holds this call's data: this call began it, or is retrying it after a
+                // cancellation. Return its result instead of writing the data again.
                 Some(OperationResult::Write(begun, written)) if data.starts_with(&begun) => {
                     return Poll::Ready(written.map(|()| begun.len()));
                 }

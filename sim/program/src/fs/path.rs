@@ -186,7 +186,7 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn non_utf8_paths_fail_and_device_errors_match_eio() {
+    fn non_utf8_paths_are_rejected_and_device_errors_map_to_eio() {
         use std::ffi::OsStr;
         use std::os::unix::ffi::OsStrExt as _;
 

@@ -112,7 +112,11 @@ fn synced_log_records_survive_a_power_loss() {
         let log = log.expect("a file in a synced directory should survive the crash");
         let whole = |(record, found): &(u64, &[u8])| *found == record.to_le_bytes().repeat(100);
         let whole = (1..).zip(log.chunks(800)).take_while(whole).count() as u64;
-        assert!(whole >= synced.get(), "seed {seed}: {whole} records are left, {} were synced", synced.get());
+        assert!(
+            whole >= synced.get(),
+            "seed {seed}: only {whole} records survived, but {} were synced",
+            synced.get()
+        );
         lost += u64::from(whole < written.get());
         kept += u64::from(whole > synced.get());
     }
@@ -176,7 +180,9 @@ fn path_operations_return_the_expected_error_kinds() {
         assert_eq!(kind(create_dir_all("a/one").await), ErrorKind::AlreadyExists);
         assert_eq!(kind(try_exists("a/one/more").await), ErrorKind::NotADirectory);
         assert_eq!(
-            read_to_string("/b/../a/./one").await.expect("the file should be readable under its other path"),
+            read_to_string("/b/../a/./one")
+                .await
+                .expect("the file should be readable through an equivalent path or a hard link"),
             "1"
         );
 
@@ -184,7 +190,12 @@ fn path_operations_return_the_expected_error_kinds() {
         assert_eq!(kind(hard_link("a/one", "b/two").await), ErrorKind::AlreadyExists);
         assert_eq!(kind(hard_link("a", "z").await), ErrorKind::PermissionDenied);
         write("a/one", "both").await.expect("the test file should exist");
-        assert_eq!(read("b/two").await.expect("the file should be readable under its other path"), b"both");
+        assert_eq!(
+            read("b/two")
+                .await
+                .expect("the file should be readable through an equivalent path or a hard link"),
+            b"both"
+        );
         assert_eq!(copy("b/two", "b/three").await.expect("the test file should be accessible"), 4);
         write("b/two", "").await.expect("the test file should exist");
         assert_eq!(read("b/three").await.expect("the copy should be readable"), b"both");
@@ -249,7 +260,7 @@ fn read_dir_order_depends_on_the_seed() {
 }
 
 #[test]
-fn reads_and_writes_use_the_shared_file_position() {
+fn cloned_file_handles_share_one_file_position() {
     TestMachine::new(1).run(async {
         let mut file = File::create_new("f").await.expect("creating an unused path should succeed");
         assert_eq!(kind(File::create_new("f").await), ErrorKind::AlreadyExists);

@@ -81,7 +81,8 @@ impl TcpStream {
             })?;
             for attempt in 0..ATTEMPTS {
                 let syn_timeout = Duration::from_secs(1 << attempt);
-                // Each attempt opens a new connection, so a late reply to an earlier attempt is reset.
+                // Each attempt uses a new connection. A late SYN-ACK for an earlier attempt is therefore answered with
+                // a reset.
                 let end = ConnectionHandle::connect(&node, machine, addr.port())?;
                 let answer = poll_fn(|context| end.poll_connected(context));
                 if let Ok(answer) = timeout(syn_timeout.min(ATTEMPT_TIMEOUT), answer).await {
@@ -170,7 +171,8 @@ impl OwnedWriteHalf {
 
 impl Drop for OwnedWriteHalf {
     fn drop(&mut self) {
-        // Send FIN only if the read half still exists. Otherwise dropping the handle closes the connection.
+        // If the read half still exists, half-close the connection by sending FIN. Otherwise this is the last
+        // reference, and dropping it closes the whole connection.
         if Rc::strong_count(&self.0) > 1 {
             self.0.finish();
         }

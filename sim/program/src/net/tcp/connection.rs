@@ -186,8 +186,8 @@ impl MachineState {
         if machine != self.address {
             return self.send(move |env| env.send_stream(machine, Packet::Segment(segment)));
         }
-        // The world has no loopback streams, so send loopback segments as datagrams, which arrive at once. Keep only
-        // one in flight, because datagrams that arrive at the same time are delivered in random order.
+        // The simulated network has no streams from a machine to itself, so send loopback segments as datagrams. Send
+        // one at a time, because simultaneous datagrams are delivered in random order.
         let mut waiting = self.tcp.loopback.borrow_mut();
         waiting.push_back(segment.clone());
         if waiting.len() == 1 {
@@ -244,7 +244,7 @@ impl MachineState {
                 }
             }
             (Part::Fin { after_yours }, side) => {
-                // If the connection is unknown, the program has dropped it, and dropping sent this side's FIN.
+                // If `side` is `None`, the local program has already dropped the connection, which sent our FIN.
                 let mut fin_sent = true;
                 if let Some(side) = side {
                     let side = &mut *side.borrow_mut();
@@ -253,7 +253,8 @@ impl MachineState {
                     fin_sent = side.fin_sent;
                     side.reader.take().into_iter().for_each(Waker::wake);
                 }
-                // The peer has seen both FINs, so the underlying stream can close without losing data.
+                // `after_yours` means that the peer has received our FIN as well as sent its own. No data is left in
+                // flight, so close the simulated stream that carries this connection.
                 if after_yours {
                     if from != self.address {
                         self.send(move |env| env.close_stream(from, connection));
