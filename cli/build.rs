@@ -30,14 +30,15 @@ fn checked_out(root: &Path) -> Option<String> {
         let done = Command::new("git").current_dir(root).args(args).output().ok()?;
         done.status.success().then(|| String::from_utf8_lossy(&done.stdout).trim().to_owned())
     };
-    // If these files are untracked, the enclosing repository belongs to another project.
+    // If git does not track `build.rs`, this crate lies inside another project's repository. Report no commit then.
     git(&["ls-files", "--error-unmatch", "build.rs"])?;
     let manifests = git(&[&["ls-files", "--", MANIFESTS][..], &NOT_LINKED].concat())?;
     let manifests = manifests.lines().map(|manifest| root.join(manifest));
     let sources = manifests.flat_map(|manifest| [manifest.with_file_name("src"), manifest]);
-    // Each commit and each checkout appends to the reflog (git-reflog). Without a reflog, HEAD still shows checkouts.
+    // Watch the reflog, which grows with each commit and each checkout (git-reflog). Also watch HEAD, which changes
+    // on a checkout even if the reflog is disabled.
     let heads = git(&["rev-parse", "--git-path", "logs/HEAD", "--git-path", "HEAD"])?;
-    // Cargo reruns the script in every build if a watched path is missing.
+    // Skip paths that do not exist: a missing watched path makes Cargo rerun this script in every build.
     for path in sources.chain(heads.lines().map(|head| root.join(head))).filter(|path| path.exists()) {
         println!("cargo::rerun-if-changed={}", path.display());
     }
@@ -76,7 +77,9 @@ fn scenarios_folder() -> PathBuf {
     if link.is_file() {
         println!("cargo::rerun-if-changed={}", link.display());
         return root.join(
-            fs::read_to_string(&link).expect("the `scenarios` link should hold a path as text").trim(),
+            fs::read_to_string(&link)
+                .expect("`scenarios` should be a folder, or a text file with the folder's path")
+                .trim(),
         );
     }
     link

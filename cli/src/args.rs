@@ -28,7 +28,7 @@ use crate::values::{
     bug_parser, duration, format_parser, initial, model_parser, promise, protocol_parser, size, table,
 };
 use crate::version::VERSION;
-use crate::views::{PageArgs, ViewArgs};
+use crate::views::{HtmlReportArgs, VisualizationArgs};
 
 /// Deterministic simulation testbed for distributed protocols.
 #[derive(Debug, Parser)]
@@ -149,7 +149,7 @@ pub(crate) struct RunArgs {
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: VisualizationArgs,
 }
 
 /// The limit on `--jobs`. It exceeds any machine's core count, and far more threads would exhaust memory.
@@ -178,7 +178,7 @@ pub(crate) struct CompareArgs {
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
-    pub(crate) page: PageArgs,
+    pub(crate) page: HtmlReportArgs,
 }
 
 #[derive(Debug, ClapArgs)]
@@ -199,7 +199,7 @@ pub(crate) struct ReplayArgs {
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: VisualizationArgs,
 }
 
 #[derive(Debug, ClapArgs)]
@@ -220,7 +220,7 @@ pub(crate) struct PlayArgs {
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: VisualizationArgs,
 }
 
 /// The expected result of a replay.
@@ -238,7 +238,7 @@ pub(crate) struct ExploreArgs {
     #[arg(value_parser = protocol_parser())]
     pub(crate) protocol: String,
     #[command(flatten, next_help_heading = "Bounds")]
-    pub(crate) bounds: BoundArgs,
+    pub(crate) bounds: ExplorationBoundsArgs,
     /// The protocol's options, as in a scenario: '{ pre-vote = false }'
     #[arg(long, value_name = "TABLE", default_value = "{}", value_parser = table)]
     pub(crate) options: serde_json::Value,
@@ -267,12 +267,12 @@ pub(crate) struct ExploreArgs {
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
-    pub(crate) page: PageArgs,
+    pub(crate) page: HtmlReportArgs,
 }
 
 /// The bounds of an exploration. Event counts are totals over all nodes.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct BoundArgs {
+pub(crate) struct ExplorationBoundsArgs {
     /// Nodes, all of them voters
     #[arg(long, value_name = "N", default_value_t = Bounds::default().nodes)]
     pub(crate) nodes: u16,
@@ -375,7 +375,7 @@ pub(crate) struct CheckArgs {
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
-    pub(crate) page: PageArgs,
+    pub(crate) page: HtmlReportArgs,
 }
 
 /// The guarantee to check.
@@ -467,7 +467,7 @@ pub(crate) struct ShrinkArgs {
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
-    pub(crate) view: ViewArgs,
+    pub(crate) view: VisualizationArgs,
 }
 
 #[derive(Debug, ClapArgs)]

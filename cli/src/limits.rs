@@ -72,16 +72,17 @@ mod tests {
         let limits = || Limits::new(LimitArgs { timeout: None, memory: Some(1 << 20) }, 1);
         assert!(
             matches!(limits(), Err(Problem::MemoryNotCounted)),
-            "a memory limit should be refused before count_memory is called"
+            "a memory limit should be refused while memory counting is not set up"
         );
         crate::count_memory(allocator::held);
         let text = "name = \"small\"\n[[workload]]\nkind = \"kv\"\n";
         let spec = Scenario::parse("small.toml", text, &[])
             .expect("the test scenario should parse")
             .spec(Seed(7), None);
-        let spec = spec.expect("the test scenario should have a valid plan");
+        let spec = spec.expect("building a run from the test scenario should succeed");
         let run = || {
-            let mut watch = limits().expect("a memory limit should be accepted after count_memory").watch();
+            let mut watch =
+                limits().expect("a memory limit should be accepted once memory counting is set up").watch();
             testbed::run_spec_within(&spec, RunContext::default(), &mut watch)
                 .err()
                 .expect("the run should exceed 1 MiB")

@@ -93,7 +93,7 @@ pub(crate) fn within<T: Send + 'static>(
             Err(RecvTimeoutError::Timeout) => {}
         }
         if MemoryUsage::read().is_some_and(|memory| memory.now > bytes) {
-            // Keep the results that are already queued.
+            // The memory limit is exceeded. Deliver the results that are already in the channel, then give up.
             results.try_iter().for_each(done);
             return false;
         }
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn per_job_limit_applies_only_when_memory_is_low() {
+    fn jobs_get_a_memory_limit_only_when_free_memory_is_low() {
         assert_eq!(share_of(8_000, 2_000, 1_000), None);
         assert_eq!(share_of(9_500, 500, 10), Some(900));
         assert_eq!(share_of(9_500, u64::MAX, 10), None, "no limit should apply when free memory is unknown");

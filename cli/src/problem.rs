@@ -277,8 +277,8 @@ fn similar_scenario(path: &Path) -> String {
 /// The diagnostic with its line and a mark under its span.
 fn render_diagnostic(diagnostic: &Diagnostic, term: &Term) -> String {
     let location = AnnotationKind::Primary.span(diagnostic.span.clone());
-    // The renderer replaces only ASCII control characters, so replace the others here.
-    // They and `¿` are all two bytes in UTF-8, so the span's offsets stay valid.
+    // The snippet renderer escapes only ASCII control characters, so replace non-ASCII ones with `¿` here. Each of
+    // them is two bytes in UTF-8, as is `¿`, so the span's byte offsets stay valid.
     let text = diagnostic.text.replace(|c: char| c.is_control() && !c.is_ascii(), "¿");
     let source = Snippet::source(text).path(sanitize(&diagnostic.source)).annotation(location);
     let mut shown = Severity::ERROR.primary_title(sanitize(&diagnostic.message)).element(source);

@@ -70,9 +70,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_scenario_file_is_built_in_with_its_description() {
+    fn every_scenario_file_is_embedded_in_the_binary_with_a_description() {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-        // A packaged crate contains the scenarios. A checkout without symlinks has them only in the parent folder.
+        // `scenarios` is a real folder in a published crate, and a symlink in a checkout. If the checkout does not
+        // support symlinks, fall back to the repository's `../scenarios`.
         let root = ["scenarios", "../scenarios"].map(|folder| here.join(folder));
         let root =
             root.into_iter().find(|folder| folder.is_dir()).expect("the scenarios folder should exist");

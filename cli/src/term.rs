@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn styling_survives_while_input_escapes_are_replaced() {
+    fn sanitizing_keeps_own_colours_but_replaces_escape_codes_from_input() {
         let painted = StyledText { style: Some(Style::Red), text: "a\x1b[2Jb" }.to_string();
         assert_eq!(coloured(sanitize(&painted)), "\x1b[31ma\u{fffd}[2Jb\x1b[0m");
     }

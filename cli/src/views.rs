@@ -21,7 +21,7 @@ const DEFAULT_REPORT_PATH: &str = "runs/report.html";
 
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Views")]
-pub(crate) struct PageArgs {
+pub(crate) struct HtmlReportArgs {
     /// Write a self-contained HTML report
     #[arg(long, value_name = "FILE.html", value_parser = html, value_hint = ValueHint::FilePath)]
     report: Option<PathBuf>,
@@ -32,9 +32,9 @@ pub(crate) struct PageArgs {
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Views")]
-pub(crate) struct ViewArgs {
+pub(crate) struct VisualizationArgs {
     #[command(flatten)]
-    pub(crate) page: PageArgs,
+    pub(crate) page: HtmlReportArgs,
     /// Write Chrome trace events for Perfetto
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     perfetto: Option<PathBuf>,
@@ -69,7 +69,7 @@ pub(crate) fn prepare(path: &Path) -> Result<(), Problem> {
     })
 }
 
-impl PageArgs {
+impl HtmlReportArgs {
     pub(crate) fn path(&self) -> Option<&Path> {
         self.report.as_deref().or(self.open.then_some(Path::new(DEFAULT_REPORT_PATH)))
     }
@@ -103,7 +103,7 @@ impl PageArgs {
 
 type ExportFn = fn(&Timeline, &mut dyn Write) -> io::Result<()>;
 
-impl ViewArgs {
+impl VisualizationArgs {
     fn exports(&self) -> impl Iterator<Item = (&Path, ExportFn)> {
         let all: [(_, ExportFn); 3] = [
             (&self.perfetto, export::perfetto),
@@ -124,7 +124,7 @@ impl ViewArgs {
         input: &Path,
         runs: usize,
         term: &'a Term,
-    ) -> Result<ViewWriter<'a>, Problem> {
+    ) -> Result<VisualizationWriter<'a>, Problem> {
         for (path, _) in self.exports() {
             let refuse = |why: &str, help: &str| {
                 Err(Problem::Refused { what: format!("{}: {why}", path.display()), help: help.to_owned() })
@@ -141,7 +141,7 @@ impl ViewArgs {
             prepare(path)?;
         }
         self.page.prepare()?;
-        Ok(ViewWriter { args: self, runs, chapters: Vec::new(), term })
+        Ok(VisualizationWriter { args: self, runs, chapters: Vec::new(), term })
     }
 
     /// Runs a spec, and records its timeline if a view was requested.
@@ -178,14 +178,14 @@ impl ViewArgs {
 }
 
 /// Writes the exports and the report for a command's runs.
-pub(crate) struct ViewWriter<'a> {
-    args: &'a ViewArgs,
+pub(crate) struct VisualizationWriter<'a> {
+    args: &'a VisualizationArgs,
     runs: usize,
     chapters: Vec<Packed>,
     term: &'a Term,
 }
 
-impl ViewWriter<'_> {
+impl VisualizationWriter<'_> {
     /// Writes the exports of a run, and keeps its chapter for the page.
     pub(crate) fn add(&mut self, chapter: &Chapter, timeline: Timeline) -> Result<(), Problem> {
         let Self { args, term, .. } = *self;

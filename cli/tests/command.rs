@@ -221,7 +221,7 @@ fn usage_errors_exit_with_code_2_and_a_hint() {
 }
 
 #[test]
-fn multi_scenario_sweep_prints_findings_last() {
+fn sweep_of_several_scenarios_prints_its_failures_at_the_end() {
     let dir = TestDir::new("several");
     let rows = format!("{SCENARIO}[[row]]\nname = \"a\"\n[[row]]\nname = \"b\"\n");
     fs::write(dir.0.join("rows.toml"), rows).expect("the test file should be writable");
@@ -230,8 +230,10 @@ fn multi_scenario_sweep_prints_findings_last() {
     assert_eq!(ran.field("  6 ok,"), "0 violations, 0 inconclusive");
     assert!(ran.out.ends_with("\nseeds 5..7 are done\n"), "{}", ran.out);
     let ran = dir.run(&["sweep", "rows.toml", "--seeds", "5..7", "--set", IMPOSSIBLE]).exits(1);
-    let (_, end) =
-        ran.out.split_once("seeds 5..7 are done\n").expect("the output should say that the seeds are done");
+    let (_, end) = ran
+        .out
+        .split_once("seeds 5..7 are done\n")
+        .expect("the output should report that the sweep finished its seeds");
     let found: Vec<_> =
         end.lines().filter(|line| line.contains("finding") || line.contains("reproduce")).collect();
     let again = |row| format!("    reproduce: seedbed run rows.toml --row {row} --seed 5 --set {IMPOSSIBLE}");
@@ -247,7 +249,7 @@ fn multi_scenario_sweep_prints_findings_last() {
 }
 
 #[test]
-fn sweep_without_answered_operations_is_inconclusive() {
+fn sweep_is_inconclusive_if_no_client_request_was_answered() {
     let dir = TestDir::new("silence");
     let deaf = ["--set", "net.loss=1", "--set", "check.liveness.operations=0"];
     let ran = dir.run(&[&["sweep", "small.toml", "--seeds", "2"][..], &deaf].concat()).exits(3);
@@ -281,7 +283,7 @@ fn sweep_groups_failures_and_saves_replays() {
 }
 
 #[test]
-fn replay_reproduces_or_reports_divergence() {
+fn replay_reproduces_the_recorded_run_or_reports_that_it_differs() {
     let dir = TestDir::new("replay");
     dir.run(&["sweep", "small.toml", "--seeds", "5", "--set", IMPOSSIBLE]).exits(1);
     let file = &dir.only_file("runs");
@@ -347,7 +349,7 @@ fn interrupted_sweep_prints_resume_command() {
 }
 
 #[test]
-fn built_in_scenarios_need_no_files() {
+fn built_in_scenarios_run_by_name_without_a_file_on_disk() {
     let dir = TestDir::new("built-in");
     fs::remove_file(dir.0.join("small.toml")).expect("small.toml should exist");
     let short = ["--set", "budget.time=30s", "--set", IMPOSSIBLE];
@@ -375,7 +377,7 @@ fn built_in_scenarios_need_no_files() {
 }
 
 #[test]
-fn new_scenario_never_overwrites_a_file() {
+fn creating_a_scenario_never_overwrites_an_existing_file() {
     let dir = TestDir::new("new");
     dir.run(&["new", "mine.toml"]).exits(0);
     let template = dir.read("mine.toml");
@@ -410,7 +412,7 @@ fn shell_completions_and_man_pages_are_generated() {
 }
 
 #[test]
-fn list_prints_known_names_and_schema_prints_json() {
+fn list_command_prints_names_and_schema_command_prints_json() {
     let dir = TestDir::new("list");
     let all = dir.run(&["list"]).exits(0).out;
     for name in [
@@ -433,7 +435,7 @@ fn list_prints_known_names_and_schema_prints_json() {
 }
 
 #[test]
-fn compare_reports_deterministic_paired_differences() {
+fn compare_command_reports_the_same_differences_on_any_thread_count() {
     let dir = TestDir::new("compare");
     let vary = ["--vary", "cluster.engine=lsm,btree", "--vary", "disk.profile=nvme,hdd"];
     let args =
@@ -451,7 +453,7 @@ fn compare_reports_deterministic_paired_differences() {
     assert_eq!(dir.read("c.csv").lines().count(), 1 + 4 * 3);
     assert!(compared.err.contains("separates lsm hdd from lsm nvme most"), "{}", compared.err);
 
-    // A single thread must give the same result.
+    // Running the comparison on one thread must print the same output.
     let again = dir.run(&[&args[..], &["--jobs", "1"]].concat()).exits(0);
     assert_eq!(again.out, compared.out);
     let wrong = dir.run(&["compare", "small.toml", "--vary", "cluster.engine=lsm,btee"]).exits(2);
@@ -463,7 +465,7 @@ fn compare_reports_deterministic_paired_differences() {
 }
 
 #[test]
-fn run_writes_checkable_transaction_history() {
+fn run_writes_a_transaction_history_that_the_check_command_accepts() {
     let dir = TestDir::new("transactions");
     let scenario = |kind: &str| {
         let workload = format!("[[workload]]\nkind = \"{kind}\"\nkeys = 4\nrate = 80.0\n");
@@ -484,7 +486,7 @@ fn run_writes_checkable_transaction_history() {
 }
 
 #[test]
-fn unreached_planted_bug_is_reported() {
+fn output_warns_when_the_planted_bug_was_never_executed() {
     let dir = TestDir::new("unreached");
     let says = |command: &[&str], bug: &str| {
         let output =
@@ -492,7 +494,13 @@ fn unreached_planted_bug_is_reported() {
         String::from_utf8_lossy(&output.stdout).contains(&format!("execution never reached {bug}"))
     };
     for command in [&["run"][..], &["sweep", "--seeds", "0..2"]] {
-        assert!(says(command, "snapshot-lowers-term"), "a short run should not reach the snapshot bug");
-        assert!(!says(command, "vote-not-durable"), "every run should reach the election bug");
+        assert!(
+            says(command, "snapshot-lowers-term"),
+            "the output should warn that the planted snapshot bug was never executed"
+        );
+        assert!(
+            !says(command, "vote-not-durable"),
+            "the planted election bug is always executed, so the output should not warn"
+        );
     }
 }

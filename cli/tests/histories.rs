@@ -58,7 +58,7 @@ impl HistoryDir {
 }
 
 #[test]
-fn check_prints_each_verdict_and_the_totals() {
+fn check_command_prints_a_verdict_per_file_and_the_totals() {
     let dir = HistoryDir::new("check");
     let (out, err) = dir.run(&["check", "good.jsonl", "stale.log"], 1);
     assert_eq!(err, "");
@@ -81,7 +81,7 @@ fn check_prints_each_verdict_and_the_totals() {
 }
 
 #[test]
-fn exhausted_step_budget_gives_unknown_verdict() {
+fn checker_reports_unknown_when_its_search_budget_runs_out() {
     let dir = HistoryDir::new("steps");
     let events = r#"{"history":1,"model":"counter"}
 {"client":1,"type":"invoke","f":"add","value":1}
@@ -136,7 +136,8 @@ fn converted_history_keeps_its_verdict() {
     let (first, _) = dir.run(&["check", "stale.log"], 1);
     let (second, _) = dir.run(&["check", "stale.jsonl"], 1);
     let (third, _) = dir.run(&["check", "stale.edn", "--model", "cas-register"], 1);
-    // The JSONL header shifts line numbers by one.
+    // The verdicts should match except for the file name. The JSONL file also has a header line, so its line
+    // numbers are one higher.
     assert_eq!(second.replace("stale.jsonl:6", "stale.log:5").replace("jsonl", "log"), first);
     assert_eq!(third.replace("edn", "log"), first);
     let (text, _) = dir.run(&["history", "convert", "good.jsonl", "--to", "porcupine"], 0);
@@ -259,7 +260,7 @@ const FORK: &str = "{:type :invoke, :f :txn, :value [[:w 0 1]], :process 0, :tim
 ";
 
 #[test]
-fn long_fork_model_rejects_forks_but_allows_stale_snapshots() {
+fn long_fork_checker_rejects_a_long_fork_but_allows_stale_reads() {
     let dir = HistoryDir::new("long-fork");
     dir.write("fork.edn", FORK);
     let (out, _) = dir.run(&["check", "fork.edn", "--model", "long-fork"], 1);
@@ -305,7 +306,7 @@ fn anomalies_are_listed_shortest_first() {
 }
 
 #[test]
-fn invalid_transactions_and_mismatched_levels_are_rejected() {
+fn check_command_rejects_malformed_transactions_and_inapplicable_isolation_levels() {
     let dir = HistoryDir::new("no-transactions");
     dir.write("skew.edn", SKEW);
     let last = "{:type :invoke, :process 0, :f :txn, :value [[:append 3 nil]]}";
@@ -377,7 +378,7 @@ const FROM_0: &str = "\
 ";
 
 #[test]
-fn initial_flag_sets_the_initial_state() {
+fn initial_value_of_the_checked_object_can_be_set_by_a_flag() {
     let dir = HistoryDir::new("initial");
     dir.write("from-0.edn", FROM_0);
     let args = ["check", "from-0.edn", "--model", "cas-register"];
@@ -397,7 +398,7 @@ fn initial_flag_sets_the_initial_state() {
 }
 
 #[test]
-fn check_reads_stdin_and_utf16_and_explains_wrong_inputs() {
+fn check_command_reads_stdin_and_utf16_and_explains_unusable_input() {
     let dir = HistoryDir::new("anywhere");
     let input = || File::open(dir.0.join("stale.log")).expect("stale.log should open").into();
     let (out, _) = dir.run_with(input(), &["check", "-"], 1);
@@ -421,7 +422,7 @@ fn check_reads_stdin_and_utf16_and_explains_wrong_inputs() {
 }
 
 #[test]
-fn missing_or_wrong_model_suggests_matching_models() {
+fn check_command_suggests_a_model_when_none_or_a_wrong_one_is_given() {
     let dir = HistoryDir::new("workloads");
     let one = |f: &str| {
         let event = |kind: &str| format!("{{:process 0, :type :{kind}, :f :{f}, :value 1}}\n");
@@ -468,7 +469,7 @@ fn exceeding_memory_limit_gives_unknown_verdict() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn allocation_failure_exits_as_inconclusive() {
+fn failed_allocation_exits_with_the_inconclusive_exit_code() {
     let dir = HistoryDir::new("no-memory");
     dir.write("large.jsonl", &large());
     let limited = format!("ulimit -v 150000; exec '{}' check large.jsonl", env!("CARGO_BIN_EXE_seedbed"));

@@ -14,7 +14,7 @@ fn result(ran: &CommandOutput) -> [Value; 4] {
 }
 
 #[test]
-fn hunt_is_reproducible_across_thread_counts() {
+fn hunt_command_gives_the_same_result_on_any_thread_count() {
     let dir = TestDir::new("hunt-threads");
     let hunt = |more: &str| {
         dir.line(&format!("hunt abd/swarm --bug tag-not-durable --runs 3000 --json {more}")).exits(1)
@@ -30,7 +30,7 @@ fn hunt_is_reproducible_across_thread_counts() {
 }
 
 #[test]
-fn shared_hunt_matches_single_worker_result() {
+fn hunt_command_gives_the_same_result_with_one_or_several_processes() {
     let dir = TestDir::new("hunt-share");
     let (alone, shared) = (result(&dir.line(HUNT).exits(0)), format!("{HUNT} --share"));
     let start = |_| {
@@ -45,13 +45,13 @@ fn shared_hunt_matches_single_worker_result() {
     let part = format!("{}/16/16.json", dir.only_file("runs/hunts"));
     dir.write(&part, "[{");
     assert!(dir.line(&shared).exits(2).err.contains("16.json: the file is damaged"));
-    // Delete the part but keep its claim file, as if its worker had died.
-    fs::remove_file(dir.0.join(part)).expect("the part file should exist");
+    // Simulate a worker that claimed some trials and then died: delete its result file, but keep its claim file.
+    fs::remove_file(dir.0.join(part)).expect("the worker's result file should exist");
     assert_eq!(result(&dir.line(&shared).exits(0)), alone);
 }
 
 #[test]
-fn hunt_fails_on_inconclusive_runs_or_unreachable_bug() {
+fn hunt_command_fails_if_runs_are_inconclusive_or_the_planted_bug_is_unreachable() {
     let dir = TestDir::new("hunt-open");
     dir.line("hunt small.toml --runs 40").exits(0);
     assert!(
@@ -61,7 +61,7 @@ fn hunt_fails_on_inconclusive_runs_or_unreachable_bug() {
 }
 
 #[test]
-fn liveness_finding_shows_terms_and_members() {
+fn liveness_failure_shows_the_leader_term_and_cluster_members() {
     let dir = TestDir::new("hunt-liveness");
     for command in ["sweep --seeds 0..3", "hunt"] {
         let out = dir.line(&format!("{command} small.toml --set {IMPOSSIBLE}")).exits(1).out;
@@ -70,7 +70,7 @@ fn liveness_finding_shows_terms_and_members() {
 }
 
 #[test]
-fn explain_output_fits_terminal_and_ignores_thread_count() {
+fn explain_command_fits_the_terminal_and_prints_the_same_on_any_thread_count() {
     let dir = TestDir::new("explain");
     let explain =
         |jobs| dir.line(&format!("explain @replays/ack-before-fsync.json --jobs {jobs}")).exits(1).out;
@@ -81,7 +81,7 @@ fn explain_output_fits_terminal_and_ignores_thread_count() {
 }
 
 #[test]
-fn learnt_cost_budgets_pass_new_seeds_and_catch_excess_messages() {
+fn generated_cost_limits_accept_other_seeds_but_catch_excess_messages() {
     let dir = TestDir::new("budget");
     let learnt = dir.line("budget small.toml --seeds 0..20").exits(0);
     let scenario = SCENARIO.replace("[check]", &format!("[check]\ncost {}", learnt.field("cost")));

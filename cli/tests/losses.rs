@@ -25,13 +25,14 @@ fn passing_sweep_leaves_no_replay_folder() {
 }
 
 #[test]
-fn replay_is_printed_when_saving_fails() {
+fn replay_is_printed_to_stdout_when_its_file_cannot_be_saved() {
     let dir = TestDir::new("not-saved");
     dir.run(&FAILING).exits(1);
     // Put a non-empty folder at the replay's path, so that saving the replay fails.
     let file = dir.only_file("runs");
     fs::remove_file(dir.0.join(&file)).expect("the replay file should exist");
-    fs::create_dir_all(dir.0.join(&file).join("in-the-way")).expect("the blocking folder should be created");
+    fs::create_dir_all(dir.0.join(&file).join("in-the-way"))
+        .expect("creating a folder at the replay's path should succeed");
     let ran = dir.run(&FAILING).exits(1);
     assert_eq!(ran.field("  finding"), "liveness: 1 seed");
     assert!(ran.err.contains("its replay could not be saved: runs/small-5-"), "{}", ran.err);
@@ -70,7 +71,7 @@ fn replay_is_saved_for_very_long_scenario_name() {
 }
 
 #[test]
-fn replay_expect_pass_succeeds_after_fix() {
+fn saved_failing_run_can_be_replayed_to_confirm_a_fix() {
     let dir = TestDir::new("fixed");
     dir.run(&FAILING).exits(1);
     let file = &dir.only_file("runs");
@@ -88,7 +89,7 @@ fn replay_expect_pass_succeeds_after_fix() {
 }
 
 #[test]
-fn counterexample_expect_pass_succeeds_after_fix() {
+fn model_checker_counterexample_can_be_replayed_to_confirm_a_fix() {
     let dir = TestDir::new("fixed-exploration");
     let explore = ["explore", "raft", "--bug", "vote-not-durable", "--timers", "2", "--crashes", "1"];
     dir.run(&[&explore[..], &["--out", "found.json"]].concat()).exits(1);
@@ -100,7 +101,7 @@ fn counterexample_expect_pass_succeeds_after_fix() {
 }
 
 #[test]
-fn unreachable_planted_bug_is_rejected() {
+fn planting_a_bug_in_code_that_the_scenario_never_runs_is_rejected() {
     let dir = TestDir::new("in-vain");
     let stderr = |args: &[&str]| dir.run(args).exits(2).err;
     let bug = ["--bug", "lower-epoch-accepted"];
@@ -110,7 +111,7 @@ fn unreachable_planted_bug_is_rejected() {
         let stderr = stderr(&[command, &bug].concat());
         assert!(stderr.contains("--bug lower-epoch-accepted lives in zab, and "), "{stderr}");
     }
-    // The bug is accepted if at least one of the compared protocols can reach it.
+    // `compare` accepts `--bug` if the planted bug is in at least one of the compared protocols.
     let vary = ["compare", "small.toml", "--vary", "cluster.protocol=raft,zab", "--seeds", "0..1"];
     dir.run(&[&vary[..], &bug].concat()).exits(0);
 }
@@ -129,7 +130,7 @@ fn failed_stdout_write_fails_the_command() {
 
 #[cfg(unix)]
 #[test]
-fn sweep_reports_findings_after_double_sigterm() {
+fn sweep_still_reports_its_failures_after_two_sigterms() {
     use std::io::{BufRead, BufReader};
 
     let dir = TestDir::new("terminated");
@@ -161,7 +162,7 @@ fn sweep_reports_findings_after_double_sigterm() {
 }
 
 #[test]
-fn run_over_resource_limit_is_unfinished_and_resumable() {
+fn run_that_exceeds_a_resource_limit_is_reported_unfinished_and_can_be_retried() {
     let dir = TestDir::new("not-finished");
     let run = dir.run(&["run", "small.toml", "--memory", "1MiB"]).exits(3);
     assert!(run.out.starts_with("not finished: the run took more than 1 MiB of memory; "), "{}", run.out);
@@ -176,5 +177,8 @@ fn run_over_resource_limit_is_unfinished_and_resumable() {
     assert_eq!(go_on, "  seedbed sweep small.toml --seeds 5..8 --timeout 1us --jobs 2 --out runs\n");
     let json = dir.run(&[&sweep[..], &["--json"]].concat()).exits(3).json();
     assert_eq!(json["scenarios"][0]["not_finished"][0]["seed"], 5);
-    assert_eq!(json["scenarios"][0]["tally"]["runs"], 0, "unfinished runs should not count in the tally");
+    assert_eq!(
+        json["scenarios"][0]["tally"]["runs"], 0,
+        "unfinished runs should not count in the sweep's totals"
+    );
 }

@@ -36,7 +36,7 @@ fn crate_name_replaces_the_template_name() {
 }
 
 #[test]
-fn unknown_program_error_points_to_the_crate_binary() {
+fn unknown_program_error_suggests_running_the_binary_of_the_users_crate() {
     let dir = TestDir::new("elsewhere");
     dir.run(&["new", "mine", "--program"]).exits(0);
     let refused = dir.run(&["run", "mine/scenario.toml"]).exits(2).err;
@@ -47,7 +47,7 @@ fn unknown_program_error_points_to_the_crate_binary() {
 }
 
 #[test]
-fn existing_folders_and_invalid_arguments_are_refused() {
+fn new_command_refuses_existing_folders_and_invalid_arguments() {
     let dir = TestDir::new("refused");
     fs::create_dir(dir.0.join("mine")).expect("creating a folder should succeed");
     let refused = |args: &[&str]| dir.run(&[&["new"], args].concat()).exits(2).err;
@@ -73,7 +73,7 @@ fn existing_folders_and_invalid_arguments_are_refused() {
 }
 
 #[test]
-fn seedbed_flag_sets_the_dependency_source() {
+fn source_of_the_generated_seedbed_dependency_can_be_set_by_a_flag() {
     let dir = TestDir::new("sources");
     let manifest = |name: &str, source: &str| {
         dir.run(&["new", name, "--program", "--seedbed", source]).exits(0);

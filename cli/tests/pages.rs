@@ -19,7 +19,7 @@ fn open(browser: &mut Browser, dir: &TestDir, line: &str, code: i32) {
 }
 
 #[test]
-fn report_opens_at_failure_and_supports_stepping_and_highlighting() {
+fn html_report_opens_at_the_failure_and_can_step_through_and_highlight_events() {
     let Some(mut browser) = Browser::start() else { return };
     let dir = TestDir::new("page-steps");
     open(&mut browser, &dir, "replay @replays/read-without-quorum.json", 1);
@@ -50,7 +50,8 @@ fn report_opens_at_failure_and_supports_stepping_and_highlighting() {
     browser.mouse("mousePressed", &middle);
     browser.mouse("mouseReleased", &middle);
     browser.shows("#status", "Its causal past has");
-    // The stale answer's causal past includes n2 and n3 only before the partition, and excludes c1's write.
+    // The click selected the stale read's response. For each node and client, find its latest event that happened
+    // before that response. For n2 and n3, that event precedes the partition. The writer c1 has no such event.
     let known = browser.eval("[...player.past].map((event) => event < 0 ? 'never' : player.run.at[event] < 545e6 ? 'before' : 'after')");
     assert_eq!(known, json!(["after", "before", "before", "never", "never", "after"]));
     let highlighted = browser.eval(PIXELS);
@@ -143,7 +144,8 @@ fn user_text_is_escaped_in_html_report() {
         browser.shows(part, MARKUP);
         assert_eq!(browser.eval("document.images.length"), 0);
     }
-    // Inject the markup directly: the content security policy must block it, and the test must see the error.
+    // Bypass the escaping and insert the markup into the page. The content security policy must block it, and the
+    // browser must report the violation.
     let refused = browser.eval(&format!(
         "new Promise((done) => {{
             const refused = new Set();
@@ -171,7 +173,7 @@ fn oversized_report_keeps_only_events_near_the_failure() {
 }
 
 #[test]
-fn explain_report_shows_failure_curve_and_jumps() {
+fn html_report_of_explain_command_plots_failure_probability_and_names_the_cause() {
     let Some(mut browser) = Browser::start() else { return };
     open(&mut browser, &TestDir::new("page-explain"), "explain @replays/ack-before-fsync.json", 1);
     browser.shows("main", "chance of failure, %");

@@ -45,7 +45,7 @@ pub(crate) fn results(sweep: &Value) -> Value {
 }
 
 #[test]
-fn sweep_writes_junit_annotations_and_replays() {
+fn sweep_writes_a_junit_report_ci_annotations_and_replay_files() {
     let place = repository("pipeline");
     let mut command = place.command(&["sweep"]);
     command.env("GITHUB_ACTIONS", "true").env("GITHUB_WORKSPACE", place.0.join(".."));
@@ -73,12 +73,12 @@ fn sweep_writes_junit_annotations_and_replays() {
         .field("::error file=pipeline/scenarios/flaky.toml,line=6,");
     assert!(
         place.read("junit.xml").contains("refused or killed"),
-        "a refused sweep should overwrite the earlier report"
+        "a sweep that fails to start should still overwrite the previous report"
     );
 }
 
 #[test]
-fn resume_skips_only_runs_with_unchanged_inputs() {
+fn resumed_sweep_skips_only_runs_whose_inputs_are_unchanged() {
     let place = repository("known");
     let known = |flags: &str| {
         let sweep = |more| place.line(&format!("sweep --json --tag quick {flags} {more}")).json();
@@ -100,11 +100,11 @@ fn resume_skips_only_runs_with_unchanged_inputs() {
         assert_eq!(known(flags), runs, "{flags}");
     }
     place.write("scenarios/flaky.toml", FLAKY.replace("1s", "2s"));
-    assert_eq!(known("--seeds 0..4"), 4, "only the unchanged scenario should have known runs");
+    assert_eq!(known("--seeds 0..4"), 4, "--resume should reuse only the results of the unchanged scenario");
 }
 
 #[test]
-fn resume_reruns_torn_record_and_restores_deleted_replay() {
+fn resumed_sweep_recovers_from_a_torn_result_file_and_a_deleted_replay() {
     let place = TestDir::new("torn-row");
     let sweep =
         || place.line(&format!("sweep small.toml --seeds 0..3 --resume --json --set {IMPOSSIBLE}")).json();
@@ -122,7 +122,7 @@ fn resume_reruns_torn_record_and_restores_deleted_replay() {
 }
 
 #[test]
-fn tally_of_run_records_equals_tally_of_reports() {
+fn sweep_totals_equal_the_sum_of_the_individual_run_reports() {
     let place = TestDir::new("rows-and-reports");
     for text in [FLAKY, "name = 't'\nbudget.time = '1s'\n[transactions]\n[[workload]]\nkind = 'bank'\n"] {
         let (scenario, mut tally) = (
@@ -171,7 +171,7 @@ fn filters_select_scenarios_and_reject_typos() {
 }
 
 #[test]
-fn settings_errors_show_line_and_remedy() {
+fn error_in_the_settings_file_shows_its_line_and_a_hint() {
     let place = TestDir::new("bad-settings");
     for (line, remedy) in [
         ("max_failures = 1", "`max-failures`"),
@@ -188,7 +188,7 @@ fn settings_errors_show_line_and_remedy() {
 }
 
 #[test]
-fn sweep_summary_and_help_limit_their_length() {
+fn sweep_summary_and_help_text_stay_short() {
     let place = TestDir::new("screen");
     let rows: String = (0..28).map(|row| format!("[[row]]\nname = 'r{row}'\n")).collect();
     place.write("rows.toml", format!("check.sometimes = ['crash']\n{FLAKY}{rows}"));
@@ -222,7 +222,7 @@ fn escape_codes_in_names_never_reach_the_terminal() {
 }
 
 #[test]
-fn compare_parses_quoted_commas_and_escapes_csv_formulas() {
+fn compare_command_accepts_quoted_commas_and_escapes_formulas_in_csv_output() {
     let place = TestDir::new("cells");
     let vary = ["--vary", r#"about==1,+a,-a,@a,"x,\"y""#, "--vary", "net.loss={ min = 0, max = 0.01 }"];
     let ran = place

@@ -53,10 +53,10 @@ fn lines_in(place: &TestDir, folder: &str) -> usize {
 }
 
 #[test]
-fn merged_shards_equal_a_single_machine_sweep() {
+fn merging_all_shards_gives_the_same_result_as_an_unsharded_sweep() {
     let place = planned("shards");
     let alone = place.line(&format!("sweep {WORK} --json")).exits(1).json();
-    // Break the scenario file: shards must use the copy in the plan.
+    // Corrupt the scenario file, to show that the shards read the copy that `sweep plan` saved.
     place.write("flaky.toml", "broken");
     shard(&place, 1);
     assert_eq!(place.line("sweep missing r").exits(0).out, "0,2-4\n");
@@ -97,12 +97,12 @@ fn damaged_shard_is_reported_and_run_again() {
 }
 
 #[test]
-fn shard_digest_conflict_fails_the_merge() {
+fn merge_fails_if_two_runs_of_one_shard_have_different_digests() {
     let place = planned("conflict");
     (0..5).for_each(|index| drop(shard(&place, index)));
     place.line("sweep shard r --index 3 --again").exits(0);
     let mut file = place.read("r/rows/3.jsonl");
-    let digest = file.rfind("digest\":\"").expect("the trailer should have a digest") + 9;
+    let digest = file.rfind("digest\":\"").expect("the shard's result file should end with a digest") + 9;
     file.replace_range(digest..digest + 32, &"0".repeat(32));
     place.write("r/rows/3.jsonl", file);
     place.line("sweep shard r --index 3 --again").exits(4);
@@ -110,7 +110,7 @@ fn shard_digest_conflict_fails_the_merge() {
 }
 
 #[test]
-fn mismatched_plans_and_programs_are_rejected() {
+fn sharded_sweep_rejects_invalid_plans_and_a_binary_from_another_build() {
     let place = planned("foreign");
     place.line(&format!("sweep plan {WORK} --shard-seeds 3 --out r")).exits(0);
     place.write("edited/plan.json", place.read("r/plan.json").replace("@salt", "@pepper"));
@@ -137,7 +137,7 @@ fn shell(place: &TestDir, script: &str) -> CommandOutput {
 }
 
 #[test]
-fn submit_schedules_the_missing_shards() {
+fn submit_command_schedules_only_unfinished_shards() {
     let place = TestDir::new("it's submitted");
     place.line("sweep plan small.toml --seeds 0..1003 --shard-seeds 1 --out r").exits(0);
     shard(&place, 1001);
@@ -168,7 +168,7 @@ fn submit_schedules_the_missing_shards() {
 }
 
 #[test]
-fn killed_shard_publishes_no_file() {
+fn killed_shard_process_leaves_no_result_file() {
     let place = TestDir::new("killed-shard");
     place.line("sweep plan small.toml --seeds 0..200 --out r").exits(0);
     for (signal, code) in [("-TERM", Some(75)), ("-KILL", None)] {
@@ -186,7 +186,7 @@ fn sweep_resumed_twenty_times_equals_uninterrupted_sweep() {
     let place = TestDir::new("twenty");
     place.write("flaky.toml", FLAKY);
     for round in 0..20_u8 {
-        // The seed range is open, so the sweep cannot finish before the signal arrives.
+        // The seed range has no end, so the sweep cannot finish before the signal arrives.
         let mut child = start(&place, "sweep flaky.toml small.toml --seeds 0.. --jobs 2 --resume");
         let (signal, code) =
             [("-INT", Some(75)), ("-TERM", Some(75)), ("-KILL", None)][usize::from(round % 3)];

@@ -33,7 +33,8 @@ async fn fill<E: Engine<Fs = StdFs>>(folder: &Path, options: &E::Options) {
     for i in 0..200u32 {
         let mut batch = Batch::default();
         batch.put(format!("key{i:03}"), vec![i as u8; 50]);
-        // Sync regularly, so that later records confirm earlier ones. Otherwise damage looks like a torn tail.
+        // Sync regularly. Corruption in a record is detectable only if a later record shows that it was synced.
+        // Otherwise the corruption looks like a torn tail.
         let durability = if i % 20 == 0 { Durability::Synced } else { Durability::Lazy };
         store.write(batch, durability).await.expect("the write should succeed");
     }
@@ -97,14 +98,14 @@ fn assert_readable_and_damage_detected(folder: &Path, kind: &str) {
 }
 
 #[test]
-fn verify_and_dump_detect_damage_in_an_lsm() {
+fn storage_commands_detect_corruption_in_an_lsm_tree() {
     let folder = folder("lsm");
     ready(fill::<Lsm<StdFs>>(&folder, &LsmOptions { memtable_bytes: 4096, ..LsmOptions::default() }));
     assert_readable_and_damage_detected(&folder, "LSM");
 }
 
 #[test]
-fn verify_and_dump_detect_damage_in_a_btree() {
+fn storage_commands_detect_corruption_in_a_btree() {
     for mode in [Mode::Wal, Mode::Rollback] {
         let folder = folder(&format!("btree-{mode:?}"));
         ready(fill::<BTree<StdFs>>(&folder, &BTreeOptions { mode, ..BTreeOptions::default() }));
@@ -113,7 +114,7 @@ fn verify_and_dump_detect_damage_in_a_btree() {
 }
 
 #[test]
-fn verify_and_dump_detect_damage_in_a_journal() {
+fn storage_commands_detect_corruption_in_a_journal() {
     let folder = folder("journal");
     ready(async {
         let options = JournalOptions { segment_bytes: 2048, ..JournalOptions::default() };
@@ -128,7 +129,7 @@ fn verify_and_dump_detect_damage_in_a_journal() {
 
 /// Damage at the end of a log looks like an unfinished flush, so the verdict is inconclusive.
 #[test]
-fn verify_is_inconclusive_for_a_torn_tail() {
+fn verifying_a_log_with_a_torn_tail_is_inconclusive() {
     async fn write<E: Engine<Fs = StdFs>>(folder: &Path, options: E::Options) {
         let store = E::open(&StdFs::new(folder), "store", &options).await.expect("the store should open");
         for i in 0..5u8 {
@@ -175,7 +176,7 @@ fn verify_is_inconclusive_for_a_torn_tail() {
 }
 
 #[test]
-fn verify_and_dump_detect_damage_in_a_log_store() {
+fn storage_commands_detect_corruption_in_a_log_structured_store() {
     let folder = folder("log");
     ready(fill::<LogStore<StdFs>>(
         &folder,
@@ -186,7 +187,7 @@ fn verify_and_dump_detect_damage_in_a_log_store() {
 
 /// Inspecting an open store does not disturb its writer, and names the process that has it open.
 #[test]
-fn inspecting_an_open_store_names_its_process() {
+fn inspecting_a_locked_store_reports_the_process_that_holds_it() {
     let folder = folder("open");
     let path = folder.display().to_string();
     let here = format!("open in process {}", std::process::id());
@@ -207,7 +208,8 @@ fn inspecting_an_open_store_names_its_process() {
         assert_eq!(code, 0, "{text}");
         assert!(text.contains(&format!("write-ahead log of an LSM, {here}\n")), "{text}");
 
-        // In an open store, a bad file may be a write in progress, so the verdict is inconclusive.
+        // While a process has the store open, a truncated file may be a write in progress. So the verdict is
+        // inconclusive.
         let half = log.with_file_name("0000000099.wal");
         fs::write(&half, &fs::read(&log).expect("the store's file should be readable")[..20])
             .expect("the test folder should be writable");
@@ -222,7 +224,7 @@ fn inspecting_an_open_store_names_its_process() {
 
 /// Versions without locking leave no lock file, and `verify` must not create one.
 #[test]
-fn verify_does_not_create_a_lock_file() {
+fn verifying_a_store_does_not_create_a_lock_file() {
     let folder = folder("older");
     ready(fill::<BTree<StdFs>>(&folder, &BTreeOptions::default()));
     let is_lock = |file: &PathBuf| file.ends_with("0000000000.wal.new");
@@ -234,7 +236,7 @@ fn verify_does_not_create_a_lock_file() {
 }
 
 #[test]
-fn verify_rejects_a_folder_without_a_store() {
+fn verifying_a_folder_without_a_store_is_an_error() {
     let folder = folder("none");
     let (code, text) = seedbed(&["storage", "verify", &folder.display().to_string()]);
     assert_eq!(code, 2, "{text}");

@@ -11,7 +11,7 @@ pub(crate) const EXPLORE: &str =
     "explore raft --writes 0 --epochs 1 --bug vote-not-durable --options {pre-vote=false} -o found.json";
 
 #[test]
-fn play_describes_replays_scripts_and_counterexamples_alike() {
+fn play_command_explains_a_bug_the_same_way_for_every_input_format() {
     let dir = TestDir::new("play");
     dir.line(EXPLORE).exits(1);
     for file in
@@ -32,7 +32,7 @@ fn play_describes_replays_scripts_and_counterexamples_alike() {
 }
 
 #[test]
-fn play_runs_scripts_with_and_without_planted_bug() {
+fn play_command_runs_a_script_with_and_without_a_planted_bug() {
     let dir = TestDir::new("play-bug");
     let script = "play @protocols/testscripts/raft/vote_survives_restart";
     assert!(!dir.line(script).exits(0).out.contains("bends"));
@@ -53,7 +53,7 @@ fn play_runs_scripts_with_and_without_planted_bug() {
 }
 
 #[test]
-fn invalid_scripts_and_view_flags_are_rejected() {
+fn invalid_scripts_and_invalid_output_flags_are_rejected() {
     let dir = TestDir::new("views-refused");
     let refuses = |line: &str, why: &str| {
         let CommandOutput { out, err, .. } = dir.line(line).exits(2);
@@ -81,7 +81,7 @@ fn invalid_scripts_and_view_flags_are_rejected() {
 }
 
 #[test]
-fn logging_adds_filtered_lines_without_changing_digest() {
+fn enabling_logging_prints_matching_lines_and_does_not_change_the_run() {
     let dir = TestDir::new("log");
     let plain = dir.line("run small.toml --trace plain").exits(0);
     let logged = dir.line("run small.toml --trace logged --log debug").exits(0);
@@ -97,7 +97,7 @@ fn logging_adds_filtered_lines_without_changing_digest() {
 }
 
 #[test]
-fn exports_are_well_formed_and_match_the_report() {
+fn exported_traces_are_well_formed_and_agree_with_the_run_report() {
     let dir = TestDir::new("exports");
     let line = "run small.toml --set net.loss=0.05 --perfetto trace.json --shiviz shiviz.log --measures measures.csv --json";
     let report = dir.line(line).exits(0).json()["report"].take();
@@ -122,7 +122,9 @@ fn exports_are_well_formed_and_match_the_report() {
     let log = dir.read("shiviz.log");
     let mut clocks: BTreeMap<&str, Vec<BTreeMap<&str, usize>>> = BTreeMap::new();
     for [event, stamp] in Vec::from_iter(log.lines()).as_chunks().0 {
-        let (host, clock) = stamp.split_once(' ').expect("a ShiViz stamp should be a host and a clock");
+        let (host, clock) = stamp
+            .split_once(' ')
+            .expect("a ShiViz timestamp line should hold a host name and a vector clock");
         let clock: BTreeMap<&str, usize> =
             serde_json::from_str(clock).expect("the vector clock should be JSON");
         let mut expected = clocks.get(host).and_then(|own| own.last()).cloned().unwrap_or_default();

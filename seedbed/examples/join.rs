@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 /// A key and a value.
 type Row = (u8, String);
 /// Two values with one key.
-type Pair = (u8, String, String);
+type JoinedRow = (u8, String, String);
 
 #[derive(Clone, Serialize, Deserialize)]
 struct Tables {
@@ -88,19 +88,19 @@ async fn ask_all<A: DeserializeOwned + 'static>(node: &Node, request: impl Fn(u1
 }
 
 #[derive(Clone)]
-struct Machine {
+struct JoinServer {
     node: Node,
     /// The received rows, by join id and sender.
     parts: Rc<RefCell<BTreeMap<(u64, u16), Tables>>>,
     hasty: bool,
 }
 
-impl Machine {
+impl JoinServer {
     async fn serve(self) -> io::Result<()> {
         let listener = TcpListener::bind("0.0.0.0:80").await?;
         loop {
             let (stream, _) = listener.accept().await?;
-            // An I/O error can be ignored, because the sender retries.
+            // Detach the task and ignore its I/O errors, because the sender retries a failed request.
             drop(spawn(self.clone().serve_connection(stream)));
         }
     }
@@ -141,14 +141,14 @@ impl Machine {
         }
     }
 
-    async fn join(&self, tables: &Tables) -> Option<Vec<Pair>> {
+    async fn join(&self, tables: &Tables) -> Option<Vec<JoinedRow>> {
         let (join, machines) = (self.node.random(), usize::from(self.node.nodes()));
         let share = |machine: u16| {
             Request::Share(join, tables.only(|index, _| index % machines + 1 == usize::from(machine)))
         };
         ask_all::<()>(&self.node, share).await;
-        let found: Vec<Option<Vec<Pair>>> = ask_all(&self.node, |_| Request::Pairs(join)).await;
-        let mut pairs: Vec<Pair> =
+        let found: Vec<Option<Vec<JoinedRow>>> = ask_all(&self.node, |_| Request::Pairs(join)).await;
+        let mut pairs: Vec<JoinedRow> =
             found.into_iter().collect::<Option<Vec<_>>>()?.into_iter().flatten().collect();
         pairs.sort_unstable();
         Some(pairs)
@@ -156,7 +156,7 @@ impl Machine {
 }
 
 /// Joins the rows that one machine received: indexes the left rows by key, then probes with each right row.
-fn pairs(parts: &[Tables]) -> Vec<Pair> {
+fn pairs(parts: &[Tables]) -> Vec<JoinedRow> {
     let mut by_key: BTreeMap<u8, Vec<&String>> = BTreeMap::new();
     parts
         .iter()
@@ -185,9 +185,10 @@ impl Spec for JoinModel {
             .expect("a join operation should hold two tables as JSON");
         let all = left.iter().flat_map(|left| right.iter().map(move |right| (left, right)));
         let equal = all.filter(|((one, _), (other, _))| one == other);
-        let mut right: Vec<Pair> = equal.map(|((key, l), (_, r))| (*key, l.clone(), r.clone())).collect();
+        let mut right: Vec<JoinedRow> =
+            equal.map(|((key, l), (_, r))| (*key, l.clone(), r.clone())).collect();
         right.sort_unstable();
-        serde_json::from_str::<Vec<Pair>>(answer).is_ok_and(|answer| answer == right).then_some(Self)
+        serde_json::from_str::<Vec<JoinedRow>>(answer).is_ok_and(|answer| answer == right).then_some(Self)
     }
 
     fn keys(_: &String) -> Keys<&Whole> {
@@ -212,7 +213,7 @@ async fn client(client: Client<JoinModel>) {
 
 /// Registers the servers and clients. With `hasty`, a machine ignores lost rows.
 pub(crate) fn run(bed: &mut Testbed, hasty: bool) {
-    bed.servers(move |node| Machine { node, parts: Rc::default(), hasty }.serve());
+    bed.servers(move |node| JoinServer { node, parts: Rc::default(), hasty }.serve());
     bed.clients(JoinModel, client);
 }
 

@@ -35,7 +35,7 @@ const PARTS: usize = 3;
 /// How long a request waits for its answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(200);
 
-type Counts = BTreeMap<String, u64>;
+type WordCounts = BTreeMap<String, u64>;
 
 #[derive(Serialize, Deserialize)]
 enum Request {
@@ -56,7 +56,7 @@ enum JobUpdate {
     /// This worker has lost the files of this text, or does not answer.
     Lost(usize, u16),
     /// This part is added up.
-    Reduced(usize, Counts),
+    Reduced(usize, WordCounts),
 }
 
 /// A task of a job, by the number of its text or part.
@@ -113,7 +113,7 @@ struct Job {
     texts: Vec<String>,
     /// Which worker has the files of each text.
     mapped: Vec<Option<u16>>,
-    reduced: [Option<Counts>; PARTS],
+    reduced: [Option<WordCounts>; PARTS],
 }
 
 impl Job {
@@ -143,8 +143,8 @@ impl Job {
         }
     }
 
-    fn output(&self) -> Option<Counts> {
-        let parts: Option<Vec<Counts>> = self.reduced.iter().cloned().collect();
+    fn output(&self) -> Option<WordCounts> {
+        let parts: Option<Vec<WordCounts>> = self.reduced.iter().cloned().collect();
         parts.map(|parts| parts.into_iter().flatten().collect())
     }
 }
@@ -182,8 +182,8 @@ async fn coordinator() -> io::Result<()> {
     .await
 }
 
-fn count(text: &str) -> Counts {
-    let mut counts = Counts::new();
+fn count(text: &str) -> WordCounts {
+    let mut counts = WordCounts::new();
     text.split_whitespace().for_each(|word| *counts.entry(word.to_owned()).or_default() += 1);
     counts
 }
@@ -198,7 +198,7 @@ async fn store(file: &str, counts: impl Iterator<Item = (&String, &u64)>) -> io:
     Ok(())
 }
 
-async fn load(file: &str, hasty: bool) -> Option<Counts> {
+async fn load(file: &str, hasty: bool) -> Option<WordCounts> {
     let content = fs::read(file).await.ok()?;
     let text = if hasty { str::from_utf8(&content).ok()? } else { unseal(&content)? };
     let pairs = text.lines().filter_map(|line| line.split_once(' '));
@@ -214,7 +214,7 @@ async fn worker(node: Node, hasty: bool) -> io::Result<()> {
     loop {
         let stalls = rng.random_bool(0.02);
         sleep(Duration::from_millis(if stalls { 500 } else { rng.random_range(1..10) })).await;
-        // A failed task stays open, so the coordinator assigns it again.
+        // Ignore an error: the coordinator hands out a task again until some worker completes it.
         let _ = work(node.number()).await;
     }
 }
@@ -233,14 +233,14 @@ async fn work(worker: u16) -> io::Result<()> {
         }
         TaskInput::Reduce(workers) => reduce(&job, number, workers).await,
     };
-    ask::<Option<Counts>>(1, &Request::Tell(job, update)).await.map(drop)
+    ask::<Option<WordCounts>>(1, &Request::Tell(job, update)).await.map(drop)
 }
 
 async fn reduce(job: &str, part: usize, workers: Vec<u16>) -> JobUpdate {
-    let mut counts = Counts::new();
+    let mut counts = WordCounts::new();
     for (text, worker) in workers.into_iter().enumerate() {
         let file = Request::Fetch(format!("{job}-{text}-{part}"));
-        let Ok(Some(found)) = ask::<Option<Counts>>(worker, &file).await else {
+        let Ok(Some(found)) = ask::<Option<WordCounts>>(worker, &file).await else {
             return JobUpdate::Lost(text, worker);
         };
         found.into_iter().for_each(|(word, count)| *counts.entry(word).or_default() += count);
@@ -276,7 +276,7 @@ async fn client(client: Client<WordCountModel>) {
         let request = Request::Tell(format!("{}-{number}", *client), JobUpdate::Texts(texts.clone()));
         let output = async {
             loop {
-                if let Ok(Some(counts)) = ask::<Option<Counts>>(1, &request).await {
+                if let Ok(Some(counts)) = ask::<Option<WordCounts>>(1, &request).await {
                     return Ok(format!("{counts:?}"));
                 }
                 sleep(Duration::from_millis(20)).await;

@@ -38,14 +38,14 @@ async fn read_block(file: &mut File, size: usize) -> io::Result<Vec<u8>> {
 }
 
 /// Reads a run word by word.
-struct RunReader {
+struct SortedRunReader {
     file: File,
     /// The current block, of which `taken` bytes are consumed.
     block: Vec<u8>,
     taken: usize,
 }
 
-impl RunReader {
+impl SortedRunReader {
     async fn open(name: &str) -> io::Result<Self> {
         let mut file = File::open(name).await?;
         Ok(Self { block: read_block(&mut file, BLOCK).await?, file, taken: 0 })
@@ -109,7 +109,7 @@ impl Sorter {
     async fn merge(&self, sources: impl Iterator<Item = String>, name: &str) -> io::Result<()> {
         let mut runs = Vec::new();
         for source in sources {
-            runs.push(RunReader::open(&source).await?);
+            runs.push(SortedRunReader::open(&source).await?);
         }
         let mut new = File::create("new").await?;
         let mut block = Vec::with_capacity(BLOCK);
@@ -179,7 +179,8 @@ async fn request(job: &str, text: &str) -> io::Result<String> {
     stream.write_all(format!("{job:8}{:8}{text}", text.len()).as_bytes()).await?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await?;
-    // A disk error makes the server disconnect mid-answer, so check the length.
+    // After a disk error, the server disconnects in the middle of its answer. Detect that by comparing the answer's
+    // length with the size in its header.
     let (size, sorted) = answer.split_at_checked(RECORD).ok_or(io::ErrorKind::UnexpectedEof)?;
     let is_whole = size.trim().parse() == Ok(sorted.len());
     if is_whole { Ok(sorted.to_owned()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }

@@ -241,4 +241,4 @@ pub use cli;
 /// Compiles the code of the manual.
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/programs.md")]
-struct Manual;
+struct ManualDoctests;

@@ -150,7 +150,8 @@ impl Trial {
         let workload = if protocol.transacts() == Some(true) { "list-append" } else { "kv" };
         let fields = self.workload.drain(..).map(|field| format!("workload.{workload}-1.{field}"));
         self.set.splice(0..0, fields);
-        // Register the protocol under the test's name, because other tests may register the same protocol.
+        // Parallel tests share one registry and may use the same protocol. Register it under this test's name to
+        // avoid a clash.
         protocol.named.name = self.name;
         registry::enlist(protocol);
         if let Some(path) = std::env::var_os(REPLAY) {
@@ -201,7 +202,7 @@ impl Trial {
         }
         let work = Work::new(vec![scenario.clone()], Seeds::range(self.seeds.start, self.seeds.end));
         let mut sweep = Sweep::new(&work);
-        let failure = sweep.run_until_failure(&CoreThreads).unwrap_or_else(|error| panic!("{error}"));
+        let failure = sweep.run_until_failure(&ThreadPerCorePool).unwrap_or_else(|error| panic!("{error}"));
         let Some(record) = failure else { return sweep.total() };
         let seed = record.seed();
         if let Some(difference) = sweep.difference() {
@@ -209,16 +210,16 @@ impl Trial {
                 "seed {seed} ran differently the second time: the test is not deterministic\n{difference}"
             );
         }
-        let finding = record.finding().expect("a deterministic failure should have a finding");
+        let finding = record.finding().expect("the report of a failed run should describe its violation");
         panic!("{}", self.failure_message(scenario, seed, finding));
     }
 
     /// Shrinks and saves a failure, and returns the test's failure message.
     fn failure_message(&self, scenario: &Scenario, seed: Seed, finding: &Finding) -> String {
         let source = scenario.source().clone();
-        let spec = scenario.spec(seed, None).expect("a seed that has run should have a valid plan");
+        let spec = scenario.spec(seed, None).expect("rebuilding the run of the failed seed should succeed");
         let shrunk = (!self.shrink_for.is_zero()).then(|| {
-            shrink_spec(&spec, Effort::default(), &CoreThreads, until(self.shrink_for))
+            shrink_spec(&spec, Effort::default(), &ThreadPerCorePool, until(self.shrink_for))
                 .expect("the failing seed should fail again when it is shrunk")
         });
         let mut text = format!("seed {seed} fails\n{}", reason(finding));
@@ -334,9 +335,9 @@ fn folder() -> PathBuf {
 }
 
 /// As many threads as there are cores.
-struct CoreThreads;
+struct ThreadPerCorePool;
 
-impl Workers for CoreThreads {
+impl Workers for ThreadPerCorePool {
     fn until(&self, jobs: usize, job: &(dyn Fn(usize) -> bool + Sync)) {
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get).min(jobs);
         let shared = Shared::default();

@@ -48,7 +48,7 @@ async fn answer(mut connection: TcpStream, value: SharedValue) -> io::Result<()>
     } else {
         ask(1, &question).await?
     };
-    // The prefix distinguishes an empty value from a closed connection.
+    // Start the answer with `=`, so that the client can distinguish an empty value from a closed connection.
     connection.write_all(b"=").await?;
     connection.write_all(&answer).await?;
     connection.shutdown().await
@@ -159,7 +159,7 @@ fn panic_in_a_tokio_task_fails_the_test() {
 }
 
 #[test]
-fn spawn_blocking_fails_the_test() {
+fn calling_spawn_blocking_fails_the_simulated_test() {
     let why = failure_message("on_tokio::leaves", |bed| {
         bed.on_tokio();
         bed.servers(async |_| tokio::task::spawn_blocking(|| ()).await);

@@ -36,7 +36,7 @@ async fn server(_: Node) -> io::Result<()> {
 }
 
 async fn request(node: Node, op: Op) -> Result<Ret, Failure> {
-    assert!(!chance("a point of a client"), "a chance point should never fire in a client");
+    assert!(!chance("a point of a client"), "`chance` should always return false in a client");
     one_value::request(node, op).await
 }
 
@@ -69,7 +69,10 @@ fn as_fired(plan: &Plan, fired: &[Fired]) -> Plan {
         id,
         name: fired.name.clone(),
         trigger: Trigger::At(fired.at),
-        action: fired.action.clone().expect("a fired point should have an action"),
+        action: fired
+            .action
+            .clone()
+            .expect("a fault injection point that fired should record a fault that replays it"),
     });
     Plan { faults: again.collect(), ..plan.clone() }
 }
@@ -80,38 +83,47 @@ fn without_visits(fired: &[Fired]) -> Vec<Fired> {
 }
 
 #[test]
-fn chance_never_fires_outside_a_simulation() {
+fn fault_injection_points_never_fire_outside_a_simulation() {
     assert!((0..1000).all(|_| !chance("outside")));
 }
 
 #[test]
-fn each_seed_activates_a_quarter_of_the_points() {
+fn each_seed_enables_about_a_quarter_of_the_fault_injection_points() {
     let scenario = scenario("some_points", SWARM);
     let mut seeds_with = 0;
     for seed in 0..100 {
-        let plan = scenario.plan(Seed(seed), None).expect("the scenario should yield a plan");
+        let plan =
+            scenario.plan(Seed(seed), None).expect("building a run plan from the scenario should succeed");
         let fired = report(&plan).fired;
         assert!(fired.iter().all(|fired| fired.what.starts_with("fires in ")), "{fired:?}");
         seeds_with += usize::from(fired.iter().any(|fired| fired.name == "harmless"));
         let mut points: Vec<&str> = fired.iter().map(|fired| fired.name.as_str()).collect();
         points.sort_unstable();
         points.dedup();
-        assert_eq!(points.len(), fired.len(), "a point should be reported once per node");
+        assert_eq!(
+            points.len(),
+            fired.len(),
+            "each fault injection point should be reported at most once per node"
+        );
     }
-    // About a quarter of the seeds activate any one point.
-    assert!((12..40).contains(&seeds_with), "the point fired in {seeds_with} of 100 seeds");
+    // Each seed enables a given `chance` call with a probability of about one in four.
+    assert!(
+        (12..40).contains(&seeds_with),
+        "the fault injection point should fire in about 25 of 100 seeds, not {seeds_with}"
+    );
 }
 
 #[test]
-fn fired_points_replay_independently_of_each_other() {
+fn each_fault_injection_point_can_be_replayed_without_the_others() {
     let scenario = scenario("again", SWARM);
-    let plans =
-        (0..100).map(|seed| scenario.plan(Seed(seed), None).expect("the scenario should yield a plan"));
+    let plans = (0..100).map(|seed| {
+        scenario.plan(Seed(seed), None).expect("building a run plan from the scenario should succeed")
+    });
     let (plan, fired) = plans
         .map(|plan| (report(&plan).fired, plan))
         .find(|(fired, _)| fired.len() > 1 && fired.iter().all(|fired| fired.name.starts_with("harmless")))
         .map(|(fired, plan)| (plan, fired))
-        .expect("some seed should fire two points");
+        .expect("some seed should fire at least two fault injection points");
     assert_eq!(without_visits(&report(&as_fired(&plan, &fired)).fired), without_visits(&fired));
     for one in &fired {
         let alone = std::slice::from_ref(one);
@@ -120,10 +132,11 @@ fn fired_points_replay_independently_of_each_other() {
 }
 
 #[test]
-fn shrinking_keeps_only_the_harmful_point() {
+fn shrinking_keeps_only_the_fault_injection_point_that_causes_the_failure() {
     let scenario = scenario("shrunk", SWARM);
-    let mut plans =
-        (0..100).map(|seed| scenario.plan(Seed(seed), None).expect("the scenario should yield a plan"));
+    let mut plans = (0..100).map(|seed| {
+        scenario.plan(Seed(seed), None).expect("building a run plan from the scenario should succeed")
+    });
     let fails = |plan: &Plan| {
         let report = report(plan);
         matches!(report.verdict, Verdict::Violation(_)) && report.fired.len() > 1
@@ -131,43 +144,46 @@ fn shrinking_keeps_only_the_harmful_point() {
     let plan = plans.find(fails).expect("some seed should lose a write");
     let effort = Effort { runs: 3_000, ..Effort::default() };
     let shrunk =
-        shrink(&plan, effort, &InTurn, |_| true).expect("the failing plan should fail again when shrunk");
+        shrink(&plan, effort, &InTurn, |_| true).expect("the failure should reproduce when shrinking starts");
     let [fault] = &shrunk.plan.faults[..] else { panic!("{:#?}", shrunk.plan.faults) };
     assert_eq!((fault.name.as_str(), fault.action.kind), ("forgotten-write", Kind::Chance));
     assert_eq!(report(&shrunk.plan).digest, shrunk.report.digest);
 }
 
 #[test]
-fn scenario_fault_activates_a_point_by_name() {
+fn scenario_can_enable_a_fault_injection_point_by_name() {
     let fault = "[[fault]]\nname = \"harmless\"\nkind = \"chance\"\nat = \"1s\"\nfor = \"2s\"\nshare = 1\n";
-    let plan = scenario("named", fault).plan(Seed(1), None).expect("the scenario should yield a plan");
+    let plan = scenario("named", fault)
+        .plan(Seed(1), None)
+        .expect("building a run plan from the scenario should succeed");
     let report = report(&plan);
     assert_eq!(report.verdict, Verdict::Ok);
     let [fired] = &report.fired[..] else { panic!("{:#?}", report.fired) };
     let at = fired.at.as_secs_f64();
     assert!(fired.name == "harmless" && (1.0..1.1).contains(&at), "{fired}");
     let visits = fired.what.strip_prefix("fires in ").and_then(|rest| rest.split_once(" visits; until "));
-    let (visits, until) = visits.expect("the description should give the visits and the end time");
-    let (times, of) = visits.split_once(" of ").expect("the visits should read `N of M`");
+    let (visits, until) =
+        visits.expect("the fault's description should read `fires in N of M visits; until TIME`");
+    let (times, of) = visits.split_once(" of ").expect("the fault's description should contain `N of M`");
     assert!(times == of && until.starts_with("2.9"), "{fired}");
 
     let quiet = "[check]\nliveness = { after-heal = \"3500ms\", operations = 1 }\n";
     let plan = scenario("quiet", &format!("{fault}{quiet}"))
         .plan(Seed(1), None)
-        .expect("the scenario should yield a plan");
+        .expect("building a run plan from the scenario should succeed");
     let fired = run(&plan, RunOptions::default()).report.fired;
     assert!(fired[0].what.contains("until 1.4") || fired[0].what.contains("until 1.5"), "{}", fired[0]);
 }
 
 #[test]
-fn no_point_fires_without_faults() {
+fn fault_injection_points_never_fire_when_faults_are_disabled() {
     let trial = Trial::new("points::without_faults").nodes(1).keys(1).mix("{ get = 0.5, put = 0.5 }");
     trial.faults("none").seeds(0..20).run(setup);
 }
 
 #[test]
 #[should_panic(expected = "forgotten-write")]
-fn failure_message_names_the_harmful_point() {
+fn failure_message_names_the_fault_injection_point_that_caused_it() {
     let trial = Trial::new("points::tells").nodes(1).keys(1).mix("{ get = 0.5, put = 0.5 }");
     trial.set("swarm.kinds=[\"chance\"]").shrink_for(Duration::from_secs(2)).run(setup);
 }
@@ -190,20 +206,20 @@ async fn overwrite_reporter(_: Node) -> io::Result<()> {
 
 #[seedbed::test(nodes = 1, seeds = 0..5, faults = "none", keys = 1, mix = "{ get = 0.5, put = 0.5 }",
     sometimes = ["a value took another's place", "operation-answered"])]
-fn reached_situations_satisfy_sometimes(bed: &mut Testbed) {
+fn test_passes_when_all_its_coverage_goals_are_reached(bed: &mut Testbed) {
     bed.servers(overwrite_reporter);
     bed.requests(request);
 }
 
 #[test]
 #[should_panic(expected = "not reached as often as asked in 5 runs: a \"value\" was lost")]
-fn unreached_situation_fails_the_test() {
+fn test_fails_when_a_coverage_goal_is_never_reached() {
     let trial = Trial::new("points::never").nodes(1).seeds(0..5).faults("none").keys(1).mix("{ get = 1 }");
     trial.sometimes(["a \"value\" was lost", "operation-answered"]).run(setup);
 }
 
 #[test]
-fn tally_counts_the_situations_of_programs() {
+fn sweep_totals_count_how_often_a_program_reached_each_coverage_goal() {
     enlist(program("counted", "says what it comes to", |bed| {
         bed.servers(overwrite_reporter);
         bed.requests(request);
@@ -214,12 +230,14 @@ fn tally_counts_the_situations_of_programs() {
     let scenario = Scenario::parse("counted.toml", text, &[]).unwrap_or_else(|error| panic!("{error}"));
     let (mut tally, mut writes) = (Tally::default(), 0);
     for seed in 0..3 {
-        let report = report(&scenario.plan(Seed(seed), None).expect("the scenario should yield a plan"));
-        assert_eq!(report.faults().count(), 0, "a situation should not count as a fault");
+        let report = report(
+            &scenario.plan(Seed(seed), None).expect("building a run plan from the scenario should succeed"),
+        );
+        assert_eq!(report.faults().count(), 0, "a call of `sometimes` should not be reported as a fault");
         writes += report.operations.invoked;
         tally.add(&report);
     }
-    // Each run's first write overwrites nothing.
+    // Every write reports that it replaced a value, except the first write of each of the three runs.
     assert_eq!(tally.counts["a value took another's place"], Count { runs: 3, total: writes - 3 });
     let missed =
         tally.missed(&scenario.sometimes()).iter().map(|some| some.situation.clone()).collect::<Vec<_>>();
@@ -227,18 +245,20 @@ fn tally_counts_the_situations_of_programs() {
 }
 
 #[test]
-fn hunt_branches_a_program_and_finds_the_harmful_point() {
+fn guided_search_finds_the_fault_injection_point_that_breaks_a_program() {
     let scenario = scenario("hunted", SWARM);
     let mut hunt = Hunt::new(&scenario, None, Seed(0));
     let mut found = Vec::new();
     for _ in 0..3 {
         let trials: Vec<_> = hunt
             .round()
-            .map(|number| hunt.run(number, &mut || None).expect("the hunt's run should finish"))
+            .map(|number| {
+                hunt.run(number, &mut || None).expect("the run started by the guided search should finish")
+            })
             .collect();
         let failed = hunt.round().zip(&trials).filter(|(_, trial)| trial.verdict != Verdict::Ok);
         found.extend(failed.map(|(number, trial)| {
-            (hunt.plan(number).expect("the scenario should yield a plan"), trial.digest)
+            (hunt.plan(number).expect("building a run plan from the scenario should succeed"), trial.digest)
         }));
         hunt.learn(trials);
     }

@@ -104,7 +104,7 @@ fn run_ignored(test: &str, variable: Option<(&str, &str)>) -> (bool, String) {
 }
 
 #[test]
-fn failure_message_gives_reason_page_and_replay_command() {
+fn failure_message_includes_the_cause_the_html_report_and_a_replay_command() {
     let (passed, text) = run_ignored("programs::unsynced_value_is_lost", None);
     assert!(!passed, "{text}");
     assert!(text.contains("get(k00) by c"), "{text}");
@@ -130,7 +130,7 @@ fn server_never_answers(bed: &mut Testbed) {
 }
 
 #[test]
-fn test_without_answered_operations_fails() {
+fn simulated_test_fails_if_no_client_request_is_answered() {
     let (passed, text) = run_ignored("programs::server_never_answers", None);
     assert!(!passed && text.contains("no operation was answered in 5 runs"), "{text}");
 }
@@ -207,7 +207,8 @@ fn two_leaders_in_one_term_fail_the_test() {
             bed.requests(request);
         });
     });
-    let message = failed.expect_err("the trial should fail because all nodes lead term 7");
+    let message =
+        failed.expect_err("the simulated test should fail, because every node claims to be leader of term 7");
     let message = message.downcast_ref::<String>().expect("the panic payload should be a String");
     assert!(message.contains("lead"), "{message}");
 }
@@ -231,7 +232,7 @@ fn cancelled_operation_has_an_unknown_outcome(bed: &mut Testbed) {
     set = "swarm.on=1",
     sometimes = ["membership-changed", "leadership-transferred"]
 )]
-fn operator_requests_reach_programs(bed: &mut Testbed) {
+fn servers_receive_membership_change_and_leadership_transfer_requests(bed: &mut Testbed) {
     bed.servers(async |node| {
         drop(seedbed::spawn(volatile_server(node.clone())));
         for _ in 0..10 {
@@ -265,7 +266,7 @@ fn nondeterminism_message(name: &'static str, padding: usize) -> String {
 }
 
 #[test]
-fn nondeterminism_is_reported_with_its_task() {
+fn nondeterminism_report_names_the_task_that_diverged() {
     let why = nondeterminism_message("programs::differs", 0);
     assert!(why.contains("send n2 > n3") && why.contains("last task to run: n2 task 1"), "{why}");
     let why = nondeterminism_message("programs::differs_unseen", 100);

@@ -45,13 +45,14 @@ fn reports(text: &str, bug: Option<Bug>, seeds: u64) -> impl Iterator<Item = Rep
     invite();
     let scenario = Scenario::parse("short-raft.toml", text, &[]).expect("the test scenario should parse");
     (0..seeds).map(move |seed| {
-        let plan = scenario.plan(Seed(seed), bug).expect("the scenario should yield a plan");
+        let plan =
+            scenario.plan(Seed(seed), bug).expect("building a run plan from the scenario should succeed");
         run(&plan, RunOptions::default()).report
     })
 }
 
 #[test]
-fn raft_passes_under_a_swarm_of_faults() {
+fn raft_passes_under_random_combinations_of_faults() {
     for report in reports(SWARM, None, 60) {
         assert_eq!(report.verdict, Verdict::Ok, "seed {}", report.seed);
     }
@@ -68,18 +69,19 @@ fn lagging_node_catches_up_from_a_snapshot() {
 }
 
 #[test]
-fn sweep_finds_ack_before_durable() {
+fn sweep_finds_the_bug_of_acknowledging_before_the_write_is_durable() {
     let found = reports(SWARM, Some(Bug::AckBeforeDurable), 300).find(|report| report.verdict != Verdict::Ok);
     assert!(matches!(found.expect("some seed should expose the bug").verdict, Verdict::Violation(_)));
 }
 
 #[test]
-fn declared_bug_is_found_by_name_and_replayed() {
+fn user_defined_bug_can_be_planted_by_name_detected_and_replayed() {
     invite();
     let bug: Bug = "leader-commits-alone".parse().expect("the template should declare its bug");
     assert!(matches!(bug, Bug::Declared(_)), "{bug} should not be a built-in bug");
     let scenario = Scenario::parse("short-raft.toml", SWARM, &[]).expect("the test scenario should parse");
-    let spec = |seed, bug| scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec");
+    let spec =
+        |seed, bug| scenario.spec(Seed(seed), bug).expect("building a run from the scenario should succeed");
     let report = |spec| run_spec(&spec, RunContext::default()).report;
     let seed = (0..20)
         .find(|seed| matches!(report(spec(*seed, Some(bug))).verdict, Verdict::Violation(_)))
@@ -109,7 +111,7 @@ fn explore(epochs: u64, writes: u8, bug: Option<Bug>) -> Outcome {
 }
 
 #[test]
-fn explorer_finds_a_violation_only_with_the_bug() {
+fn model_checker_finds_a_violation_only_when_the_bug_is_planted() {
     let sound = explore(1, 0, None);
     assert!(sound.complete && sound.found.is_none());
     assert!(explore(2, 1, Some(Bug::AckBeforeDurable)).found.is_some());

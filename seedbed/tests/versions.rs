@@ -93,7 +93,7 @@ fn upgrades(plan: &Plan) -> usize {
 }
 
 #[test]
-fn listed_versions_are_upgraded_shrunk_and_replayed() {
+fn failure_in_an_upgrade_between_program_versions_is_found_shrunk_and_replayed() {
     enlist(program("old", "version 1", version(1, &[1])));
     enlist(program("new", "version 2, which cannot read what version 1 wrote", version(2, &[2])));
     let swarm = "[swarm]\non = 1\nkinds = [\"upgrade\"]\n";
@@ -101,9 +101,13 @@ fn listed_versions_are_upgraded_shrunk_and_replayed() {
         scenario(programs, swarm)
             .expect("the test scenario should parse")
             .plan(Seed(seed), None)
-            .expect("the scenario should yield a plan")
+            .expect("building a run plan from the scenario should succeed")
     };
-    assert_eq!(upgrades(&plan("\"old\"", 0)), 0, "one version cannot be upgraded");
+    assert_eq!(
+        upgrades(&plan("\"old\"", 0)),
+        0,
+        "a scenario with only one program version should plan no upgrades"
+    );
     assert_eq!(upgrades(&plan("[\"old\"]", 0)), 0);
     assert!(upgrades(&plan("[\"old\", \"new\"]", 0)) > 0);
     let fails =
@@ -113,7 +117,7 @@ fn listed_versions_are_upgraded_shrunk_and_replayed() {
 
     let effort = Effort { runs: 2_000, ..Effort::default() };
     let shrunk = shrink(&plan, effort, &InTurn, |_| true)
-        .expect("the failing plan should fail again when shrunk")
+        .expect("the failure should reproduce when shrinking starts")
         .plan;
     assert_eq!((shrunk.faults.len(), upgrades(&shrunk)), (1, 1), "{:#?}", shrunk.faults);
     let file = std::env::temp_dir().join(format!("seedbed-versions-{}.json", std::process::id()));
@@ -127,7 +131,7 @@ fn listed_versions_are_upgraded_shrunk_and_replayed() {
 }
 
 #[test]
-fn version_errors_are_reported_with_their_position() {
+fn invalid_program_versions_in_a_scenario_are_reported_with_line_and_column() {
     enlist(program("single", "one version", version(1, &[1])));
     let error = scenario("[\"single\", \"singel\"]", "").expect_err("an unknown program should be refused");
     assert!(error.contains("versions.toml:3:22: unknown program `singel`"), "{error}");

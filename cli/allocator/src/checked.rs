@@ -15,8 +15,8 @@ impl<A> CheckedAllocator<A> {
     }
 }
 
-// SAFETY: every method forwards its arguments to `A` and returns `A`'s result unchanged, so `A`'s guarantees carry over.
-// The failure handler runs only on a null result, and does not unwind: see `exit`.
+// SAFETY: every method forwards its arguments to `A` and returns `A`'s result unchanged, so `A`'s guarantees carry
+// over. The failure handler runs only when `A` returns null. The handler does not unwind: it exits the process.
 #[expect(unsafe_code, reason = "GlobalAlloc is an unsafe trait; see the SAFETY comment")]
 unsafe impl<A: GlobalAlloc> GlobalAlloc for CheckedAllocator<A> {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn held_counts_live_allocations_only() {
+    fn held_byte_count_includes_only_live_allocations() {
         let before = held();
         let small: Vec<Box<[u64; 4]>> = (0..10_000).map(|number| Box::new([number; 4])).collect();
         let large = vec![1_u8; 100 << 20];
@@ -55,7 +55,7 @@ mod tests {
         let asked = (10_000 * (32 + 8) + (100 << 20)) as u64;
         assert!(
             both >= asked && both < asked + asked / 50,
-            "held() reports {both} bytes for {asked} allocated"
+            "the allocator reports {both} bytes in use after {asked} bytes were allocated"
         );
         drop(large);
         assert!(held() - before < 1 << 20);
@@ -64,12 +64,12 @@ mod tests {
     }
 
     #[test]
-    fn held_excludes_allocations_of_other_threads() {
+    fn held_byte_count_excludes_allocations_of_other_threads() {
         let block = vec![1_u8; 10 << 20];
         let other = std::thread::scope(|scope| {
             scope.spawn(held).join().expect("held() should not panic on a new thread")
         });
-        assert!(other < 1 << 20, "a new thread reports {other} bytes held");
+        assert!(other < 1 << 20, "a new thread should hold almost no memory, but holds {other} bytes");
         assert!(held() >= block.len() as u64);
     }
 }

@@ -11,7 +11,7 @@ use testbed::shrink::Workers;
 use testbed::{RunContext, Seed, Verdict};
 
 use super::reproduce;
-use super::sweep::progress::{Counts, Progress};
+use super::sweep::progress::{ProgressReporter, RunCounts};
 use crate::args::{JOBS_MAX, ScenarioChanges};
 use crate::exit::Exit;
 use crate::problem::Problem;
@@ -54,12 +54,12 @@ pub(crate) fn run(args: &BudgetArgs, term: &Term) -> Result<Exit, Problem> {
     let scenario = scenarios::load_row(&args.scenario, &[], args.row.as_deref())?;
     let runs: Vec<_> = (0..args.seeds.len()).map(|_| OnceLock::new()).collect();
     let (progress, watch) =
-        (Mutex::new(Progress::start(Some(args.seeds.len()), None, None, term)), Stopwatch::start());
+        (Mutex::new(ProgressReporter::start(Some(args.seeds.len()), None, None, term)), Stopwatch::start());
     ThreadPool::of(args.jobs).until(runs.len(), &|index| {
         progress
             .lock()
             .expect("a worker panicked while holding the progress lock")
-            .tick(watch.elapsed(), || Counts { runs: index as u64, violations: 0 });
+            .tick(watch.elapsed(), || RunCounts { runs: index as u64, violations: 0 });
         runs[index].get_or_init(|| costs(&scenario, args.seeds.get(index as u64))).is_err()
     });
     drop(progress);
@@ -95,7 +95,7 @@ fn costs(scenario: &Scenario, seed: Seed) -> Result<[f64; COSTS.len()], Problem>
     let report = testbed::run_spec(&scenario.spec(seed, None)?, RunContext::default()).report;
     match &report.verdict {
         Verdict::Ok => {}
-        // Ignore violations of the existing cost budget: this command computes its replacement.
+        // This command computes a new cost budget, so accept a run that only exceeds the scenario's current one.
         Verdict::Violation(finding) if finding.check == CHECK => {}
         other => {
             let help = format!(

@@ -90,7 +90,8 @@ fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Comparis
         let interval = measures::interval(cells[0].scenario.spec(args.seeds.get(0), args.changes.bug)?.until);
         curves.resize_with(cells.len(), || Mutex::new(Curves::new(interval)));
     }
-    // Run all cells of a seed before the next seed, so that an interrupted comparison is still usable.
+    // A cell is one of the compared configurations. Run every configuration with one seed before starting the next
+    // seed, so that an interrupted comparison still has results for all of them.
     pool.until(usize::try_from(total_runs).unwrap_or(usize::MAX), &|index| {
         let (cell, seed) = (index % cells.len(), args.seeds.get((index / cells.len()) as u64));
         let outcome =
@@ -115,7 +116,7 @@ fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Comparis
     let mut outcomes = vec![Vec::with_capacity(complete_seeds); cells.len()];
     for (index, outcome) in results {
         let outcome = outcome?;
-        // Paired differences need every cell's result, so drop a seed that was only partly run.
+        // The configurations are compared seed by seed. So drop a seed that did not run in every configuration.
         if index / cells.len() < complete_seeds {
             outcomes[index % cells.len()].push(outcome);
         }
@@ -169,7 +170,7 @@ fn text(args: &CompareArgs, comparison: &Comparison, out: Out, term: &Term) -> S
     );
     let mut table_lines =
         vec![[String::new()].into_iter().chain(cells.iter().map(Cell::name)).collect::<Vec<_>>()];
-    // Omit figures that no cell has, such as aborts without transactions.
+    // Omit a metric if no configuration has a value for it. For example, a key-value workload has no abort rate.
     let is_known = |(index, _): &(usize, &Figure)| {
         outcomes.iter().any(|outcomes| estimate(*index, outcomes).mean.is_finite())
     };
@@ -196,7 +197,8 @@ fn text(args: &CompareArgs, comparison: &Comparison, out: Out, term: &Term) -> S
         }
         text += &table(2, &table_lines);
         for (cell, these) in cells.iter().zip(outcomes).skip(1) {
-            // Pick the example seed by the first figure in which the cells differ. Throughput comes first.
+            // Suggest a seed to inspect. Find the first metric in which this configuration differs from the
+            // baseline, and take the seed with the largest difference.
             let apart = (0..FIGURES.len()).find_map(|index| {
                 let (seed, by) = Difference::of(index, these, &outcomes[0]).furthest?;
                 (by != 0.0).then_some((index, seed, by))

@@ -10,7 +10,7 @@ use crate::term::Term;
 pub(crate) fn run(args: &CompletionsArgs, term: &Term) -> Exit {
     let mut command = Args::command();
     let name = command.get_name().to_owned();
-    // Buffer the script, because the generator panics on a closed pipe.
+    // Generate the script into a buffer, because `clap_complete` panics if it writes to a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut command, name, &mut script);
     term.data(&String::from_utf8(script).expect("the completion script should be UTF-8"));

@@ -5,7 +5,7 @@ use std::fs;
 use testbed::checker::Budget;
 use testbed::checker::formats::{edn, jsonl};
 
-use super::check::{HistoryText, read, require_events};
+use super::check::{HistorySource, read, require_events};
 use crate::args::{ConvertArgs, OutputFormat};
 use crate::exit::Exit;
 use crate::problem::{BadHistory, Problem};
@@ -14,7 +14,7 @@ use crate::term::Term;
 /// Reads, converts and writes a history.
 pub(crate) fn run(args: &ConvertArgs, term: &Term) -> Result<Exit, Problem> {
     let (mut recording, model, text) = read(&args.file, &args.reading).map_err(Problem::History)?;
-    let bad = |text: HistoryText, error| {
+    let bad = |text: HistorySource, error| {
         let text = text.into_string();
         Problem::History(Box::new(BadHistory { path: args.file.clone(), text, error, help: None }))
     };

@@ -19,7 +19,7 @@ use crate::problem::Problem;
 use crate::term::{Style, Term};
 use crate::text::{as_called, counted, one_line};
 use crate::thread_pool::ThreadPool;
-use crate::views::PageArgs;
+use crate::views::HtmlReportArgs;
 use crate::wrap::{width, wrapped};
 
 /// The height of the curve in a terminal, in lines.
@@ -43,7 +43,7 @@ pub(crate) struct ExplainArgs {
     #[arg(long)]
     json: bool,
     #[command(flatten)]
-    page: PageArgs,
+    page: HtmlReportArgs,
 }
 
 pub(crate) fn run(args: &ExplainArgs, term: &Term) -> Result<Exit, Problem> {

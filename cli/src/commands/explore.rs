@@ -142,7 +142,8 @@ fn explore(args: &ExploreArgs, exploration: &Exploration, term: &Term) -> Result
     }
     line.finish();
     let outcome = running.finish();
-    // Only a single-threaded breadth-first search completes one depth before the next.
+    // Report a fully explored depth only for a single-threaded breadth-first search. Other searches visit deeper
+    // states before they have finished the shallower ones.
     let depth = depth.filter(|_| search == Search { order: Order::Breadth, threads: 1 });
     let memory = MemoryUsage::read().map(|memory| memory.peak);
     Ok(ExplorationResult { outcome, end, depth, took: watch.elapsed(), memory, saved: None })

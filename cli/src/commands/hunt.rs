@@ -17,8 +17,8 @@ use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
 use testbed::{RunContext, Seed, Verdict};
 
-use super::sweep::args::WorkArgs;
-use super::sweep::progress::{Counts, Progress};
+use super::sweep::args::RunSelectionArgs;
+use super::sweep::progress::{ProgressReporter, RunCounts};
 use crate::args::{JOBS_MAX, LimitArgs, ScenarioChanges};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
@@ -29,7 +29,7 @@ use crate::term::Term;
 use crate::thread_pool::{ThreadPool, threads};
 use crate::values::duration;
 use crate::version::VERSION;
-use share::SharedFolder;
+use share::CoordinationFolder;
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
@@ -93,29 +93,29 @@ struct HuntDriver<'a> {
     args: &'a HuntArgs,
     pool: ThreadPool,
     limits: Limits,
-    share: Option<SharedFolder>,
+    share: Option<CoordinationFolder>,
     time: Option<Duration>,
     watch: Stopwatch,
     interrupted: Arc<AtomicBool>,
-    progress: Mutex<(Progress, Counts)>,
+    progress: Mutex<(ProgressReporter, RunCounts)>,
 }
 
 pub(crate) fn run(args: &HuntArgs, term: &Term) -> Result<Exit, Problem> {
     let (scenarios, changes) = (args.scenarios.clone(), args.changes.clone());
-    let work = WorkArgs { scenarios, changes, ..WorkArgs::default() }.load()?;
+    let work = RunSelectionArgs { scenarios, changes, ..RunSelectionArgs::default() }.load()?;
     let folder = ReplayFolder::open(&args.out, VERSION)?;
     let time = args.time.or(args.runs.is_none().then_some(Duration::from_secs(60)));
     let driver = HuntDriver {
         args,
         pool: ThreadPool::of(args.jobs),
         limits: Limits::new(args.limits, threads(args.jobs))?,
-        share: args.share.then(|| SharedFolder::open(args)).transpose()?,
+        share: args.share.then(|| CoordinationFolder::open(args)).transpose()?,
         time,
         watch: Stopwatch::start(),
         interrupted: stop_on_interrupt(),
         progress: Mutex::new((
-            Progress::start(args.runs, time, None, term),
-            Counts { runs: 0, violations: 0 },
+            ProgressReporter::start(args.runs, time, None, term),
+            RunCounts { runs: 0, violations: 0 },
         )),
     };
     let mut hunts: Vec<_> =
@@ -151,7 +151,7 @@ impl HuntDriver<'_> {
             }
             hunt.learn(taken);
             self.progress.lock().expect("a worker panicked while holding the progress lock").1 =
-                Counts { runs: results.runs, violations: results.found.len() as u64 };
+                RunCounts { runs: results.runs, violations: results.found.len() as u64 };
         }
     }
 
@@ -217,7 +217,8 @@ impl HuntResults {
             self.inconclusive.get_or_insert_with(|| (0, what.clone())).0 += 1;
         }
         let finding = self.new_finding(hunt, trial).cloned();
-        // Check determinism by rerunning each new finding, and trial 0 if it passed.
+        // Check determinism by running a trial again and comparing digests. Do this only for a trial with a new
+        // finding, and for the first trial if it passed.
         if finding.is_none() && (number > 0 || trial.verdict != Verdict::Ok) {
             return Ok(());
         }

@@ -15,7 +15,7 @@ use crate::term::Term;
 /// Prints one page, or writes all.
 pub(crate) fn run(args: &ManArgs, term: &Term) -> Result<Exit, Problem> {
     let mut command = Args::command().disable_help_subcommand(true);
-    // Building gives each subcommand the global options and its full name, such as `seedbed-sweep`.
+    // `build` gives each subcommand the global options and its full name, such as `seedbed-sweep`.
     command.build();
     if let Some(folder) = &args.out {
         fs::create_dir_all(folder).map_err(|error| Problem::Write(folder.clone(), error))?;

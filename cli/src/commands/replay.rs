@@ -24,7 +24,7 @@ use crate::scenarios;
 use crate::show;
 use crate::term::{Out, Style, Term};
 use crate::version::VERSION;
-use crate::views::ViewWriter;
+use crate::views::VisualizationWriter;
 
 /// Runs all replays, even if one diverges.
 pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
@@ -44,7 +44,8 @@ pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
             _ => unreachable!("`ReplayFile::load` returned an unsupported kind of replay"),
         };
         documents.push(document);
-        // A diverged replay proves nothing, so it outranks a violation.
+        // Exit with the worst result of all files. A replay that no longer matches its recording is worse than a
+        // violation: its exit code is not in this list, so it gets the highest rank.
         let rank =
             |exit: Exit| [Exit::Holds, Exit::Inconclusive, Exit::Violation].iter().position(|e| *e == exit);
         if rank(exit).unwrap_or(usize::MAX) > rank(worst).unwrap_or(usize::MAX) {
@@ -61,7 +62,7 @@ pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
 fn replay_run(
     args: &ReplayArgs,
     (file, replay): (&Path, &SavedRun),
-    views: &mut ViewWriter<'_>,
+    views: &mut VisualizationWriter<'_>,
     out: Out,
     term: &Term,
 ) -> Result<(Exit, Value), Problem> {
@@ -187,7 +188,8 @@ fn locate_divergence(replay: &SavedRun, digest: Digest, against: Option<&Path>) 
                 parting.same, parting.differs_by
             );
             let from = (parting.same as usize).saturating_sub(CONTEXT_EVENTS);
-            // In a long run the trail locates the divergence only roughly, so limit the events shown.
+            // For a long run, the replay file only narrows the first differing event down to a range. That range
+            // can be large, so print only its start.
             let to = (parting.differs_by as usize).min(parting.same as usize + CONTEXT_EVENTS).min(now.len());
             for (number, line) in (from + 1..).zip(&now[from.min(to)..to]) {
                 let mark = if number as u64 <= parting.same { ' ' } else { '?' };
@@ -225,7 +227,7 @@ fn run_traced(replay: &SavedRun) -> (Vec<String>, Trail, Digest) {
     let mut record = recorder.sink();
     let trace = Box::new(move |line: &str| {
         record(line);
-        sender.send(line.to_owned()).expect("the receiver outlives the run");
+        sender.send(line.to_owned()).expect("the trace channel should stay open until the run ends");
     });
     let report = testbed::run_spec(&replay.spec, RunContext::tracing(Some(trace))).report;
     (lines.try_iter().collect(), recorder.trail(), report.digest)

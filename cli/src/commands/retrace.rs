@@ -16,13 +16,13 @@ use crate::args::{ExpectedResult, ReplayArgs};
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::term::{Out, Style, Term};
-use crate::views::ViewWriter;
+use crate::views::VisualizationWriter;
 
 /// Replays a counterexample and reports whether it violates the same invariant.
 pub(super) fn replay(
     args: &ReplayArgs,
     (file, trace): (&Path, &Trace),
-    views: &mut ViewWriter<'_>,
+    views: &mut VisualizationWriter<'_>,
     out: Out,
     term: &Term,
 ) -> Result<(Exit, Value), Problem> {
@@ -50,7 +50,8 @@ pub(super) fn replay(
     };
     let exit = if args.expect == ExpectedResult::Pass {
         let broken = matches!(followed.ending, Ending::Broken { .. });
-        // Once the bug is fixed, some of the saved actions are usually impossible.
+        // With `--expect pass`, only a violated invariant is a failure. A saved action that can no longer be taken
+        // is normal after a fix.
         let style = if broken { Style::Red } else { Style::Green };
         text += &format!("now         {}\n", term.paint(out, style, &now));
         text += &format!("then        {}: {}\n", trace.law, trace.message);

@@ -158,7 +158,8 @@ pub(crate) fn dump(args: &DumpArgs, term: &Term) -> Result<Exit, Problem> {
         match (&dump.flaw, &holder) {
             (None, _) => {}
             (Some(_), None) => worst = Exit::Violation,
-            // A process has the store open, so the flaw may be a write in flight.
+            // Another process has the store open. The apparent damage may be an unfinished write, so the result is
+            // inconclusive.
             (Some(_), Some(_)) if worst == Exit::Holds => worst = Exit::Inconclusive,
             (Some(_), Some(_)) => {}
         }

@@ -36,7 +36,7 @@ use crate::term::Term;
 use crate::text::command_line;
 use crate::version::VERSION;
 use args::{MAX_FAILURES, OutputArgs, SweepArgs, flag, option};
-use progress::{Counts, Progress};
+use progress::{ProgressReporter, RunCounts};
 
 /// A sweep that has ended, with the facts that only the command knows.
 pub(super) struct SweepReport<'a> {
@@ -52,7 +52,8 @@ pub(crate) fn run(mut args: SweepArgs, term: &Term) -> Result<Exit, Problem> {
     let work = config::apply(&mut args, term).and_then(|()| args.work.load());
     let work = work.inspect_err(|problem| {
         term.write(Term::people(args.output.json.is_some()), &annotations::of_problem(problem));
-        // Overwrite an earlier sweep's reports, so that CI does not show them. If that fails, report the first error.
+        // The sweep cannot start. Still overwrite the report files, so that CI does not show an earlier sweep's
+        // results. Ignore a write error here, because `problem` is the error to report.
         let _ = prepare(&args.output);
     })?;
     if args.work.seeds.is_none() && args.time.is_none() {
@@ -65,7 +66,7 @@ pub(crate) fn run(mut args: SweepArgs, term: &Term) -> Result<Exit, Problem> {
     prepare(&args.output)?;
     let watch = Stopwatch::start();
     let mut sweep = Sweep::new(&work);
-    let mut progress = Progress::start(work.runs(), args.time, args.output.json, term);
+    let mut progress = ProgressReporter::start(work.runs(), args.time, args.output.json, term);
     if args.resume {
         store.resume(&mut sweep, &mut progress)?;
     }
@@ -76,7 +77,7 @@ pub(crate) fn run(mut args: SweepArgs, term: &Term) -> Result<Exit, Problem> {
         if let Some((task, record)) = done {
             store.add(&mut sweep, task, &record, &mut progress);
         }
-        progress.tick(watch.elapsed(), || Counts::of(&sweep));
+        progress.tick(watch.elapsed(), || RunCounts::of(&sweep));
         let is_late = args.time.is_some_and(|time| watch.elapsed() >= time);
         let is_enough = sweep.findings().count() >= max_failures as usize;
         Ok(is_enough.then_some(End::Failures).or(is_late.then_some(End::Time)))
@@ -116,7 +117,9 @@ fn go_on(args: &SweepArgs, sweep: &Sweep<'_>, took: Duration) -> Option<String> 
     });
     let (found, most) = (sweep.findings().count() as u32, args.max_failures.unwrap_or(MAX_FAILURES));
     let left = if found < most { most - found } else { most };
-    // A resumed sweep counts the earlier seeds and findings again.
+    // With `--resume`, the next sweep reloads this sweep's results, and counts its findings towards
+    // `--max-failures`. So pass it all seeds and raise the limit by those findings. Otherwise pass only the
+    // remaining seeds.
     let (seeds, most) = if args.resume { (&sweep.work.seeds, found + left) } else { (&rest, left) };
     let mut words = args.work.words(seeds);
     words.extend(option("for", time.map(format_duration)));

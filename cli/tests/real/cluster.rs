@@ -25,7 +25,8 @@ fn lagging_node_installs_snapshot_during_writes() {
         let late =
             servers.cluster.nodes().find(|node| *node != leader).expect("the cluster should have a follower");
         servers.cluster.kill(&[late]);
-        // Write enough entries to flush the engine. The leader then trims its log, so the stopped node needs a snapshot.
+        // Write enough data to make the storage engine flush. The leader then trims its log, so the stopped node
+        // can catch up only from a snapshot.
         let (address, value) = (servers.cluster.address(leader), "v".repeat(2000));
         std::thread::scope(|scope| {
             for thread in 0..50 {
@@ -99,7 +100,7 @@ fn locked_or_mismatched_data_folder_is_refused() {
 
 /// A kill alone loses nothing, so this also shows that `--lose-unflushed` works.
 #[test]
-fn acknowledged_write_survives_kill_unless_acked_before_fsync() {
+fn acknowledged_write_survives_a_kill_unless_the_server_acks_before_fsync() {
     for (more, value) in [("", "b"), ("--bug ack-before-fsync", "$-1")] {
         let mut servers =
             TestCluster::start(&format!("kill-{}", more.len()), 1, &format!("--lose-unflushed {more}"));
@@ -112,7 +113,7 @@ fn acknowledged_write_survives_kill_unless_acked_before_fsync() {
 
 /// The folders were written by the first build with servers. Their files lack only the zeros at their ends.
 #[test]
-fn format_1_data_folders_open_with_all_keys() {
+fn data_folders_in_the_first_disk_format_open_with_all_keys() {
     for name in ["raft-lsm", "multi-paxos-btree", "zab-log"] {
         let (mut servers, old) =
             (TestCluster::unstarted(name, 1), format!("{ROOT}cli/tests/real/format-1/{name}"));

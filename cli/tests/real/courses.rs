@@ -25,7 +25,7 @@ fn commands_behave_as_in_kvs(place: &TestDir, at: &str) {
 }
 
 #[test]
-fn kv_on_local_store_matches_pingcap_kvs() {
+fn kv_command_on_a_local_store_behaves_like_the_pingcap_course_cli() {
     for (engine, _) in testbed::storage::any::NAMES {
         let place = TestDir::new(&format!("kvs-{engine}"));
         std::fs::create_dir(place.0.join("store")).expect("creating the store folder should succeed");
@@ -43,7 +43,7 @@ fn kv_on_local_store_matches_pingcap_kvs() {
 }
 
 #[test]
-fn kv_on_server_matches_pingcap_kvs() {
+fn kv_command_on_a_server_behaves_like_the_pingcap_course_cli() {
     let mut servers = TestCluster::start("kvs", 1, "--engine btree");
     let address = servers.cluster.address(N1);
     commands_behave_as_in_kvs(&servers.place, &format!("--addr {address}"));

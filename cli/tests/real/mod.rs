@@ -146,7 +146,9 @@ impl RawClient {
     fn call(&mut self, line: &str) -> String {
         let request = request(&Vec::from_iter(line.split(' ').map(str::as_bytes)));
         let mut replies = (0..10).map(|_| self.send(&request).reply());
-        replies.find(|reply| !reply.starts_with("-TIMEOUT")).expect("the command timed out ten times")
+        replies
+            .find(|reply| !reply.starts_with("-TIMEOUT"))
+            .expect("the server answered the command with a timeout ten times in a row")
     }
 
     /// Reads until the server closes the connection.

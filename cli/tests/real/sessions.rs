@@ -45,7 +45,7 @@ fn check(name: &str, address: SocketAddr, version: &str) {
 }
 
 #[test]
-fn redis_cli_gets_the_golden_outputs_from_a_follower() {
+fn follower_answers_redis_cli_as_recorded_in_the_golden_files() {
     let Some(_) = redis("redis-cli") else { return };
     let mut servers = TestCluster::start("sessions", 3, "");
     let leader = servers.leader();

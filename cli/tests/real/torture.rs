@@ -4,7 +4,7 @@ use super::redis;
 use crate::command::TestDir;
 
 #[test]
-fn every_protocol_passes_torture_during_rolling_upgrade() {
+fn every_protocol_survives_real_faults_during_a_rolling_upgrade() {
     let place = TestDir::new("real-torture");
     std::thread::scope(|scope| {
         for (protocol, engine) in [("raft", "btree"), ("multi-paxos", "lsm"), ("zab", "btree"), ("vr", "lsm")]
@@ -30,7 +30,7 @@ fn every_protocol_passes_torture_during_rolling_upgrade() {
 }
 
 #[test]
-fn torture_catches_redis_without_persistence() {
+fn torture_command_detects_data_loss_in_redis_without_persistence() {
     let Some(program) = redis("redis-server") else { return };
     let place = TestDir::new("real-torture-redis");
     let torture = |more: &str| {
@@ -45,7 +45,7 @@ fn torture_catches_redis_without_persistence() {
 }
 
 #[test]
-fn torture_refuses_unusable_settings() {
+fn torture_command_refuses_invalid_settings() {
     let place = TestDir::new("real-torture-refused");
     for (line, why) in [
         ("--start true", "write {port} there"),
@@ -59,7 +59,7 @@ fn torture_refuses_unusable_settings() {
 }
 
 #[test]
-fn calibrate_writes_a_scenario_that_runs() {
+fn calibrate_command_writes_a_runnable_scenario() {
     let place = TestDir::new("real-calibrate");
     assert!(place.line("calibrate --time 200ms --runs 1").exits(0).field("flush ").starts_with("p50 "));
     assert_eq!(place.line("run machine.toml").exits(0).field("verdict"), "Ok");

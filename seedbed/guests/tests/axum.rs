@@ -5,7 +5,7 @@ mod command;
 use command::{HOLDS, VIOLATION, assert_outcome};
 
 #[test]
-fn axum_register_passes_under_random_faults() {
+fn register_served_by_axum_stays_linearizable_under_random_faults() {
     assert_outcome("sweep scenarios/axum/swarm.toml --seeds 0..20", "axum", HOLDS, "");
 }
 

@@ -5,21 +5,22 @@ mod command;
 use command::{HOLDS, VIOLATION, assert_outcome};
 
 #[test]
-fn noraft_passes_under_random_faults() {
+fn noraft_library_passes_all_checks_under_random_faults() {
     assert_outcome("sweep scenarios/noraft/swarm.toml --seeds 0..20", "swarm", HOLDS, "");
 }
 
 #[test]
 fn read_without_quorum_is_not_linearizable() {
     let sweep = "sweep ../../scenarios/kv/one-partition.toml --set cluster.protocol=noraft --seeds 0..20";
-    // Seed 16 fails the linearizability check. Most seeds first fail the check that a minority must not answer.
+    // With the planted bug, most seeds fail an earlier check: that a minority partition answers no request. Use
+    // seed 16, which fails the linearizability check instead.
     let planted = "sweep ../../scenarios/kv/one-partition.toml --set cluster.protocol=noraft --seeds 16..17";
     assert_outcome(&format!("{planted} --bug read-without-quorum"), "planted", VIOLATION, "linearizable");
     assert_outcome(sweep, "sound", HOLDS, "");
 }
 
 #[test]
-fn unsynced_vote_elects_two_leaders() {
+fn not_syncing_votes_allows_two_leaders_in_one_term() {
     let explore = "explore noraft --writes 0 --epochs 1 --options {trim-in-flight=false}";
     let planted = format!("{explore} --bug vote-not-durable");
     assert_outcome(&planted, "planted.json", VIOLATION, "one-leader-per-term: n2 became leader");
@@ -45,7 +46,7 @@ fn single_node_commit_waits_for_durable_write() {
 }
 
 #[test]
-fn untrimmed_leader_resends_entries_in_flight() {
+fn leader_resends_entries_unless_it_tracks_those_in_flight() {
     let sweep = "sweep scenarios/noraft/pipelining.toml --seeds 0..2";
     let untrimmed = format!("{sweep} --set cluster.options.trim-in-flight=false");
     assert_outcome(&untrimmed, "as-asked", VIOLATION, "in-few-messages");

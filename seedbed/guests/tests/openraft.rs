@@ -15,7 +15,7 @@ fn openraft_passes_during_membership_changes() {
 }
 
 #[test]
-fn restarted_leader_reads_stale_without_saved_commit_index() {
+fn restarted_leader_serves_stale_reads_if_commit_index_is_not_persisted() {
     let sweep = "sweep scenarios/openraft/restored-leader.toml --seeds 0..10";
     let minimal = format!("{sweep} --set cluster.program=\"openraft-minimal\" --max-failures 1");
     assert_outcome(&minimal, "openraft-minimal", VIOLATION, "linearizable/get/stale");

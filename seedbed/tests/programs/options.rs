@@ -41,7 +41,7 @@ fn scenario(set: &str) -> Result<Scenario, ScenarioError> {
 fn scenario_overrides_only_the_options_it_names() {
     let answered = |set: &str| {
         let plan = scenario(set).unwrap_or_else(|error| panic!("{error}")).plan(Seed(0), None);
-        run(&plan.expect("the scenario should yield a plan"), RunOptions::default())
+        run(&plan.expect("building a run plan from the scenario should succeed"), RunOptions::default())
             .report
             .operations
             .answered

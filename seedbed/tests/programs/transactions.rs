@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 /// A change to one list.
 #[derive(Serialize, Deserialize)]
-enum Change {
+enum ListUpdate {
     Nothing,
     Append(u64),
     Replace(Vec<u64>),
@@ -26,13 +26,13 @@ async fn lists(_: Node) -> io::Result<()> {
     let (mut lists, mut buffer) = (BTreeMap::<u64, Vec<u64>>::new(), vec![0; 65_507]);
     loop {
         let (length, from) = socket.recv_from(&mut buffer).await?;
-        let changes: Vec<(u64, Change)> = serde_json::from_slice(&buffer[..length])?;
+        let changes: Vec<(u64, ListUpdate)> = serde_json::from_slice(&buffer[..length])?;
         let changed = changes.into_iter().map(|(key, change)| {
             let list = lists.entry(key).or_default();
             match change {
-                Change::Nothing => {}
-                Change::Append(value) => list.push(value),
-                Change::Replace(new) => *list = new,
+                ListUpdate::Nothing => {}
+                ListUpdate::Append(value) => list.push(value),
+                ListUpdate::Replace(new) => *list = new,
             }
             list.clone()
         });
@@ -41,7 +41,7 @@ async fn lists(_: Node) -> io::Result<()> {
     }
 }
 
-async fn ask(changes: &[(u64, Change)]) -> Result<Vec<Vec<u64>>, Failure> {
+async fn ask(changes: &[(u64, ListUpdate)]) -> Result<Vec<Vec<u64>>, Failure> {
     let socket = UdpSocket::bind("0.0.0.0:0").await?;
     socket.send_to(&serde_json::to_vec(changes).map_err(Failure::no_effect)?, "n1:4000").await?;
     let mut buffer = vec![0; 65_507];
@@ -52,8 +52,8 @@ async fn ask(changes: &[(u64, Change)]) -> Result<Vec<Vec<u64>>, Failure> {
 /// Sends the whole transaction in one request, which makes it atomic.
 async fn at_once(_: Node, mut actions: Vec<Action>) -> Result<Vec<Action>, Failure> {
     let changes = actions.iter().map(|action| match action {
-        Action::Read { key, .. } => (*key, Change::Nothing),
-        Action::Append { key, value } => (*key, Change::Append(*value)),
+        Action::Read { key, .. } => (*key, ListUpdate::Nothing),
+        Action::Append { key, value } => (*key, ListUpdate::Append(*value)),
     });
     let found = ask(&changes.collect::<Vec<_>>()).await?;
     for (action, found) in actions.iter_mut().zip(found) {
@@ -69,12 +69,12 @@ async fn read_then_write(_: Node, mut actions: Vec<Action>) -> Result<Vec<Action
     for action in &mut actions {
         let (Action::Read { key, .. } | Action::Append { key, .. }) = action;
         let key = *key;
-        let mut list = ask(&[(key, Change::Nothing)]).await?.concat();
+        let mut list = ask(&[(key, ListUpdate::Nothing)]).await?.concat();
         match action {
             Action::Read { values, .. } => *values = list,
             Action::Append { value, .. } => {
                 list.push(*value);
-                ask(&[(key, Change::Replace(list))]).await?;
+                ask(&[(key, ListUpdate::Replace(list))]).await?;
             }
         }
     }
@@ -101,7 +101,7 @@ fn lost_update_violates_snapshot_isolation(bed: &mut Testbed) {
 }
 
 #[test]
-fn expectation_counts_committed_transactions_of_a_program() {
+fn scenario_assertions_can_count_the_committed_transactions_of_a_program() {
     registry::enlist(registry::program("counted-transactions", "lists", |bed| {
         bed.servers(lists);
         bed.transactions(at_once);
@@ -117,7 +117,7 @@ fn expectation_counts_committed_transactions_of_a_program() {
              [budget]\ntime = \"2s\"\n"
         );
         let scenario = Scenario::parse("commits.toml", &text, &[]).unwrap_or_else(|error| panic!("{error}"));
-        let spec = scenario.spec(Seed(0), None).expect("the scenario should yield a spec");
+        let spec = scenario.spec(Seed(0), None).expect("building a run from the scenario should succeed");
         run_spec(&spec, RunContext::default()).report.verdict
     };
     assert_eq!(verdict("committed >= 50"), Verdict::Ok);
@@ -128,7 +128,7 @@ fn expectation_counts_committed_transactions_of_a_program() {
 }
 
 #[test]
-fn workload_must_match_the_kind_of_clients() {
+fn scenario_is_rejected_if_the_clients_do_not_support_its_workload() {
     registry::enlist(registry::program("with-transactions", "lists", |bed| {
         bed.servers(lists);
         bed.transactions(at_once);

@@ -14,7 +14,7 @@ use crate::release::build;
 
 /// The resources that one run of a program used.
 #[derive(Clone, Copy)]
-struct Usage {
+struct ResourceUsage {
     /// Processor time, in milliseconds.
     cpu: f64,
     /// The most memory that the process held, in MiB.
@@ -99,7 +99,7 @@ fn spread(figures: impl Iterator<Item = f64>) -> (f64, f64, f64) {
     (figures[0], figures[figures.len() / 2], figures[figures.len() - 1])
 }
 
-fn measure(program: &Path, arguments: &[String], scratch: &Path) -> io::Result<Usage> {
+fn measure(program: &Path, arguments: &[String], scratch: &Path) -> io::Result<ResourceUsage> {
     let mut command = Command::new(program);
     command.args(arguments).current_dir(scratch).stdout(Stdio::null()).stderr(Stdio::null());
     let ended = command.spawn()?.wait4()?;
@@ -108,5 +108,5 @@ fn measure(program: &Path, arguments: &[String], scratch: &Path) -> io::Result<U
         return Err(io::Error::other(format!("{} {arguments}: {}", program.display(), ended.status)));
     }
     let cpu = (ended.rusage.utime + ended.rusage.stime).as_secs_f64() * 1e3;
-    Ok(Usage { cpu, memory: ended.rusage.maxrss as f64 / f64::from(1 << 20) })
+    Ok(ResourceUsage { cpu, memory: ended.rusage.maxrss as f64 / f64::from(1 << 20) })
 }

@@ -37,7 +37,8 @@ pub(crate) fn run(runs: usize) {
     let line = |what: &str, figure: f64, unit: &str, target: &str| {
         println!("{what:<58} {figure:>12.0} {target:>14} {unit}");
     };
-    // Measure memory first: the peak of a process never falls, so other benchmarks would inflate it.
+    // Measure memory first. The process's peak memory never falls, so any benchmark that ran earlier would inflate
+    // it.
     let _ = raft(100.0, 60);
     if let Some(kib) = memory() {
         line("memory of 60 s of Raft on LSM and NVMe, whole process", kib / 1024.0, "MiB", "<= 32");
@@ -84,9 +85,9 @@ fn world_of(nodes: u16) -> WorldConfig {
 }
 
 #[derive(Clone, Debug, Hash)]
-struct Ball(u64);
+struct PingPongMessage(u64);
 
-impl WireSize for Ball {
+impl WireSize for PingPongMessage {
     fn wire_size(&self) -> usize {
         8
     }
@@ -102,28 +103,28 @@ fn next(from: NodeId, nodes: u16, round: u64) -> Address {
 /// so that the rally goes on.
 fn ping_pong(nodes: u16, balls: u64) -> f64 {
     const MESSAGES: u64 = 1_000_000;
-    let world: World<Ball> = World::new(&world_of(nodes));
+    let world: World<PingPongMessage> = World::new(&world_of(nodes));
     let envs: Vec<_> = (1..=nodes).map(|node| world.env(NodeId(node))).collect();
     let mut delivered = 0;
     let again = Duration::from_millis(20)..=Duration::from_millis(20);
     let total = nanoseconds(|| {
         for ball in 0..balls {
             let from = NodeId((ball % u64::from(nodes)) as u16 + 1);
-            envs[from.slot()].send(next(from, nodes, ball), Ball(2 * ball));
+            envs[from.slot()].send(next(from, nodes, ball), PingPongMessage(2 * ball));
         }
         envs[0].set_timer(TimerId(0), again.clone());
         while delivered < MESSAGES
             && let Some(event) = world.next(Time::FAR)
         {
             match event {
-                Event::Message { to: Address::Node(to), from, message: Ball(hops) } => {
+                Event::Message { to: Address::Node(to), from, message: PingPongMessage(hops) } => {
                     delivered += 1;
                     let back = if hops % 2 == 0 { from } else { next(to, nodes, hops / 2) };
-                    envs[to.slot()].send(back, Ball(hops + 1));
+                    envs[to.slot()].send(back, PingPongMessage(hops + 1));
                 }
                 _ => {
                     envs[0].set_timer(TimerId(0), again.clone());
-                    envs[0].send(next(NodeId(1), nodes, delivered), Ball(0));
+                    envs[0].send(next(NodeId(1), nodes, delivered), PingPongMessage(0));
                 }
             }
         }
@@ -134,19 +135,19 @@ fn ping_pong(nodes: u16, balls: u64) -> f64 {
 /// A task's queue of received balls.
 #[derive(Default)]
 struct Inbox {
-    balls: RefCell<VecDeque<(Address, Ball)>>,
+    balls: RefCell<VecDeque<(Address, PingPongMessage)>>,
     waiting: RefCell<Option<Waker>>,
 }
 
 impl Inbox {
-    fn put(&self, from: Address, ball: Ball) {
+    fn put(&self, from: Address, ball: PingPongMessage) {
         self.balls.borrow_mut().push_back((from, ball));
         if let Some(waker) = self.waiting.take() {
             waker.wake();
         }
     }
 
-    async fn take(&self) -> (Address, Ball) {
+    async fn take(&self) -> (Address, PingPongMessage) {
         poll_fn(|context| match self.balls.borrow_mut().pop_front() {
             Some(ball) => Poll::Ready(ball),
             None => {
@@ -163,21 +164,22 @@ fn tasks(nodes: u16, balls: u64) -> f64 {
     const MESSAGES: u64 = 1_000_000;
     let mut config = world_of(nodes);
     config.net.loss = 0.0;
-    let world: World<Ball> = World::new(&config);
+    let world: World<PingPongMessage> = World::new(&config);
     let inboxes: Vec<Rc<Inbox>> = (0..nodes).map(|_| Rc::default()).collect();
     for (own, inbox) in (1..=nodes).map(NodeId).zip(&inboxes) {
         let (env, inbox) = (world.env(own), Rc::clone(inbox));
         world.env(own).spawn(async move {
             loop {
-                let (from, Ball(hops)) = inbox.take().await;
+                let (from, PingPongMessage(hops)) = inbox.take().await;
                 let back = if hops % 2 == 0 { from } else { next(own, nodes, hops / 2) };
-                env.send(back, Ball(hops + 1));
+                env.send(back, PingPongMessage(hops + 1));
             }
         });
     }
     let total = nanoseconds(|| {
         for ball in 0..balls {
-            inboxes[(ball % u64::from(nodes)) as usize].put(Address::Node(NodeId(1)), Ball(2 * ball + 1));
+            inboxes[(ball % u64::from(nodes)) as usize]
+                .put(Address::Node(NodeId(1)), PingPongMessage(2 * ball + 1));
         }
         for _ in 0..MESSAGES {
             if let Some(Event::Message { to: Address::Node(to), from, message }) = world.next(Time::FAR) {
@@ -198,7 +200,7 @@ fn memory() -> Option<f64> {
 /// Tasks that sleep for a millisecond each time.
 fn sleepers() -> f64 {
     const SLEEPS: u64 = 1_000_000;
-    let world: World<Ball> = World::new(&world_of(5));
+    let world: World<PingPongMessage> = World::new(&world_of(5));
     let slept = Rc::new(Cell::new(0));
     for task in 0..1000_u64 {
         let env = world.env(NodeId(1));
@@ -223,7 +225,7 @@ fn sleepers() -> f64 {
 /// Timers that are armed again when they fire.
 fn timers() -> f64 {
     const FIRED: u64 = 1_000_000;
-    let world: World<Ball> = World::new(&world_of(5));
+    let world: World<PingPongMessage> = World::new(&world_of(5));
     let env = world.env(NodeId(1));
     let within = Duration::from_millis(1)..=Duration::from_millis(2);
     (0..1000).for_each(|timer| env.set_timer(TimerId(timer), within.clone()));
@@ -258,7 +260,9 @@ pub(crate) fn raft_scenario(writes_per_second: f64, seconds: u64) -> String {
 fn raft(writes_per_second: f64, seconds: u64) -> f64 {
     let text = raft_scenario(writes_per_second, seconds);
     let scenario = Scenario::parse("bench", &text, &[]).expect("the benchmark's scenario should parse");
-    let plan = scenario.plan(Seed(1), None).expect("the benchmark's scenario should yield a plan");
+    let plan = scenario
+        .plan(Seed(1), None)
+        .expect("building a run plan from the benchmark's scenario should succeed");
     let mut verdict = Verdict::Ok;
     let total = nanoseconds(|| verdict = testbed::run(&plan, RunOptions::default()).report.verdict);
     assert_eq!(verdict, Verdict::Ok, "the benchmarked run should pass its checks");

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unexpected_verdict_fails_the_comparison() {
+    fn checker_benchmark_fails_if_a_verdict_differs_from_the_expected_one() {
         let folder = std::env::temp_dir().join(format!("seedbed-histories-{}", std::process::id()));
         fs::create_dir_all(&folder).expect("creating the test folder should succeed");
         let write = |file: &str, text: &str| {

@@ -19,7 +19,7 @@ const TABLE: &str = "scenarios/course/topics.tsv";
 const HEAD: &str = "lab\tplanted\tfile\trow\tseed\tshows";
 
 /// A lab: the tests of one subject in several courses.
-pub(crate) struct Lab {
+pub(crate) struct CourseLab {
     /// Its name in `topics.tsv` and on the command line.
     pub(crate) key: &'static str,
     pub(crate) title: &'static str,
@@ -29,38 +29,38 @@ pub(crate) struct Lab {
     pub(crate) files: &'static [&'static str],
 }
 
-pub(crate) const LABS: [Lab; 6] = [
-    Lab {
+pub(crate) const LABS: [CourseLab; 6] = [
+    CourseLab {
         key: "raft",
         title: "Raft itself",
         suites: "MIT 6.5840 `raft1`, talent-plan `dss`, MadRaft, TinyKV 2A",
         files: &["course/raft.toml", "raft/figure-8-unreliable.toml"],
     },
-    Lab {
+    CourseLab {
         key: "kvsrv",
         title: "One key-value server",
         suites: "MIT 6.5840 `kvsrv1` and its `lock`",
         files: &["course/kvsrv.toml"],
     },
-    Lab {
+    CourseLab {
         key: "kv",
         title: "Key-value service",
         suites: "MIT 6.5840 `kvraft`, talent-plan `dss`",
         files: &["course/kv.toml", "kv/one-partition.toml"],
     },
-    Lab {
+    CourseLab {
         key: "rsm",
         title: "Replicated state machine",
         suites: "MIT 6.5840 `rsm`",
         files: &["course/rsm.toml"],
     },
-    Lab {
+    CourseLab {
         key: "shards",
         title: "Sharded store",
         suites: "MIT 6.5840 `shardkv`, TinyKV 3B",
         files: &["course/shards.toml"],
     },
-    Lab {
+    CourseLab {
         key: "transactions",
         title: "Transactions",
         suites: "talent-plan `percolator`, TinyKV's timestamp oracle, Hermitage's names",
@@ -68,7 +68,7 @@ pub(crate) const LABS: [Lab; 6] = [
     },
 ];
 
-impl Lab {
+impl CourseLab {
     /// Its rows, in the order of its files, each with the file that it is from.
     pub(crate) fn rows(&self, root: &Path) -> Result<Vec<(&'static str, Scenario)>, String> {
         let mut rows = Vec::new();
@@ -125,7 +125,7 @@ pub(crate) fn document(root: &Path) -> Result<String, String> {
 
 /// The options of `--judge`.
 #[derive(clap::Args)]
-pub(crate) struct Options {
+pub(crate) struct LabCheckArgs {
     /// Run the labs instead: whether every planted bug of a lab's topic turns it red.
     #[arg(long)]
     pub(crate) judge: bool,
@@ -156,8 +156,8 @@ struct FirstFailure {
 }
 
 /// Runs the labs; whether all is as it should be.
-pub(crate) fn judge(root: &Path, options: &Options) -> Result<bool, String> {
-    let named = |lab: &&Lab| options.labs.is_empty() || options.labs.iter().any(|name| name == lab.key);
+pub(crate) fn judge(root: &Path, options: &LabCheckArgs) -> Result<bool, String> {
+    let named = |lab: &&CourseLab| options.labs.is_empty() || options.labs.iter().any(|name| name == lab.key);
     if let Some(unknown) = options.labs.iter().find(|name| LABS.iter().all(|lab| lab.key != **name)) {
         let known = LABS.map(|lab| lab.key).join(", ");
         return Err(format!("no lab is called `{unknown}`; there are {known}"));
@@ -213,14 +213,17 @@ fn first_failure(scenarios: &[&Scenario], bug: Option<Bug>, most: u64, jobs: usi
     let work = || {
         loop {
             let index = next.fetch_add(1, Ordering::Relaxed);
-            // Runs start in order, so every run before a known failure has started. Later runs cannot be the first.
+            // Stop once a run with a lower index has failed: this run could not be the first failure. Indexes are
+            // handed out in order, so stopping skips no earlier run.
             let is_over =
                 found.lock().expect("a search thread panicked").as_ref().is_some_and(|red| red.runs <= index);
             if index >= most || is_over {
                 return;
             }
             let (row, seed) = (index as usize % scenarios.len(), Seed(index / scenarios.len() as u64));
-            let plan = scenarios[row].plan(seed, bug).expect("a parsed scenario row should yield a plan");
+            let plan = scenarios[row]
+                .plan(seed, bug)
+                .expect("building a run plan from the lab's scenario should succeed");
             if let Verdict::Violation(finding) = run(&plan, RunOptions::default()).report.verdict {
                 let mut found = found.lock().expect("a search thread panicked");
                 if found.as_ref().is_none_or(|red| red.runs > index + 1) {

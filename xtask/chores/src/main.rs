@@ -30,7 +30,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-// Measure with the allocator that the `seedbed` binary uses.
+// Link the global allocator of the `seedbed` binary, so that the benchmarks use it too.
 use allocator as _;
 
 #[derive(Parser)]
@@ -49,7 +49,7 @@ enum Chore {
     Laws {
         /// What to compare.
         #[arg(value_enum, default_value_t)]
-        of: laws::Subject,
+        of: laws::MeasuredComponent,
     },
     /// Check that each kind of fault exposes a planted bug and spares correct code.
     Matrix {
@@ -81,7 +81,7 @@ enum Chore {
         write: bool,
     },
     /// Sweep every scenario with fresh seeds. Exits with 1 on a finding.
-    Soak(soak::Options),
+    Soak(soak::SoakArgs),
     /// Count the seeds that it takes to find each planted bug in its replay's scenario.
     Bugs {
         /// How many seeds are tried at most, in each of five ranges.
@@ -96,30 +96,30 @@ enum Chore {
         #[arg(long, default_value_t = 300)]
         seeds: u64,
         #[command(flatten)]
-        subject: search::Options,
+        subject: search::BugSearchArgs,
     },
     /// Compare `hunt` with uniform seeds on rare bugs. This takes hours.
-    Race(search::race::Options),
+    Race(search::race::SearchComparisonArgs),
     /// Print each test of the courses, its scenario, and a bug that makes it fail.
     Scenarios {
         #[command(flatten)]
-        judging: labs::Options,
+        judging: labs::LabCheckArgs,
     },
     /// Run the examples of the manual, and check its outputs, tables and links.
-    Manual(manual::Options),
+    Manual(manual::ManualArgs),
     /// Try sharded sweeps under a private Slurm, against schemas, and with a million seeds.
     #[cfg(target_os = "linux")]
     Fleet {
         /// Which trial.
         #[arg(value_enum, default_value_t)]
-        trial: fleet::Trial,
+        trial: fleet::ClusterTest,
     },
     /// Make the picture of a report page that the manual shows.
     Picture,
     /// Record the replays again after their digests have changed.
     Replays,
     /// Pack the program as an archive and as a Debian package.
-    Dist(dist::Options),
+    Dist(dist::DistArgs),
     /// Reproduce published results and compare.
     Published,
     /// Judge the histories of a folder and compare the verdicts with its expected.tsv.

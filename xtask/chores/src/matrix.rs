@@ -24,16 +24,16 @@ use testbed::{Bug, Bugs, RunOptions, Seed, Verdict};
 
 /// The planted weakness that a kind of fault should expose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Weakness {
+enum PlantedDefect {
     Bug(Bug),
     /// The operator: faults may go beyond what the protocol survives.
     AnyFaults,
 }
 
 /// One line of the matrix.
-struct Case {
+struct FaultMatrixCase {
     kind: Kind,
-    planted: Weakness,
+    planted: PlantedDefect,
     /// A seed that is red.
     recorded: Seed,
     scenario: Scenario,
@@ -41,7 +41,7 @@ struct Case {
 
 /// The results of a case's seeds.
 #[derive(Clone, Debug, Default)]
-struct Tally {
+struct SeedOutcomes {
     /// Seeds that were not Ok although nothing was planted, with the first one's verdict.
     correct_failures: Vec<(u64, String)>,
     /// Seeds that were red with what was planted.
@@ -81,10 +81,10 @@ pub(crate) fn run(root: &Path, seeds: u64, only: &[String]) -> ExitCode {
     ExitCode::from(u8::from(wrong > 0))
 }
 
-fn show(case: &Case, tally: &Tally, runs_per_second: f64, recorded: bool) {
+fn show(case: &FaultMatrixCase, tally: &SeedOutcomes, runs_per_second: f64, recorded: bool) {
     let planted = match case.planted {
-        Weakness::Bug(bug) => bug.name(),
-        Weakness::AnyFaults => "(any faults)",
+        PlantedDefect::Bug(bug) => bug.name(),
+        PlantedDefect::AnyFaults => "(any faults)",
     };
     let first = tally.bitten.first().map_or("-".to_owned(), u64::to_string);
     println!(
@@ -106,7 +106,7 @@ fn show(case: &Case, tally: &Tally, runs_per_second: f64, recorded: bool) {
 }
 
 /// The cases of the matrix with their scenarios; each kind has one.
-fn cases(folder: &Path) -> Result<Vec<Case>, String> {
+fn cases(folder: &Path) -> Result<Vec<FaultMatrixCase>, String> {
     let path = folder.join("matrix.tsv");
     let text = std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let cases = text.lines().skip(1).map(|line| case(folder, line)).collect::<Result<Vec<_>, _>>()?;
@@ -117,31 +117,31 @@ fn cases(folder: &Path) -> Result<Vec<Case>, String> {
     }
 }
 
-fn case(folder: &Path, line: &str) -> Result<Case, String> {
+fn case(folder: &Path, line: &str) -> Result<FaultMatrixCase, String> {
     let fields: Vec<&str> = line.split('\t').collect();
     let [kind, planted, seed] = fields[..] else {
         return Err(format!("`{line}` is not a kind, what is planted, and a seed"));
     };
     let info = KINDS.iter().find(|info| info.name == kind).ok_or_else(|| format!("unknown kind `{kind}`"))?;
     let planted = match planted {
-        "any" => Weakness::AnyFaults,
-        name => Weakness::Bug(name.parse().map_err(|error| format!("{error}"))?),
+        "any" => PlantedDefect::AnyFaults,
+        name => PlantedDefect::Bug(name.parse().map_err(|error| format!("{error}"))?),
     };
     let recorded = Seed(seed.parse().map_err(|error| format!("`{seed}`: {error}"))?);
     let scenario = Scenario::load(&folder.join(format!("{kind}.toml")), &[]).map_err(|e| e.to_string())?;
-    Ok(Case { kind: info.kind, planted, recorded, scenario })
+    Ok(FaultMatrixCase { kind: info.kind, planted, recorded, scenario })
 }
 
 /// All seeds of a case on all cores, and how many runs one core does in a second.
-fn measure(case: &Case, seeds: u64) -> (Tally, f64) {
+fn measure(case: &FaultMatrixCase, seeds: u64) -> (SeedOutcomes, f64) {
     let next = AtomicU64::new(0);
-    let sum = Mutex::new((Tally::default(), 0.0));
+    let sum = Mutex::new((SeedOutcomes::default(), 0.0));
     let workers = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
         for _ in 0..workers {
             scope.spawn(|| {
                 let start = ThreadTime::now();
-                let mut mine = Tally::default();
+                let mut mine = SeedOutcomes::default();
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     if seed >= seeds {
@@ -165,8 +165,11 @@ fn measure(case: &Case, seeds: u64) -> (Tally, f64) {
     (tally, 3.0 * seeds as f64 / seconds)
 }
 
-fn try_seed(case: &Case, seed: u64, tally: &mut Tally) {
-    let as_it_is = case.scenario.plan(Seed(seed), None).expect("a parsed scenario should yield a plan");
+fn try_seed(case: &FaultMatrixCase, seed: u64, tally: &mut SeedOutcomes) {
+    let as_it_is = case
+        .scenario
+        .plan(Seed(seed), None)
+        .expect("building a run plan from a parsed scenario should succeed");
     let report = testbed::run(&as_it_is, RunOptions::default()).report;
     let struck =
         |fired: &testbed::report::Fired| fired.action.as_ref().is_some_and(|action| action.kind == case.kind);
@@ -184,10 +187,10 @@ fn try_seed(case: &Case, seed: u64, tally: &mut Tally) {
     }
 }
 
-fn plant(mut plan: Plan, planted: Weakness) -> Plan {
+fn plant(mut plan: Plan, planted: PlantedDefect) -> Plan {
     match planted {
-        Weakness::Bug(bug) => plan.bugs = Bugs(Some(bug)),
-        Weakness::AnyFaults => plan.limits = Limits::Any,
+        PlantedDefect::Bug(bug) => plan.bugs = Bugs(Some(bug)),
+        PlantedDefect::AnyFaults => plan.limits = Limits::Any,
     }
     plan
 }
@@ -206,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_fault_kind_has_one_matrix_case() {
+    fn fault_matrix_has_exactly_one_case_for_each_fault_kind() {
         let folder = crate::root().join("scenarios/faults");
         let cases = cases(&folder).unwrap_or_else(|error| panic!("the fault matrix should load: {error}"));
         assert_eq!(cases.len(), KINDS.iter().filter(|info| info.kind.is_of_world()).count());

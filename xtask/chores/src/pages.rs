@@ -34,7 +34,7 @@ pub(crate) fn picture(root: &Path) -> io::Result<bool> {
         "--hide-scrollbars",
     ]);
     browser.args(["--window-size=1400,1070", "--log-level=3", "--virtual-time-budget=5000"]);
-    // Chromium's sandbox does not start for root.
+    // Chromium refuses to run as root with its sandbox enabled.
     browser
         .args(output(Command::new("id").arg("-u")).is_ok_and(|user| user == "0").then_some("--no-sandbox"));
     output(browser.arg(format!("--screenshot={}", picture.display())).arg(page))?;
@@ -55,7 +55,10 @@ pub(crate) fn bench(root: &Path, runs: usize) -> io::Result<()> {
         let pair = |_| {
             let (plain, without) = timed(|| testbed::run(&plan, RunOptions::default()));
             let ((recorded, _), with) = timed(|| Recording::default().run(&plan));
-            assert_eq!(plain.report.digest, recorded.report.digest, "recording changed the run's digest");
+            assert_eq!(
+                plain.report.digest, recorded.report.digest,
+                "recording a timeline should not change the run's digest"
+            );
             (with / without, without)
         };
         let mut pairs: Vec<(f64, f64)> = (0..runs.max(1)).map(pair).collect();

@@ -26,7 +26,7 @@ pub(crate) fn cluster(root: &Path) -> io::Result<()> {
 }
 
 fn build_and_run(folder: &Path, features: &[&str], arguments: &[String]) -> io::Result<()> {
-    // The folder's own cargo configuration counts only from within it.
+    // Cargo reads `.cargo/config.toml` relative to its working directory, so run it inside `folder`.
     let mut cargo = Command::new("cargo");
     cargo.args(["run", "--release", "--quiet"]).args(features.iter().flat_map(|name| ["--features", *name]));
     cargo.arg("--").args(arguments).current_dir(folder);

@@ -9,7 +9,7 @@ use std::process::Command;
 use crate::release;
 
 #[derive(clap::Args)]
-pub(crate) struct Options {
+pub(crate) struct SoakArgs {
     /// How long to sweep.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     minutes: u32,
@@ -19,9 +19,9 @@ pub(crate) struct Options {
 }
 
 /// Returns whether the sweep ended without a finding. The sweep saves its replays in `runs/`.
-pub(crate) fn run(root: &Path, options: &Options) -> io::Result<bool> {
+pub(crate) fn run(root: &Path, options: &SoakArgs) -> io::Result<bool> {
     let program = release::build(root)?;
-    let Options { minutes, salt } = options;
+    let SoakArgs { minutes, salt } = options;
     let salt = salt.clone().unwrap_or_else(|| format!("{:016x}", fastrand::u64(..)));
     let seeds = format!("0..@{salt}");
     println!("soak: seeds {seeds}; repeat with `cargo xtask soak --minutes {minutes} --salt {salt}`");
@@ -35,7 +35,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> io::Result<bool> {
 fn passed(code: Option<i32>) -> Option<bool> {
     match code? {
         0 => Some(true),
-        // These codes report a violation, a nondeterministic run and a bug in Seedbed itself.
+        // Exit code 1 means a violation, 4 a nondeterministic run, and 70 a bug in Seedbed itself.
         1 | 4 | 70 => Some(false),
         _ => None,
     }
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn findings_are_distinguished_from_failed_sweeps() {
+    fn exit_code_distinguishes_a_detected_bug_from_a_sweep_that_could_not_run() {
         assert_eq!(passed(Some(0)), Some(true));
         assert_eq!([1, 4, 70].map(Some).map(passed), [Some(false); 3]);
         assert_eq!([Some(2), Some(3), Some(75), None].map(passed), [None; 4]);

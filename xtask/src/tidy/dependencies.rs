@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn upward_and_sideways_dependencies_are_reported() {
+    fn dependency_on_a_crate_in_the_same_or_a_higher_layer_is_reported() {
         let tables = "[dependencies]\ncontract.workspace = true\nsim.workspace = true\nserde = \"1\"";
         assert_eq!(
             complaints("protocols", tables),
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn renamed_platform_dependency_is_reported() {
+    fn forbidden_dependency_is_reported_even_if_renamed_and_platform_specific() {
         let tables = "[target.'cfg(unix)'.dependencies]\nworld = { package = \"seedbed-sim\" }";
         assert_eq!(complaints("node", tables), ["node/Cargo.toml: `node` must not depend on `sim`"]);
     }
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn crate_without_a_rule_is_reported() {
+    fn crate_missing_from_the_dependency_rules_is_reported() {
         assert_eq!(
             complaints("new", ""),
             ["new/Cargo.toml: `new` is not listed in xtask/src/tidy/dependencies.rs"]

@@ -19,7 +19,7 @@ const BUILDS: [(&str, &[&str]); 3] = [
 
 /// A package as cargo compiles it. Macros and build scripts have their own copy of each dependency.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Unit<'a> {
+struct CompilationUnit<'a> {
     /// The name and version.
     package: &'a str,
     is_build_time: bool,
@@ -37,7 +37,8 @@ pub(super) fn check(root: &Path) -> io::Result<Vec<String>> {
             "--charset=ascii",
             "--format={p}|{f}",
         ]);
-        // With `--target`, cargo never abbreviates a build-time package as a repetition of the linked one.
+        // A package can be both a normal and a build dependency, with different features. Without `--target`,
+        // `cargo tree` may abbreviate the second occurrence as a duplicate of the first.
         cargo.args(["--edges=normal,build", "--target=host-tuple"]).args(selection);
         trees.push((command, output(&mut cargo)?));
     }
@@ -66,9 +67,10 @@ fn compare((first, first_tree): (&str, &str), (second, second_tree): (&str, &str
 }
 
 /// Reads the features of each unit from the output of `cargo tree`.
-fn units(tree: &str) -> BTreeMap<Unit<'_>, BTreeSet<&str>> {
+fn units(tree: &str) -> BTreeMap<CompilationUnit<'_>, BTreeSet<&str>> {
     let mut units = BTreeMap::new();
-    // While the lines are inside a build-time subtree, this is the indentation of that subtree's root.
+    // While parsing the subtree of a build dependency or a proc macro, this holds the indentation of the subtree's
+    // root line.
     let mut build_time_indent = None;
     for line in tree.lines() {
         let entry = line.trim_start_matches(['|', '`', '-', ' ']);
@@ -79,7 +81,7 @@ fn units(tree: &str) -> BTreeMap<Unit<'_>, BTreeSet<&str>> {
         }
         let Some((package, features)) = entry.trim_end_matches(" (*)").rsplit_once('|') else { continue };
         let package = package.split_once(" (").map_or(package, |(package, _)| package);
-        let unit = Unit { package, is_build_time: build_time_indent.is_some() };
+        let unit = CompilationUnit { package, is_build_time: build_time_indent.is_some() };
         units.insert(unit, features.split_terminator(',').collect());
     }
     units
@@ -105,12 +107,12 @@ cli v1 (/repository/cli)|
     }
 
     #[test]
-    fn packages_of_only_one_build_are_ignored() {
+    fn feature_comparison_ignores_packages_that_only_one_build_uses() {
         assert_eq!(complaints("chores v1|\n|-- libc v1|default,std\n|-- syn v2|\n`-- tar v1|xattr"), [""; 0]);
     }
 
     #[test]
-    fn differing_feature_is_reported_with_its_package() {
+    fn feature_enabled_in_only_one_build_is_reported_with_its_package() {
         assert_eq!(
             complaints(&TREE.replace("default,std", "extra,std")),
             [
@@ -123,7 +125,7 @@ cli v1 (/repository/cli)|
     }
 
     #[test]
-    fn build_time_features_are_compared_separately() {
+    fn features_of_build_dependencies_are_compared_separately_from_normal_ones() {
         for (old, new) in [("syn v2|full", "syn v2|"), ("libc v1|std", "libc v1|default,std")] {
             let complaints = complaints(&TREE.replace(old, new));
             assert!(

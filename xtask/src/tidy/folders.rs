@@ -19,12 +19,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fourteenth_visible_folder_is_reported() {
+    fn more_than_thirteen_top_level_folders_are_reported() {
         let mut files: Vec<String> = (0..13).map(|folder| format!("f{folder}/src/lib.rs")).collect();
         files.extend(["README.md", ".ci/run", "f0/nested/src/lib.rs"].map(str::to_owned));
         assert_eq!(check(&files), None);
         files.push("extra/file".to_owned());
-        let complaint = check(&files).expect("14 folders should be too many");
+        let complaint = check(&files).expect("14 top-level folders should exceed the limit");
         assert!(complaint.starts_with("14 top-level folders, more than 13: extra, f0"), "{complaint}");
     }
 }

@@ -41,7 +41,7 @@ mod tests {
     use crate::tidy::workspace::apply;
 
     #[test]
-    fn import_of_a_higher_module_is_reported() {
+    fn import_from_a_higher_layer_is_reported() {
         let layers: Layers =
             toml::from_str(r#"testbed = ["units", "limits", "scenario", "replay", "compat"]"#)
                 .expect("the test layers should parse");
@@ -53,6 +53,10 @@ mod tests {
         assert_eq!(count("testbed/src/replay.rs", "pub use crate::compat::Replay;"), 0);
         assert_eq!(count("testbed/src/replay.rs", "use crate::compat::Replay;"), 1);
         assert_eq!(count("testbed/src/new.rs", ""), 1, "a module without a layer should be reported");
-        assert_eq!(count("sim/src/new.rs", ""), 0, "a crate without layers should be skipped");
+        assert_eq!(
+            count("sim/src/new.rs", ""),
+            0,
+            "a crate that declares no module layers should not be checked"
+        );
     }
 }

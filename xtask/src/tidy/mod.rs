@@ -28,7 +28,8 @@ pub(crate) fn check(root: &Path) -> io::Result<Vec<String>> {
     for path in files.iter().filter(|path| path.ends_with(".rs")) {
         let text = read(root, path)?;
         complaints.extend(ratchet::check(&limits, path, &text));
-        // Tests, benches and examples may use clocks, real files and any module.
+        // Apply the remaining checks only to files under `src/`. Tests, benches and examples may use clocks, real
+        // files and any module.
         if let Some(source) = members.iter().find_map(|member| member.source(path, &text)) {
             complaints.extend(names::check(&source));
             complaints.extend(layers::check(&layers, &source));
@@ -41,7 +42,7 @@ pub(crate) fn check(root: &Path) -> io::Result<Vec<String>> {
 fn files(root: &Path) -> io::Result<Vec<String>> {
     let list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--deduplicate"];
     let paths = output(Command::new("git").current_dir(root).args(list))?;
-    // Git lists a deleted file until the deletion is staged.
+    // Skip paths that no longer exist: git lists a deleted file until the deletion is staged.
     Ok(paths.split('\0').filter(|path| root.join(path).is_file()).map(str::to_owned).collect())
 }
 

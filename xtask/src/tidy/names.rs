@@ -81,7 +81,7 @@ mod tests {
     use crate::tidy::workspace::apply;
 
     #[test]
-    fn nondeterministic_names_are_reported() {
+    fn use_of_nondeterministic_apis_is_reported() {
         let text = "use std::collections::HashMap;\nlet x = y.ln();";
         let complaints = apply(check, "sim/src/net.rs", text);
         assert_eq!(
@@ -100,13 +100,13 @@ mod tests {
     }
 
     #[test]
-    fn node_may_not_name_simulator_or_protocol() {
+    fn node_crate_must_not_refer_to_the_simulator_or_a_specific_protocol() {
         assert_eq!(apply(check, "node/src/host.rs", "use sim::World;").len(), 1);
         assert_eq!(apply(check, "node/src/host.rs", "let r: Raft;").len(), 1);
     }
 
     #[test]
-    fn only_std_fs_may_open_real_files() {
+    fn only_the_real_filesystem_backend_may_use_std_fs() {
         assert_eq!(apply(check, "storage/src/lsm/mod.rs", "use std::fs::File;").len(), 1);
         assert_eq!(apply(check, "storage/src/std_fs/mod.rs", "use std::fs::File;").len(), 0);
     }

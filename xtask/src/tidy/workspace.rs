@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nested_crates_own_only_their_own_sources() {
+    fn source_file_belongs_to_the_innermost_of_nested_crates() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let members = members(&root).expect("the workspace's manifests should parse");
         let owners = |path| {

@@ -69,7 +69,7 @@ fn matching_models(recording: &Recording, names: &[&str]) -> Vec<&'static str> {
 
 /// Whether a model supports an operation. Its description lists the operations after a colon.
 fn has_operation(model: AnyModel, name: &str) -> bool {
-    // Translate Jepsen's names to those of the key-value model.
+    // Jepsen calls these operations `read` and `write`. The key-value model calls them `get` and `put`.
     let name = match name {
         "read" if model.name() == "kv" => "get",
         "write" if model.name() == "kv" => "put",
@@ -85,7 +85,7 @@ pub(super) fn initial_hint(recording: &Recording, model: AnyModel) -> Option<Str
         return None;
     }
     let (mut written, mut found) = (BTreeSet::new(), BTreeSet::new());
-    // The value that each process's pending cas expects.
+    // For each process with a compare-and-set in flight, the old value that the operation expects.
     let mut expected = BTreeMap::new();
     for record in recording.records() {
         let value = &record.value;

@@ -38,14 +38,14 @@ use crate::thread_pool::ThreadPool;
 const MEMORY_PER_BYTE: u64 = 16;
 
 /// A file's history, judged by a model.
-enum Judgement {
-    Object(object::Judgement),
-    Transactions(transactions::Judgement),
+enum HistoryVerdict {
+    Object(object::ConsistencyResult),
+    Transactions(transactions::IsolationResult),
 }
 
 /// The result for one file, with notes on how it was read.
 struct FileReport {
-    judgement: Judgement,
+    judgement: HistoryVerdict,
     skipped: Option<Skipped>,
     notes: Vec<String>,
     /// The file's chapter of the HTML report, if a report was requested.
@@ -54,7 +54,7 @@ struct FileReport {
 
 type CheckResult = Result<FileReport, Box<BadHistory>>;
 
-pub(super) use source::{HistoryText, read, require_events};
+pub(super) use source::{HistorySource, read, require_events};
 
 /// Checks all files and prints their verdicts. If memory runs out, the finished verdicts are still printed.
 pub(crate) fn run(args: &CheckArgs, term: &Term) -> Result<Exit, Problem> {
@@ -140,19 +140,22 @@ fn judge(
     model: AnyModel,
     promise: Option<Guarantee>,
     budget: Budget,
-) -> Result<Judgement, FormatError> {
+) -> Result<HistoryVerdict, FormatError> {
     match (model, promise) {
         (AnyModel::Object(model), None) => {
-            object::Judgement::of(recording, model, Consistency::default(), budget).map(Judgement::Object)
+            object::ConsistencyResult::of(recording, model, Consistency::default(), budget)
+                .map(HistoryVerdict::Object)
         }
         (AnyModel::Object(model), Some(Guarantee::Consistency(promise))) => {
-            object::Judgement::of(recording, model, promise, budget).map(Judgement::Object)
+            object::ConsistencyResult::of(recording, model, promise, budget).map(HistoryVerdict::Object)
         }
         (AnyModel::Transactions(model), None) => {
-            transactions::Judgement::of(recording, model, model.level, budget).map(Judgement::Transactions)
+            transactions::IsolationResult::of(recording, model, model.level, budget)
+                .map(HistoryVerdict::Transactions)
         }
         (AnyModel::Transactions(model), Some(Guarantee::Level(level))) => {
-            transactions::Judgement::of(recording, model, level, budget).map(Judgement::Transactions)
+            transactions::IsolationResult::of(recording, model, level, budget)
+                .map(HistoryVerdict::Transactions)
         }
         (AnyModel::Object(model), Some(Guarantee::Level(level))) => {
             Err(FormatError::NoPromise(level, model.name))
@@ -163,7 +166,7 @@ fn judge(
     }
 }
 
-impl Judgement {
+impl HistoryVerdict {
     fn is_violation(&self) -> bool {
         match self {
             Self::Object(judgement) => matches!(judgement.judged.verdict, Verdict::Violation(_)),
@@ -176,8 +179,8 @@ impl FileReport {
     /// The result as text.
     fn render(&self, file: &Path, out: Out, term: &Term) -> String {
         let mut text = match &self.judgement {
-            Judgement::Object(judgement) => judgement.render(file, out, term),
-            Judgement::Transactions(judgement) => judgement.render(file, out, term),
+            HistoryVerdict::Object(judgement) => judgement.render(file, out, term),
+            HistoryVerdict::Transactions(judgement) => judgement.render(file, out, term),
         };
         if let Some(Skipped { count, first }) = self.skipped {
             let what =
@@ -197,8 +200,8 @@ impl FileReport {
     /// The result as JSON.
     fn document(&self, file: &Path) -> Value {
         let mut document = match &self.judgement {
-            Judgement::Object(judgement) => judgement.document(file),
-            Judgement::Transactions(judgement) => judgement.document(file),
+            HistoryVerdict::Object(judgement) => judgement.document(file),
+            HistoryVerdict::Transactions(judgement) => judgement.document(file),
         };
         document["skipped"] = json!(self.skipped.map_or(0, |skipped| skipped.count));
         document["first_skipped"] = json!(self.skipped.map(|skipped| skipped.first));
@@ -224,12 +227,12 @@ impl VerdictCounts {
             return;
         };
         match checked.as_ref().map(|report| &report.judgement) {
-            Ok(Judgement::Object(judgement)) => match judgement.judged.verdict {
+            Ok(HistoryVerdict::Object(judgement)) => match judgement.judged.verdict {
                 Verdict::Ok => self.ok += 1,
                 Verdict::Violation(_) => self.violations += 1,
                 Verdict::Unknown(_) => self.unknown += 1,
             },
-            Ok(Judgement::Transactions(judgement)) => match judgement.verdict() {
+            Ok(HistoryVerdict::Transactions(judgement)) => match judgement.verdict() {
                 IsolationVerdict::Ok => self.ok += 1,
                 IsolationVerdict::Violation => self.violations += 1,
                 IsolationVerdict::Unknown => self.unknown += 1,

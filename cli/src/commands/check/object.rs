@@ -12,13 +12,13 @@ use crate::term::{Out, Style, Term};
 use crate::text::{count, counted};
 
 /// A history checked against a consistency model.
-pub(super) struct Judgement {
+pub(super) struct ConsistencyResult {
     pub(super) model: &'static Model,
     pub(super) promise: Consistency,
     pub(super) judged: Judged,
 }
 
-impl Judgement {
+impl ConsistencyResult {
     pub(super) fn of(
         recording: &Recording,
         model: &'static Model,

@@ -7,7 +7,7 @@ use testbed::checker::formats::{Kind, Recording};
 use testbed::timeline::{Blame, Timeline};
 use testbed::view::page::{Chapter, Packed, Tone};
 
-use super::{CheckResult, Judgement};
+use super::{CheckResult, HistoryVerdict};
 use crate::args::CheckArgs;
 use crate::text::{called_without, count};
 
@@ -15,13 +15,13 @@ use crate::text::{called_without, count};
 pub(super) fn of_history(
     file: &Path,
     recording: &Recording,
-    judgement: &Judgement,
+    judgement: &HistoryVerdict,
     notes: &[String],
     args: &CheckArgs,
 ) -> Packed {
     let mut chapter = Chapter::new(file.display().to_string(), Tone::Good, "Ok");
     let (blame, exhausted) = match judgement {
-        Judgement::Object(it) => {
+        HistoryVerdict::Object(it) => {
             let operations = count(it.judged.operations as u64);
             chapter.facts = vec![
                 ("Model", it.model.name.to_owned()),
@@ -38,7 +38,7 @@ pub(super) fn of_history(
                 }
             }
         }
-        Judgement::Transactions(it) => {
+        HistoryVerdict::Transactions(it) => {
             let level = it.level.name();
             chapter.facts = vec![
                 ("Model", it.model.name.to_owned()),
@@ -74,7 +74,7 @@ fn invocation_index(recording: &Recording, lines: &[usize], number: u32) -> usiz
     let earlier = lines[..number as usize].iter().filter(|other| **other == line).count();
     let invocations = recording.records().iter().filter(|record| record.kind == Kind::Invoke);
     let found = invocations.enumerate().filter(|(_, record)| record.line == line).nth(earlier);
-    found.expect("a transaction's line should hold its invocation").0
+    found.expect("the history should have an invocation at the line recorded for the transaction").0
 }
 
 /// The chapter for any file, checked or not.
@@ -84,7 +84,7 @@ pub(super) fn of_file(file: &Path, checked: Option<&CheckResult>) -> Packed {
             return found
                 .chapter
                 .clone()
-                .expect("a checked file has a chapter whenever a report is requested");
+                .expect("every checked file should have a section in the requested HTML report");
         }
         Some(Err(bad)) => (
             "Unreadable",

@@ -13,12 +13,12 @@ use crate::problem::BadHistory;
 
 /// The source of a history's text, for quoting a line. A file is read again, because its text may be as large as the
 /// parsed history.
-pub(in crate::commands) enum HistoryText {
+pub(in crate::commands) enum HistorySource {
     InFile(PathBuf),
     InMemory(String),
 }
 
-impl HistoryText {
+impl HistorySource {
     /// The text; empty if the file is gone.
     pub(in crate::commands) fn into_string(self) -> String {
         match self {
@@ -43,7 +43,7 @@ fn is_standard_input(file: &Path) -> bool {
 pub(in crate::commands) fn read(
     file: &Path,
     reading: &HistoryInputArgs,
-) -> Result<(Recording, Option<AnyModel>, HistoryText), Box<BadHistory>> {
+) -> Result<(Recording, Option<AnyModel>, HistorySource), Box<BadHistory>> {
     let bad = |text, error, help| Box::new(BadHistory { path: file.to_owned(), text, error, help });
     let text = text_of(file).map_err(|error| bad(String::new(), error, None))?;
     let name = file.to_string_lossy();
@@ -56,9 +56,9 @@ pub(in crate::commands) fn read(
                 recording.initial.clone_from(initial);
             }
             let text = if is_standard_input(file) {
-                HistoryText::InMemory(text)
+                HistorySource::InMemory(text)
             } else {
-                HistoryText::InFile(file.to_owned())
+                HistorySource::InFile(file.to_owned())
             };
             Ok((recording, reading.model, text))
         }

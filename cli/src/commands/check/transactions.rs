@@ -16,7 +16,7 @@ use crate::text::{count, counted};
 const ANOMALIES_MAX: usize = 10;
 
 /// A history checked against an isolation level.
-pub(super) struct Judgement {
+pub(super) struct IsolationResult {
     pub(super) model: &'static TransactionModel,
     pub(super) level: Level,
     pub(super) judged: JudgedTransactions,
@@ -32,7 +32,7 @@ pub(super) enum IsolationVerdict {
     Unknown,
 }
 
-impl Judgement {
+impl IsolationResult {
     pub(super) fn of(
         recording: &Recording,
         model: &'static TransactionModel,

@@ -15,7 +15,7 @@ pub(super) fn chapter(exploration: &Exploration, explored: &ExplorationResult) -
         Some((found, file)) => {
             let (chapter, timeline) =
                 retrace::chapter_and_timeline(file, &Trace::new(exploration.clone(), found))
-                    .expect("an exploration that just ran should start again");
+                    .expect("replaying the counterexample that was just found should succeed");
             (chapter, Some(timeline))
         }
         None => {

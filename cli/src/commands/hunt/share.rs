@@ -24,13 +24,13 @@ const TRIALS_PER_PART: u64 = 32;
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(10);
 
-pub(super) struct SharedFolder {
+pub(super) struct CoordinationFolder {
     folder: PathBuf,
     /// A hash of every input that determines the trials, except the scenario.
     search: String,
 }
 
-impl SharedFolder {
+impl CoordinationFolder {
     pub(super) fn open(args: &HuntArgs) -> Result<Self, Problem> {
         let search = (
             fingerprint::of_program()?,
@@ -71,9 +71,11 @@ impl SharedFolder {
                 false
             });
         };
-        // Run the parts that no other worker has claimed.
+        // The trials are split into parts, which the workers claim by creating a file. First run each part that
+        // this worker can claim.
         run_missing(&|path| File::create_new(path.with_extension("claim")).is_ok());
-        // Wait for the claimed parts. Run any that stay missing, because their worker may have died.
+        // Then wait for the results of the parts that other workers claimed. After a timeout, assume that those
+        // workers have died, and run the missing parts here.
         let waited = Stopwatch::start();
         run_missing(&|path| {
             while !path.exists() && waited.elapsed() < CLAIM_TIMEOUT {

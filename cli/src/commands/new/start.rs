@@ -24,7 +24,8 @@ impl Template {
     /// Replaces the template's name in `text` with a crate's name. Rust paths spell both with `_` for `-`.
     fn rename(&self, text: &str, name: &str) -> String {
         let (old_path, new_path) = (self.name.replace('-', "_"), name.replace('-', "_"));
-        // Splitting first keeps the second replacement out of the inserted names.
+        // The new name may contain the old name. Two `replace` calls in a row would then rewrite the inserted text.
+        // So split at the `-` spelling, replace the `_` spelling in each piece, and join the pieces.
         Vec::from_iter(text.split(self.name).map(|part| part.replace(&old_path, &new_path))).join(name)
     }
 }
@@ -282,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn crate_name_uses_underscores_only_in_rust_paths() {
+    fn generated_crate_spells_its_name_with_underscores_only_in_rust_paths() {
         for (name, path) in
             [("my-store", "my_store"), ("my_store", "my_store"), ("my-one_value", "my_one_value")]
         {
@@ -291,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn git_source_is_read_from_cargo_install_record() {
+    fn git_url_is_read_from_the_metadata_of_cargo_install() {
         let record = |source: &str| {
             let own = concat!("\"seedbed-cli ", env!("CARGO_PKG_VERSION"), " (");
             repository(&format!(

@@ -28,7 +28,8 @@ pub(super) fn play(args: &PlayArgs, source: &str) -> Result<Vec<(Chapter, Timeli
     let Played { text, timelines } = script::play(setting, &source);
     let differs = match text {
         Ok(now) => first_difference(&source, &now).filter(|_| is_golden),
-        // A violation stopped the script. The timeline reports it below.
+        // The script stopped because it violated an invariant. The timeline reports that violation, so there is no
+        // output mismatch to report.
         Err(_) if timelines.last().is_some_and(|last| last.blame.is_some()) => None,
         // The script is valid, and fails only because of the planted bug.
         Err(stopped)

@@ -174,7 +174,8 @@ impl NodeClient {
     }
 
     async fn scan(&mut self, prefix: &[u8], term: &Term) -> Result<Exit, Problem> {
-        // The server limits a pattern's length. So send only the start of the prefix, and filter the keys below.
+        // The server limits the length of a MATCH pattern. So send only the first 100 bytes of the prefix, and
+        // check the returned keys against the whole prefix.
         let pattern: Vec<u8> = prefix.iter().take(100).flat_map(|byte| [b'\\', *byte]).chain(*b"*").collect();
         let (count, mut cursor) = (PAGE.to_string(), b"0".to_vec());
         loop {

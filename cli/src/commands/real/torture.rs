@@ -133,7 +133,8 @@ pub(crate) fn run(args: &TortureArgs, term: &Term) -> Result<Exit, Problem> {
     let tortured = match rig::block_on(args.torture(&shown)?.run(&stop, log_fault)) {
         Ok(tortured) => tortured,
         Err(error) => {
-            // Keep the folder if the error refers to a server's log.
+            // Errors other than I/O errors may point the user to a server's log in this folder, so keep the folder
+            // for those.
             folder.disable_cleanup(!matches!(error, RigError::Io { .. }));
             return Err(error.into());
         }

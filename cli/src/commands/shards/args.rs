@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueEnum, ValueHint, value_parser};
 
 use crate::args::JOBS_MAX;
-use crate::commands::sweep::args::{OutputArgs, WorkArgs};
+use crate::commands::sweep::args::{OutputArgs, RunSelectionArgs};
 
 /// The variables with a task's index: sbatch(1), and Kubernetes's Indexed Jobs.
 const INDEXES: [&str; 2] = ["SLURM_ARRAY_TASK_ID", "JOB_COMPLETION_INDEX"];
@@ -22,7 +22,7 @@ pub(crate) enum ShardCommand {
     /// Show how many shards are done
     Status {
         #[command(flatten)]
-        of: FolderArg,
+        of: SweepFolderArg,
         /// Print a JSON document
         #[arg(long)]
         json: bool,
@@ -30,19 +30,19 @@ pub(crate) enum ShardCommand {
     /// Print the missing shards, as in 3,17-19
     Missing {
         #[command(flatten)]
-        of: FolderArg,
+        of: SweepFolderArg,
     },
     /// Add up the shards, and save replays
     Merge {
         #[command(flatten)]
-        of: FolderArg,
+        of: SweepFolderArg,
         #[command(flatten)]
         output: OutputArgs,
     },
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct FolderArg {
+pub(crate) struct SweepFolderArg {
     /// The folder that `sweep plan` wrote
     #[arg(value_hint = ValueHint::DirPath)]
     pub(super) dir: PathBuf,
@@ -51,7 +51,7 @@ pub(crate) struct FolderArg {
 #[derive(Debug, Args)]
 pub(crate) struct PlanArgs {
     #[command(flatten)]
-    pub(super) work: WorkArgs,
+    pub(super) work: RunSelectionArgs,
     /// Seeds per shard; aim for 30 s of work or more
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = value_parser!(u64).range(1..))]
     pub(super) shard_seeds: u64,
@@ -63,7 +63,7 @@ pub(crate) struct PlanArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ShardArgs {
     #[command(flatten)]
-    pub(super) of: FolderArg,
+    pub(super) of: SweepFolderArg,
     /// The shard, from 0; `auto` takes it from Slurm or Kubernetes
     #[arg(long, value_name = "N|auto", value_parser = index)]
     pub(super) index: u64,
@@ -81,7 +81,7 @@ pub(crate) struct ShardArgs {
 #[derive(Debug, Args)]
 pub(crate) struct SubmitArgs {
     #[command(flatten)]
-    pub(super) of: FolderArg,
+    pub(super) of: SweepFolderArg,
     /// The batch engine
     #[arg(long, value_name = "ENGINE")]
     pub(super) to: Scheduler,

@@ -6,7 +6,7 @@ use testbed::sweep::saved::shards::ShardedSweep;
 
 use super::{status, submit_line};
 use crate::commands::sweep::args::OutputArgs;
-use crate::commands::sweep::progress::Progress;
+use crate::commands::sweep::progress::ProgressReporter;
 use crate::commands::sweep::{SweepReport, prepare, show};
 use crate::exit::Exit;
 use crate::problem::Problem;
@@ -26,7 +26,8 @@ pub(super) fn run(sharded: &ShardedSweep, output: &OutputArgs, term: &Term) -> R
             &format!("{} has changed or moved since the plan; use replays to repeat failures\n", source.file),
         );
     }
-    let sweep = sharded.merge(&work, &status, &mut Progress::start(work.runs(), None, output.json, term))?;
+    let sweep =
+        sharded.merge(&work, &status, &mut ProgressReporter::start(work.runs(), None, output.json, term))?;
     let go_on = (sweep.end == End::Missing).then(|| submit_line(sharded));
     show(&SweepReport { sweep, took: status.took, go_on }, output, term)
 }

@@ -4,7 +4,7 @@ use testbed::sweep::End;
 use testbed::sweep::saved::shards::{ShardSummary, ShardedSweep};
 
 use super::args::ShardArgs;
-use crate::commands::sweep::progress::{Counts, Progress};
+use crate::commands::sweep::progress::{ProgressReporter, RunCounts};
 use crate::commands::sweep::workers;
 use crate::exit::Exit;
 use crate::problem::Problem;
@@ -24,10 +24,10 @@ pub(super) fn run(sharded: &ShardedSweep, args: &ShardArgs, term: &Term) -> Resu
         say(&format!("moving its damaged file to {}", aside.display()));
     }
     let (watch, mut progress) =
-        (Stopwatch::start(), Progress::start(Some(writer.planned_runs()), None, None, term));
+        (Stopwatch::start(), ProgressReporter::start(Some(writer.planned_runs()), None, None, term));
     let end = workers::run(&work, work.tasks(writer.seed_indexes()), args.jobs, |done| {
         done.map_or(Ok(()), |(_, record)| writer.add(&record))?;
-        progress.tick(watch.elapsed(), || Counts { runs: writer.runs(), violations: writer.violations() });
+        progress.tick(watch.elapsed(), || RunCounts { runs: writer.runs(), violations: writer.violations() });
         Ok(None)
     })?;
     drop(progress);

@@ -33,7 +33,7 @@ struct SchedulerCall {
     manifest: Option<String>,
 }
 
-struct Submission<'a> {
+struct ShardSubmission<'a> {
     sharded: &'a ShardedSweep,
     args: &'a SubmitArgs,
     /// Absolute, since tasks start elsewhere.
@@ -43,7 +43,7 @@ struct Submission<'a> {
 
 pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Term) -> Result<Exit, Problem> {
     let missing = sharded.status()?.missing;
-    // Stop here, because sbatch would not reject an empty array.
+    // Submit nothing if all shards are done. Do not rely on sbatch for this: it does not reject an empty job array.
     if missing.is_empty() {
         term.write(
             Out::Stderr,
@@ -53,7 +53,7 @@ pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Term) -> Res
     }
     let folder = fs::canonicalize(sharded.folder())
         .map_err(|error| Problem::Read(sharded.folder().to_owned(), error))?;
-    let submission = Submission { sharded, args, folder, missing };
+    let submission = ShardSubmission { sharded, args, folder, missing };
     let calls = match args.to {
         Scheduler::Slurm => submission.slurm()?,
         Scheduler::Kubernetes => vec![submission.kubernetes()],
@@ -78,7 +78,7 @@ pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Term) -> Res
     Ok(Exit::Holds)
 }
 
-impl Submission<'_> {
+impl ShardSubmission<'_> {
     /// The command of a task that sees the sweep in `folder`. The index must follow.
     fn task(&self, folder: &str) -> Vec<String> {
         let (program, jobs) = (format!("{folder}/{}", self.sharded.program()), self.args.jobs.to_string());
@@ -114,7 +114,8 @@ impl Submission<'_> {
                 ranges(&Vec::from_iter(shards.iter().map(|shard| shard - offset)))
             ));
             words.push(format!("--cpus-per-task={}", self.args.jobs));
-            // Request memory, or a task may reserve a whole node's. But sbatch rejects `--mem` together with `--mem-per-*`.
+            // Without a memory request, Slurm may reserve all of a node's memory for one task. So pass `--mem`,
+            // unless the user passed a `--mem-per-*` option: sbatch rejects the two together.
             if !self.args.more.iter().any(|word| word.starts_with("--mem-per-")) {
                 words.push(format!("--mem={}M", self.memory_mib()));
             }
@@ -146,7 +147,7 @@ impl Submission<'_> {
                 "completions": self.sharded.shards(),
                 "parallelism": self.sharded.shards().min(*pods),
                 "backoffLimitPerIndex": RETRIES,
-                // An evicted pod does not use up a retry.
+                // Do not count the eviction of a pod against its shard's retry limit.
                 "podFailurePolicy": { "rules": [
                     { "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] },
                 ] },

@@ -13,7 +13,7 @@ use crate::commands::changed;
 use crate::commands::shards::args::ShardCommand;
 use crate::text::myself;
 use crate::values::duration;
-use crate::views::PageArgs;
+use crate::views::HtmlReportArgs;
 
 /// The default of `--max-failures`.
 pub(super) const MAX_FAILURES: u32 = 10;
@@ -25,7 +25,7 @@ pub(crate) struct SweepArgs {
     #[command(subcommand)]
     pub(crate) command: Option<ShardCommand>,
     #[command(flatten)]
-    pub(crate) work: WorkArgs,
+    pub(crate) work: RunSelectionArgs,
     /// Stop after this time
     #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
     pub(crate) time: Option<Duration>,
@@ -49,7 +49,7 @@ pub(crate) struct SweepArgs {
 }
 
 #[derive(Debug, Default, Args)]
-pub(crate) struct WorkArgs {
+pub(crate) struct RunSelectionArgs {
     /// Files, folders or built-in names [default: from seedbed.toml]
     #[arg(value_name = "SCENARIO", value_hint = ValueHint::AnyPath)]
     pub(crate) scenarios: Vec<PathBuf>,
@@ -88,7 +88,7 @@ pub(crate) struct OutputArgs {
     /// Print a JSON document; --json=lines prints events
     #[arg(long, value_name = "FORM", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "document", hide_possible_values = true)]
-    pub(crate) json: Option<Json>,
+    pub(crate) json: Option<JsonFormat>,
     /// Write a JUnit XML report
     #[arg(long, value_name = "FILE", value_parser = junit, value_hint = ValueHint::FilePath)]
     pub(crate) junit: Option<PathBuf>,
@@ -96,11 +96,11 @@ pub(crate) struct OutputArgs {
     #[arg(long, short)]
     pub(crate) verbose: bool,
     #[command(flatten)]
-    pub(crate) page: PageArgs,
+    pub(crate) page: HtmlReportArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Json {
+pub(crate) enum JsonFormat {
     Document,
     Lines,
 }
@@ -132,7 +132,7 @@ impl SweepArgs {
     }
 }
 
-impl WorkArgs {
+impl RunSelectionArgs {
     /// The command that does this work with other seeds.
     pub(super) fn words(&self, seeds: &Seeds) -> Vec<String> {
         let mut words = vec![myself(), "sweep".to_owned()];
@@ -158,8 +158,8 @@ impl OutputArgs {
         let mut words = option("junit", self.junit.as_deref().map(Path::display));
         words.extend(option("report", self.page.path().map(Path::display)));
         words.extend(flag("verbose", self.verbose));
-        words.extend(flag("json", self.json == Some(Json::Document)));
-        words.extend(flag("json=lines", self.json == Some(Json::Lines)));
+        words.extend(flag("json", self.json == Some(JsonFormat::Document)));
+        words.extend(flag("json=lines", self.json == Some(JsonFormat::Lines)));
         words
     }
 }

@@ -42,7 +42,8 @@ pub(crate) fn apply(args: &mut SweepArgs, term: &Term) -> Result<(), Problem> {
     if work.scenarios.is_empty() {
         work.scenarios = file.work.scenarios;
     }
-    // Take `seeds` and `for` from the file only as a pair, so that its seeds cannot cut `--for 1h` short.
+    // Use the settings file's `seeds` and `for` only if the command line gives neither. Otherwise a short seed
+    // range in the file could end a `--for 1h` sweep early.
     if work.seeds.is_none() && args.time.is_none() {
         (work.seeds, args.time) = (file.work.seeds, file.time);
     }

@@ -6,21 +6,21 @@ use serde_json::{Value, json};
 use testbed::sweep::{ScenarioTotals, Sweep};
 
 use super::SweepReport;
-use super::args::Json;
+use super::args::JsonFormat;
 use crate::term::Term;
 
 /// Prints an event, if events are wanted.
-pub(super) fn event(form: Option<Json>, term: &Term, name: &str, mut fields: Value) {
-    if form == Some(Json::Lines) {
+pub(super) fn event(form: Option<JsonFormat>, term: &Term, name: &str, mut fields: Value) {
+    if form == Some(JsonFormat::Lines) {
         fields["event"] = name.into();
         term.data(&format!("{fields}\n"));
     }
 }
 
-pub(super) fn end(report: &SweepReport<'_>, form: Option<Json>, term: &Term) {
+pub(super) fn end(report: &SweepReport<'_>, form: Option<JsonFormat>, term: &Term) {
     match form {
-        Some(Json::Document) => term.json(&document(report)),
-        Some(Json::Lines) => event(form, term, "end", document(report)),
+        Some(JsonFormat::Document) => term.json(&document(report)),
+        Some(JsonFormat::Lines) => event(form, term, "end", document(report)),
         None => {}
     }
 }

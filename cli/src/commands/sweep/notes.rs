@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::show::bug_not_reached;
 use crate::text::counted;
 
-pub(super) struct Note<'a> {
+pub(super) struct SweepCaveat<'a> {
     /// `None` if the note is about the whole sweep.
     pub(super) scenario: Option<&'a Scenario>,
     pub(super) label: &'static str,
@@ -17,22 +17,22 @@ pub(super) struct Note<'a> {
 }
 
 /// All notes, the highest exit code first.
-pub(super) fn all<'a>(sweep: &Sweep<'a>) -> Vec<Note<'a>> {
+pub(super) fn all<'a>(sweep: &Sweep<'a>) -> Vec<SweepCaveat<'a>> {
     let mut notes = of_sweep(sweep);
     notes.extend(sweep.scenarios.iter().flat_map(|totals| of_scenario(sweep, totals)));
     notes.sort_by_key(|note| std::cmp::Reverse(note.exit as u8));
     notes
 }
 
-pub(super) fn of_sweep<'a>(sweep: &Sweep<'a>) -> Vec<Note<'a>> {
+pub(super) fn of_sweep<'a>(sweep: &Sweep<'a>) -> Vec<SweepCaveat<'a>> {
     sweep.caveats().iter().map(|caveat| note(None, caveat)).collect()
 }
 
-pub(super) fn of_scenario<'a>(sweep: &Sweep<'a>, totals: &ScenarioTotals<'a>) -> Vec<Note<'a>> {
+pub(super) fn of_scenario<'a>(sweep: &Sweep<'a>, totals: &ScenarioTotals<'a>) -> Vec<SweepCaveat<'a>> {
     sweep.caveats_of(totals).iter().map(|caveat| note(Some(totals.scenario), caveat)).collect()
 }
 
-fn note<'a>(scenario: Option<&'a Scenario>, caveat: &Caveat) -> Note<'a> {
+fn note<'a>(scenario: Option<&'a Scenario>, caveat: &Caveat) -> SweepCaveat<'a> {
     let (label, text) = match caveat {
         Caveat::SeedsMissing => ("incomplete", "some seeds have not run".to_owned()),
         Caveat::InvalidScenario => ("incomplete", "a scenario is invalid for one of the seeds".to_owned()),
@@ -58,7 +58,7 @@ fn note<'a>(scenario: Option<&'a Scenario>, caveat: &Caveat) -> Note<'a> {
         Caveat::SituationNotReached { sometimes, .. } => ("not reached", sometimes.situation.clone()),
         other => ("note", format!("{other:?}")),
     };
-    Note { scenario, label, text, exit: caveat.conclusion().into() }
+    SweepCaveat { scenario, label, text, exit: caveat.conclusion().into() }
 }
 
 impl From<Conclusion> for Exit {

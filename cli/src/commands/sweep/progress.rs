@@ -11,7 +11,7 @@ use testbed::replay::ReplayError;
 use testbed::sweep::saved::Observer;
 use testbed::sweep::{Sweep, SweepFinding};
 
-use super::args::Json;
+use super::args::JsonFormat;
 use super::finding;
 use super::json::event;
 use crate::stopwatch::Stopwatch;
@@ -22,10 +22,10 @@ const BAR_EVERY: Duration = Duration::from_millis(100);
 const EVENT_EVERY: Duration = Duration::from_secs(1);
 const LINE_EVERY: Duration = Duration::from_secs(30);
 
-pub(crate) struct Progress {
+pub(crate) struct ProgressReporter {
     bar: ProgressBar,
     term: Term,
-    json: Option<Json>,
+    json: Option<JsonFormat>,
     runs: Option<u64>,
     time: Option<Duration>,
     /// Runs that took no time, since they were known.
@@ -37,20 +37,25 @@ pub(crate) struct Progress {
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Counts {
+pub(crate) struct RunCounts {
     pub(crate) runs: u64,
     pub(crate) violations: u64,
 }
 
-impl Counts {
+impl RunCounts {
     pub(super) fn of(sweep: &Sweep<'_>) -> Self {
         Self { runs: sweep.runs(), violations: sweep.violations() }
     }
 }
 
-impl Progress {
+impl ProgressReporter {
     /// The sweep ends after `runs` or after `time`.
-    pub(crate) fn start(runs: Option<u64>, time: Option<Duration>, json: Option<Json>, term: &Term) -> Self {
+    pub(crate) fn start(
+        runs: Option<u64>,
+        time: Option<Duration>,
+        json: Option<JsonFormat>,
+        term: &Term,
+    ) -> Self {
         event(json, term, "start", json!({ "total": runs }));
         let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(runs, target);
@@ -79,14 +84,14 @@ impl Progress {
         self.bar.suspend(|| self.term.write(Out::Stderr, &format!("{}\n", one_line(line))));
     }
 
-    pub(crate) fn tick(&mut self, elapsed: Duration, counts: impl FnOnce() -> Counts) {
+    pub(crate) fn tick(&mut self, elapsed: Duration, counts: impl FnOnce() -> RunCounts) {
         let last = std::mem::replace(&mut self.last_tick, elapsed);
         let is_due =
             |every: Duration| elapsed.as_millis() / every.as_millis() > last.as_millis() / every.as_millis();
         if !is_due(BAR_EVERY) {
             return;
         }
-        let counts @ Counts { runs, violations } = counts();
+        let counts @ RunCounts { runs, violations } = counts();
         if is_due(EVENT_EVERY) {
             let fields = json!({ "runs": runs, "total": self.runs, "violations": violations, "seconds": elapsed.as_secs_f64() });
             self.bar.suspend(|| event(self.json, &self.term, "progress", fields));
@@ -100,7 +105,7 @@ impl Progress {
         }
     }
 
-    fn message(&self, Counts { runs, violations }: Counts, elapsed: Duration) -> String {
+    fn message(&self, RunCounts { runs, violations }: RunCounts, elapsed: Duration) -> String {
         let rate = (runs - self.skipped) as f64 / elapsed.as_secs_f64();
         let of = self.runs.map_or(String::new(), |all| format!(" of {}", count(all)));
         let mut text = format!("{}{of} runs, {}", count(runs), counted(violations, "violation"));
@@ -113,7 +118,7 @@ impl Progress {
     }
 }
 
-impl Observer for Progress {
+impl Observer for ProgressReporter {
     fn on_finding(&mut self, found: SweepFinding<'_>) {
         let (scenario, signature, seed) = (found.scenario.name(), found.signature, found.group.first);
         let fields = json!({
@@ -136,11 +141,11 @@ impl Observer for Progress {
     }
 
     fn on_shard_merged(&mut self, sweep: &Sweep<'_>) {
-        self.tick(self.watch.elapsed(), || Counts::of(sweep));
+        self.tick(self.watch.elapsed(), || RunCounts::of(sweep));
     }
 }
 
-impl Drop for Progress {
+impl Drop for ProgressReporter {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
     }

@@ -18,10 +18,10 @@ const RANGES_MAX: usize = 4;
 
 pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: Out, term: &Term) -> String {
     let sweep = &report.sweep;
-    let (summary, total) = (Summary { sweep, verbose, out, term }, sweep.total());
+    let (summary, total) = (SummaryFormatter { sweep, verbose, out, term }, sweep.total());
     let head = summary.totals(&total, &pace(report));
     let tail = match sweep.end {
-        // After Ctrl-C, print the command that resumes the sweep last.
+        // After Ctrl-C, the user most needs the command that resumes the sweep, so print that command at the end.
         End::Interrupted => summary.notes() + &summary.findings() + &ending(report),
         _ => summary.notes() + &ending(report) + &summary.findings(),
     };
@@ -33,14 +33,14 @@ pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: Out, term: &Ter
     format!("{head}  {} reached; --verbose lists them\n{tail}", counted(reached, "situation"))
 }
 
-struct Summary<'a> {
+struct SummaryFormatter<'a> {
     sweep: &'a Sweep<'a>,
     verbose: bool,
     out: Out,
     term: &'a Term,
 }
 
-impl Summary<'_> {
+impl SummaryFormatter<'_> {
     fn paint(&self, style: Style, text: &str) -> String {
         self.term.paint(self.out, style, one_line(text)).to_string()
     }
@@ -107,13 +107,15 @@ impl Summary<'_> {
         let mut signatures = BTreeSet::new();
         let (distinct, repeated): (Vec<_>, Vec<_>) =
             self.sweep.findings().partition(|it| signatures.insert(it.signature));
-        // Show evidence only once per signature, to leave room for more findings.
+        // Findings with the same signature are the same kind of failure. Print the first in full and the repeats
+        // briefly, so that more findings fit on the screen.
         let again =
             |it: &SweepFinding<'_>| if self.verbose { finding::lines(it) } else { finding::brief_lines(it) };
         let distinct = distinct.iter().map(|it| self.finding(it, finding::lines(it)));
         let all: Vec<String> =
             distinct.chain(repeated.iter().map(|finding| self.finding(finding, again(finding)))).collect();
-        // Count lines instead of findings, because evidence makes a finding several times longer.
+        // Limit the output by lines, not by findings, because a finding printed in full is several times longer
+        // than a brief one.
         let fits =
             |shown: &usize| all.iter().take(*shown).flat_map(|it| it.lines()).count() <= FINDINGS_LINES;
         let shown = (1..=FINDINGS_LINES).take_while(fits).last().unwrap_or(1);

@@ -6,14 +6,14 @@ use testbed::scenario::Seeds;
 use testbed::sweep::saved::scenario_files;
 use testbed::sweep::{Selection, Work};
 
-use super::args::WorkArgs;
+use super::args::RunSelectionArgs;
 use super::config;
 use crate::commands::reject_unreachable_bug;
 use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::scenarios;
 
-impl WorkArgs {
+impl RunSelectionArgs {
     /// Loads and selects the scenarios.
     pub(crate) fn load(&self) -> Result<Work, Problem> {
         let (mut all, changes) = (Vec::new(), &self.changes);
@@ -28,7 +28,8 @@ impl WorkArgs {
         (selection.tags, selection.skipped_tags) = (self.tag.clone(), self.skip_tag.clone());
         let scenarios = selection.apply(all)?;
         reject_unreachable_bug(changes.bug, scenarios.iter())?;
-        // Refuse an unenforceable memory limit before any file is written.
+        // Build the limits only to validate them. A memory limit that cannot be enforced then fails before any file
+        // is written.
         Limits::new(self.limits, 1)?;
         let mut work = Work::new(scenarios, self.seeds.clone().unwrap_or_else(|| Seeds::range(0, u64::MAX)));
         (work.timeout, work.memory) = (self.limits.timeout, self.limits.memory);
@@ -44,7 +45,8 @@ fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Problem> {
         if path.is_dir() && !scenarios::is_built_in(path) {
             files.extend(scenario_files(path, config::NAME)?);
         } else if !path.ends_with(config::NAME) {
-            // The settings file is skipped because a shell's `*.toml` matches it too.
+            // A shell glob such as `*.toml` also matches the settings file. That file is not a scenario, so the
+            // condition above excludes it.
             files.push(path.clone());
         }
     }

@@ -32,7 +32,7 @@ pub(crate) fn run(
     let mut ended = Ok(None);
     let mut note = |taken: Result<Option<End>, Problem>| match taken {
         Ok(None) => {}
-        // Keep the first reason to stop, except that the first error replaces any other reason.
+        // The sweep is already stopping. Keep the recorded reason, unless the new result is the first error.
         _ if stop.swap(true, Ordering::Relaxed) && (taken.is_ok() || ended.is_err()) => {}
         _ => ended = taken,
     };

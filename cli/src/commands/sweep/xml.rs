@@ -5,20 +5,20 @@ use std::io;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 
-pub(super) struct Element {
+pub(super) struct XmlElement {
     name: &'static str,
     attributes: Vec<(&'static str, String)>,
-    content: Content,
+    content: XmlContent,
 }
 
-enum Content {
+enum XmlContent {
     Text(String),
-    Children(Vec<Element>),
+    Children(Vec<XmlElement>),
 }
 
-impl Element {
+impl XmlElement {
     pub(super) fn new(name: &'static str) -> Self {
-        Self { name, attributes: Vec::new(), content: Content::Children(Vec::new()) }
+        Self { name, attributes: Vec::new(), content: XmlContent::Children(Vec::new()) }
     }
 
     pub(super) fn attribute(mut self, name: &'static str, value: impl ToString) -> Self {
@@ -27,15 +27,15 @@ impl Element {
     }
 
     pub(super) fn text(self, text: &str) -> Self {
-        Self { content: Content::Text(printable(text)), ..self }
+        Self { content: XmlContent::Text(printable(text)), ..self }
     }
 
     pub(super) fn children(self, children: impl IntoIterator<Item = Self>) -> Self {
-        Self { content: Content::Children(children.into_iter().collect()), ..self }
+        Self { content: XmlContent::Children(children.into_iter().collect()), ..self }
     }
 
     pub(super) fn has_child(&self, name: &str) -> bool {
-        matches!(&self.content, Content::Children(children) if children.iter().any(|child| child.name == name))
+        matches!(&self.content, XmlContent::Children(children) if children.iter().any(|child| child.name == name))
     }
 
     /// An indented document with this element as its root.
@@ -51,9 +51,9 @@ impl Element {
         let attributes = self.attributes.iter().map(|(name, value)| (*name, value.as_str()));
         let element = writer.create_element(self.name).with_attributes(attributes);
         match &self.content {
-            Content::Text(text) => element.write_text_content(BytesText::new(text))?,
-            Content::Children(children) if children.is_empty() => element.write_empty()?,
-            Content::Children(children) => element
+            XmlContent::Text(text) => element.write_text_content(BytesText::new(text))?,
+            XmlContent::Children(children) if children.is_empty() => element.write_empty()?,
+            XmlContent::Children(children) => element
                 .write_inner_content(|writer| children.iter().try_for_each(|child| child.write(writer)))?,
         };
         Ok(())
@@ -86,7 +86,7 @@ fn printable(text: &str) -> String {
         kept.extend(is_kept.then_some(c));
         state = match (state, c) {
             (_, '\x1b') => Start,
-            // CAN and SUB cancel any sequence.
+            // The control characters CAN and SUB cancel any escape sequence.
             (_, '\x18' | '\x1a') => Outside,
             (Start, '[') => ControlSequence,
             (Start, ']') => Command,
@@ -117,8 +117,8 @@ mod tests {
 
     #[test]
     fn document_is_indented_and_escaped() {
-        let children = [Element::new("b"), Element::new("c").text("1 < 2\n\x07&")];
-        let document = Element::new("a").attribute("x", "\"\0'").children(children).document();
+        let children = [XmlElement::new("b"), XmlElement::new("c").text("1 < 2\n\x07&")];
+        let document = XmlElement::new("a").attribute("x", "\"\0'").children(children).document();
         assert_eq!(
             String::from_utf8_lossy(&document.expect("writing to a Vec cannot fail")),
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<a x=\"&quot;&apos;\">\n    <b/>\n    <c>1 &lt; 2\n&amp;</c>\n</a>\n"

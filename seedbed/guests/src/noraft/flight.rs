@@ -21,7 +21,7 @@ use noraft::LogEntries;
 use super::{Noraft, Timer, convert};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Flight {
+pub(super) struct InFlightAppends {
     /// The end of the contiguous log prefix sent to each follower.
     sent: BTreeMap<NodeId, Mark>,
     /// The position of the last empty append that probed where each follower's log diverges.

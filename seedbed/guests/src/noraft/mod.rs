@@ -36,7 +36,7 @@ use noraft::{Action, Log, LogEntries, LogEntry, Term};
 
 pub use options::Options;
 
-use flight::Flight;
+use flight::InFlightAppends;
 
 /// A member's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -60,7 +60,7 @@ pub struct Message {
 pub struct Noraft {
     cluster: Arc<Cluster<Options>>,
     node: noraft::Node,
-    flight: Flight,
+    flight: InFlightAppends,
     /// The violated invariant that made the crate give up, if any.
     broken: Option<&'static str>,
 }
@@ -78,8 +78,12 @@ impl Protocol for Noraft {
         let log = Log::new(convert::config(&cluster.founders), entries);
         let (me, vote) = (convert::id(cluster.me), vote.map(convert::id));
         let node = noraft::Node::restart(me, Term::new(term.0), vote, log);
-        let mut member =
-            Self { cluster: Arc::new(cluster.clone()), node, flight: Flight::default(), broken: None };
+        let mut member = Self {
+            cluster: Arc::new(cluster.clone()),
+            node,
+            flight: InFlightAppends::default(),
+            broken: None,
+        };
         member.act(&[], out);
         member
     }
@@ -94,7 +98,7 @@ impl Protocol for Noraft {
     fn on_timer(&mut self, timer: Timer, out: &mut Out<Self>) {
         match timer {
             _ if self.broken.is_some() => return,
-            Timer::Flight => self.flight = Flight::default(),
+            Timer::Flight => self.flight = InFlightAppends::default(),
             Timer::Election => self.node.handle_election_timeout(),
         }
         self.act(&[], out);
@@ -223,7 +227,7 @@ fn append(entries: &LogEntries, fresh: &[Entry], out: &mut Out<Noraft>) {
                 _ => fresh
                     .iter()
                     .find(|entry| entry.mark == mark)
-                    .expect("noraft appended a command that the event did not carry")
+                    .expect("every command that noraft appends should come from the message or proposal being handled")
                     .payload
                     .clone(),
             };

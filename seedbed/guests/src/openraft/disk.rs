@@ -15,7 +15,8 @@ pub fn seal(record: &impl Serialize) -> Vec<u8> {
 /// Returns the first record and the remaining bytes, or `None` if the record is torn.
 pub fn unseal<T: DeserializeOwned>(data: &[u8]) -> Option<(T, &[u8])> {
     let ((sum, bytes), rest) = postcard::take_from_bytes::<(u32, &[u8])>(data).ok()?;
-    // A run of zeros passes the checksum as an empty record, but then fails to decode.
+    // A zero-filled tail looks like an empty record with a valid checksum. Decoding the empty record fails, so such
+    // a tail is rejected too.
     let record = postcard::from_bytes(bytes).ok().filter(|_| sum == crc32c::crc32c(bytes))?;
     Some((record, rest))
 }

@@ -82,7 +82,8 @@ impl Log {
             contents.0.borrow_mut().apply(record);
             rest = after;
         }
-        // Rewrite the file, so that new records never follow a torn one.
+        // The file may end in a torn record, which would hide any record appended after it. So rewrite the file
+        // from the valid records.
         let all = contents.0.borrow().seal();
         Ok(Self { file: replace(FILE, &all).await?, contents, keeps_committed, failed: false })
     }

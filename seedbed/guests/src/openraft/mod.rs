@@ -98,7 +98,7 @@ async fn serve(node: Node, variant: Variant) -> io::Result<()> {
         install_snapshot_timeout: 1000,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(200),
         max_in_snapshot_log_to_keep: 50,
-        // Only some nodes use pre-vote, as during a rolling upgrade.
+        // Enable pre-vote on a random subset of the nodes, to mimic a cluster in the middle of a rolling upgrade.
         enable_pre_vote: Some(Runtime::thread_rng().random()),
         ..Config::default()
     };
@@ -120,7 +120,8 @@ async fn serve(node: Node, variant: Variant) -> io::Result<()> {
         {
             let now = metrics.borrow_watched();
             now.running_state.clone().map_err(io::Error::other)?;
-            // openraft allows several leaders in one term, ordered by node id. So the reported term includes that id.
+            // Seedbed checks that a term has at most one leader, but openraft allows several, ordered by node id.
+            // So pack the leader's id into the term that is reported to Seedbed.
             let term = now.vote.leader_id.term << 16 | now.vote.leader_id.node_id;
             match now.current_leader {
                 Some(leader) if leader == id => node.lead(term),

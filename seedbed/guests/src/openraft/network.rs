@@ -53,7 +53,8 @@ pub async fn ask<A: DeserializeOwned>(server: u64, question: &Rpc) -> io::Result
     stream.close().await?;
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).await?;
-    // A server that cannot answer closes the connection, which leaves the answer empty.
+    // A server that cannot answer closes the connection. Decoding the empty answer then fails, which is reported as
+    // an unexpected EOF.
     postcard::from_bytes(&answer).map_err(|_| io::ErrorKind::UnexpectedEof.into())
 }
 

@@ -116,9 +116,9 @@ impl Server {
     /// The newest copy that a majority has.
     async fn newest(&self, key: &str) -> HttpResult<Copy> {
         let answers = self.majority(Method::GET, key, Bytes::new()).await?;
-        let copies = answers
-            .iter()
-            .map(|answer| Copy::decode(answer).expect("a server sent a copy that does not decode"));
+        let copies = answers.iter().map(|answer| {
+            Copy::decode(answer).expect("the register value received from a peer should decode")
+        });
         Ok(copies.max_by_key(|copy| copy.version).unwrap_or_default())
     }
 

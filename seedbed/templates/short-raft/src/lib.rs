@@ -9,7 +9,8 @@ use seedbed::testbed::registry::{self, Protocol};
 
 /// Describes the protocol to Seedbed, and declares its own planted bug.
 pub fn protocol() -> Protocol {
-    // A bug must be declared before a command line, a scenario or a replay names it.
+    // Force the lazy static, which registers the planted bug. This must happen before a command line, a scenario or
+    // a replay refers to the bug by name.
     LazyLock::force(&raft::LEADER_COMMITS_ALONE);
     registry::protocol::<Adapted<raft::Raft>>("Raft in a few lines, on the small trait")
 }

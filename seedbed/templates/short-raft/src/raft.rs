@@ -59,7 +59,8 @@ impl Protocol for Raft {
             self.enter(term, None, Role::Follower, out);
         }
         if term < self.term {
-            // The reply carries the newer term, which makes the sender step down.
+            // The sender's term is stale. The reply carries this node's newer term, which makes the sender step
+            // down.
             return self.send(from, Body::Outdated, out);
         }
         match body {
@@ -74,7 +75,8 @@ impl Protocol for Raft {
             Body::Append { prev, entries, commit } => {
                 (self.role, self.leader) = (Role::Follower, Some(from));
                 self.reset_timer(out);
-                // Compacted entries are committed, so they match on every node.
+                // Reject the append if this log lacks the entry `prev`. Skip the check if `prev` is already
+                // compacted: compacted entries are committed, so they match the leader's.
                 if prev.index >= out.log().start().index && !out.log().holds(prev) {
                     let behind = out.log().last().index.min(prev.index.prev());
                     return self.send(from, Body::Lacks { behind }, out);

@@ -12,7 +12,7 @@ use seedbed::{Client, Testbed};
 /// The loop that each client executes until the run ends.
 async fn customer(client: Client<LastNumber>) {
     loop {
-        // Every outcome is recorded and checked against the model.
+        // The result can be dropped here: `call` records every outcome, and Seedbed checks them against the model.
         let _ = client.call(TicketRequest, office::take()).await;
         sleep(Duration::from_millis(20)).await;
     }

@@ -27,7 +27,7 @@ impl Spec for LastNumber {
     fn step(&self, _: &TicketRequest, number: Option<&u64>) -> Option<Self> {
         match number {
             Some(number) => (*number > self.0).then_some(Self(*number)),
-            // The answer was lost, so no client saw the number.
+            // The request's answer was lost. No client saw a number, so the model's state stays the same.
             None => Some(self.clone()),
         }
     }

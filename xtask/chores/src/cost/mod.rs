@@ -12,20 +12,21 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::process::output;
-use record::{Limit, Metric, Record};
+use record::{CheckedDirection, CostBaseline, CostMetric};
 
 /// A fall fails too, so that the record stays tight.
-const INSTRUCTIONS: Metric =
-    Metric { file: "xtask/cost.tsv", unit: "instructions", limit: Limit::RiseOrFall };
-const CODE_SIZE: Metric = Metric { file: "xtask/size.tsv", unit: "bytes of code", limit: Limit::Rise };
+const INSTRUCTIONS: CostMetric =
+    CostMetric { file: "xtask/cost.tsv", unit: "instructions", limit: CheckedDirection::RiseOrFall };
+const CODE_SIZE: CostMetric =
+    CostMetric { file: "xtask/size.tsv", unit: "bytes of code", limit: CheckedDirection::Rise };
 /// A commit that records a higher instruction count gives its reason in a line that starts with this.
 const TRAILER: &str = "Cost:";
 
 /// Measures the release build. Records the figures, or returns whether they agree with the records.
 pub(crate) fn run(root: &Path, write: bool) -> io::Result<bool> {
     let compiler = output(Command::new("rustc").arg("--version"))?;
-    let sizes = Record { toolchain: format!("{compiler} {ARCH}-{OS}"), figures: size::measure(root)? };
-    let counts = Record { toolchain: compiler, figures: instructions::measure(root)? };
+    let sizes = CostBaseline { toolchain: format!("{compiler} {ARCH}-{OS}"), figures: size::measure(root)? };
+    let counts = CostBaseline { toolchain: compiler, figures: instructions::measure(root)? };
     if write {
         INSTRUCTIONS.save(root, &counts)?;
         CODE_SIZE.save(root, &sizes)?;
@@ -48,9 +49,10 @@ fn rises_are_explained(root: &Path) -> io::Result<bool> {
     let file = INSTRUCTIONS.file;
     let commits = git(&["log", "-2", "--format=%H", "--", file])?;
     let [last, previous] = commits.lines().collect::<Vec<_>>()[..] else { return Ok(true) };
-    let record_at = |commit: &str| Record::parse(file, &git(&["show", &format!("{commit}:{file}")])?);
+    let record_at = |commit: &str| CostBaseline::parse(file, &git(&["show", &format!("{commit}:{file}")])?);
     let (old, new) = (record_at(previous)?, record_at(last)?);
-    let rose = new.changes(&old).any(|change| change.recorded.is_some() && change.exceeds(Limit::Rise));
+    let rose =
+        new.changes(&old).any(|change| change.recorded.is_some() && change.exceeds(CheckedDirection::Rise));
     let body = git(&["show", "--no-patch", "--format=%b", last])?;
     let is_explained = !rose || body.lines().any(|line| line.starts_with(TRAILER));
     if !is_explained {

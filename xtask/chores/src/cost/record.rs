@@ -10,50 +10,50 @@ use std::{fmt, fs, io};
 const TOLERANCE_PERCENT: u64 = 5;
 
 /// Figures by the name of a run or a crate.
-pub(super) type Figures = BTreeMap<String, u64>;
+pub(super) type MeasurementsByName = BTreeMap<String, u64>;
 
 /// A kind of figure.
-pub(super) struct Metric {
+pub(super) struct CostMetric {
     /// The record's file, from the repository's root.
     pub(super) file: &'static str,
     pub(super) unit: &'static str,
-    pub(super) limit: Limit,
+    pub(super) limit: CheckedDirection,
 }
 
 /// The directions in which a figure must stay within the tolerance.
 #[derive(Clone, Copy)]
-pub(super) enum Limit {
+pub(super) enum CheckedDirection {
     Rise,
     RiseOrFall,
 }
 
 #[derive(Debug, PartialEq)]
-pub(super) struct Record {
+pub(super) struct CostBaseline {
     /// Figures of different toolchains are not comparable.
     pub(super) toolchain: String,
-    pub(super) figures: Figures,
+    pub(super) figures: MeasurementsByName,
 }
 
 /// A measured figure and its record.
-pub(super) struct Change<'a> {
+pub(super) struct BaselineComparison<'a> {
     name: &'a str,
     pub(super) recorded: Option<u64>,
     measured: u64,
 }
 
-impl Metric {
-    pub(super) fn save(&self, root: &Path, measured: &Record) -> io::Result<()> {
+impl CostMetric {
+    pub(super) fn save(&self, root: &Path, measured: &CostBaseline) -> io::Result<()> {
         fs::write(root.join(self.file), measured.to_string())?;
         println!("recorded in {}", self.file);
         Ok(())
     }
 
     /// Prints each figure with its change. Returns whether the figures agree with the record.
-    pub(super) fn check(&self, root: &Path, measured: &Record) -> io::Result<bool> {
+    pub(super) fn check(&self, root: &Path, measured: &CostBaseline) -> io::Result<bool> {
         let Self { file, unit, limit } = *self;
         let text = fs::read_to_string(root.join(file));
         let text = text.map_err(|error| io::Error::new(error.kind(), format!("{file}: {error}")))?;
-        let recorded = Record::parse(file, &text)?;
+        let recorded = CostBaseline::parse(file, &text)?;
         for change in measured.changes(&recorded) {
             let mark = if change.exceeds(limit) { "  <- differs" } else { "" };
             println!("{:<18} {:>14} {unit}, {change}{mark}", change.name, change.measured);
@@ -71,7 +71,7 @@ impl Metric {
     }
 }
 
-impl Record {
+impl CostBaseline {
     pub(super) fn parse(file: &str, text: &str) -> io::Result<Self> {
         let figure = |line: &str| {
             let figure = line
@@ -86,39 +86,39 @@ impl Record {
         Ok(Self { toolchain, figures: lines.map(figure).collect::<io::Result<_>>()? })
     }
 
-    pub(super) fn changes<'a>(&'a self, recorded: &'a Self) -> impl Iterator<Item = Change<'a>> {
-        self.figures.iter().map(|(name, &measured)| Change {
+    pub(super) fn changes<'a>(&'a self, recorded: &'a Self) -> impl Iterator<Item = BaselineComparison<'a>> {
+        self.figures.iter().map(|(name, &measured)| BaselineComparison {
             name,
             recorded: recorded.figures.get(name).copied(),
             measured,
         })
     }
 
-    fn agrees_with(&self, recorded: &Self, limit: Limit) -> bool {
+    fn agrees_with(&self, recorded: &Self, limit: CheckedDirection) -> bool {
         self.toolchain != recorded.toolchain || !self.changes(recorded).any(|change| change.exceeds(limit))
     }
 }
 
-impl fmt::Display for Record {
+impl fmt::Display for CostBaseline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.toolchain)?;
         self.figures.iter().try_for_each(|(name, figure)| writeln!(f, "{name}\t{figure}"))
     }
 }
 
-impl Change<'_> {
+impl BaselineComparison<'_> {
     /// A figure without a record exceeds every limit. Otherwise code could move to a new crate unnoticed.
-    pub(super) fn exceeds(&self, limit: Limit) -> bool {
+    pub(super) fn exceeds(&self, limit: CheckedDirection) -> bool {
         let Some(recorded) = self.recorded else { return true };
         let difference = match limit {
-            Limit::Rise => self.measured.saturating_sub(recorded),
-            Limit::RiseOrFall => self.measured.abs_diff(recorded),
+            CheckedDirection::Rise => self.measured.saturating_sub(recorded),
+            CheckedDirection::RiseOrFall => self.measured.abs_diff(recorded),
         };
         difference * 100 > recorded * TOLERANCE_PERCENT
     }
 }
 
-impl fmt::Display for Change<'_> {
+impl fmt::Display for BaselineComparison<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(recorded) = self.recorded else { return f.write_str("not recorded") };
         write!(f, "{:+.1} %", 100.0 * (self.measured as f64 - recorded as f64) / recorded.max(1) as f64)
@@ -129,49 +129,50 @@ impl fmt::Display for Change<'_> {
 mod tests {
     use super::*;
 
-    fn record(text: &str) -> Record {
-        Record::parse("test.tsv", text).expect("the test record should parse")
+    fn record(text: &str) -> CostBaseline {
+        CostBaseline::parse("test.tsv", text).expect("the test baseline should parse")
     }
 
     /// Whether figures agree with a record of 1000 for `sim` and 0 for `pins`.
-    fn agrees(measured: &str, limit: Limit) -> bool {
+    fn agrees(measured: &str, limit: CheckedDirection) -> bool {
         record(measured).agrees_with(&record("rustc 1\nsim\t1000\npins\t0"), limit)
     }
 
     #[test]
-    fn rise_over_five_percent_fails() {
-        assert!(agrees("rustc 1\nsim\t1050\npins\t0", Limit::Rise));
-        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", Limit::Rise));
-        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", Limit::RiseOrFall));
-        assert!(!agrees("rustc 1\nsim\t1000\npins\t1", Limit::Rise));
+    fn cost_more_than_five_percent_above_the_baseline_fails_the_check() {
+        assert!(agrees("rustc 1\nsim\t1050\npins\t0", CheckedDirection::Rise));
+        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", CheckedDirection::Rise));
+        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", CheckedDirection::RiseOrFall));
+        assert!(!agrees("rustc 1\nsim\t1000\npins\t1", CheckedDirection::Rise));
     }
 
     #[test]
-    fn fall_fails_only_under_two_sided_limit() {
-        assert!(agrees("rustc 1\nsim\t1", Limit::Rise));
-        assert!(agrees("rustc 1\nsim\t950", Limit::RiseOrFall));
-        assert!(!agrees("rustc 1\nsim\t949", Limit::RiseOrFall));
+    fn cost_below_the_baseline_fails_only_if_decreases_are_checked_too() {
+        assert!(agrees("rustc 1\nsim\t1", CheckedDirection::Rise));
+        assert!(agrees("rustc 1\nsim\t950", CheckedDirection::RiseOrFall));
+        assert!(!agrees("rustc 1\nsim\t949", CheckedDirection::RiseOrFall));
     }
 
     #[test]
-    fn figure_without_a_record_fails() {
-        assert!(!agrees("rustc 1\nsim\t1000\nnew\t1", Limit::Rise));
+    fn measurement_missing_from_the_baseline_fails_the_check() {
+        assert!(!agrees("rustc 1\nsim\t1000\nnew\t1", CheckedDirection::Rise));
     }
 
     #[test]
-    fn record_of_another_toolchain_is_not_enforced() {
-        assert!(agrees("rustc 2\nsim\t2000", Limit::Rise));
+    fn baseline_from_another_toolchain_is_not_enforced() {
+        assert!(agrees("rustc 2\nsim\t2000", CheckedDirection::Rise));
     }
 
     #[test]
-    fn saved_record_parses_to_the_same_figures() {
+    fn baseline_round_trips_through_its_text_format() {
         let original = record("rustc 1\nsim\t1000\npins\t0");
         assert_eq!(record(&original.to_string()), original);
     }
 
     #[test]
-    fn malformed_record_line_is_an_error() {
-        let error = Record::parse("test.tsv", "rustc 1\nsim 1000").expect_err("the line has no tab");
+    fn malformed_line_in_the_baseline_file_is_an_error() {
+        let error = CostBaseline::parse("test.tsv", "rustc 1\nsim 1000")
+            .expect_err("a line without a tab should be rejected");
         assert_eq!(error.to_string(), "test.tsv: `sim 1000` is not a name, a tab and a number");
     }
 }

@@ -7,19 +7,20 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
-use super::record::Figures;
+use super::record::MeasurementsByName;
 use crate::process::output;
 use crate::release;
 
 /// Builds the release binary, and returns the bytes of code in each workspace crate that it links.
-pub(super) fn measure(root: &Path) -> io::Result<Figures> {
-    let mut sizes = Figures::new();
+pub(super) fn measure(root: &Path) -> io::Result<MeasurementsByName> {
+    let mut sizes = MeasurementsByName::new();
     for (name, rlib) in release::libraries(root)? {
         // `size` is part of GNU binutils.
         let sections = output(Command::new("size").args(["--format=sysv", "--radix=10"]).arg(rlib))?;
         sizes.insert(name, text_bytes(&sections));
     }
-    // With link-time optimisation an rlib holds bitcode only, and every comparison would pass.
+    // With link-time optimisation, an rlib holds only bitcode and its code size reads as zero. Fail here, because
+    // zero would pass every size limit.
     if sizes.values().all(|bytes| *bytes == 0) {
         return Err(io::Error::other("no rlib of the release build has a text section"));
     }
@@ -41,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_text_sections_are_counted() {
+    fn code_size_counts_only_text_sections() {
         let sections = "\
 lib.rmeta   (ex libsim.rlib):
 section    size   addr

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::Release;
+use super::ReleaseContents;
 use super::archive::{Entry, gzip, tar_gz};
 
 /// The identity of a Debian package.
@@ -14,7 +14,7 @@ pub(crate) struct Package<'a> {
 
 impl<'a> Package<'a> {
     /// Fails if Debian has no name for the release's architecture.
-    pub(crate) fn new(release: &Release, maintainer: &'a str) -> io::Result<Self> {
+    pub(crate) fn new(release: &ReleaseContents, maintainer: &'a str) -> io::Result<Self> {
         let architecture = match release.target.split('-').next() {
             Some("x86_64") => "amd64",
             Some("aarch64") => "arm64",
@@ -31,7 +31,7 @@ impl<'a> Package<'a> {
     }
 
     /// The package's bytes.
-    pub(crate) fn write(&self, release: &Release) -> io::Result<Vec<u8>> {
+    pub(crate) fn write(&self, release: &ReleaseContents) -> io::Result<Vec<u8>> {
         let files = self.files(release)?;
         let control = Entry::file("./control", self.control(&files).into_bytes());
         Ok(ar(
@@ -44,7 +44,7 @@ impl<'a> Package<'a> {
         ))
     }
 
-    fn files(&self, release: &Release) -> io::Result<Vec<Entry>> {
+    fn files(&self, release: &ReleaseContents) -> io::Result<Vec<Entry>> {
         let mut files = vec![Entry::program("./usr/bin/seedbed", release.program.clone())];
         for page in &release.pages {
             files.push(Entry::file(format!("./usr/share/man/man1/{}.gz", page.path), gzip(&page.content)?));
@@ -65,7 +65,7 @@ impl<'a> Package<'a> {
     }
 
     /// A minimal changelog. The repository's changelog lists the changes.
-    fn changelog(&self, release: &Release) -> String {
+    fn changelog(&self, release: &ReleaseContents) -> String {
         let (version, date) = (&self.version, &release.commit.date);
         format!(
             "seedbed ({version}) unstable; urgency=medium\n\n  * Seedbed {}.\n\n -- {}  {date}\n",
@@ -94,7 +94,7 @@ Description: deterministic simulation testbed for distributed protocols
 }
 
 /// Where it is from, and the licences. Debian has the text of Apache's.
-fn copyright(release: &Release) -> Vec<u8> {
+fn copyright(release: &ReleaseContents) -> Vec<u8> {
     let text = format!(
         "Seedbed, by the Seedbed authors, built from the commit {} of its repository.
 It is licensed under the MIT License or the Apache License 2.0, at your option.
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn deb_package_follows_debian_policy() {
-        let release = Release {
+        let release = ReleaseContents {
             version: "1.2.0-rc.1".to_owned(),
             target: "x86_64-unknown-linux-musl".to_owned(),
             commit: Commit {

@@ -18,7 +18,7 @@ use archive::Entry;
 const SHELLS: [(&str, &str); 3] = [("bash", "seedbed.bash"), ("zsh", "_seedbed"), ("fish", "seedbed.fish")];
 
 #[derive(Args)]
-pub(crate) struct Options {
+pub(crate) struct DistArgs {
     /// What to build for. Of a target with musl, which is linked statically, comes a package of Debian too.
     #[arg(long, value_name = "TRIPLE", default_value_t = format!("{}-unknown-linux-musl", std::env::consts::ARCH))]
     target: String,
@@ -28,7 +28,7 @@ pub(crate) struct Options {
 }
 
 /// What is packed, whatever the format.
-struct Release {
+struct ReleaseContents {
     version: String,
     target: String,
     commit: Commit,
@@ -51,7 +51,7 @@ struct Commit {
 }
 
 /// Builds and packs.
-pub(crate) fn run(root: &Path, options: &Options) -> io::Result<bool> {
+pub(crate) fn run(root: &Path, options: &DistArgs) -> io::Result<bool> {
     let out = root.join("target/dist");
     fs::create_dir_all(&out)?;
     let release = build(root, &out, options)?;
@@ -74,7 +74,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> io::Result<bool> {
 }
 
 /// The files of the archive, below the folder `name`.
-fn tree(release: &Release, name: &str) -> Vec<Entry> {
+fn tree(release: &ReleaseContents, name: &str) -> Vec<Entry> {
     let mut entries = vec![Entry::program(format!("{name}/seedbed"), release.program.clone())];
     entries.extend(release.licences.iter().map(|entry| entry.below(name)));
     entries.extend(release.pages.iter().map(|entry| entry.below(&format!("{name}/man"))));
@@ -82,8 +82,8 @@ fn tree(release: &Release, name: &str) -> Vec<Entry> {
     entries
 }
 
-fn build(root: &Path, out: &Path, options: &Options) -> io::Result<Release> {
-    let Options { target, profile } = options;
+fn build(root: &Path, out: &Path, options: &DistArgs) -> io::Result<ReleaseContents> {
+    let DistArgs { target, profile } = options;
     // Pass `strip` to rustc directly: Cargo 1.95 leaves the symbols in if `profile.*.strip` is set on the command line.
     let cargo = ["rustc", "--locked", "--package", "seedbed-cli", "--bin", "seedbed", "--target", target];
     let mut command = Command::new("cargo");
@@ -109,7 +109,7 @@ fn build(root: &Path, out: &Path, options: &Options) -> io::Result<Release> {
     let mut commit = commit.splitn(3, ' ').map(str::to_owned);
     let mut field = || commit.next().ok_or_else(|| io::Error::other("git tells of no commit"));
     let licence = |name: &str| io::Result::Ok(Entry::file(name, fs::read(root.join(name))?));
-    Ok(Release {
+    Ok(ReleaseContents {
         // All crates of the workspace share one version.
         version: env!("CARGO_PKG_VERSION").to_owned(),
         target: target.clone(),

@@ -18,7 +18,7 @@ pub(super) struct Daemon(Child);
 impl Daemon {
     fn start(sandbox: &Sandbox, name: &str, line: &str) -> io::Result<Self> {
         let log = File::options().append(true).create(true).open(sandbox.path(&format!("{name}.log")))?;
-        // The shell is the namespace's first process, and reaps its orphans.
+        // The shell runs as PID 1 of the new PID namespace, so it reaps the daemon's orphaned children.
         let mut command =
             sandbox.command("setpriv --pdeathsig KILL unshare --pid --mount-proc --kill-child sh -c");
         command.arg(format!("{line} & wait")).stdout(log.try_clone()?).stderr(log).spawn().map(Self)
@@ -48,7 +48,8 @@ pub(super) fn prepare(sandbox: &Sandbox) -> io::Result<Daemon> {
             .all(|line| sandbox.command(line).output().is_ok());
     ensure(is_ready, "this needs root, and Debian's slurmctld, slurmd, slurm-client and munge")?;
     let (folder, host) = (sandbox.folder.path().display(), sandbox.output("hostname -s")?);
-    // With `NoInAddrAny`, the daemons listen on the address of the host's name.
+    // Slurm is configured with `NoInAddrAny`, so its daemons listen on the address that the hostname resolves to.
+    // Require that address to be loopback.
     let addresses = std::net::ToSocketAddrs::to_socket_addrs(&(sandbox.output("hostname")?, 0))?;
     let address = addresses.map(|address| address.ip()).find(|ip| ip.is_ipv4()).filter(|ip| ip.is_loopback());
     let address =

@@ -21,7 +21,8 @@ pub(super) fn run(sandbox: &Sandbox) -> io::Result<()> {
         measure(sandbox, &format!("seedbed sweep submit {seeds} --to parallel"), 0)?;
         measure(sandbox, &format!("seedbed sweep merge {seeds}"), 1)?;
     }
-    // Check the results last. The check raises this process's peak memory, which later children would inherit.
+    // Verify the results only after all measurements. Verifying raises this process's peak memory, and a child
+    // process spawned afterwards would report that peak as its own.
     for seeds in SIZES {
         let bytes = sandbox.check_rows(&seeds.to_string(), SHARDS, seeds)?;
         println!("each of {seeds} seeds has one row, of {} bytes", bytes as u64 / seeds);

@@ -25,7 +25,7 @@ expect = [{ name = "elected", that = "elections >= 1", until = "270ms" }]
 "#;
 
 #[derive(Clone, Copy, Default, clap::ValueEnum)]
-pub(crate) enum Trial {
+pub(crate) enum ClusterTest {
     /// 200 shards under a private Slurm, while a task, a node and the controller are killed.
     #[default]
     Slurm,
@@ -35,13 +35,13 @@ pub(crate) enum Trial {
     Million,
 }
 
-pub(crate) fn run(root: &Path, trial: Trial) -> io::Result<()> {
+pub(crate) fn run(root: &Path, trial: ClusterTest) -> io::Result<()> {
     let mut sandbox = Sandbox { program: build(root)?, folder: TempDir::new()? };
     fs::write(sandbox.path("election.toml"), SCENARIO)?;
     let tried = match trial {
-        Trial::Slurm => slurm::run(&sandbox),
-        Trial::Schemas => schemas::run(&sandbox),
-        Trial::Million => million::run(&sandbox),
+        ClusterTest::Slurm => slurm::run(&sandbox),
+        ClusterTest::Schemas => schemas::run(&sandbox),
+        ClusterTest::Million => million::run(&sandbox),
     };
     sandbox.folder.disable_cleanup(tried.is_err());
     tried.inspect_err(|_| eprintln!("the files stay in {}", sandbox.folder.path().display()))

@@ -32,7 +32,8 @@ fn under_faults(sandbox: &Sandbox) -> io::Result<()> {
     })?;
     sandbox.output(SUBMIT)?;
 
-    // A task may finish before the signal arrives, so keep signalling until a task dies without its results.
+    // A task may finish before the signal arrives. So keep signalling tasks until one is killed before it has
+    // written its results.
     wait_until("a task is killed", || {
         let killed = sandbox.output("squeue -h -r -t failed -o %K")?;
         let is_lost = killed.lines().any(|shard| !sandbox.path(&format!("r/rows/{shard}.jsonl")).exists());
@@ -52,8 +53,9 @@ fn under_faults(sandbox: &Sandbox) -> io::Result<()> {
     drop(controller);
     println!("missing: {}", sandbox.output("seedbed sweep missing r")?);
     let _controller = Daemon::controller(sandbox)?;
-    // The restarted controller has lost its latest state, so it starts some tasks twice. It then drains
-    // their nodes ("Duplicate jobid") and holds the tasks at priority 0, until an operator steps in.
+    // The restarted Slurm controller has lost its latest state, so it starts some tasks twice. Slurm reacts by
+    // draining the affected nodes ("Duplicate jobid") and holding the tasks. Do what an operator would: resume the
+    // nodes and release the tasks.
     let is_empty = || {
         for node in sandbox.output("sinfo -h -N -t drain -o %N").unwrap_or_default().lines() {
             println!("resuming {node}");
@@ -69,7 +71,8 @@ fn under_faults(sandbox: &Sandbox) -> io::Result<()> {
     let finish = || wait_until("the queue is empty", is_empty);
     finish()?;
 
-    // Slurm does not requeue a task that failed by itself.
+    // Slurm requeues the tasks of a lost node, but not a task that exited with an error. So submit the missing
+    // shards again.
     println!("submitting again: {}", sandbox.output("seedbed sweep missing r")?);
     sandbox.output(SUBMIT)?;
     finish()

@@ -8,7 +8,7 @@ use sim::{DiskConfig, disk_profile};
 
 /// The component to measure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Subject {
+pub(crate) enum MeasuredComponent {
     /// The simulated disks, networks and clocks.
     #[default]
     World,
@@ -18,7 +18,7 @@ pub(crate) enum Subject {
 
 /// The range that a measurement must lie in.
 #[derive(Clone, Copy, Debug)]
-enum Expectation {
+enum ExpectedRange {
     /// A value and its relative tolerance.
     About(f64, f64),
     /// Inclusive bounds.
@@ -26,29 +26,29 @@ enum Expectation {
 }
 
 /// A known property and its measurement.
-struct Property {
+struct MeasuredProperty {
     name: String,
     unit: &'static str,
-    expected: Expectation,
+    expected: ExpectedRange,
     measured: f64,
 }
 
-impl Property {
+impl MeasuredProperty {
     fn holds(&self) -> bool {
         match self.expected {
-            Expectation::About(value, share) => (self.measured - value).abs() <= share * value.abs(),
-            Expectation::Between(low, high) => (low..=high).contains(&self.measured),
+            ExpectedRange::About(value, share) => (self.measured - value).abs() <= share * value.abs(),
+            ExpectedRange::Between(low, high) => (low..=high).contains(&self.measured),
         }
     }
 
     fn print(&self) {
         let (expected, tolerance) = match self.expected {
-            Expectation::About(value, share) if share > 0.0 && share < 1e-4 => {
+            ExpectedRange::About(value, share) if share > 0.0 && share < 1e-4 => {
                 (format!("{value:.6}"), format!("{:.0} ppm", share * 1e6))
             }
-            Expectation::About(value, share) => (format!("{value:.2}"), format!("{:.0} %", share * 100.0)),
-            Expectation::Between(low, f64::INFINITY) => (format!("at least {low:.0}"), "-".to_owned()),
-            Expectation::Between(low, high) => {
+            ExpectedRange::About(value, share) => (format!("{value:.2}"), format!("{:.0} %", share * 100.0)),
+            ExpectedRange::Between(low, f64::INFINITY) => (format!("at least {low:.0}"), "-".to_owned()),
+            ExpectedRange::Between(low, high) => {
                 let digits = usize::from(low.fract() != 0.0 || high.fract() != 0.0);
                 (format!("{low:.digits$} to {high:.digits$}"), "-".to_owned())
             }
@@ -61,17 +61,17 @@ impl Property {
 }
 
 /// Measures and prints every law. Whether all hold.
-pub(crate) fn run(subject: Subject) -> bool {
+pub(crate) fn run(subject: MeasuredComponent) -> bool {
     println!("{:<64} {:>22} {:>14} {:>10}  holds", "", "expected", "measured", "tolerance");
     let (mut held, mut all) = (0, 0);
-    let mut report = |law: &Property| {
+    let mut report = |law: &MeasuredProperty| {
         law.print();
         all += 1;
         held += u32::from(law.holds());
     };
     match subject {
-        Subject::World => world::laws().iter().for_each(&mut report),
-        Subject::Storage => storage::measure(|law| report(&law)),
+        MeasuredComponent::World => world::laws().iter().for_each(&mut report),
+        MeasuredComponent::Storage => storage::measure(|law| report(&law)),
     }
     println!("laws: {held} of {all} hold");
     held == all

@@ -17,7 +17,7 @@ use storage::lsm::Compaction;
 use storage::{BTree, BTreeOptions, Lsm, LsmOptions, Mode};
 
 use super::metered::MeteredFs;
-use super::{Expectation, Property, profile};
+use super::{ExpectedRange, MeasuredProperty, profile};
 
 const NODE: NodeId = NodeId(1);
 const VALUE_BYTES: usize = 150;
@@ -25,7 +25,7 @@ const ROW_BYTES: u64 = 24 + VALUE_BYTES as u64;
 const PAGE_BYTES: u64 = 4096;
 
 /// Measures all of them, one after the other.
-pub(super) fn measure(mut report: impl FnMut(Property)) {
+pub(super) fn measure(mut report: impl FnMut(MeasuredProperty)) {
     for bits in [5, 8, 10, 16] {
         report(filter(bits, bits));
     }
@@ -78,7 +78,7 @@ fn run<T: 'static>(world: &World<()>, future: impl Future<Output = T> + 'static)
         *out.borrow_mut() = Some(done);
     });
     assert!(world.next(Time::FAR).is_none(), "a storage benchmark should produce no message or timer event");
-    result.take().expect("the task should finish before the world goes idle")
+    result.take().expect("the task should finish before the simulation runs out of events")
 }
 
 /// Writes rows, and does all maintenance as soon as it is due.
@@ -93,7 +93,7 @@ async fn write_all<E: Engine>(store: &E, rows: impl Iterator<Item = u64>, value:
 
 /// One table with filters of `bits` per key, asked for keys that it does not have: each false positive
 /// reads a block. The expected rate is that of a filter with `expected` bits.
-fn filter(expected: usize, bits: usize) -> Property {
+fn filter(expected: usize, bits: usize) -> MeasuredProperty {
     const ROWS: u64 = 100_000;
     const ASKED: u64 = 2_000_000;
     let world = world_on(profile("ideal"));
@@ -109,7 +109,8 @@ fn filter(expected: usize, bits: usize) -> Property {
         write_all(&store, 0..ROWS, 0).await;
         store.sync().await.expect("syncing the store should succeed");
         drop(store);
-        // Reopening flushes the write-ahead log into a table, which gets the filter.
+        // Reopening the store flushes the write-ahead log into an SSTable, which builds the Bloom filter under
+        // test.
         let store = Lsm::open(&fs, "store", &options).await.expect("the store should open");
         for row in ROWS..ROWS + ASKED {
             assert_eq!(store.get(&key(row)).await.expect("reading a row should succeed"), None);
@@ -117,10 +118,10 @@ fn filter(expected: usize, bits: usize) -> Property {
         let stats = store.stats();
         stats.cache_hits + stats.cache_misses
     });
-    Property {
+    MeasuredProperty {
         name: format!("bloom filter, {expected} bits per key: false positives, 0.6185^bits"),
         unit: "%",
-        expected: Expectation::About((0..expected).fold(100.0, |rate, _| rate * 0.6185), 0.1),
+        expected: ExpectedRange::About((0..expected).fold(100.0, |rate, _| rate * 0.6185), 0.1),
         measured: looked as f64 / ASKED as f64 * 100.0,
     }
 }
@@ -162,7 +163,7 @@ fn grow(options: LsmOptions, n_over_m: u64, rounds: u64) -> Amplification {
 
 const MEMTABLE_BYTES: usize = 32 << 10;
 
-fn leveled(fanout: u64) -> Vec<Property> {
+fn leveled(fanout: u64) -> Vec<MeasuredProperty> {
     let options = LsmOptions {
         memtable_bytes: MEMTABLE_BYTES,
         table_bytes: MEMTABLE_BYTES,
@@ -175,33 +176,34 @@ fn leveled(fanout: u64) -> Vec<Property> {
     let most = ((fanout - 1) * levels) as f64;
     let about = |what: &str| format!("LSM leveled, T = {fanout}, N/M = 1000: {what}");
     let mut laws = vec![
-        Property {
+        MeasuredProperty {
             name: about("levels, log_T(N/M (T-1)/T)"),
             unit: "",
-            expected: Expectation::About(levels as f64, 0.0),
+            expected: ExpectedRange::About(levels as f64, 0.0),
             measured: grown.levels as f64,
         },
-        Property {
+        MeasuredProperty {
             name: about("writes, (T-1)L/2 to (T-1)L"),
             unit: "x",
-            expected: Expectation::Between(most / 2.0, most),
+            expected: ExpectedRange::Between(most / 2.0, most),
             measured: grown.replacing,
         },
     ];
-    // The formula omits level 0 and the tables' metadata. The 5 % tolerance covers both.
+    // The expected space amplification, T/(T-1), ignores level 0 and the SSTables' metadata. A 5 % tolerance allows
+    // for both.
     let t = fanout as f64;
     for (n_over_m, space) in [(1000, grown.space), (300, grow(options, 300, 1).space)] {
-        laws.push(Property {
+        laws.push(MeasuredProperty {
             name: format!("LSM leveled, T = {fanout}, N/M = {n_over_m}: space, 1 + 1/T + 1/T^2 ..."),
             unit: "x",
-            expected: Expectation::About(t / (t - 1.0), 0.05),
+            expected: ExpectedRange::About(t / (t - 1.0), 0.05),
             measured: space,
         });
     }
     laws
 }
 
-fn tiered(compaction: Compaction) -> Property {
+fn tiered(compaction: Compaction) -> MeasuredProperty {
     let options = LsmOptions {
         memtable_bytes: MEMTABLE_BYTES,
         table_bytes: MEMTABLE_BYTES,
@@ -209,18 +211,18 @@ fn tiered(compaction: Compaction) -> Property {
         compaction,
         ..LsmOptions::default()
     };
-    // Stop just before the thousandth memtable, whose flush would merge all sorted runs into one.
+    // Write only 995 memtables' worth of data. Flushing the 1000th memtable would merge all sorted runs into one.
     let grown = grow(options, 995, 0);
-    Property {
+    MeasuredProperty {
         name: "LSM tiered, T = 10, N/M just below 1000: writes, L (+1 for the log)".to_owned(),
         unit: "x",
-        expected: Expectation::About(3.0, 0.1),
+        expected: ExpectedRange::About(3.0, 0.1),
         measured: grown.growing,
     }
 }
 
 /// A tree in which each row that is replaced costs a page, and with the log another.
-fn in_place() -> Vec<Property> {
+fn in_place() -> Vec<MeasuredProperty> {
     const ROWS: u64 = 200_000;
     const REPLACED: u64 = 20_000;
     let mut laws = Vec::new();
@@ -240,10 +242,10 @@ fn in_place() -> Vec<Property> {
         });
         let replaced = (REPLACED * ROW_BYTES) as f64;
         let once = PAGE_BYTES as f64 / ROW_BYTES as f64;
-        let law = |what: &str, times: f64, bytes: u64| Property {
+        let law = |what: &str, times: f64, bytes: u64| MeasuredProperty {
             name: format!("B-tree, {log}, uniform, uncached: {what}"),
             unit: "x",
-            expected: Expectation::About(once * times, 0.1),
+            expected: ExpectedRange::About(once * times, 0.1),
             measured: bytes as f64 / replaced,
         };
         laws.push(law("writes in place, page/row", 1.0, data));
@@ -322,10 +324,10 @@ fn trees(
 
 /// The data fill the disk, so that a seek is as long as the profile says it is on average; an LSM reads and
 /// writes much with each request.
-fn arm() -> Vec<Property> {
+fn arm() -> Vec<MeasuredProperty> {
     let hdd = profile("hdd");
     let Mechanics::Arm(arm) = hdd.mechanics else {
-        unreachable!("the hdd profile should use Mechanics::Arm")
+        unreachable!("the hdd profile should model a seeking disk arm")
     };
     let cylinders = (ROWS * ROW_BYTES).div_ceil(arm.track_bytes) as u32;
     let disk = DiskConfig { mechanics: Mechanics::Arm(Arm { cylinders, tracks: 1, ..arm }), ..hdd };
@@ -339,36 +341,36 @@ fn arm() -> Vec<Property> {
     let btree = BTreeOptions { pool_bytes: 1 << 20, ..BTreeOptions::default() };
     let [in_place, merged] = trees(disk, lsm, btree, (5_000, 2 * ROWS), 32);
     vec![
-        Property {
+        MeasuredProperty {
             name: "hdd: B-tree, rows replaced at random, 1/(2 x 12.7 ms)".to_owned(),
             unit: "1/s",
-            expected: Expectation::About(39.4, 0.25),
+            expected: ExpectedRange::About(39.4, 0.25),
             measured: in_place,
         },
-        Property {
+        MeasuredProperty {
             name: "hdd: LSM against it".to_owned(),
             unit: "x",
-            expected: Expectation::Between(300.0, f64::INFINITY),
+            expected: ExpectedRange::Between(300.0, f64::INFINITY),
             measured: merged / in_place,
         },
     ]
 }
 
-fn flash() -> Vec<Property> {
+fn flash() -> Vec<MeasuredProperty> {
     let lsm = LsmOptions { memtable_bytes: 1 << 20, level_bytes: 10 << 20, ..LsmOptions::default() };
     let btree = BTreeOptions { pool_bytes: 2 << 20, ..BTreeOptions::default() };
     let [in_place, merged] = trees(profile("nvme"), lsm, btree, (200_000, 2 * ROWS), 32);
     vec![
-        Property {
+        MeasuredProperty {
             name: "nvme, queue depth 32: B-tree, rows replaced at random".to_owned(),
             unit: "1/s",
-            expected: Expectation::Between(1000.0, f64::INFINITY),
+            expected: ExpectedRange::Between(1000.0, f64::INFINITY),
             measured: in_place,
         },
-        Property {
+        MeasuredProperty {
             name: "nvme, queue depth 32: LSM against it".to_owned(),
             unit: "x",
-            expected: Expectation::Between(1.0, 10.0),
+            expected: ExpectedRange::Between(1.0, 10.0),
             measured: merged / in_place,
         },
     ]
@@ -379,13 +381,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn undersized_bloom_filter_fails_the_rate_check() {
+    fn undersized_bloom_filter_exceeds_the_expected_false_positive_rate() {
         assert!(filter(5, 5).holds());
         assert!(!filter(10, 0).holds() && !filter(10, 8).holds());
     }
 
     #[test]
-    fn leveled_compaction_fails_tiered_amplification_check() {
+    fn leveled_compaction_exceeds_the_write_amplification_expected_of_tiered() {
         assert!(tiered(Compaction::Tiered).holds());
         assert!(!tiered(Compaction::Leveled).holds());
     }

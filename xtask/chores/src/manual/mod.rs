@@ -18,7 +18,7 @@ use crate::release::build;
 use session::Session;
 
 #[derive(clap::Args)]
-pub(crate) struct Options {
+pub(crate) struct ManualArgs {
     /// Update the pages instead of comparing them.
     #[arg(long)]
     write: bool,
@@ -27,7 +27,7 @@ pub(crate) struct Options {
 }
 
 /// Returns whether every page is up to date.
-pub(crate) fn run(root: &Path, options: &Options) -> io::Result<bool> {
+pub(crate) fn run(root: &Path, options: &ManualArgs) -> io::Result<bool> {
     let root = root.canonicalize()?;
     let program = build(&root)?;
     let pages = if options.pages.is_empty() { pages(&root)? } else { options.pages.clone() };
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn stale_output_is_replaced_and_wildcards_stay() {
+    fn updating_the_manual_replaces_stale_command_output_but_keeps_wildcards() {
         let page = |last| {
             format!(
                 "```text file=a\nskip\ntook 3 s\nnew\n```\n```console\n$ mkdir b\n$ cd b\n$ cat ../a\n...\ntook [..] s\n{last}\n```\n"
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn failing_and_unchecked_commands_are_reported() {
+    fn commands_in_the_manual_that_fail_or_are_never_run_are_reported() {
         for (page, why) in [
             ("```console\n$ false\n```\n", "expected exit code 0"),
             ("```console\n$ true   # exits with 1\n```\n", "expected exit code 1"),

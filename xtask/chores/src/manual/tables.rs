@@ -38,11 +38,12 @@ fn section(definitions: &Value, schema: &Value, prefix: &str) -> String {
             [field, &field["items"], &field["anyOf"][0]].into_iter().find_map(|it| it["$ref"].as_str());
         let definition = reference.map(|name| &definitions[name.trim_start_matches("#/$defs/")]);
         let about = field["description"].as_str().expect("every scenario key should have a doc comment");
-        // Drop the sentence about the key's maximum: the table of limits lists it.
+        // Drop the description's closing "At most …" sentence. The manual lists the maximums in a separate table.
         let about = about.rsplit_once(" At most ").map_or(about, |(about, _)| about);
         let path = format!("{prefix}{key}");
         match definition.filter(|definition| definition["properties"].is_object()) {
-            // Faults have their own page, and `[row.expect]` has the same keys as the top-level `[expect]`.
+            // Give each nested table its own section, with two exceptions. Faults are documented on a separate
+            // page, and `[row.expect]` has the same keys as the top-level `[expect]`.
             Some(definition) if !["fault", "row.expect"].contains(&path.as_str()) => {
                 let heading =
                     if field["items"].is_object() { format!("[[{path}]]") } else { format!("[{path}]") };

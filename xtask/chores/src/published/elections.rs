@@ -7,7 +7,7 @@ use protocols::raft::Options;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use super::trial::Trial;
+use super::trial::ElectionSetup;
 use super::{Comparison, Tolerance};
 
 fn ms(millis: f64) -> Duration {
@@ -26,7 +26,7 @@ fn options(min: f64, max: f64) -> Options {
 
 /// Time without a leader per trial, in milliseconds, ascending: the leader crashed at a random moment
 /// between two heartbeats.
-fn without_leader(trial: &Trial, trials: u64, heartbeat: Duration) -> Vec<f64> {
+fn without_leader(trial: &ElectionSetup, trials: u64, heartbeat: Duration) -> Vec<f64> {
     let mut times: Vec<f64> = (0..trials)
         .map(|number| {
             let crashed = ChaCha8Rng::seed_from_u64(!number).random_range(Duration::ZERO..=heartbeat);
@@ -64,7 +64,7 @@ pub(super) fn figure_16() -> Vec<Comparison> {
     for ((min, max), expected, held) in FIG_16 {
         let options = options(min, max);
         let heartbeat = options.heartbeat_interval;
-        let trial = Trial {
+        let trial = ElectionSetup {
             options,
             servers: 5,
             survivors: (2..=5).map(|node| (NodeId(node), node <= 3)).collect(),
@@ -90,7 +90,7 @@ pub(super) fn wide_area() -> Vec<Comparison> {
     let mut lines = Vec::new();
     for (failed, mean, most) in [(1_u16, 475.0, 1500.0), (2, 650.0, 3000.0)] {
         let options = Options { heartbeat_interval: ms(75.0), ..options(300.0, 600.0) };
-        let trial = Trial {
+        let trial = ElectionSetup {
             options,
             servers: 5,
             survivors: (failed + 1..=5).map(|node| (NodeId(node), true)).collect(),
@@ -120,7 +120,7 @@ pub(super) fn wide_area() -> Vec<Comparison> {
 /// With n uniform time-outs on [1, 2] the first is due at 1 + 1/(n + 1) on average.
 pub(super) fn first_timeout() -> Vec<Comparison> {
     let line = |servers: u16| {
-        let trial = Trial {
+        let trial = ElectionSetup {
             options: options(100.0, 200.0),
             servers,
             survivors: (1..=servers).map(|node| (NodeId(node), true)).collect(),

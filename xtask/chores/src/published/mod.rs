@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn value_outside_its_tolerance_fails() {
+    fn measurement_too_far_from_the_published_value_fails() {
         let line = |measured, tolerance| Comparison {
             what: String::new(),
             expected: 10.0,
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn first_election_timeout_matches_closed_form() {
+    fn time_to_the_first_election_timeout_matches_the_analytic_formula() {
         assert!(elections::first_timeout().iter().all(|line| line.holds() == Some(true)));
     }
 }

@@ -35,39 +35,39 @@ const SITUATIONS: [(&str, u16, &str); 3] = [
 ];
 
 /// A protocol, its options, and what the table says of it, where it is not disputed: `true` makes progress.
-struct Setup {
+struct ProtocolVariant {
     name: &'static str,
     protocol: &'static str,
     options: &'static str,
     published: [Option<bool>; 3],
 }
 
-const SETUPS: [Setup; 5] = [
-    Setup {
+const SETUPS: [ProtocolVariant; 5] = [
+    ProtocolVariant {
         name: "raft, plain",
         protocol: "raft",
         options: "election-timeout = [\"50ms\", \"100ms\"], heartbeat-interval = \"15ms\", pre-vote = false, check-quorum = false",
         published: [None, Some(false), None],
     },
-    Setup {
+    ProtocolVariant {
         name: "raft, pre-vote and check-quorum",
         protocol: "raft",
         options: "election-timeout = [\"50ms\", \"100ms\"], heartbeat-interval = \"15ms\", pre-vote = true, check-quorum = true",
         published: [Some(true), Some(false), Some(true)],
     },
-    Setup {
+    ProtocolVariant {
         name: "multi-paxos",
         protocol: "multi-paxos",
         options: "election-timeout = [\"50ms\", \"100ms\"], heartbeat-interval = \"15ms\"",
         published: [None, Some(true), None],
     },
-    Setup {
+    ProtocolVariant {
         name: "zab",
         protocol: "zab",
         options: "tick-time = \"25ms\", notification-interval = \"20ms\", finalize-wait = \"20ms\"",
         published: [None, None, None],
     },
-    Setup {
+    ProtocolVariant {
         name: "vr",
         protocol: "vr",
         options: "view-change-timeout = [\"50ms\", \"100ms\"], heartbeat-interval = \"15ms\"",
@@ -76,7 +76,7 @@ const SETUPS: [Setup; 5] = [
 ];
 
 /// The longest time without an answer, in ms, if the protocol takes these options.
-fn downtime(setup: &Setup, nodes: u16, faults: &str, seed: u64) -> Option<f64> {
+fn downtime(setup: &ProtocolVariant, nodes: u16, faults: &str, seed: u64) -> Option<f64> {
     let options = setup.options;
     let text = format!(
         "name = \"partial\"\n[cluster]\nnodes = {nodes}\nclients = {nodes}\nprotocol = \"{}\"\noptions = {{ {options} }}\n\

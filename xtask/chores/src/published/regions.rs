@@ -66,7 +66,9 @@ fn read_and_write(protocol: &str, options: &str, region: u16) -> f64 {
         "#
     );
     let scenario = Scenario::parse("regions", &text, &[]).expect("the regions scenario should parse");
-    let mut plan = scenario.plan(Seed(1), None).expect("the regions scenario should yield a plan");
+    let mut plan = scenario
+        .plan(Seed(1), None)
+        .expect("building a run plan from the multi-region scenario should succeed");
     let mut links: Vec<LinkRule> = Vec::new();
     for (one, other, round_trip) in ROUND_TRIPS {
         let (a, b) = (contract::NodeId(one), contract::NodeId(other));

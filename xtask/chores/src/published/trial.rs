@@ -14,7 +14,7 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 /// What is the same in all trials of a measurement.
-pub(super) struct Trial {
+pub(super) struct ElectionSetup {
     /// The replicas' tuning.
     pub(super) options: Options,
     /// Nodes 1 to this founded the cluster; node 1 led it.
@@ -49,8 +49,8 @@ struct Server {
     disk_free: Time,
 }
 
-struct Election<'a> {
-    trial: &'a Trial,
+struct ElectionSimulation<'a> {
+    trial: &'a ElectionSetup,
     rng: ChaCha8Rng,
     now: Time,
     servers: BTreeMap<NodeId, Server>,
@@ -59,10 +59,10 @@ struct Election<'a> {
     numbered: u64,
 }
 
-impl Trial {
+impl ElectionSetup {
     /// Runs the trial of a number.
     pub(super) fn run(&self, number: u64) -> ElectionTimes {
-        let mut election = Election {
+        let mut election = ElectionSimulation {
             trial: self,
             rng: ChaCha8Rng::seed_from_u64(number),
             now: Time::ZERO,
@@ -86,7 +86,7 @@ fn records(entries: u64) -> Vec<Record> {
     [state].into_iter().chain((1..=entries).map(entry)).collect()
 }
 
-impl Election<'_> {
+impl ElectionSimulation<'_> {
     fn start(&mut self, node: NodeId, is_complete: bool) {
         let cluster = Cluster::new(node, self.trial.servers, self.trial.options.clone());
         let recovered = Recovered { records: records(if is_complete { 2 } else { 1 }), applied: Mark::ZERO };
@@ -142,7 +142,8 @@ impl Election<'_> {
                 let server = self.servers.get_mut(&node).expect("only surviving servers receive events");
                 *server.armed.entry(timer).or_default() += 1;
             }
-            // The trial has no clients, and ends before any entry commits. So the other actions do not matter.
+            // Only the election is simulated: there are no clients, and the run ends before any entry commits. So
+            // the host's other actions can be ignored.
             _ => {}
         }
     }
@@ -158,7 +159,11 @@ impl Election<'_> {
         let mut first_candidate = None;
         while let Some(Reverse((at, number))) = self.queue.pop() {
             self.now = at;
-            let node = match self.events.remove(&number).expect("every queued number should have an event") {
+            let node = match self
+                .events
+                .remove(&number)
+                .expect("every event id in the queue should have a stored event")
+            {
                 Event::Arrives { to, from, message } => {
                     self.with_host(to, |host, actions| host.message(from, message, actions));
                     to

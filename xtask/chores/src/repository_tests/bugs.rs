@@ -43,7 +43,8 @@ fn every_planted_bug_has_a_replay_or_test() {
     paths.retain(|path| path.strip_prefix(root).is_ok_and(|path| path.iter().any(|part| part == "tests")));
     paths.extend(files("protocols/testscripts"));
     let mut tests: Vec<String> = paths.iter().map(|path| read(path)).collect();
-    // `testbed/tests/courses.rs` runs every line of this table.
+    // Each bug named in `planted.tsv` counts as tested, because `testbed/tests/courses.rs` runs every line of that
+    // file.
     let planted = read(&root.join("scenarios/course/planted.tsv"));
     tests.extend(planted.lines().filter_map(|line| Some(format!("bug={}", line.split('\t').nth(2)?))));
     assert_eq!(complaints(&files_with_extension("replays", "json"), &tests), [""; 0]);
@@ -53,5 +54,9 @@ fn every_planted_bug_has_a_replay_or_test() {
 fn bug_without_replay_or_test_is_reported() {
     assert_eq!(complaints(&[], &[]).len(), Bug::ALL.len());
     let tests = ["plant(Bug::AckBeforeFsyncs)".to_owned(), "cluster bug=vote-not-durable nodes=3".to_owned()];
-    assert_eq!(complaints(&[], &tests).len(), Bug::ALL.len() - 1, "only the exact bug name should count");
+    assert_eq!(
+        complaints(&[], &tests).len(),
+        Bug::ALL.len() - 1,
+        "a test should count for a bug only if it names that bug exactly"
+    );
 }

@@ -23,6 +23,6 @@ fn scenario_with_unregistered_protocol_is_reported() {
 }
 
 #[test]
-fn course_tables_name_only_existing_rows() {
+fn course_tables_refer_only_to_scenario_rows_that_exist() {
     assert_eq!(crate::scenarios::document(crate::root()).err(), None);
 }

@@ -3,9 +3,9 @@
 use std::io;
 use std::path::Path;
 
-use super::Options;
+use super::BugSearchArgs;
 
-pub(crate) fn run(root: &Path, subject: &Options, seeds: u64) -> io::Result<()> {
+pub(crate) fn run(root: &Path, subject: &BugSearchArgs, seeds: u64) -> io::Result<()> {
     let targets = subject.targets(root)?;
     println!("| bug | swarm | found by | seeds | CPU seconds |\n|---|---|---|---|---|");
     let mut killed = 0;

@@ -97,20 +97,20 @@ mod tests {
 
     /// The ranks in tables of the sign test.
     #[test]
-    fn interval_ranks_match_sign_test_tables() {
+    fn confidence_interval_of_the_median_matches_sign_test_tables() {
         assert_eq!([5, 6, 10, 20, 40, 100].map(rank), [0, 1, 2, 6, 14, 40]);
     }
 
     /// Tables give the means 4.795 to 18.39 for a count of 10, and up to 3.689 for none.
     #[test]
-    fn pooled_intervals_match_poisson_tables() {
+    fn confidence_interval_of_the_discovery_rate_matches_poisson_tables() {
         let pooled = |found| Median::pooled((0..40).map(|number| (number < found, 25.0 / LN_2)));
         assert_eq!(pooled(10).with_interval(1), "100.0 (54.4 to 208.5)");
         assert_eq!(pooled(0).with_interval(0), ">1000 (271 to ∞)");
     }
 
     #[test]
-    fn searches_that_gave_up_rank_last() {
+    fn median_treats_searches_that_gave_up_as_the_slowest() {
         let ranked =
             |found| Median::ranked((1..=40).map(|n| (n <= found, f64::from(n))), 40).with_interval(0);
         assert_eq!(

@@ -18,7 +18,7 @@ const OUT_OF_REACH: [&str; 2] = ["cannot reach it", "has nothing of that"];
 
 /// Which program searches, and for what.
 #[derive(clap::Args)]
-pub(crate) struct Options {
+pub(crate) struct BugSearchArgs {
     /// Measure this `seedbed` and its built-in swarms, not a build of this tree.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
@@ -27,7 +27,7 @@ pub(crate) struct Options {
 }
 
 /// A planted bug, and the general swarm that runs its code.
-struct Target {
+struct BugSearchTarget {
     program: PathBuf,
     bug: String,
     /// A built-in scenario, and its row.
@@ -43,8 +43,8 @@ struct SearchResult {
     seconds: f64,
 }
 
-impl Options {
-    fn targets(&self, root: &Path) -> io::Result<Vec<Target>> {
+impl BugSearchArgs {
+    fn targets(&self, root: &Path) -> io::Result<Vec<BugSearchTarget>> {
         let program =
             self.program.as_ref().map_or_else(|| crate::release::build(root), std::fs::canonicalize)?;
         let bugs = crate::process::output(Command::new(&program).args(["list", "bugs"]))?;
@@ -58,13 +58,13 @@ impl Options {
                 _ => "raft/swarm".to_owned(),
             };
             let is_wanted = self.only.is_empty() || self.only.iter().any(|part| bug.contains(part));
-            is_wanted.then(|| Target { program: program.clone(), bug: bug.to_owned(), swarm })
+            is_wanted.then(|| BugSearchTarget { program: program.clone(), bug: bug.to_owned(), swarm })
         };
         Ok(bugs.lines().filter_map(target).collect())
     }
 }
 
-impl Target {
+impl BugSearchTarget {
     /// How many of its runs take about as long as so many runs without transactions.
     fn affords(&self, runs: u64) -> u64 {
         if self.swarm.starts_with("percolator") { runs.div_ceil(TRANSACTION_COST) } else { runs }

@@ -71,10 +71,13 @@ fn cases() -> Vec<(&'static str, Workload)> {
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if let [checker, case] = &arguments[..] {
-        let (_, workload) =
-            cases().into_iter().find(|(name, _)| name == case).expect("the case should be one of cases()");
+        let (_, workload) = cases()
+            .into_iter()
+            .find(|(name, _)| name == case)
+            .expect("the requested benchmark case should exist");
         let history = generate::kv(&workload, 1);
-        // The kernel counts processor time in whole milliseconds, so repeat short checks.
+        // The kernel counts processor time in whole milliseconds. So repeat a fast check, and average over the
+        // repetitions.
         let (before, mut runs) = (processor_ms(), 0.0);
         loop {
             let verdict = verdict(checker, &history);
@@ -170,7 +173,9 @@ fn by_key(history: &History<Op, Ret>) -> BTreeMap<Bytes, History<Op, Ret>> {
         }
         if let EventKind::Return(outcome) = &event.kind {
             let (key, op) = &numbers[&event.op];
-            let part = parts.get_mut(key).expect("the invocation created its key's history");
+            let part = parts
+                .get_mut(key)
+                .expect("the key's history should exist, because the operation's invocation created it");
             part.complete(event.time, event.client, *op, outcome.clone());
         }
     }

@@ -13,7 +13,7 @@ use rig::cluster::{Cluster, Launch};
 use rig::load::{Client, Work};
 use tokio::net::TcpStream;
 
-use crate::Outcome;
+use crate::BenchResult;
 
 /// A `PutRequest`, or without a value a `RangeRequest`, which is linearizable by default.
 #[derive(Message)]
@@ -43,7 +43,7 @@ struct Header {
 pub struct Etcd(SendRequest<Bytes>);
 
 impl Etcd {
-    pub async fn connect(address: SocketAddr) -> Outcome<Self> {
+    pub async fn connect(address: SocketAddr) -> BenchResult<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
         let mut builder = h2::client::Builder::new();
@@ -53,7 +53,7 @@ impl Etcd {
         Ok(Self(requests))
     }
 
-    async fn unary(&self, uri: &'static str, message: &impl Message) -> Outcome<Vec<u8>> {
+    async fn unary(&self, uri: &'static str, message: &impl Message) -> BenchResult<Vec<u8>> {
         let mut body = vec![0];
         body.extend((message.encoded_len() as u32).to_be_bytes());
         message.encode(&mut body)?;
@@ -74,7 +74,7 @@ impl Etcd {
         Ok(bytes.get(5..).unwrap_or_default().to_vec())
     }
 
-    async fn leads(address: SocketAddr) -> Outcome<bool> {
+    async fn leads(address: SocketAddr) -> BenchResult<bool> {
         let status =
             Self::connect(address).await?.unary("http://etcd/etcdserverpb.Maintenance/Status", &()).await?;
         let status = Status::decode(&status[..])?;
@@ -93,7 +93,7 @@ impl Client for Etcd {
 }
 
 /// Starts three servers with their default settings. Returns them, their ports for peers, and the leader's address.
-pub async fn start(folder: &Path) -> Outcome<([Cluster; 2], SocketAddr)> {
+pub async fn start(folder: &Path) -> BenchResult<([Cluster; 2], SocketAddr)> {
     let (mut servers, ports) = (Cluster::new(folder, 3, 0)?, Cluster::new(folder, 3, 0)?);
     let all: Vec<_> = ports.nodes().map(|node| format!("{node}=http://{}", ports.address(node))).collect();
     for node in servers.nodes() {

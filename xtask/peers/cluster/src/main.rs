@@ -12,13 +12,13 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use etcd::Etcd;
-use rig::disk::{self, Flush};
 use rig::cluster::{Cluster, Launch};
+use rig::disk::{self, Flush};
 use rig::load::{self, KEYS, VALUE_BYTES, Work};
 use rig::sample::Speed;
 use tempfile::TempDir;
 
-type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
+type BenchResult<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const ROUNDS: usize = 3;
 const TIME: Duration = Duration::from_secs(2);
@@ -29,9 +29,9 @@ const REDIS: &str = "--bind 127.0.0.1 --port {port} --dir {data} --appendonly ye
 
 /// Each round's speed, by work, clients and system.
 #[derive(Default)]
-struct Table(BTreeMap<(&'static str, usize, &'static str), Vec<Speed>>);
+struct SpeedTable(BTreeMap<(&'static str, usize, &'static str), Vec<Speed>>);
 
-impl Table {
+impl SpeedTable {
     fn add(&mut self, work: &'static str, clients: usize, system: &'static str, speed: Speed) {
         self.0.entry((work, clients, system)).or_default().push(speed);
     }
@@ -63,7 +63,7 @@ fn main() -> ExitCode {
         println!("medians of {ROUNDS} rounds, with values of {VALUE_BYTES} bytes");
         beside_etcd(&seedbed).await?.print();
         beside_redis(&seedbed).await?.print();
-        Outcome::Ok(())
+        BenchResult::Ok(())
     });
     done.map_or_else(
         |error| {
@@ -75,11 +75,11 @@ fn main() -> ExitCode {
 }
 
 /// Not in the system's temporary folder, which may be in memory.
-fn folder() -> Outcome<TempDir> {
+fn folder() -> BenchResult<TempDir> {
     Ok(TempDir::new_in(Path::new(env!("CARGO_MANIFEST_DIR")).join("target"))?)
 }
 
-async fn start(folder: &Path, nodes: u16, program: &OsStr, line: &str) -> Outcome<(Cluster, SocketAddr)> {
+async fn start(folder: &Path, nodes: u16, program: &OsStr, line: &str) -> BenchResult<(Cluster, SocketAddr)> {
     let mut cluster = Cluster::new(folder, nodes, 0)?;
     cluster.start_all(&Launch {
         program: program.into(),
@@ -90,8 +90,8 @@ async fn start(folder: &Path, nodes: u16, program: &OsStr, line: &str) -> Outcom
     Ok((cluster, address))
 }
 
-async fn beside_etcd(seedbed: &OsStr) -> Outcome<Table> {
-    let mut table = Table::default();
+async fn beside_etcd(seedbed: &OsStr) -> BenchResult<SpeedTable> {
+    let mut table = SpeedTable::default();
     let cases = || WORKS.into_iter().flat_map(|(work, name)| CLIENTS.map(|clients| (work, name, clients)));
     for _ in 0..ROUNDS {
         let (ours, theirs) = (folder()?, folder()?);
@@ -112,18 +112,24 @@ async fn beside_etcd(seedbed: &OsStr) -> Outcome<Table> {
                 own.push(Etcd::connect(leader).await?);
             }
             table.add(name, clients, "etcd", load::run(&mut own, work, TIME).await?.speed());
-            // gRPC can batch the clients of one connection, which the Redis protocol cannot.
+            // Also measure etcd with all clients sharing one connection. gRPC can multiplex and batch their
+            // requests, which the Redis protocol cannot.
             if clients > 1 {
                 let mut shared = vec![Etcd::connect(leader).await?; clients];
-                table.add(name, clients, "etcd, one connection", load::run(&mut shared, work, TIME).await?.speed());
+                table.add(
+                    name,
+                    clients,
+                    "etcd, one connection",
+                    load::run(&mut shared, work, TIME).await?.speed(),
+                );
             }
         }
     }
     Ok(table)
 }
 
-async fn beside_redis(seedbed: &OsStr) -> Outcome<Table> {
-    let mut table = Table::default();
+async fn beside_redis(seedbed: &OsStr) -> BenchResult<SpeedTable> {
+    let mut table = SpeedTable::default();
     for _ in 0..ROUNDS {
         for (system, program, line) in
             [("Seedbed", seedbed, SERVE), ("Redis", "redis-server".as_ref(), REDIS)]
@@ -140,7 +146,7 @@ async fn beside_redis(seedbed: &OsStr) -> Outcome<Table> {
     Ok(table)
 }
 
-fn redis_benchmark(address: SocketAddr, work: &str, clients: usize) -> Outcome<Speed> {
+fn redis_benchmark(address: SocketAddr, work: &str, clients: usize) -> BenchResult<Speed> {
     let (port, count) = (address.port(), (4000 * clients).min(60_000));
     let line =
         format!("-h 127.0.0.1 -p {port} -t {work} -c {clients} -n {count} -d {VALUE_BYTES} -r {KEYS} --csv");
@@ -148,9 +154,10 @@ fn redis_benchmark(address: SocketAddr, work: &str, clients: usize) -> Outcome<S
     let cells = |line: &str| Vec::from_iter(line.split(',').map(|cell| cell.trim_matches('"').to_owned()));
     let (names, values) = out.trim().split_once('\n').ok_or("redis-benchmark printed no result")?;
     let row: BTreeMap<_, _> = cells(names).into_iter().zip(cells(values)).collect();
-    let number = |name: &str| Outcome::Ok(row.get(name).ok_or("a column is missing")?.parse::<f64>()?);
+    let number = |name: &str| BenchResult::Ok(row.get(name).ok_or("a column is missing")?.parse::<f64>()?);
     let latency = |name| number(name).map(|millis| Duration::from_secs_f64(millis / 1e3));
-    // redis-benchmark reports no p90. The table omits that column, so zero will do.
+    // redis-benchmark does not report p90. The printed results have no p90 column, so a zero placeholder is
+    // harmless.
     Ok(Speed {
         rate: number("rps")?,
         p50: latency("p50_latency_ms")?,

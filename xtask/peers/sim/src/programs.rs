@@ -56,7 +56,7 @@ mod streams_on_tokio {
 }
 
 /// Starts a node's tasks. Takes the node's machine, its peer's name, the number of clients and the rounds per client.
-type StartNode = fn(&Machine, &str, u16, u64);
+type StartNodeFn = fn(&Machine, &str, u16, u64);
 
 pub(crate) fn datagrams(clients: u16, rounds: u64) -> u64 {
     own(datagrams::begin, clients, rounds)
@@ -84,12 +84,12 @@ pub(crate) fn idle_on_tokio(seconds: u64) -> u64 {
     seconds
 }
 
-fn own(begin: StartNode, clients: u16, rounds: u64) -> u64 {
+fn own(begin: StartNodeFn, clients: u16, rounds: u64) -> u64 {
     let shared = Shared::new(Seed(1), NODES, 0);
     run_to_end(&seedbed::world(), &shared, None, begin, (clients, rounds))
 }
 
-fn on_tokio(begin: StartNode, clients: u16, rounds: u64) -> u64 {
+fn on_tokio(begin: StartNodeFn, clients: u16, rounds: u64) -> u64 {
     let world = seedbed::world();
     let (shared, runtime) = Shared::on_tokio(Seed(1), NODES, 0, &world);
     run_to_end(&world, &shared, Some(runtime), begin, (clients, rounds))
@@ -99,7 +99,7 @@ fn run_to_end(
     world: &World<Packet>,
     shared: &Rc<Shared>,
     runtime: Option<Runtime>,
-    begin: StartNode,
+    begin: StartNodeFn,
     (clients, rounds): (u16, u64),
 ) -> u64 {
     let start = |node: NodeId| {
@@ -108,7 +108,8 @@ fn run_to_end(
         machine
     };
     let machines: Vec<Machine> = (1..=NODES).map(NodeId).map(start).collect();
-    // Two simulated seconds are more than any round takes. Idle nodes count a second as a round.
+    // Allow two simulated seconds per round, which is more than any request and reply take. The idle benchmark
+    // passes its duration in seconds as `rounds`, so it fits too.
     let end = Time((rounds + 1) * 2_000_000_000);
     let next = || runtime.as_ref().map_or_else(|| world.next(end), |runtime| runtime.next(end));
     while let Some(event) = next() {
@@ -122,7 +123,8 @@ fn run_to_end(
             _ => {}
         }
     }
-    // Connections also send acknowledgements, so the world may deliver more messages than this.
+    // Count the requests and replies. The simulator may deliver more messages, because TCP also sends
+    // acknowledgements.
     let messages = u64::from(NODES * clients) * rounds * 2;
     let delivered = world.stats().messages_delivered;
     assert!(delivered >= messages, "only {delivered} of {messages} messages were delivered");

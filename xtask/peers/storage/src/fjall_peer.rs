@@ -23,7 +23,7 @@ pub fn open(folder: &Path, memory: MemoryLimits) -> Box<dyn Store> {
         .cache_size(memory.cache_bytes as u64)
         .open()
         .expect("the database should open");
-    // The first level holds four tables.
+    // Size the SSTables so that four of them fill level 1.
     let levels = Leveled::default().with_table_target_size(memory.level_bytes as u64 / 4);
     let levels = Arc::new(levels);
     // The values are incompressible, so compression is off in every engine.
@@ -39,7 +39,7 @@ pub fn open(folder: &Path, memory: MemoryLimits) -> Box<dyn Store> {
 
 impl Fjall {
     fn persist(&mut self) {
-        // Each call is one fdatasync of fjall's journal.
+        // Count the fsyncs here: each `persist` call makes fjall fdatasync its journal once.
         self.persisted += 1;
         self.database.persist(PersistMode::SyncData).expect("syncing the journal should succeed");
     }

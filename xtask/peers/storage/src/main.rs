@@ -56,10 +56,10 @@ struct Arguments {
     pieces: Vec<String>,
 }
 
-type OpenStore = fn(&Path, MemoryLimits) -> Box<dyn Store>;
+type OpenStoreFn = fn(&Path, MemoryLimits) -> Box<dyn Store>;
 type Workload = fn(&mut dyn Store, u64, &mut Meter<'_>);
 
-const SYSTEMS: &[(&str, OpenStore)] = &[
+const SYSTEMS: &[(&str, OpenStoreFn)] = &[
     ("LSM", ours::lsm),
     ("fjall", fjall_peer::open),
     #[cfg(feature = "rocksdb")]

@@ -91,9 +91,9 @@ impl Redb {
     }
 }
 
-struct View(ReadOnlyTable<&'static [u8], &'static [u8]>);
+struct RedbReader(ReadOnlyTable<&'static [u8], &'static [u8]>);
 
-impl Reader for View {
+impl Reader for RedbReader {
     fn get(&self, key: &Key) -> Option<u64> {
         self.0.get(&key[..]).expect("reading a row should succeed").map(|value| sum(value.value()))
     }
@@ -117,7 +117,7 @@ impl Store for Redb {
 
     fn read(&self, work: &mut dyn FnMut(&dyn Reader)) {
         let read = self.database.begin_read().expect("beginning a transaction should succeed");
-        work(&View(read.open_table(TABLE).expect("the table should open")));
+        work(&RedbReader(read.open_table(TABLE).expect("the table should open")));
     }
 
     fn flushes(&self) -> Option<u64> {

@@ -30,7 +30,7 @@ pub fn open(folder: &Path, memory: MemoryLimits) -> Box<dyn Store> {
     options.set_compression_type(rocksdb::DBCompressionType::None);
     options.set_write_buffer_size(memory.memtable_bytes);
     options.set_max_bytes_for_level_base(memory.level_bytes as u64);
-    // The first level holds four tables, as in fjall.
+    // Size the SSTables so that four of them fill level 1, as in the fjall benchmark.
     options.set_target_file_size_base(memory.level_bytes as u64 / 4);
     options.set_block_based_table_factory(&table);
     Box::new(RocksDb(DB::open(&options, folder.join("rocksdb")).expect("the database should open")))

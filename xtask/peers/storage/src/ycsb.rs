@@ -9,7 +9,7 @@ use crate::work::{Random, Zipf, key, mix, value};
 const SCAN: u64 = 100;
 
 /// What each client does, in percent.
-struct Mix {
+struct OperationMix {
     name: &'static str,
     read: u64,
     update: u64,
@@ -19,11 +19,25 @@ struct Mix {
     latest: bool,
 }
 
-const MIXES: [Mix; 6] = [
-    Mix { name: "A: 50 % reads, 50 % updates", read: 50, update: 50, insert: 0, scan: 0, latest: false },
-    Mix { name: "B: 95 % reads, 5 % updates", read: 95, update: 5, insert: 0, scan: 0, latest: false },
-    Mix { name: "C: reads", read: 100, update: 0, insert: 0, scan: 0, latest: false },
-    Mix {
+const MIXES: [OperationMix; 6] = [
+    OperationMix {
+        name: "A: 50 % reads, 50 % updates",
+        read: 50,
+        update: 50,
+        insert: 0,
+        scan: 0,
+        latest: false,
+    },
+    OperationMix {
+        name: "B: 95 % reads, 5 % updates",
+        read: 95,
+        update: 5,
+        insert: 0,
+        scan: 0,
+        latest: false,
+    },
+    OperationMix { name: "C: reads", read: 100, update: 0, insert: 0, scan: 0, latest: false },
+    OperationMix {
         name: "D: 95 % reads of the latest, 5 % inserts",
         read: 95,
         update: 0,
@@ -31,8 +45,15 @@ const MIXES: [Mix; 6] = [
         scan: 0,
         latest: true,
     },
-    Mix { name: "E: 95 % scans, 5 % inserts", read: 0, update: 0, insert: 5, scan: 95, latest: false },
-    Mix {
+    OperationMix {
+        name: "E: 95 % scans, 5 % inserts",
+        read: 0,
+        update: 0,
+        insert: 5,
+        scan: 95,
+        latest: false,
+    },
+    OperationMix {
         name: "F: 50 % reads, 50 % read-modify-writes",
         read: 50,
         update: 0,
@@ -59,7 +80,7 @@ pub fn run(store: &mut dyn Store, rows: u64, meter: &mut Meter<'_>) {
     }
 }
 
-fn operate(store: &mut dyn Store, what: &Mix, zipf: &Zipf, draws: &mut Random, held: &mut u64) {
+fn operate(store: &mut dyn Store, what: &OperationMix, zipf: &Zipf, draws: &mut Random, held: &mut u64) {
     let rank = zipf.draw(draws);
     let row = if what.latest { *held - 1 - rank } else { mix(rank) % *held };
     let number = draws.below(1 << 40);
