@@ -167,7 +167,8 @@ fn t_quantile(values: usize) -> f64 {
     match values {
         0 | 1 => f64::NAN,
         few if few - 1 <= SMALL.len() => SMALL[few - 2],
-        // The first term of the Cornish-Fisher expansion approximates the quantile within 0.1 %.
+        // Beyond the table, approximate Student's t quantile from the normal quantile `z`. One term of the
+        // Cornish-Fisher expansion is accurate to 0.1 %.
         many => {
             let z = 1.959_964;
             z + (z * z * z + z) / (4.0 * (many - 1) as f64)
@@ -188,7 +189,10 @@ impl Difference {
     /// Compares the figure at an index of [`FIGURES`]. Both slices must have the same seeds in the same order.
     pub fn of(figure: usize, these: &[Outcome], those: &[Outcome]) -> Self {
         let pairs = these.iter().zip(those).map(|(this, that)| {
-            assert_eq!(this.seed, that.seed, "compared cells must have the same seeds in the same order");
+            assert_eq!(
+                this.seed, that.seed,
+                "both compared configurations must have run the same seeds in the same order"
+            );
             (this.seed, this.figures[figure] - that.figures[figure])
         });
         let pairs: Vec<(Seed, f64)> = pairs.filter(|(_, by)| by.is_finite()).collect();
@@ -216,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn paired_difference_names_the_seed_with_the_largest_gap() {
+    fn comparison_reports_the_seed_with_the_largest_difference() {
         let outcomes = |values: [f64; 3]| {
             let one = |(seed, value)| Outcome { seed: Seed(seed), figures: vec![value], wrong: None };
             (0..).zip(values).map(one).collect::<Vec<_>>()

@@ -62,7 +62,7 @@ pub fn run_within(
 pub fn by_name(name: &str) -> Option<&'static Protocol> {
     registry::find(name).or_else(|| {
         let setup = registry::setup_of(&system_of(name, serde_json::Value::Null))?;
-        // Another thread may have registered an equivalent entry in the meantime.
+        // Ignore a failure to register: it means that another thread has just registered the same name.
         registry::try_enlist(registry::program(lasting(name), "versions of one program", setup));
         registry::find(name)
     })

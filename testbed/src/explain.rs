@@ -109,13 +109,14 @@ pub fn explain_spec(
     };
     let failure = timeline.blame.map_or(report.simulated, |blame| blame.at);
     let mut base = spec.clone();
-    // Liveness, costs and expectations are judged at the end. For other failures, futures can end soon after the
-    // original failure.
+    // Some checks (liveness, locks, costs, expectations) fail only at the end of a run, so reruns must be full length.
+    // For any other check, a rerun can stop soon after the time of the original failure.
     let is_judged_at_end =
         ["liveness", "locks", "cost"].contains(&&*finding.check) || finding.check.starts_with("expect/");
     if !is_judged_at_end {
         (base.until, base.checks.liveness, base.expectations) = (failure + GRACE, None, Vec::new());
-        // A shrunk run ends at its failure, which cuts its faults short. Extend the faults into the futures.
+        // A shrunk run stops at its failure, while some faults are still active. The reruns last `GRACE` longer, so
+        // extend those faults by `GRACE` too.
         if spec.quiet_from == spec.until {
             base.quiet_from = base.until;
             for fired in &mut report.fired {
@@ -128,8 +129,13 @@ pub fn explain_spec(
             }
         }
     }
-    let futures =
-        FutureSampler { scenario, base, report: &report, is_judged_at_end, count: resolution.futures };
+    let futures = FailureChanceEstimator {
+        scenario,
+        base,
+        report: &report,
+        is_judged_at_end,
+        count: resolution.futures,
+    };
     let mut measure = |at| {
         let chance = futures.chance(at, workers);
         progress();
@@ -148,7 +154,8 @@ pub fn explain_spec(
     let describe_jump = |[before, after]: [Chance; 2]| {
         let keep = Keep { until: after.at + GRACE, ..Keep::default() };
         let (_, timeline) = record(spec, keep, None);
-        // The jump may span no event, for example if a write is still pending. Widen the window until it has one.
+        // Sometimes no event is recorded between `before` and `after`, for example while a write is pending. Move the
+        // end of the time window later until the window contains an event.
         let ends = [0, 1, 4, 16, 64, 256].map(|more| after.at + Duration::from_millis(more));
         let mut steps = ends.into_iter().map(|end| story::tell_within(&timeline, before.at..=end, STEPS_MAX));
         Jump { before, after, steps: steps.find(|steps| !steps.is_empty()).unwrap_or_default() }
@@ -156,7 +163,7 @@ pub fn explain_spec(
     Ok(Explanation { failure, jumps: jumps(&curve).into_iter().map(describe_jump).collect(), curve })
 }
 
-struct FutureSampler<'a> {
+struct FailureChanceEstimator<'a> {
     scenario: &'a Scenario,
     base: RunSpec,
     report: &'a Report,
@@ -164,17 +171,18 @@ struct FutureSampler<'a> {
     count: u32,
 }
 
-impl FutureSampler<'_> {
+impl FailureChanceEstimator<'_> {
     fn chance(&self, at: Time, workers: &dyn Workers) -> Chance {
         let pace = self.base.branches().rfind(|branch| branch.at <= at).map_or(1.0, |branch| branch.pace);
         let failed = AtomicU32::new(0);
         workers.until(self.count as usize, &|number| {
-            // All moments use the same seeds, so two moments differ only by the events between them.
+            // The seed does not depend on the branch time `at`. Estimates for two branch times therefore differ because
+            // of the events between those times, and not because of different seeds.
             let seed = Seed(Keys::new(self.base.seed).key(Purpose::new("future"), number as u64));
             let mut spec =
                 self.scenario.branch_spec(&self.base, &self.report.fired, Branch { at, seed, pace });
-            // Restore the operations after the branch that shrinking removed. Skip programs: they may number operations
-            // differently.
+            // In a shrunk run, `spec.only` lists the client operations that were kept. Add all operations that arrive
+            // after `at`. Do not do this for a user's program, which may number its operations differently.
             if let Some(only) = spec.only.as_deref().filter(|_| !is_program(&spec.system.name)) {
                 spec.only = Some([only, &spec.arrivals_after(at)].concat());
             }
@@ -195,7 +203,7 @@ fn next_moment(curve: &[Chance], edges: &[Time]) -> Option<(usize, Time)> {
     let split = |index: usize| {
         let (before, after) = (curve[index - 1], curve[index]);
         let within: Vec<_> = edges.iter().filter(|edge| before.at < **edge && **edge < after.at).collect();
-        // Do not split spans of 2 ms or less: they often contain a random draw but no event that shows its result.
+        // Do not bisect an interval of 2 ms or less. A shorter interval would often contain no event to show the user.
         let middle = (after.at.since(before.at) > Duration::from_millis(2))
             .then(|| Time(before.at.0.midpoint(after.at.0)));
         Some((after.share - before.share, index, within.get(within.len() / 2).map(|edge| **edge).or(middle)?))
@@ -207,7 +215,8 @@ fn next_moment(curve: &[Chance], edges: &[Time]) -> Option<(usize, Time)> {
 fn jumps(curve: &[Chance]) -> Vec<[Chance; 2]> {
     let widest = curve.last().map_or(0, |last| last.at.0 / 20);
     let width = |[before, after]: &[Chance; 2]| after.at.0 - before.at.0;
-    // Measure a rise from the earlier peak, so that recovering from a dip is not a jump.
+    // Measure each rise in failure probability from the highest earlier value, so that the recovery from a dip does not
+    // count as a rise.
     let peak = |until: Time| curve.iter().filter(|it| it.at <= until).map(|it| it.share).fold(0.0, f64::max);
     let rise = |[before, after]: &[Chance; 2]| after.share - peak(before.at);
     let spans =
@@ -216,7 +225,8 @@ fn jumps(curve: &[Chance]) -> Vec<[Chance; 2]> {
     let (mut spans, mut jumps) = (Vec::from_iter(spans.map(|(_, span)| span)), Vec::new());
     while let Some(steepest) = spans.iter().map(rise).reduce(f64::max).filter(|_| jumps.len() < JUMPS_MAX) {
         let steep = spans.iter().copied().filter(|span| rise(span) >= JUMP_SHARE * steepest);
-        let [before, after] = steep.min_by_key(width).expect("the steepest span always passes the threshold");
+        let [before, after] =
+            steep.min_by_key(width).expect("the filter keeps at least the interval with the steepest rise");
         spans.retain(|[start, end]| end.at <= before.at || after.at <= start.at);
         jumps.push([before, after]);
     }

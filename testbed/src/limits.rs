@@ -50,7 +50,7 @@ const fn limit(field: &'static str, most: &'static str, takes: &'static str) -> 
 
 /// A number with its dimension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Amount {
+pub(crate) enum Quantity {
     /// A plain count.
     Count(u128),
     /// Bytes.
@@ -59,7 +59,7 @@ pub(crate) enum Amount {
     Time(u128),
 }
 
-impl Amount {
+impl Quantity {
     /// Parses a duration or a size. Saturates on overflow.
     pub(crate) fn of_text(text: &str) -> Option<Self> {
         match parse_duration(text) {
@@ -86,10 +86,11 @@ impl Amount {
 }
 
 impl Limit {
-    fn amount(&self) -> Amount {
-        let number =
-            || self.most.parse().map(Amount::Count).expect("a limit must be a number, a size or a duration");
-        Amount::of_text(self.most.trim_matches('"')).unwrap_or_else(number)
+    fn amount(&self) -> Quantity {
+        let number = || {
+            self.most.parse().map(Quantity::Count).expect("a limit must be a number, a size or a duration")
+        };
+        Quantity::of_text(self.most.trim_matches('"')).unwrap_or_else(number)
     }
 
     /// The maximum, without quotes.
@@ -99,7 +100,7 @@ impl Limit {
 }
 
 /// The limit that a field's value exceeds, if any. A limit also covers the bounds of a draw.
-pub(crate) fn exceeded(field: &str, amount: Amount) -> Option<&'static Limit> {
+pub(crate) fn exceeded(field: &str, amount: Quantity) -> Option<&'static Limit> {
     let is_in = |limit: &&Limit| {
         field.strip_prefix(limit.field).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     };
@@ -111,7 +112,7 @@ pub(crate) fn exceeded(field: &str, amount: Amount) -> Option<&'static Limit> {
 
 /// The factors of the combined limits, each at its maximum.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Load {
+pub(crate) struct RunSizeFactors {
     pub(crate) nodes: f64,
     pub(crate) clients: f64,
     /// Replica groups.
@@ -129,7 +130,7 @@ struct CombinedLimit {
     /// The field that the error points at.
     field: &'static str,
     of: &'static str,
-    value: fn(&Load) -> f64,
+    value: fn(&RunSizeFactors) -> f64,
     most: f64,
     shown: &'static str,
     takes: &'static str,
@@ -180,7 +181,7 @@ pub(crate) fn bytes(rate: f64, time: Duration, events: u64, value_size: u64) -> 
     (rate * time.as_secs_f64()).min(events as f64 / EVENTS) * (value_size as f64 + RECORD)
 }
 
-impl Load {
+impl RunSizeFactors {
     /// The field and message for each combined limit that is exceeded.
     pub(crate) fn excess(&self) -> impl Iterator<Item = (&'static str, String)> + '_ {
         let beyond = PRODUCTS.iter().filter(|product| (product.value)(self) > product.most);
@@ -199,7 +200,8 @@ impl Load {
             groups: transactions.map_or(1.0, |store| 1.0 + f64::from(store.shards) + f64::from(store.spares)),
             keys: spec.workloads.iter().map(|workload| workload.keys).max().unwrap_or(0).into(),
             bytes: spec.workloads.iter().map(left).sum(),
-            // The limit on swarm faults does not apply: a spec has no swarm, only a list of faults.
+            // This field counts randomly generated faults. A `RunSpec` lists all its faults explicitly, so the count is
+            // 0.
             faults: 0.0,
         }
     }
@@ -207,14 +209,14 @@ impl Load {
 
 /// The first limit that a spec exceeds, as the JSON key and a message.
 pub(crate) fn excess_of(spec: &RunSpec) -> Option<(&'static str, String)> {
-    let count = |number: u64| Amount::Count(number.into());
-    let size = |bytes: usize| Amount::Size(bytes as u128);
-    let time = |time: Duration| Amount::Time(time.as_nanos());
+    let count = |number: u64| Quantity::Count(number.into());
+    let size = |bytes: usize| Quantity::Size(bytes as u128);
+    let time = |time: Duration| Quantity::Time(time.as_nanos());
     let mut numbers = vec![
         ("nodes", "cluster.nodes", count(spec.world.nodes.into())),
         ("clients", "cluster.clients", count(spec.world.clients.into())),
         ("memtable_bytes", "engine.memtable", size(spec.engine.memtable_bytes)),
-        ("until", "budget.time", Amount::Time(spec.until.0.into())),
+        ("until", "budget.time", Quantity::Time(spec.until.0.into())),
         ("events", "budget.events", count(spec.events)),
         ("steps", "check.steps", count(spec.checks.steps)),
         ("clock_skew", "clock.skew", time(spec.world.clock_skew)),
@@ -241,7 +243,7 @@ pub(crate) fn excess_of(spec: &RunSpec) -> Option<(&'static str, String)> {
                 crate::plan::Measure::Sectors => "fault.sectors",
                 _ => continue,
             };
-            numbers.push((measure.name(), field, Amount::Count(draw.max() as u128)));
+            numbers.push((measure.name(), field, Quantity::Count(draw.max() as u128)));
         }
     }
     let single =
@@ -249,7 +251,7 @@ pub(crate) fn excess_of(spec: &RunSpec) -> Option<(&'static str, String)> {
     if let Some((key, limit, field)) = single {
         return Some((key, format!("{field} is more than {}", limit.shown())));
     }
-    let (field, message) = Load::of(spec).excess().next()?;
+    let (field, message) = RunSizeFactors::of(spec).excess().next()?;
     let key = ["shards", "keys", "value_size"];
     let key = key.into_iter().find(|key| field.ends_with(&key.replace('_', "-"))).unwrap_or("world");
     Some((key, message))

@@ -10,7 +10,7 @@ use crate::scenario::Scenario;
 use crate::workload::lock;
 
 /// The components of a run that can contain bugs.
-struct Components<'a> {
+struct RunComponents<'a> {
     protocol: &'a str,
     /// The engines that a seed may draw. Only a protocol that replicates a service has any.
     engines: Vec<&'a str>,
@@ -32,7 +32,7 @@ impl Scenario {
             Draw::Range { min, max } => vec![min, max],
             Draw::OneOf(engines) => engines,
         };
-        let parts = Components {
+        let parts = RunComponents {
             protocol,
             engines,
             service: replicates.then_some(service),
@@ -47,7 +47,7 @@ impl Scenario {
 #[cfg(feature = "explore")]
 pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
     let replicates = registry::find(&exploration.protocol).is_some_and(|known| known.replicates);
-    let parts = Components {
+    let parts = RunComponents {
         protocol: &exploration.protocol,
         engines: Vec::new(),
         service: replicates.then_some("kv"),
@@ -59,11 +59,11 @@ pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
 
 /// The reason that a real server cannot reach a planted bug, if there is one. Its service takes none.
 pub fn spared_by_server(protocol: &str, engine: &str, bug: Bug) -> Option<String> {
-    Components { protocol, engines: vec![engine], service: None, has_journal: true, has_locks: false }
+    RunComponents { protocol, engines: vec![engine], service: None, has_journal: true, has_locks: false }
         .spared(bug)
 }
 
-impl Components<'_> {
+impl RunComponents<'_> {
     fn spared(&self, bug: Bug) -> Option<String> {
         // A bug declared by another crate lists no components, so assume that it is reachable.
         let components = components(bug)?;
@@ -85,7 +85,8 @@ impl Components<'_> {
                 let is_named = |engine: &str| {
                     engine.strip_prefix(named).is_some_and(|more| more.is_empty() || more.starts_with('-'))
                 };
-                // A protocol from another crate may plant any protocol bug.
+                // A protocol from another crate can reuse the planted bugs of any built-in protocol, so treat them all
+                // as reachable.
                 let is_guest = !registry::is_built_in(self.protocol) && !registry::is_program(self.protocol);
                 self.protocol == named
                     || self.service == Some(named)
@@ -99,7 +100,13 @@ impl Components<'_> {
 /// The components that contain a built-in bug. Its description lists them before the colon.
 fn components(bug: Bug) -> Option<impl Iterator<Item = &'static str> + Clone> {
     let (.., about) = Bug::ALL.iter().find(|(known, ..)| *known == bug)?;
-    Some(about.split_once(": ").expect("a bug's description begins with its components").0.split(", "))
+    Some(
+        about
+            .split_once(": ")
+            .expect("a bug's description should have the form `components: text`")
+            .0
+            .split(", "),
+    )
 }
 
 #[cfg(test)]
@@ -112,7 +119,7 @@ mod tests {
 
     /// Each saved replay triggers its bug, so its scenario must not report that bug as unreachable.
     #[test]
-    fn bugs_of_saved_replays_are_reported_as_reachable() {
+    fn bug_triggered_by_a_saved_replay_is_never_called_unreachable() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../replays");
         let mut planted = 0;
         for entry in fs::read_dir(folder).expect("the replays folder should be readable") {
@@ -141,7 +148,9 @@ mod tests {
             registry::ENGINES.iter().chain(&registry::protocols()).any(|known| known.name == component)
         };
         for (bug, ..) in Bug::ALL {
-            for component in components(*bug).expect("a built-in bug names its components") {
+            for component in
+                components(*bug).expect("a built-in bug's description should list the affected components")
+            {
                 assert!(others.contains(&component) || named(component), "{bug}: {component}");
             }
         }
@@ -153,7 +162,8 @@ mod tests {
         let zab = scenario("name = \"x\"\n[cluster]\nprotocol = \"zab\"\nengine = \"log\"\n");
         assert_eq!(zab.spared(Bug::VoteNotDurable).as_deref(), Some("vote-not-durable lives in raft"));
         assert_eq!(zab.spared(Bug::AckBeforeFsync), None);
-        // A host bug is reachable only if the protocol uses the affected host feature.
+        // A bug in the host (the code that drives a replica) is reachable only if the protocol uses the feature that
+        // has the bug.
         let abd = scenario("name = \"x\"\n[cluster]\nprotocol = \"abd\"\n");
         assert_eq!(abd.spared(Bug::MessageBeforeWrite), None);
         assert!(
@@ -177,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn external_protocol_can_reach_any_protocol_bug() {
+    fn all_protocol_bugs_count_as_reachable_for_an_external_protocol() {
         let exploration = |protocol: &str| Exploration {
             protocol: protocol.to_owned(),
             options: Default::default(),

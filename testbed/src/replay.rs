@@ -136,14 +136,16 @@ pub(crate) fn save_json<T: Serialize + DeserializeOwned + PartialEq>(
 
 /// The kind and the text of the first name in a spec that is not registered.
 fn unknown_name(spec: &RunSpec) -> Option<(&'static str, String)> {
-    // Format 2 stores branches as faults. A branch that is still a fault after conversion was malformed.
+    // Replay format 2 encodes each branch point as a fault of kind `Branch`. Loading converts the valid ones, so any
+    // such fault that remains is malformed.
     if let Some(malformed) = spec.faults().find(|fault| fault.action.kind == plan::Kind::Branch) {
         return Some(("branch", malformed.name.clone()));
     }
     let protocols = registry::protocols();
     let mut names: Vec<(&str, &[Named], &str)> = Vec::new();
     names.extend(spec.system.names().map(|name| ("protocol", &protocols[..], name)));
-    // A build without engines runs only programs, which ignore the engine.
+    // Without the `built-in` feature there are no storage engines. Such a build runs only users' programs, which ignore
+    // the engine name, so skip the check.
     if cfg!(feature = "built-in") {
         names.push(("engine", registry::ENGINES, &spec.engine.name));
     }
@@ -164,7 +166,8 @@ fn key_out_of_range(spec: &RunSpec) -> Option<&'static str> {
 
 /// An error that points at the first occurrence of a JSON key.
 fn error_at_key(path: &str, text: &str, key: &str, cause: String) -> ReplayError {
-    // The search cannot match inside the embedded scenario text, because quotes are escaped there.
+    // A replay file embeds the scenario's text as a JSON string. Quotes are escaped in that string, so `find` cannot
+    // match there by accident.
     let at = text.find(&format!("\"{key}\":")).unwrap_or(0);
     let line_start = text[..at].rfind('\n').map_or(0, |at| at + 1);
     ReplayError::NotAReplay {
@@ -195,7 +198,7 @@ impl ReplayFile {
         let name = path.display().to_string();
         let text = text::read(path).map_err(|cause| ReplayError::Io { path: name.clone(), cause })?;
         let not_a_replay = |error| refuse(&name, &error);
-        // Check the format version first, because other versions may have any layout.
+        // Read only the header first: the format version determines how to parse the rest of the file.
         let Header { format, seedbed, kind } = serde_json::from_str(&text).map_err(not_a_replay)?;
         let run: SavedRun = match (kind, format) {
             (Kind::Run, SPEC_FORMAT) => serde_json::from_str(&text).map_err(not_a_replay)?,

@@ -36,23 +36,23 @@ pub struct Parting {
 
 /// Makes a [`Trail`] out of a trace.
 #[derive(Clone, Debug, Default)]
-pub struct Recorder(Rc<RefCell<RecorderState>>);
+pub struct Recorder(Rc<RefCell<TraceHashState>>);
 
 #[derive(Debug)]
-struct RecorderState {
+struct TraceHashState {
     hash: u64,
     lines: u64,
     stride: u64,
     marks: Vec<u16>,
 }
 
-impl Default for RecorderState {
+impl Default for TraceHashState {
     fn default() -> Self {
         Self { hash: 0xcbf2_9ce4_8422_2325, lines: 0, stride: 1, marks: Vec::new() }
     }
 }
 
-impl RecorderState {
+impl TraceHashState {
     fn line(&mut self, line: &str) {
         for byte in line.bytes().chain([b'\n']) {
             self.hash = (self.hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
@@ -63,7 +63,8 @@ impl RecorderState {
         }
         self.marks.push((self.hash >> 48) as u16);
         if self.marks.len() > MARKS_MAX {
-            // Drop every second mark, which doubles the stride.
+            // Too many hashes are stored. Drop every second one, which doubles the number of trace lines between two
+            // stored hashes.
             let mut index = 0;
             self.marks.retain(|_| {
                 index += 1;
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn parting_locates_the_first_differing_line() {
+    fn comparing_trace_hashes_locates_the_first_differing_line() {
         let short = trail(0..100);
         assert_eq!(short.parting(&short), None);
         let changed = trail((0..100).map(|line| if line == 41 { 7 } else { line }));
@@ -133,7 +134,7 @@ mod tests {
         let long = trail(0..1_000_000);
         let changed = trail((0..1_000_000).map(|line| if line == 654_321 { 7 } else { line }));
         let Some(Parting { same, differs_by }) = long.parting(&changed) else {
-            panic!("the two trails should diverge")
+            panic!("traces that differ in one line should be reported as diverging")
         };
         assert!(same <= 654_321 && 654_321 < differs_by && differs_by - same <= 512, "{same} {differs_by}");
         assert!(long.marks.len() <= 4 * MARKS_MAX);

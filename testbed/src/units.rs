@@ -31,24 +31,24 @@ const SIZE: &[Unit] = &[
 ];
 
 /// The units of a dimension, and its texts for error messages.
-struct Dimension {
+struct UnitFamily {
     units: &'static [Unit],
     known: &'static str,
     example: &'static str,
     smallest: &'static str,
 }
 
-const TIMES: Dimension =
-    Dimension { units: TIME, known: "ns, us, ms, s, m, h", example: "s", smallest: "nanoseconds" };
+const TIMES: UnitFamily =
+    UnitFamily { units: TIME, known: "ns, us, ms, s, m, h", example: "s", smallest: "nanoseconds" };
 
-const SIZES: Dimension =
-    Dimension { units: SIZE, known: "B, KiB, MiB, GiB, kB, MB, GB", example: "KiB", smallest: "bytes" };
+const SIZES: UnitFamily =
+    UnitFamily { units: SIZE, known: "B, KiB, MiB, GiB, kB, MB, GB", example: "KiB", smallest: "bytes" };
 
 /// Units of bandwidth, in thousandths of a byte per second.
 const BIT_RATE: &[Unit] =
     &[("bit", 125), ("kbit", 125_000), ("Mbit", 125_000_000), ("Gbit", 125_000_000_000)];
 
-const BIT_RATES: Dimension = Dimension {
+const BIT_RATES: UnitFamily = UnitFamily {
     units: BIT_RATE,
     known: "bit, kbit, Mbit, Gbit",
     example: "Mbit",
@@ -157,8 +157,8 @@ fn whole(amount: u128, units: &[Unit]) -> String {
     format!("{}{unit}", amount / u128::from(*size))
 }
 
-fn parse(text: &str, dimension: &Dimension) -> Result<u64, UnitError> {
-    let Dimension { units, known, example, smallest } = *dimension;
+fn parse(text: &str, dimension: &UnitFamily) -> Result<u64, UnitError> {
+    let UnitFamily { units, known, example, smallest } = *dimension;
     let text = text.trim();
     if text.starts_with('-') {
         return Err(UnitError::Negative { text: text.to_owned() });
@@ -191,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_exact_and_read_back() {
+    fn durations_parse_exactly_and_round_trip_through_text() {
         for (text, nanos) in [
             ("0s", 0),
             ("1ns", 1),
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_binary_or_decimal_by_their_unit() {
+    fn byte_sizes_parse_with_binary_and_decimal_units() {
         assert_eq!(parse_bytes("64KiB"), Ok(65_536));
         assert_eq!(parse_bytes("64kB"), Ok(64_000));
         assert_eq!(parse_bytes("1.5MiB"), Ok(1_572_864));

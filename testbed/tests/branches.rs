@@ -38,11 +38,11 @@ fn traffic(plan: &Plan, second: u64) -> (Vec<String>, Vec<String>, Report) {
 }
 
 #[test]
-fn branch_keeps_the_past_and_changes_the_future() {
+fn branching_a_run_changes_only_events_after_the_branch_point() {
     for (seed, protocol) in (0..8).zip(["raft", "zab", "vr", "percolator"].iter().cycle()) {
         let scenario = swarm(protocol, &[]);
         let mut plan = scenario.plan(Seed(seed), None).expect("the scenario should yield a plan");
-        // The second iteration branches the run that the first iteration created.
+        // Branch twice: at 2 s, and then branch the resulting run again at 3 s.
         for (second, pace) in [(2, 0.2), (3, 1.0)] {
             let (past, future, report) = traffic(&plan, second);
             plan = scenario.branch(
@@ -53,16 +53,16 @@ fn branch_keeps_the_past_and_changes_the_future() {
             let (same, other, _) = traffic(&plan, second);
             assert!(
                 !past.is_empty() && past == same,
-                "{protocol}, seed {seed}: the past of {second} s differs"
+                "{protocol}, seed {seed}: branching at {second} s should not change earlier events"
             );
-            assert!(future != other, "{protocol}, seed {seed}");
+            assert!(future != other, "{protocol}, seed {seed}: branching should change later events");
         }
         assert_eq!(plan.branches().count(), 2);
     }
 }
 
 #[test]
-fn branch_reseeds_the_network_and_disks() {
+fn branching_a_run_reseeds_the_network_and_disks() {
     let scenario = swarm("raft", &["swarm.on=0"]);
     let idle = Plan {
         only: Some(Vec::new()),
@@ -75,14 +75,14 @@ fn branch_reseeds_the_network_and_disks() {
 }
 
 #[test]
-fn branch_pace_scales_arrivals_until_the_quiet_tail() {
+fn branched_run_uses_a_scaled_request_rate_until_faults_end() {
     let scenario = swarm("raft", &["swarm.on=0"]);
     let plan = scenario.plan(Seed(0), None).expect("the scenario should yield a plan");
     let plan = scenario.branch(&plan, &[], Branch { at: Time::ZERO, seed: Seed(1), pace: 0.1 });
     let (all, quiet) = (plan.arrivals_after(Time::ZERO).len(), plan.arrivals_after(plan.quiet_from).len());
     assert!(
         (60..120).contains(&(all - quiet)) && (520..680).contains(&quiet),
-        "expected 6 s at 15 op/s, then 4 s at 150 op/s: {all} arrivals, {quiet} in the quiet tail"
+        "expected about 90 operations, then 600 after faults end; got {all} in total, {quiet} after"
     );
 }
 
@@ -106,7 +106,7 @@ fn hunt(mut hunt: Hunt<'_>, trials: u64, mut inspect: impl FnMut(&Plan, &Verdict
 }
 
 #[test]
-fn hunt_respects_swarm_kinds_durations_and_concurrency() {
+fn guided_search_obeys_configured_fault_kinds_durations_and_overlap() {
     let scenario = swarm(
         "raft",
         &[
@@ -130,17 +130,20 @@ fn hunt_respects_swarm_kinds_durations_and_concurrency() {
                 "{fault:?}"
             );
             if let Trigger::At(at) = fault.trigger {
-                assert!(free <= at, "{fault:?} overlaps");
+                assert!(free <= at, "{fault:?} should start after the previous fault ends");
                 (free, faults) = (at + lasts.max(), faults + 1);
             }
         }
         false
     });
-    assert!(deepest >= 2 && faults > 100, "{deepest} branches, {faults} faults");
+    assert!(
+        deepest >= 2 && faults > 100,
+        "expected a run with 2 or more branches and over 100 faults in total, got {deepest} and {faults}"
+    );
 }
 
 #[test]
-fn hunted_failure_needs_the_bug_and_shrinks() {
+fn failure_found_by_guided_search_is_real_and_can_be_shrunk() {
     let scenario = swarm("abd", &[]);
     let fails = |plan: &Plan, verdict: &Verdict| {
         matches!(verdict, Verdict::Violation(_)) && plan.branches().count() > 1
@@ -164,7 +167,7 @@ fn near_misses(plan: &Plan, nearness: Nearness) -> usize {
 }
 
 #[test]
-fn alarming_states_occur_only_with_a_planted_bug() {
+fn most_severe_near_misses_occur_only_with_a_planted_bug() {
     for bug in ["vote-not-durable", "promise-forgotten", "old-term-committed", "diff-not-logged"] {
         let plan = replay(bug).plan;
         assert_ne!(near_misses(&plan, Nearness::Alarming), 0, "{bug}");
@@ -175,7 +178,7 @@ fn alarming_states_occur_only_with_a_planted_bug() {
 }
 
 #[test]
-fn hunt_finds_instability_under_a_long_partition() {
+fn guided_search_finds_unstable_leadership_under_a_long_partition() {
     let scenario = swarm("raft", &[]);
     let is_siege = |plan: &Plan, verdict: &Verdict| {
         let last: Vec<Kind> = plan
@@ -193,7 +196,7 @@ fn hunt_finds_instability_under_a_long_partition() {
 }
 
 #[test]
-fn hunt_finds_recovery_bug_through_repeated_restarts() {
+fn guided_search_finds_a_recovery_bug_through_repeated_restarts() {
     let scenario = swarm("raft", &[]);
     let is_relapse = |plan: &Plan, verdict: &Verdict| {
         let last = plan.faults.iter().rev().take_while(|fault| fault.branch().is_none());
@@ -208,7 +211,7 @@ fn hunt_finds_recovery_bug_through_repeated_restarts() {
 }
 
 #[test]
-fn first_jump_points_at_the_causing_fault() {
+fn failure_probability_first_rises_at_the_fault_that_causes_the_failure() {
     for (bug, millis, what) in [
         ("vote-not-durable", 267, "n3 loses power"),
         ("ack-before-fsync", 161, "n2 loses power"),

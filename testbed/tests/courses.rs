@@ -15,7 +15,11 @@ fn folder() -> PathBuf {
 
 /// How often a run came to a situation.
 fn reached(report: &Report, situation: &str) -> u64 {
-    report.counts().find(|(name, _)| *name == situation).expect("the report should count this situation").1
+    report
+        .counts()
+        .find(|(name, _)| *name == situation)
+        .expect("the report should have a counter with the requested name")
+        .1
 }
 
 const KV: &str = "course/kv.toml";
@@ -23,17 +27,17 @@ const RAFT: &str = "course/raft.toml";
 
 // One test for each large file, so that the files are checked in parallel.
 #[test]
-fn kv_course_rows_detect_their_planted_bugs() {
+fn kv_course_scenarios_detect_their_planted_bugs() {
     assert_rows_detect_bugs(|file| file == KV);
 }
 
 #[test]
-fn raft_course_rows_detect_their_planted_bugs() {
+fn raft_course_scenarios_detect_their_planted_bugs() {
     assert_rows_detect_bugs(|file| file == RAFT);
 }
 
 #[test]
-fn other_course_rows_detect_their_planted_bugs() {
+fn course_scenarios_besides_kv_and_raft_detect_their_planted_bugs() {
     assert_rows_detect_bugs(|file| ![KV, RAFT].contains(&file));
 }
 
@@ -59,13 +63,16 @@ fn assert_rows_detect_bugs(is_selected: impl Fn(&str) -> bool) {
         let with = run(&plan, RunOptions::default()).report;
         plan.bugs = Bugs::NONE;
         let without = run(&plan, RunOptions::default()).report;
-        assert_eq!(without.verdict, Verdict::Ok, "{line}, without the bug");
+        assert_eq!(without.verdict, Verdict::Ok, "{line}: the run should pass without the bug");
         match (with.verdict.clone(), shows.strip_prefix("reaches ")) {
             (Verdict::Ok, Some(situation)) => {
                 let named = plan.checks.sometimes.iter().any(|sometimes| sometimes.situation == situation);
-                assert!(named, "{line}: the row does not require this situation");
+                assert!(named, "{line}: the scenario's `check.sometimes` should list `{situation}`");
                 assert_eq!(reached(&with, situation), 0, "{line}");
-                assert!(reached(&without, situation) > 0, "{line}, without the bug");
+                assert!(
+                    reached(&without, situation) > 0,
+                    "{line}: the run should reach `{situation}` without the bug"
+                );
             }
             (Verdict::Violation(finding), _) => assert_eq!(finding.check, shows, "{line}"),
             (other, _) => panic!("{line}: {other}"),
@@ -75,12 +82,12 @@ fn assert_rows_detect_bugs(is_selected: impl Fn(&str) -> bool) {
 }
 
 #[test]
-fn replication_labs_detect_the_bugs_of_their_topics() {
+fn each_replication_lab_detects_the_planted_bugs_assigned_to_it() {
     assert_labs_detect_bugs(&["raft", "kvsrv", "kv", "rsm"]);
 }
 
 #[test]
-fn transaction_labs_detect_the_bugs_of_their_topics() {
+fn each_transaction_lab_detects_the_planted_bugs_assigned_to_it() {
     assert_labs_detect_bugs(&["shards", "transactions"]);
 }
 
@@ -110,22 +117,29 @@ fn assert_labs_detect_bugs(labs: &[&str]) {
             .expect("the scenario should yield a plan");
         match run(&plan, RunOptions::default()).report.verdict {
             Verdict::Violation(finding) => assert_eq!(finding.check, shows, "{lab}: {bug}"),
-            other => panic!("{lab}: {bug} with seed {} of {}: {other}", seed.0, scenario.name()),
+            other => panic!(
+                "{lab}: {bug} should cause a violation with seed {} of {}, got {other}",
+                seed.0,
+                scenario.name()
+            ),
         }
     }
 }
 
 /// A new planted bug needs a line in `topics.tsv` that names its lab, or says why it has none.
 #[test]
-fn topics_table_lists_every_planted_bug() {
+fn table_of_course_topics_lists_every_planted_bug_except_engine_bugs() {
     let topics = topics();
     for (bug, name, _) in Bug::ALL {
         let of: Vec<&str> = topics.iter().filter(|topic| topic[1] == *name).map(|topic| &*topic[0]).collect();
         if Bug::OF_ENGINES.contains(bug) {
             assert!(of.is_empty(), "engine bug {name} must not be in topics.tsv");
         } else {
-            assert!(!of.is_empty(), "scenarios/course/topics.tsv: {name} is missing");
-            assert!(of.len() == 1 || !of.contains(&"-"), "{name} is listed both with and without a lab");
+            assert!(!of.is_empty(), "bug {name} is missing from scenarios/course/topics.tsv");
+            assert!(
+                of.len() == 1 || !of.contains(&"-"),
+                "topics.tsv assigns bug {name} to a lab, but also marks it as having none"
+            );
         }
     }
 }

@@ -29,7 +29,7 @@ fn the_same_seed_gives_the_same_run() {
 }
 
 #[test]
-fn tally_is_independent_of_report_order() {
+fn sweep_totals_do_not_depend_on_the_order_of_run_reports() {
     let reports: Vec<_> = (1..=3).map(report).collect();
     let tally = |order: [usize; 3]| {
         let (mut first, mut second) = (Tally::default(), Tally::default());
@@ -43,7 +43,7 @@ fn tally_is_independent_of_report_order() {
     assert_ne!(
         tally([0, 1, 2]).digest,
         tally([0, 1, 1]).digest,
-        "different runs should give different tally digests"
+        "different sets of runs should give different combined digests"
     );
 }
 

@@ -34,7 +34,7 @@ fn verdict(row: &str, set: &[&str]) -> Verdict {
 }
 
 #[test]
-fn failed_expectation_has_its_own_signature() {
+fn failed_expectation_is_reported_under_its_own_name() {
     assert_eq!(verdict("quiet", &[]), Verdict::Ok);
     assert_eq!(verdict("cut-off", &[]), Verdict::Ok);
     let Verdict::Violation(finding) = verdict("cut-off", &["fault.alone.enabled=false"]) else {
@@ -80,7 +80,7 @@ time = "6s"
 }
 
 #[test]
-fn each_row_parses_as_a_separate_scenario() {
+fn each_row_table_in_a_file_parses_as_a_separate_scenario() {
     let rows = Scenario::parse_all("cut.toml", TEXT, &[]).expect("both rows should parse");
     let names: Vec<String> = rows.iter().map(Scenario::name).collect();
     assert_eq!(names, ["cut/quiet", "cut/cut-off"]);
@@ -92,7 +92,7 @@ fn each_row_parses_as_a_separate_scenario() {
 }
 
 #[test]
-fn row_and_expectation_errors_give_their_location() {
+fn errors_in_scenario_rows_and_expectations_give_their_source_location() {
     let error_of = |text: &str, row: Option<&str>| {
         Scenario::parse_row("x.toml", text, &[], row)
             .expect_err("the scenario should be rejected")
@@ -171,7 +171,7 @@ fn all_spellings_of_an_override_path_are_equivalent() {
 }
 
 #[test]
-fn only_an_empty_table_clears_a_section() {
+fn override_clears_a_section_only_if_its_value_is_an_empty_table() {
     let liveness = |row: &str| planned(row, &[]).checks.liveness.is_some();
     assert!(liveness("set = { check = { stop-at-first = true } }"));
     assert!(!liveness("set = { check = {} }"));

@@ -16,7 +16,9 @@ fn counterexamples() -> Vec<(PathBuf, Trace)> {
     paths.sort();
     let load = |path: PathBuf| match Saved::load(&path).unwrap_or_else(|error| panic!("{error}")) {
         Saved::Exploration(trace) => (path, *trace),
-        Saved::Run(_) => panic!("{} is the replay of a run", path.display()),
+        Saved::Run(_) => {
+            panic!("{} should hold a model checker's counterexample, not a simulation run", path.display())
+        }
     };
     paths.into_iter().map(load).collect()
 }
@@ -78,7 +80,7 @@ fn a_shortest_counterexample_is_found() {
 }
 
 #[test]
-fn complete_exploration_reaches_election_commit_and_reply() {
+fn exhaustive_search_of_raft_reaches_an_election_a_commit_and_a_reply() {
     let bounds = Bounds { timers: 1, crashes: 0, epochs: Some(1), ..Bounds::default() };
     let outcome = explore("raft", PLAIN, None, bounds);
     assert!(outcome.complete && outcome.found.is_none(), "{outcome:?}");
@@ -93,7 +95,7 @@ fn complete_exploration_reaches_election_commit_and_reply() {
 
 /// VR keeps its log in memory, so a leader holds entries that are not in its journal.
 #[test]
-fn in_memory_log_is_not_required_in_the_journal() {
+fn model_checker_accepts_that_vr_keeps_its_log_only_in_memory() {
     let bounds = Bounds { crashes: 0, depth: Some(9), ..Bounds::default() };
     let outcome = explore("vr", "{}", None, bounds);
     assert!(outcome.complete && outcome.found.is_none(), "{outcome:?}");

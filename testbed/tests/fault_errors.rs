@@ -10,7 +10,7 @@ fn refused(text: &str, set: &[&str]) -> String {
 }
 
 #[test]
-fn groups_needing_too_many_nodes_are_rejected() {
+fn partition_that_needs_more_nodes_than_exist_is_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -71,7 +71,7 @@ x.toml:6:10: `@leadr` names no node
 }
 
 #[test]
-fn zone_and_subject_targets_need_zones_and_when() {
+fn fault_target_that_refers_to_a_missing_zone_or_condition_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -152,7 +152,7 @@ x.toml:6:9: the fault says more than once when it strikes
 }
 
 #[test]
-fn keys_of_other_fault_kinds_are_rejected() {
+fn fault_with_a_key_that_its_kind_does_not_take_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -190,7 +190,7 @@ x.toml:13:9: a crash has no `share`
 }
 
 #[test]
-fn invalid_conditions_shapes_and_measures_are_rejected() {
+fn misspelt_or_out_of_range_fault_settings_are_rejected() {
     let text = r#"
 name = "x"
 faults = "most"
@@ -264,7 +264,7 @@ x.toml:28:14: unknown situation `crsh`
 }
 
 #[test]
-fn program_only_faults_are_rejected_for_protocols() {
+fn faults_meant_for_user_programs_are_rejected_in_a_protocol_scenario() {
     let text = r#"
 name = "x"
 [[fault]]

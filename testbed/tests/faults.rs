@@ -40,7 +40,7 @@ fn of_protocols() -> impl Iterator<Item = &'static KindInfo> {
 }
 
 #[test]
-fn swarm_enables_every_kind_and_respects_at_once() {
+fn random_faults_cover_every_kind_and_obey_the_overlap_limit() {
     let mut on: BTreeMap<Kind, u32> = BTreeMap::new();
     for seed in 0..200 {
         let plan = plan(SWARM, &[], seed);
@@ -53,12 +53,19 @@ fn swarm_enables_every_kind_and_respects_at_once() {
         let timed: Vec<(Time, Time)> = timed.collect();
         for (at, _) in &timed {
             let under_way = timed.iter().filter(|(from, to)| from <= at && at < to).count();
-            assert!(under_way <= 2, "seed {seed}: {under_way} faults at {at}");
+            assert!(
+                under_way <= 2,
+                "seed {seed}: at most 2 faults should overlap, but {under_way} do at {at}"
+            );
         }
     }
     for info in of_protocols() {
         let seeds = on.get(&info.kind).copied().unwrap_or(0);
-        assert!((50..150).contains(&seeds), "{} is on in {seeds} of 200 seeds", info.name);
+        assert!(
+            (50..150).contains(&seeds),
+            "{} should be enabled in about half of 200 seeds, not {seeds}",
+            info.name
+        );
     }
 }
 
@@ -70,7 +77,7 @@ fn raft_survives_every_fault_kind() {
         let report = report(SWARM, &set, 1);
         assert_eq!(report.verdict, Verdict::Ok, "{}: {:#?}", info.name, report.fired);
         let struck = report.fired.iter().filter(|fired| fired.action.is_some()).count();
-        assert!(struck > 0, "{} never struck: {:#?}", info.name, report.fired);
+        assert!(struck > 0, "the {} fault should fire at least once: {:#?}", info.name, report.fired);
     }
 }
 
@@ -100,7 +107,7 @@ fn conditional_fault_hits_and_reports_the_matching_node() {
     let deposed: Vec<&Fired> = report.fired.iter().filter(|fired| fired.name == "deposed").collect();
     assert!(!deposed.is_empty(), "{:#?}", report.fired);
     for fired in deposed {
-        let cause = fired.cause.as_ref().expect("a state-aware fault has a cause");
+        let cause = fired.cause.as_ref().expect("a fault triggered by a condition should record its cause");
         assert_eq!(cause.condition.to_string(), "role == leader && term >= 2");
         assert!(fired.what.contains(&format!("pause {}", cause.node)), "{fired}");
     }
@@ -114,7 +121,7 @@ fn timed(report: &Report) -> Vec<(Time, String, String)> {
 }
 
 #[test]
-fn different_clusters_meet_the_same_faults_at_the_same_times() {
+fn fault_times_do_not_depend_on_election_timeouts_or_disk_speed() {
     let text = r#"
 name = "same"
 [cluster]
@@ -165,7 +172,7 @@ time = "6s"
 "#;
 
 #[test]
-fn wipes_break_safety_only_without_the_fault_limit() {
+fn disk_wipes_break_safety_only_when_their_number_is_unlimited() {
     let survivable = report(WIPES, &["check.liveness={ after-heal = \"2s\", operations = 20 }"], 1);
     assert_eq!(survivable.verdict, Verdict::Ok);
     assert_eq!(
@@ -211,7 +218,7 @@ time = "6s"
 }
 
 #[test]
-fn liveness_finding_explains_the_missing_quorum() {
+fn liveness_violation_explains_that_a_quorum_is_missing() {
     let text = r#"
 name = "stuck"
 faults = "any"
@@ -244,7 +251,7 @@ time = "6s"
 }
 
 #[test]
-fn stop_at_first_ends_the_run_at_the_violation() {
+fn run_can_be_set_to_stop_at_its_first_violation() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/kv/one-partition.toml");
     let found = (0..100).find_map(|seed| {
         let scenario = Scenario::load(file.as_ref(), &[]).expect("the scenario should parse");
@@ -263,7 +270,7 @@ fn stop_at_first_ends_the_run_at_the_violation() {
 }
 
 #[test]
-fn keep_history_retains_the_history_with_stop_at_first() {
+fn run_set_to_stop_at_a_violation_keeps_its_history_only_on_request() {
     let mut plan = plan("name = \"x\"\n[budget]\ntime = \"2s\"\n", &[], 1);
     let whole = run(&plan, RunOptions::default());
     plan.checks.stop_at_first = true;
@@ -279,7 +286,7 @@ fn keep_history_retains_the_history_with_stop_at_first() {
 }
 
 #[test]
-fn a_fault_can_wait_for_a_node_to_stop() {
+fn fault_can_be_triggered_by_a_node_stopping() {
     let text = r#"
 name = "x"
 [cluster]
@@ -305,7 +312,7 @@ time = "2s"
 
 /// The reference names everything that a scenario can say about faults.
 #[test]
-fn fault_reference_lists_every_kind_event_shape_and_role() {
+fn fault_documentation_lists_every_fault_kind_trigger_and_target() {
     let text = include_str!("../../docs/faults.md");
     let table = scenario::reference();
     assert!(
@@ -321,7 +328,7 @@ fn fault_reference_lists_every_kind_event_shape_and_role() {
 }
 
 #[test]
-fn apply_order_linearizes_nearly_every_history() {
+fn order_of_applied_operations_is_usually_a_valid_linearization() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/kv/one-partition.toml");
     let scenario = Scenario::load(file.as_ref(), &[]).expect("the scenario should parse");
     let explained = (0..10).filter(|seed| {
@@ -333,5 +340,8 @@ fn apply_order_linearizes_nearly_every_history() {
         checker::witness(&run.history, &checker::models::Kv::default(), &run.order)
             .expect("the history should be well formed")
     });
-    assert!(explained.count() >= 8, "the apply order should linearize at least 8 of 10 histories");
+    assert!(
+        explained.count() >= 8,
+        "the order of applied operations should be a valid linearization in at least 8 of 10 runs"
+    );
 }

@@ -133,7 +133,7 @@ x.toml:6:11: `workload.timeout` is at most 1000000h
 }
 
 #[test]
-fn combined_limits_reject_large_products() {
+fn settings_that_are_too_large_in_combination_are_rejected() {
     let told = |text, changes: &[&str]| refused(text, changes).concat();
     let lower = "lower one of these numbers";
     assert_eq!(
@@ -155,7 +155,7 @@ fn combined_limits_reject_large_products() {
 }
 
 #[test]
-fn large_values_within_the_limits_run() {
+fn scenarios_with_large_but_allowed_values_run_successfully() {
     for (text, change) in [
         (ONE, "workload=[{ rate = 20, value-size = \"100KiB\", mix = { put = 1 } }]"),
         (SHARDED, "transactions.shards=16"),
@@ -168,7 +168,7 @@ fn large_values_within_the_limits_run() {
 }
 
 #[test]
-fn replay_above_a_limit_is_rejected() {
+fn replay_file_with_a_value_above_its_limit_is_rejected() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let text = std::fs::read_to_string(root.join("replays/ack-before-fsync.json"))
         .expect("the replay file should be readable");
@@ -198,5 +198,5 @@ fn schema_and_documentation_list_the_limits() {
     assert_eq!(nodes["description"], "Number of servers. At most 1000.");
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/keys.md");
     let page = std::fs::read_to_string(page).expect("docs/keys.md should be readable");
-    assert!(page.contains(&limits::table()), "run `cargo xtask manual --write`");
+    assert!(page.contains(&limits::table()), "docs/keys.md is out of date; run `cargo xtask manual --write`");
 }

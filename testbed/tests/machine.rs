@@ -14,22 +14,22 @@ const MACHINE: &str = "machine={ cores = { min = 1, max = 3 }, wake-up = { expon
     per-file-kib = '2us', per-flushed-kib = '1us' }";
 
 #[test]
-fn machine_keys_are_copied_into_the_plan() {
+fn machine_settings_of_a_scenario_are_copied_into_the_plan() {
     let plan = swarm("raft", &[MACHINE, "engine.journal=4KiB"])
         .plan(Seed(0), None)
         .expect("the scenario should yield a plan");
-    let it = plan.machine().expect("the plan should have a machine");
+    let it = plan.machine().expect("the plan should include the `[machine]` settings");
     let costs =
         [it.per_switch, it.per_packet, it.per_entry, it.per_flush, it.per_file_kib, it.per_flushed_kib];
     assert_eq!(costs, [21, 9, 6, 90, 2, 1].map(Duration::from_micros));
     assert_eq!((it.slowdown, it.wake_up.to_string().as_str()), (2.0, "exponential, mean 50µs"));
     assert!(plan.engine_alone().ends_with(" journal=4096"), "{}", plan.engine_alone());
     let coreless = plan.engine.replace(&format!("\"cores\":{}", it.cores), "\"cores\":0");
-    assert_eq!(EnginePlan::parse(&coreless), None, "a replay must not hold an impossible machine");
+    assert_eq!(EnginePlan::parse(&coreless), None, "a machine with zero cores should fail to parse");
 }
 
 #[test]
-fn protocols_survive_their_swarms_on_one_machine() {
+fn protocols_survive_random_faults_when_all_nodes_share_one_machine() {
     for (seed, protocol) in (0..10).zip(["raft", "multi-paxos", "zab", "vr", "percolator"].iter().cycle()) {
         let plan =
             swarm(protocol, &[MACHINE]).plan(Seed(seed), None).expect("the scenario should yield a plan");
@@ -39,7 +39,7 @@ fn protocols_survive_their_swarms_on_one_machine() {
 }
 
 #[test]
-fn entries_and_journal_segments_cost_time() {
+fn costs_of_log_entries_and_journal_segments_reduce_throughput() {
     let answered = |set: &[&str]| {
         let text = "name = 'x'\ncluster.nodes = 3\ndisk.profile = 'ideal'\nworkload = [{ rate = 5000.0, mix.put = 1 }]\nbudget.time = '2s'";
         let set = Vec::from_iter(set.iter().map(ToString::to_string));
@@ -50,8 +50,12 @@ fn entries_and_journal_segments_cost_time() {
     };
     let on = |cores| answered(&[&format!("machine={{ cores = {cores}, per-entry = '2ms' }}")]);
     let (one, three) = (on(1), on(3));
-    // A write costs 2 ms on each of three nodes. So 2 s hold 333 writes on one core, and 1000 on three.
-    assert!((250..333).contains(&one) && (334..1000).contains(&three), "{one}, {three}");
+    // Each write takes 2 ms of CPU on each of three nodes, 6 ms in total. In 2 s, one shared core can serve at most 333
+    // writes, and three cores at most 1000.
+    assert!(
+        (250..333).contains(&one) && (334..1000).contains(&three),
+        "expected 250..333 writes on one core and 334..1000 on three, got {one} and {three}"
+    );
     let with = |journal| answered(&["machine.per-file-kib=20us", &format!("engine.journal={journal}")]);
     assert!(
         with("64MiB") < with("64KiB") / 2,
@@ -60,7 +64,7 @@ fn entries_and_journal_segments_cost_time() {
 }
 
 #[test]
-fn shrinking_drops_a_machine_that_the_failure_does_not_need() {
+fn shrinking_removes_machine_settings_that_the_failure_does_not_need() {
     let scenario = swarm("raft", &[MACHINE]);
     let mut plans = (0..20).map(|seed| {
         scenario.plan(Seed(seed), Some(Bug::ExpectedNotCompared)).expect("the scenario should yield a plan")
@@ -73,7 +77,7 @@ fn shrinking_drops_a_machine_that_the_failure_does_not_need() {
 }
 
 #[test]
-fn impossible_machines_are_refused() {
+fn out_of_range_machine_settings_are_rejected() {
     for (given, said) in [
         ("machine.cores = 0", "x.toml:2:17: a machine has at least one core"),
         ("machine.per-entry = '2s'", "x.toml:2:21: a machine's cost is at most 1s"),

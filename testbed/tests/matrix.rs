@@ -57,7 +57,11 @@ fn every_fault_kind_fires_in_its_own_scenario() {
     for (name, kind, plan, _) in rows {
         for fault in &plan.faults {
             let restarts = matches!(fault.action.kind, Kind::Crash | Kind::Kill) && may_need_a_restart(kind);
-            assert!(fault.action.kind == kind || restarts, "{name} has a {} too", fault.action.kind);
+            assert!(
+                fault.action.kind == kind || restarts,
+                "scenario {name} should not contain a fault of the unrelated kind {}",
+                fault.action.kind
+            );
         }
         let net = &plan.world.net;
         assert_eq!((net.loss, net.duplicate, net.corrupt, net.reorder), (0.0, 0.0, 0.0, 0.0), "{name}");
@@ -65,12 +69,16 @@ fn every_fault_kind_fires_in_its_own_scenario() {
         assert_eq!(report.verdict, Verdict::Ok, "{name}: {:#?}", report.fired);
         let struck =
             |fired: &&seedbed_testbed::report::Fired| fired.action.as_ref().is_some_and(|a| a.kind == kind);
-        assert!(report.fired.iter().any(|fired| struck(&fired)), "{name} never struck: {:#?}", report.fired);
+        assert!(
+            report.fired.iter().any(|fired| struck(&fired)),
+            "the {name} fault should fire at least once: {:#?}",
+            report.fired
+        );
     }
 }
 
 #[test]
-fn planted_bug_fails_only_with_its_fault_kind() {
+fn planted_bug_stays_hidden_without_the_fault_kind_that_triggers_it() {
     for (name, kind, _, mut planted) in rows() {
         let bitten = report(&planted);
         assert!(matches!(bitten.verdict, Verdict::Violation(_)), "{name}: {}", bitten.verdict);

@@ -86,15 +86,19 @@ fn log_matching_violations_are_reported() {
     let still = view(Role::Follower, 1, 0);
     let mut step = |node, entries: &[Entry]| monitor.stepped(node, &still, &still, &wrote(entries));
     assert_eq!(step(N1, &[entry(1, 1, "a"), entry(2, 2, "b")]), Ok(()));
-    assert_eq!(step(N2, &[entry(1, 1, "a"), entry(1, 2, "c")]), Ok(()), "logs may differ in other terms");
+    assert_eq!(
+        step(N2, &[entry(1, 1, "a"), entry(1, 2, "c")]),
+        Ok(()),
+        "different entries at one index should be allowed if their terms differ"
+    );
     assert_eq!(step(N2, &[entry(2, 2, "b")]), Ok(()), "overwriting a conflicting entry should be allowed");
     assert!(
         step(N2, &[entry(2, 2, "x")]).is_err(),
-        "two commands with one index and term should be reported"
+        "different commands with the same index and term should be reported"
     );
     assert!(
         step(NodeId(3), &[entry(3, 1, "z"), entry(2, 2, "b")]).is_err(),
-        "one entry after two different prefixes should be reported"
+        "logs that share an entry but differ before it should be reported"
     );
     assert!(step(NodeId(3), &[entry(3, 9, "z")]).is_err(), "a gap in a log should be reported");
 }
@@ -105,8 +109,8 @@ fn log_matching_rebuilds_the_log_after_a_restart() {
     let still = view(Role::Follower, 1, 0);
     let first = [entry(1, 1, "a"), entry(1, 2, "b")];
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&first)), Ok(()));
-    // The second entry was not durable, so the log continues after the first. If old segments were deleted, the
-    // recovered log starts at a later index.
+    // The node restarts with only entry 1, because entry 2 was not durable. Its next write must be at index 2. A
+    // recovered log can also start after index 1, if old segments were deleted.
     let kept = [Record::Entry(first[0].clone())];
     assert_eq!(monitor.started(N1, &still, &kept), Ok(()));
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&[entry(2, 2, "c")])), Ok(()));
@@ -114,7 +118,8 @@ fn log_matching_rebuilds_the_log_after_a_restart() {
     let later = [Record::Entry(entry(2, 2, "c"))];
     assert_eq!(monitor.started(N2, &still, &later), Ok(()));
     assert_eq!(monitor.stepped(N2, &still, &still, &wrote(&[entry(2, 3, "d")])), Ok(()));
-    // A later compaction record may supply the index and term that precede the first entry.
+    // The recovered log starts at index 7. The compaction record that follows gives the index and term of the entry
+    // before it.
     let told = [
         Record::Entry(entry(4, 7, "x")),
         Record::Compacted(Start {
@@ -125,7 +130,8 @@ fn log_matching_rebuilds_the_log_after_a_restart() {
         Record::Entry(entry(4, 8, "y")),
     ];
     assert_eq!(monitor.started(NodeId(3), &still, &told), Ok(()));
-    // The recovered journal may start with entries that a later write at a lower index replaced.
+    // The recovered journal starts with entry 9, but the later write of entry 7 truncated it. The log therefore ends at
+    // index 7.
     let replaced = [Record::Entry(entry(1, 9, "x")), Record::Entry(entry(2, 7, "y"))];
     assert_eq!(monitor.started(N1, &still, &replaced), Ok(()));
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&[entry(2, 8, "z")])), Ok(()));
@@ -163,7 +169,7 @@ fn acceptor_breaking_its_promise_is_reported() {
 }
 
 #[test]
-fn only_durable_promises_bind_after_a_restart() {
+fn restarted_acceptor_must_keep_only_its_durable_promises() {
     use multi_paxos::Record;
     let mut monitor = by_name::<MultiPaxos>("promises-kept", 3).expect("the monitor should be registered");
     let still = view(Role::Follower, 1, 0);
@@ -184,7 +190,7 @@ fn only_durable_promises_bind_after_a_restart() {
 }
 
 #[test]
-fn monitors_skip_protocols_with_another_log_model() {
+fn monitor_is_unavailable_for_a_protocol_it_does_not_apply_to() {
     assert!(by_name::<Raft>("promises-kept", 3).is_none());
     assert!(by_name::<MultiPaxos>("log-matching", 3).is_none());
 }
@@ -207,7 +213,8 @@ fn leader_missing_a_committed_entry_is_reported() {
     );
     let broken = monitor.stepped(N2, &still, &leads(3), &wrote(&[entry(3, 2, "d")]));
     assert_eq!(broken, Err("n2 leads e3 and lacks the entry 2@e1, which is committed".to_owned()));
-    // Node 3 becomes leader before the monitor sees the entries committed.
+    // Second case, in the opposite order: node 3 becomes leader first, and only then does the monitor see the commit of
+    // entries that node 3 lacks.
     let mut monitor = self::monitor("primary-integrity");
     assert_eq!(monitor.stepped(NodeId(3), &still, &leads(3), &wrote(&[entry(3, 1, "x")])), Ok(()));
     let later = view(Role::Follower, 4, 0);

@@ -31,6 +31,6 @@ use seedbed_testbed::workload::kv::KvClient;
 use seedbed_testbed::{NotRecorded, Recorded, TransactionCounts, TransactionHistory};
 
 #[test]
-fn released_replay_format_constant_is_unchanged() {
+fn public_constant_for_the_replay_format_stays_at_2() {
     assert_eq!(FORMAT, 2);
 }

@@ -16,7 +16,7 @@ pub(crate) fn replays() -> Vec<(String, Replay)> {
         .map(|path| (path.display().to_string(), Replay::load(&path).expect("the replay should load")))
         .collect();
     found.sort_by(|a, b| a.0.cmp(&b.0));
-    assert!(!found.is_empty(), "there are no replays");
+    assert!(!found.is_empty(), "the replays folder should contain at least one replay");
     found
 }
 
@@ -31,7 +31,7 @@ fn replays_fail_again_with_the_same_digest() {
 }
 
 #[test]
-fn without_the_planted_bug_the_same_plan_passes() {
+fn saved_replays_pass_when_their_planted_bug_is_removed() {
     for (path, replay) in replays() {
         let mut plan = replay.plan;
         plan.bugs = Bugs::NONE;
@@ -46,29 +46,35 @@ pub(crate) fn replay(name: &str) -> Replay {
 
 fn finding_of(name: &str) -> seedbed_testbed::report::Finding {
     let Verdict::Violation(finding) = run(&replay(name).plan, RunOptions::default()).report.verdict else {
-        panic!("{name} does not fail")
+        panic!("replay {name} should end in a violation")
     };
     finding
 }
 
 #[test]
-fn finding_names_the_acknowledged_write_lost_in_a_crash() {
+fn violation_report_names_the_acknowledged_write_lost_in_a_crash() {
     let lost = |name| finding_of(name).evidence.into_iter().find(|line| line.contains(" in the crash at "));
     let ends =
         |name, why| assert!(lost(name).is_some_and(|line| line.ends_with(why)), "{name}: {:?}", lost(name));
     ends("ack-before-fsync", "its journal had reported that write as durable");
     ends("vote-not-durable", "without waiting for that write");
     ends("ack-before-durable", "without waiting for that write");
-    assert_eq!(lost("old-term-committed"), None, "this bug should lose no acknowledged write in a crash");
+    assert_eq!(
+        lost("old-term-committed"),
+        None,
+        "the finding for old-term-committed should not blame a write lost in a crash"
+    );
 }
 
 #[test]
-fn an_assertion_names_its_node_and_time() {
+fn failed_assertion_is_reported_with_its_node_and_time() {
     let mut assertions = 0;
     for (path, replay) in replays() {
         if matches!(&replay.verdict, Verdict::Violation(finding) if finding.check == "assertion") {
             let report = run(&replay.plan, RunOptions::default()).report;
-            let Verdict::Violation(finding) = report.verdict else { panic!("{path} does not fail") };
+            let Verdict::Violation(finding) = report.verdict else {
+                panic!("replay {path} should end in a violation")
+            };
             let who = finding.message.split_once(&format!(" at {}: ", report.simulated));
             assert!(who.is_some_and(|(who, _)| who.starts_with(['n', 'c'])), "{path}: {}", finding.message);
             assertions += 1;

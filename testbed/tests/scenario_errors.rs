@@ -157,7 +157,7 @@ x.toml:6:8: unknown condition `leader-electd`
 }
 
 #[test]
-fn unknown_mix_operation_gets_a_suggestion() {
+fn unknown_operation_in_a_workload_mix_gets_a_suggestion() {
     let text = r#"
 name = "x"
 [[workload]]
@@ -272,7 +272,7 @@ x.toml:4:11: a run needs at least one client
 }
 
 #[test]
-fn mix_with_zero_total_weight_is_rejected() {
+fn workload_whose_operation_weights_sum_to_zero_is_rejected() {
     let text = r#"
 name = "x"
 [[workload]]
@@ -333,7 +333,7 @@ x.toml:8:6: it would strike at 60s, but the run ends at 60s
 }
 
 #[test]
-fn fault_in_the_quiet_tail_is_rejected() {
+fn fault_scheduled_in_the_final_fault_free_period_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -353,7 +353,7 @@ x.toml:4:6: it would strike at 55s, but the quiet tail begins at 50s
 }
 
 #[test]
-fn quiet_tail_covering_the_whole_run_is_rejected() {
+fn fault_free_period_covering_the_whole_run_is_rejected() {
     let text = r#"
 name = "x"
 [check]
@@ -425,7 +425,7 @@ x.toml:11:10: there is no node n6
 }
 
 #[test]
-fn node_missing_in_some_seeds_is_rejected() {
+fn fault_on_a_node_that_exists_only_for_some_seeds_is_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -466,7 +466,7 @@ x.toml:6:26: `n2` is in a group already
 }
 
 #[test]
-fn single_or_empty_partition_group_is_rejected() {
+fn partition_with_only_one_group_or_an_empty_group_is_rejected() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -527,7 +527,7 @@ x.toml:13:8: another fault is named `c` too
 }
 
 #[test]
-fn malformed_random_draws_are_rejected() {
+fn malformed_random_ranges_and_choices_are_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -645,7 +645,7 @@ x.toml:4:16: keep-entries: 50 must be below snapshot-entries, 20
 }
 
 #[test]
-fn conflicting_drawn_options_are_rejected() {
+fn randomly_chosen_protocol_options_that_conflict_are_rejected() {
     let text = r#"
 name = "x"
 [cluster.options]
@@ -768,7 +768,7 @@ for = "8s"
 }
 
 #[test]
-fn override_of_a_field_inside_a_number_is_rejected() {
+fn override_that_treats_a_number_as_a_table_is_rejected() {
     let text = r#"
 name = "x"
 [cluster]
@@ -798,7 +798,7 @@ name = "x"
 }
 
 #[test]
-fn error_caused_by_an_override_points_into_the_file() {
+fn error_points_at_the_file_line_that_an_override_made_invalid() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -818,7 +818,7 @@ x.toml:6:12: there is no node n4
 }
 
 #[test]
-fn mismatched_workload_and_store_are_rejected() {
+fn workload_that_does_not_match_the_transaction_settings_is_rejected() {
     let text = r#"
 name = "x"
 [[workload]]
@@ -878,7 +878,7 @@ x.toml:6:1: `kv` is not a workload of transactions
 }
 
 #[test]
-fn lock_workload_needs_cas_and_takes_no_mix() {
+fn lock_workload_is_rejected_without_cas_or_with_custom_operations() {
     let text = r#"
 name = "x"
 cluster = { protocol = "abd" }
@@ -900,6 +900,6 @@ x.toml:5:7: `lock` has operations of its own
     assert_eq!(errors, expected);
     assert!(
         refused(&text[1..], &["cluster.protocol=raft"]).starts_with("\nx.toml:5:7"),
-        "with Raft, only the error about the mix should remain"
+        "Raft supports cas, so the first error should be the one about `mix`"
     );
 }

@@ -13,7 +13,7 @@ fn scenario(text: &str, set: &[&str]) -> Scenario {
 }
 
 fn plan(text: &str, set: &[&str], seed: u64) -> Plan {
-    scenario(text, set).plan(Seed(seed), None).expect("Raft should accept the drawn options")
+    scenario(text, set).plan(Seed(seed), None).expect("Raft should accept the randomly chosen options")
 }
 
 fn seconds(number: u64) -> Time {
@@ -98,7 +98,7 @@ fn scenario_with_only_a_name_uses_the_defaults() {
 #[test]
 fn a_plan_is_a_function_of_scenario_and_seed() {
     let drawn = scenario(DRAWN, &[]);
-    let plans = |seed| drawn.plan(Seed(seed), None).expect("Raft should accept the drawn options");
+    let plans = |seed| drawn.plan(Seed(seed), None).expect("Raft should accept the randomly chosen options");
     for seed in 0..50 {
         assert_eq!(plans(seed), plan(DRAWN, &[], seed));
         let text = serde_json::to_string(&plans(seed)).expect("a plan should serialise");
@@ -108,12 +108,12 @@ fn a_plan_is_a_function_of_scenario_and_seed() {
     let sizes: BTreeSet<u16> = (0..50).map(|seed| plans(seed).world.nodes).collect();
     assert_eq!(sizes, BTreeSet::from([3, 5, 7]));
     let losses: BTreeSet<String> = (0..50).map(|seed| plans(seed).world.net.loss.to_string()).collect();
-    assert_eq!(losses.len(), 50, "a range gives each seed its own number");
+    assert_eq!(losses.len(), 50, "each of the 50 seeds should draw a different loss rate");
 }
 
 /// Each draw is keyed by its path, so other fields cannot affect it.
 #[test]
-fn adding_a_fault_changes_no_other_draw() {
+fn adding_a_fault_changes_no_other_random_choice() {
     let more = r#"
 [[fault]]
 name = "first"
@@ -137,7 +137,7 @@ restart-after = "1s"
 }
 
 #[test]
-fn fixing_one_draw_changes_no_other_draw() {
+fn replacing_a_random_value_with_a_constant_changes_no_other_value() {
     for seed in 0..20 {
         let before = plan(DRAWN, &[], seed);
         let mut after = plan(DRAWN, &["net.loss=0.5", "fault.cut.for=1s"], seed);
@@ -156,12 +156,12 @@ fn fixing_one_draw_changes_no_other_draw() {
 fn lasts(fault: &PlannedFault) -> Duration {
     match &fault.action.lasts {
         Some(Draw::Fixed(time)) => *time,
-        other => panic!("a timed fault has a fixed magnitude: {other:?}"),
+        other => panic!("a fault scheduled by time should have a fixed duration, got {other:?}"),
     }
 }
 
 #[test]
-fn timed_faults_are_over_when_the_quiet_tail_begins() {
+fn scheduled_faults_end_before_the_final_fault_free_period() {
     for seed in 0..100 {
         let plan = plan(DRAWN, &[], seed);
         assert_eq!(plan.quiet_from, seconds(50));
@@ -182,7 +182,7 @@ fn timed_faults_are_over_when_the_quiet_tail_begins() {
 }
 
 #[test]
-fn partitions_of_timed_faults_name_their_nodes() {
+fn planning_resolves_scheduled_partitions_to_concrete_nodes() {
     let mut sides = BTreeSet::new();
     for seed in 0..100 {
         let plan = plan(DRAWN, &["cluster.nodes=5"], seed);
@@ -202,13 +202,13 @@ fn partitions_of_timed_faults_name_their_nodes() {
             sides.insert(groups[0].iter().map(Target::to_string).collect::<String>());
         }
     }
-    assert_eq!(sides.len(), 10, "all ten pairs of five nodes should be drawn");
+    assert_eq!(sides.len(), 10, "each of the ten possible two-node minorities should occur for some seed");
 }
 
 #[test]
-fn state_aware_faults_keep_their_draws() {
+fn planning_leaves_random_ranges_of_conditional_faults_unresolved() {
     let plan = plan(DRAWN, &["cluster.nodes=5"], 3);
-    let crash = plan.faults.last().expect("state-aware faults come last");
+    let crash = plan.faults.last().expect("the plan should have at least one fault");
     assert_eq!(crash.name, "crash-2");
     assert!(matches!(crash.trigger, Trigger::When { at_most: 20, probability, .. } if probability < 0.5));
     let restart_after = Draw::Range { min: Duration::from_millis(200), max: Duration::from_secs(2) };
@@ -217,7 +217,7 @@ fn state_aware_faults_keep_their_draws() {
 }
 
 #[test]
-fn listed_groups_keep_roles_and_draw_distinct_nodes() {
+fn random_members_of_partition_groups_resolve_to_distinct_nodes() {
     let text = r#"
 name = "x"
 [[fault]]
@@ -266,7 +266,7 @@ restart-after = "1s"
         "budget.time=40s",
     ];
     let plan = plan(text, &set, 1);
-    assert_eq!((plan.world.nodes, plan.until), (3, seconds(40)), "the last override of a field counts");
+    assert_eq!((plan.world.nodes, plan.until), (3, seconds(40)), "the last override of a field should win");
     assert_eq!(plan.faults[0].trigger, Trigger::At(seconds(4)));
     assert_eq!(lasts(&plan.faults[1]), Duration::from_secs(2));
     assert_eq!((plan.workloads[0].mix.get, plan.workloads[0].mix.put), (0.25, 0.75));
@@ -277,7 +277,7 @@ restart-after = "1s"
 }
 
 #[test]
-fn schema_lists_every_key_and_requires_only_name() {
+fn schema_lists_every_key_and_requires_only_the_scenario_name() {
     let schema = scenario::schema();
     assert_eq!(schema["required"], serde_json::json!(["name"]));
     let keys = |object: &serde_json::Value| -> Vec<String> {
@@ -332,7 +332,7 @@ fn schema_lists_every_key_and_requires_only_name() {
 
 /// `--set cluster.program` must work on a scenario that already names a protocol, and vice versa.
 #[test]
-fn program_override_replaces_the_protocol() {
+fn override_that_names_a_program_replaces_the_protocol_in_the_file() {
     let parsed = |cluster: &str, set: &[&str]| {
         let set: Vec<String> = set.iter().map(|field| (*field).to_owned()).collect();
         Scenario::parse("test.toml", &format!("name = \"test\"\n[cluster]\n{cluster}\n"), &set)

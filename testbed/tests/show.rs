@@ -9,7 +9,7 @@ use seedbed_testbed::{Bug, Seed};
 use crate::replays::{replay, replays};
 
 #[test]
-fn recording_keeps_digest_and_events_and_yields_short_story() {
+fn recording_captures_all_events_without_changing_the_run() {
     for (path, replay) in replays() {
         let logging = Some(Logging {
             filter: "trace".parse().expect("the log filter should parse"),
@@ -36,7 +36,7 @@ fn recording_keeps_digest_and_events_and_yields_short_story() {
 }
 
 #[test]
-fn a_story_points_at_the_cause() {
+fn failure_explanation_highlights_the_event_that_caused_it() {
     for (name, cause) in [
         ("read-without-quorum", "n1 answers c3 as leader of e1"),
         ("old-term-committed", "n1 leads e10 and commits the older entry 35@e7"),
@@ -54,19 +54,19 @@ fn a_story_points_at_the_cause() {
 }
 
 #[test]
-fn story_ends_with_the_violating_event() {
+fn failure_explanation_ends_with_the_violating_event() {
     for (name, step) in
         [("ack-before-fsync", "commits up to 1@e2"), ("rollback-journal-not-synced", "n1 stops by itself")]
     {
         let last = tell(&Recording::default().run(&replay(name).plan).1, Length::Short)
             .pop()
-            .expect("the story should not be empty");
+            .expect("the failure's explanation should have at least one step");
         assert!(last.sentence.contains(step), "{name}: {last:#?}");
     }
 }
 
 #[test]
-fn a_failure_long_before_the_end_of_a_run_is_kept() {
+fn size_limited_timeline_keeps_a_failure_that_occurs_early_in_the_run() {
     let scenario =
         Scenario::parse("one-partition.toml", include_str!("../../scenarios/kv/one-partition.toml"), &[]);
     let plan = scenario
@@ -77,7 +77,9 @@ fn a_failure_long_before_the_end_of_a_run_is_kept() {
         let (_, timeline) =
             Recording { keep: Keep { events, ..Keep::default() }, ..Recording::default() }.run(&plan);
         assert!(timeline.events.len() <= events);
-        let step = tell(&timeline, Length::Short).pop().expect("the story should not be empty");
+        let step = tell(&timeline, Length::Short)
+            .pop()
+            .expect("the failure's explanation should have at least one step");
         (step.at, step.sentence, step.holds)
     };
     assert_eq!(failure(20), failure(Keep::default().events));

@@ -36,9 +36,9 @@ fn signature(verdict: &Verdict) -> &str {
 }
 
 /// Two threads that take jobs as they can.
-struct TwoThreads;
+struct TwoThreadPool;
 
-impl Workers for TwoThreads {
+impl Workers for TwoThreadPool {
     fn until(&self, jobs: usize, job: &(dyn Fn(usize) -> bool + Sync)) {
         let (next, done) = (AtomicUsize::new(0), AtomicBool::new(false));
         let work = || {
@@ -78,7 +78,7 @@ fn assert_small(shrunk: &Shrunk) {
 fn shrunk_plan_is_small_and_independent_of_thread_count() {
     let part = Effort { runs: 120, ..Effort::default() };
     for (plan, effort) in [(stale_append(), Effort::default()), (stale_read(), part)] {
-        let (one, two) = (shrunk(&plan, effort, &InTurn), shrunk(&plan, effort, &TwoThreads));
+        let (one, two) = (shrunk(&plan, effort, &InTurn), shrunk(&plan, effort, &TwoThreadPool));
         if effort == Effort::default() {
             assert_small(&one);
         }
@@ -89,7 +89,7 @@ fn shrunk_plan_is_small_and_independent_of_thread_count() {
 
 /// Once the bug is fixed, the shrunk run goes on to its end. Its few operations must not fail it there.
 #[test]
-fn a_shrunk_plan_demands_no_progress() {
+fn unreachable_liveness_target_does_not_block_shrinking_a_safety_failure() {
     let mut plan = stale_append();
     plan.checks.liveness =
         Some(Liveness { after_heal: Duration::from_secs(1), operations: u64::MAX, core: Core::All });
@@ -100,7 +100,8 @@ fn a_shrunk_plan_demands_no_progress() {
 #[test]
 fn unrelated_expectations_do_not_block_shrinking() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/course/kvsrv.toml");
-    let row = Scenario::load_row(&file, &[], Some("lock-one-client-reliable")).expect("the row should load");
+    let row = Scenario::load_row(&file, &[], Some("lock-one-client-reliable"))
+        .expect("the scenario's `lock-one-client-reliable` row should load");
     let plan = row.plan(Seed(0), Some(Bug::AbsentNeverExpected)).expect("the scenario should yield a plan");
     assert!(plan.expectations.iter().any(|expected| expected.that.subject() == "locks-taken"));
     assert_small(&shrunk(&plan, Effort { runs: 500, ..Effort::default() }, &InTurn));
@@ -108,7 +109,7 @@ fn unrelated_expectations_do_not_block_shrinking() {
 
 #[test]
 #[ignore = "takes minutes: shrinks with the full default effort"]
-fn every_planted_bug_becomes_small() {
+fn failures_caused_by_planted_bugs_shrink_to_small_plans() {
     let found = [
         failing("raft/reordering", 14, Bug::AckBeforeFsync),
         failing("raft/vote-contention", 164, Bug::VoteNotDurable),
@@ -116,12 +117,12 @@ fn every_planted_bug_becomes_small() {
         stale_append(),
     ];
     for plan in found {
-        assert_small(&shrunk(&plan, Effort::default(), &TwoThreads));
+        assert_small(&shrunk(&plan, Effort::default(), &TwoThreadPool));
     }
 }
 
 #[test]
-fn stopped_shrinking_returns_the_best_plan_so_far() {
+fn interrupted_shrinker_returns_the_best_plan_so_far() {
     let plan = stale_read();
     let verdict = run(&plan, RunOptions::default()).report.verdict;
     let shrunk = shrink(&plan, Effort::default(), &InTurn, |progress| progress.runs < 5)
@@ -133,7 +134,7 @@ fn stopped_shrinking_returns_the_best_plan_so_far() {
 
 /// Any plan without operations fails the liveness check, so shrinking must keep the workload.
 #[test]
-fn liveness_failure_keeps_its_clients_and_quiet_tail() {
+fn shrinking_a_liveness_failure_keeps_the_workload_and_run_length() {
     let mut plan = Plan { bugs: Bugs::NONE, ..stale_read() };
     let after_heal = std::time::Duration::from_secs(1);
     (plan.quiet_from.0, plan.until.0) = (2_500_000_000, 3_500_000_000);
@@ -144,7 +145,10 @@ fn liveness_failure_keeps_its_clients_and_quiet_tail() {
     assert_eq!((shrunk.plan.until, shrunk.plan.quiet_from), (plan.until, plan.quiet_from));
     assert_eq!((&shrunk.plan.workloads, &shrunk.plan.only), (&plan.workloads, &None));
     assert_eq!(shrunk.plan.world.clients, plan.world.clients);
-    assert!(shrunk.plan.faults.is_empty(), "this liveness failure should need no fault");
+    assert!(
+        shrunk.plan.faults.is_empty(),
+        "shrinking should remove all faults, because liveness fails without them"
+    );
 }
 
 #[test]

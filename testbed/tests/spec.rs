@@ -42,7 +42,7 @@ const BRANCH: Branch = Branch { at: Time(600_000_000), seed: Seed(7), pace: 0.5 
 
 fn branched_run() -> SavedRun {
     let scenario = Scenario::parse("small.toml", SCENARIO, &[]).expect("the scenario should parse");
-    let spec = scenario.spec(Seed(1), None).expect("the scenario should suit seed 1");
+    let spec = scenario.spec(Seed(1), None).expect("the scenario should yield a run spec for seed 1");
     let fired = run_spec(&spec, RunContext::default()).report.fired;
     SavedRun::record(scenario.source().clone(), scenario.branch_spec(&spec, &fired, BRANCH))
 }
@@ -59,7 +59,7 @@ fn spec_converts_to_a_plan_and_back_without_loss() {
 }
 
 #[test]
-fn format_3_stores_typed_parts() {
+fn replay_format_3_stores_settings_as_structured_json() {
     let json = serde_json::to_value(branched_run()).expect("a replay should serialise");
     assert_eq!(json["format"], 3);
     let spec = &json["spec"];
@@ -69,25 +69,25 @@ fn format_3_stores_typed_parts() {
 }
 
 #[test]
-fn saved_file_of_format_3_reproduces() {
+fn saved_replay_in_format_3_reproduces_its_run() {
     let saved = SavedRun::load(FORMAT_3.as_ref()).expect("the file of format 3 should load");
     assert_eq!(Vec::from_iter(saved.spec.branches()), [BRANCH]);
     assert!(saved.is_reproduced_by(&run_spec(&saved.spec, RunContext::default()).report));
 }
 
 #[test]
-fn both_formats_load_as_the_same_run() {
+fn replay_formats_2_and_3_load_as_the_same_run() {
     let folder = tempfile::tempdir().expect("creating a temporary folder should succeed");
     let (path, saved) = (folder.path().join("run.json"), branched_run());
     saved.save(&path).expect("saving format 3 should succeed");
-    let old = Replay::load(&path).expect("the released type should read format 3");
+    let old = Replay::load(&path).expect("the older `Replay` type should load a format 3 file");
     old.save(&path).expect("saving format 2 should succeed");
     assert!(fs::read_to_string(&path).is_ok_and(|text| text.contains("\"format\": 2")));
     assert_eq!(SavedRun::load(&path).expect("format 2 should load"), saved);
 }
 
 #[test]
-fn out_of_range_values_are_refused_with_their_line() {
+fn out_of_range_value_in_a_replay_is_rejected_with_its_line_number() {
     let folder = tempfile::tempdir().expect("creating a temporary folder should succeed");
     let path = folder.path().join("run.json");
     let text = fs::read_to_string(FORMAT_3).expect("the file of format 3 should be readable");
@@ -107,7 +107,7 @@ fn out_of_range_values_are_refused_with_their_line() {
 }
 
 #[test]
-fn reworded_panic_counts_as_reproduced_only_with_the_same_digest() {
+fn panic_with_a_changed_message_matches_a_replay_only_if_digests_match() {
     let mut saved = SavedRun::from(replay("matched-goes-back"));
     let report = run_spec(&saved.spec, RunContext::default()).report;
     let finding = |check: &str| {
@@ -117,15 +117,21 @@ fn reworded_panic_counts_as_reproduced_only_with_the_same_digest() {
         })
     };
     saved.verdict = finding("linearizable");
-    assert!(!saved.is_reproduced_by(&report), "a panic must not reproduce another check's finding");
+    assert!(
+        !saved.is_reproduced_by(&report),
+        "a panic must not count as reproducing a linearizability violation"
+    );
     saved.verdict = finding("assertion");
     assert!(saved.is_reproduced_by(&report), "{}", report.verdict);
     saved.digest = Digest(!saved.digest.0);
-    assert!(!saved.is_reproduced_by(&report), "a panic after other events must not count");
+    assert!(
+        !saved.is_reproduced_by(&report),
+        "a panic in a run with a different digest must not count as a reproduction"
+    );
 }
 
 #[test]
-fn released_record_and_collect_match_run_context() {
+fn old_and_new_recording_apis_capture_the_same_events_and_coverage() {
     let spec = branched_run().spec;
     let timeline = || Timeline::new("raft", spec.world.nodes, Keep::default());
     let interest = Interest { within: Time::ZERO..spec.until, enough: Time::FAR };
@@ -134,7 +140,7 @@ fn released_record_and_collect_match_run_context() {
     (context.recorder, context.coverage) = (recorder.clone(), collected.clone());
     run_spec(&spec, context);
     let (events, visits) = (recorder.take().events.len(), collected.take());
-    assert!(events > 0 && !visits.is_empty(), "the context should get events and visits");
+    assert!(events > 0 && !visits.is_empty(), "the run should record both timeline events and coverage");
 
     let run_plan = || seedbed_testbed::run(&spec.clone().into(), RunOptions::default());
     let ((_, old_visits), old_timeline) =
@@ -233,7 +239,7 @@ impl FaultTarget for VolatileRegister {
 }
 
 #[test]
-fn custom_system_gets_faults_and_history_checks() {
+fn user_defined_system_gets_fault_injection_and_linearizability_checking() {
     let scenario = |faults: &str| {
         let text =
             format!("name = 'x'\n[cluster]\nnodes = 1\nprotocol = 'solo'\n[budget]\ntime = '1s'\n{faults}");
@@ -246,8 +252,12 @@ fn custom_system_gets_faults_and_history_checks() {
         harness.run(system, exceeded)
     };
     let verdict = |faults| {
-        let spec = scenario(faults).spec(Seed(0), None).expect("the scenario should suit seed 0");
-        launch(&spec, RunContext::default(), &mut || None).expect("the run has no limit").report.verdict
+        let spec =
+            scenario(faults).spec(Seed(0), None).expect("the scenario should yield a run spec for seed 0");
+        launch(&spec, RunContext::default(), &mut || None)
+            .expect("a run without limits always finishes")
+            .report
+            .verdict
     };
     assert_eq!(verdict(""), Verdict::Ok);
     let lost = verdict("[[fault]]\nkind = 'crash'\nat = '100ms'\nrestart-after = '10ms'");

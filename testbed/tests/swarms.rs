@@ -37,7 +37,7 @@ fn all_values_are_drawn<R: Replica>() {
 }
 
 #[test]
-fn every_option_has_a_range_and_every_value_is_drawn() {
+fn randomized_runs_cover_every_listed_value_of_every_protocol_option() {
     all_values_are_drawn::<Raft>();
     all_values_are_drawn::<MultiPaxos>();
     all_values_are_drawn::<Zab>();
@@ -47,16 +47,20 @@ fn every_option_has_a_range_and_every_value_is_drawn() {
 }
 
 #[test]
-fn an_option_that_the_scenario_sets_is_not_drawn() {
+fn option_set_by_the_scenario_is_not_randomized() {
     let scenario =
         swarm("raft", &["cluster.options={ max-inflight = 7, pre-vote = false }", "swarm.options=1"]);
     let options = scenario.plan(Seed(0), None).expect("the scenario should yield a plan").options;
     assert_eq!((&options["max-inflight"], &options["timer-rule"]), (&json!(7), &json!("higher-term")));
-    assert_eq!(options.get("reads"), None, "lease reads need pre-vote, so `reads` should not be drawn");
+    assert_eq!(
+        options.get("reads"),
+        None,
+        "with pre-vote off, lease reads are invalid, so `reads` should keep its default"
+    );
 }
 
 #[test]
-fn extreme_slowdowns_strike_the_leader_or_hold_messages_for_seconds() {
+fn extreme_faults_slow_down_the_leader_or_delay_messages_for_seconds() {
     let has = |set, kind, measure, least, is_aimed: bool| {
         let scenario = swarm("raft", &[set]);
         let mut faults = (0..60).flat_map(|seed| {
@@ -85,7 +89,8 @@ fn each_engine_size_setting_changes_the_run() {
             "engine.memtable=2KiB",
             "workload=[{ keys = 200, value-size = \"100B\" }]",
             "budget.time=5s",
-            // Reads from the OS page cache produce no event. This fault makes every read affect the digest.
+            // The run's digest hashes its events, and a read served by the OS page cache produces no event. The
+            // `short-read` fault makes every read affect the digest.
             r#"fault=[{ name = "short", kind = "short-read", at = "0s", target = "n1", for = "5s" }]"#,
         ],
     );
@@ -105,7 +110,8 @@ fn each_engine_size_setting_changes_the_run() {
         "btree page=512 cache=4096",
     ];
     assert_eq!(BTreeSet::from(engines.map(|engine| report(engine).digest.0)).len(), engines.len());
-    // Dropping a tombstone early needs an intermediate LSM level, so finding the bug shows that `engine.level` applies.
+    // `DEEP` sets a small `engine.level` to get an LSM tree with several levels. This bug needs such a tree, so finding
+    // it proves that the setting takes effect.
     assert!(first_signature(&swarm("raft", &DEEP), Bug::TombstoneDroppedEarly).is_some());
     assert!(
         ["lsm page=600", "lsm level=0", "lsm pages=512", "lsm flush-every=0"]
@@ -157,14 +163,15 @@ fn crash_during_engine_flush_exposes_engine_bugs() {
 }
 
 #[test]
-fn unequal_states_and_instability_are_findings() {
+fn diverged_replica_states_and_unstable_leadership_are_reported() {
     let scenario = swarm(
         "raft",
         &[
             r#"swarm.kinds=["partition", "crash"]"#,
             "swarm.on=1",
             "swarm.options=0",
-            // Use long, single faults: the stability monitor reports only disruptions that recur under the same faults.
+            // Inject one long fault at a time. The stability monitor reports only disruptions that repeat while the
+            // active faults stay the same.
             "swarm.for=4s",
             "swarm.at-once=1",
             "cluster.learners=0",
@@ -181,7 +188,7 @@ fn unequal_states_and_instability_are_findings() {
 }
 
 #[test]
-fn budgets_lapse_when_the_scenario_is_changed() {
+fn overriding_the_cluster_size_disables_the_cost_checks_of_the_file() {
     let budgets = |set| {
         swarm("raft", set).plan(Seed(0), None).expect("the scenario should yield a plan").expectations.len()
     };
@@ -193,7 +200,7 @@ fn budgets_lapse_when_the_scenario_is_changed() {
 
 /// Here many requests are repeated or given up. A search for an order would run out of steps.
 #[test]
-fn the_observed_order_decides_a_congested_run_without_a_search() {
+fn congested_run_is_proved_linearizable_without_a_search() {
     let set = [
         "cluster.clients=40",
         "net.loss=0.2",

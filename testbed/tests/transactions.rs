@@ -22,7 +22,7 @@ fn report(plan: &Plan) -> Report {
 }
 
 #[test]
-fn a_plan_gives_the_same_run_again_and_from_its_text() {
+fn plan_gives_the_same_run_after_a_json_round_trip() {
     for row in ["raft-lsm", "zab-btree", "solo-lsm"] {
         let scenario = scenario(SWARM, Some(row));
         let plan = scenario.plan(Seed(3), None).expect("the scenario should yield a plan");
@@ -41,7 +41,7 @@ fn a_plan_gives_the_same_run_again_and_from_its_text() {
 
 /// A transaction's request counts as in flight at the group that it was sent to, like a key-value operation.
 #[test]
-fn leaders_change_while_transactions_wait_for_a_write() {
+fn some_leader_changes_happen_while_a_transaction_write_is_in_flight() {
     let plan = scenario("percolator/quickstart.toml", None)
         .plan(Seed(0), None)
         .expect("the scenario should yield a plan");
@@ -103,26 +103,30 @@ const PLANTED: [(Bug, &str, Option<&str>, u64, &str); 14] = [
 ];
 
 #[test]
-fn transaction_bugs_fail_with_their_expected_signatures() {
+fn each_planted_transaction_bug_causes_its_expected_violation() {
     for (bug, file, row, seed, signature) in PLANTED {
         let mut plan =
             scenario(file, row).plan(Seed(seed), Some(bug)).expect("the scenario should yield a plan");
-        // Disable `states-equal`: for some bugs it fires before the client-visible violation that is expected here.
+        // This test expects the violation that clients see. For some bugs the `states-equal` monitor would fail the run
+        // first, so disable it.
         let mut for_clients = plan.clone();
         for_clients.checks.monitors.retain(|monitor| monitor != "states-equal");
         match report(&for_clients).verdict {
             Verdict::Violation(finding) => assert_eq!(finding.signature, signature, "{bug}"),
-            other => panic!("{bug} with seed {seed}: {other}"),
+            other => panic!("{bug} should cause a violation with seed {seed}, got {other}"),
         }
-        assert!(matches!(report(&plan).verdict, Verdict::Violation(_)), "{bug}, with all monitors");
+        assert!(
+            matches!(report(&plan).verdict, Verdict::Violation(_)),
+            "{bug} should also cause a violation with all monitors enabled"
+        );
         plan.bugs = Bugs::NONE;
-        assert_eq!(report(&plan).verdict, Verdict::Ok, "{file}, seed {seed}, without {bug}");
+        assert_eq!(report(&plan).verdict, Verdict::Ok, "{file} with seed {seed} should pass without {bug}");
     }
 }
 
 /// An exported history is the one that the run checked, so checking it again from a file gives the same result.
 #[test]
-fn exported_history_gives_the_same_anomaly() {
+fn checking_an_exported_history_finds_the_same_anomaly_as_the_run() {
     let violation = |bug, row, seed| {
         let plan = scenario(SWARM, row).plan(Seed(seed), Some(bug));
         let plan = plan.expect("the scenario should yield a plan");
@@ -148,7 +152,7 @@ fn exported_history_gives_the_same_anomaly() {
 }
 
 #[test]
-fn recorded_history_kind_depends_on_the_workloads() {
+fn workloads_determine_which_kind_of_history_is_recorded() {
     let recorded = |kinds: &[&str]| {
         let workload = |kind| format!("[[workload]]\nkind = \"{kind}\"\nkeys = 4\n");
         let workloads: String = kinds.iter().map(workload).collect();

@@ -17,7 +17,7 @@ use crate::plan::{
     Action, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, Settings, Target, Targets,
     Trigger,
 };
-use crate::planning::branch::Strike;
+use crate::planning::branch::FiredScheduleEntry;
 use crate::planning::schedule::{MOMENTS, make_extreme, open, thinned, usual};
 use crate::scenario::fault::SwarmSpec;
 use crate::spec::RunSpec;
@@ -61,7 +61,7 @@ const STRIKES_MAX: u32 = 40;
 /// How many faults a relapse has at most.
 const RELAPSE_FAULTS_MAX: usize = 16;
 
-pub(super) struct Burst<'a> {
+pub(super) struct FaultBurstPlanner<'a> {
     pub(super) swarm: &'a SwarmSpec,
     pub(super) spec: &'a RunSpec,
     pub(super) at: Time,
@@ -85,12 +85,12 @@ pub(super) fn tactics(inherited: &[u32], rng: &mut ChaCha8Rng) -> Vec<u32> {
     tactics
 }
 
-impl Burst<'_> {
+impl FaultBurstPlanner<'_> {
     /// Draws the faults to come. Those of the past that are still in force may end sooner.
     pub(super) fn draw(
         &self,
         tactics: &[u32],
-        past: &mut [Strike],
+        past: &mut [FiredScheduleEntry],
         rng: &mut ChaCha8Rng,
     ) -> Vec<PlannedFault> {
         let node = self.focus(rng);
@@ -105,14 +105,14 @@ impl Burst<'_> {
 
     /// Draws a siege instead: one long partition and nothing else. Instability shows only while the faults stay the
     /// same.
-    pub(super) fn siege(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
+    pub(super) fn siege(&self, past: &mut [FiredScheduleEntry], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
         let partition = self.reflex(Kind::Partition, self.swarm.lasts.max(), self.focus(rng), rng);
         thinned(Vec::from_iter(partition), self.heal(past, rng), self.swarm.at_once.draw(rng))
     }
 
     /// Draws a relapse instead: one node restarts again and again, while its disk is in one kind of trouble. Some data
     /// is read only during recovery, and a swarm's faults rarely overlap a recovery.
-    pub(super) fn relapse(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
+    pub(super) fn relapse(&self, past: &mut [FiredScheduleEntry], rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
         let (node, left) = (self.focus(rng), self.spec.quiet_from.since(self.at));
         // Exclude faults that destroy durable data, because the node would then stay down.
         let is_trouble = |kind: &&Kind| kind.troubles_disk() && !kind.takes_durable(&Settings::new());
@@ -132,7 +132,8 @@ impl Burst<'_> {
             if rng.random_bool(self.swarm.extreme.max().0) {
                 make_extreme(&mut action);
             }
-            // Use the highest fault rate: recovery does little I/O, so a low rate would rarely hit it.
+            // Make the fault hit as large a fraction of disk operations as its range allows. Recovery does little I/O,
+            // so a small fraction would rarely affect it.
             action.measures.entry(Measure::Share).and_modify(|share| *share = Draw::Fixed(share.max()));
             action.aim = Targets::Nodes(vec![Target::Node(node)]);
             fault(Trigger::At(at), action.drawn(rng))
@@ -191,8 +192,8 @@ impl Burst<'_> {
             make_extreme(&mut action);
         }
         if let Some(moment) = moment {
-            // Trigger less often on flushes. Recovery also flushes, so a node that crashed on most flushes would never
-            // recover.
+            // Use a lower probability if the trigger is a storage engine flush. Recovery also flushes, so a node that
+            // crashed on most flushes would never recover.
             let probability = f64::between(0.025, 0.225, habit) * if awaits_flush { 1.0 } else { 4.0 };
             let condition = Predicate::Event(moment);
             return vec![fault(
@@ -232,12 +233,13 @@ impl Burst<'_> {
     }
 
     /// Shortens some faults in force, and returns when each ends.
-    fn heal(&self, past: &mut [Strike], rng: &mut ChaCha8Rng) -> Vec<Time> {
-        let end = |Strike { at, entry }: &mut Strike| {
+    fn heal(&self, past: &mut [FiredScheduleEntry], rng: &mut ChaCha8Rng) -> Vec<Time> {
+        let end = |FiredScheduleEntry { at, entry }: &mut FiredScheduleEntry| {
             let fault = entry.fault_mut().filter(|fault| fault.name.starts_with(PREFIX))?;
             let (begun, lasts) = (*at, fault.action.lasts.as_mut()?);
             let least = (self.at.since(begun) + Duration::from_nanos(1)).max(self.swarm.lasts.min());
-            // Never shorten a swizzle: its timing depends on its duration, so events before the branch would change.
+            // A swizzle fault clogs and unclogs links at times derived from its duration. Shortening it would change
+            // events before the branch point, so leave it as it is.
             if least < lasts.max() && fault.action.kind != Kind::Swizzle && rng.random_bool(0.5) {
                 *lasts = Draw::Fixed(least);
             }

@@ -8,7 +8,7 @@ use rand::Rng;
 use run::coverage::{Nearness, Visit};
 use serde::{Deserialize, Serialize};
 
-use crate::planning::branch::Strike;
+use crate::planning::branch::FiredScheduleEntry;
 
 /// A state that this many trials have reached or left is common. Only a hazard is counted further.
 const COMMON: u32 = 64;
@@ -26,16 +26,16 @@ const ALARMING: f64 = 16.0;
 
 /// A run from which others branch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Trunk {
+pub(super) struct ParentRun {
     pub(super) seed: Seed,
     /// Its faults and branches, as they struck.
-    pub(super) strikes: Vec<Strike>,
+    pub(super) strikes: Vec<FiredScheduleEntry>,
     /// The tactics of its last burst.
     pub(super) tactics: Vec<u32>,
 }
 
 struct CorpusEntry {
-    trunk: Arc<Trunk>,
+    trunk: Arc<ParentRun>,
     visit: Visit,
     trials: u32,
     /// The trials that have branched from this trunk.
@@ -46,13 +46,13 @@ struct CorpusEntry {
 type CumulativeWeights = Vec<(f64, u64)>;
 
 #[derive(Default)]
-pub(super) struct Corpus {
+pub(super) struct StateCorpus {
     states: BTreeMap<u64, CorpusEntry>,
     hazards: CumulativeWeights,
     others: CumulativeWeights,
 }
 
-impl Corpus {
+impl StateCorpus {
     pub(super) fn len(&self) -> usize {
         self.states.len()
     }
@@ -72,7 +72,7 @@ impl Corpus {
             })
     }
 
-    pub(super) fn add(&mut self, trunk: Trunk, visits: &[Visit]) {
+    pub(super) fn add(&mut self, trunk: ParentRun, visits: &[Visit]) {
         let trunk = Arc::new(trunk);
         for visit in visits {
             if self.gains(visit) {
@@ -112,7 +112,7 @@ impl Corpus {
         }
     }
 
-    pub(super) fn pick(&self, rng: &mut impl Rng) -> Option<(&Trunk, &Visit)> {
+    pub(super) fn pick(&self, rng: &mut impl Rng) -> Option<(&ParentRun, &Visit)> {
         let is_hazard = rng.random_bool(HAZARDS) && !self.hazards.is_empty();
         let weights = if is_hazard { &self.hazards } else { &self.others };
         let drawn = rng.random::<f64>() * weights.last()?.0;

@@ -27,8 +27,8 @@ use serde::{Deserialize, Serialize};
 use sim::Digest;
 use sim::rng::{Keys, Purpose};
 
-use self::burst::{Burst, spread};
-use self::corpus::{Corpus, Trunk};
+use self::burst::{FaultBurstPlanner, spread};
+use self::corpus::{ParentRun, StateCorpus};
 use crate::plan::{Branch, Draw, nano};
 use crate::planning::branch::{due, graft, past, strikes};
 use crate::registry::run_spec_within;
@@ -57,7 +57,7 @@ pub struct Hunt<'a> {
     scenario: &'a Scenario,
     bug: Option<Bug>,
     keys: Keys,
-    corpus: Corpus,
+    corpus: StateCorpus,
     trials: u64,
     events: u64,
     /// The events of trials without a branch.
@@ -75,15 +75,15 @@ pub struct Trial {
     /// Whether this run, or an earlier one of its process, reached the planted bug.
     pub met_bug: bool,
     events: u64,
-    origin: Origin,
+    origin: TrialOrigin,
     /// The rare states that it reached.
     rare: Vec<u64>,
     /// The states that it reached first or more cheaply, and how.
-    gains: Option<(Trunk, Vec<Visit>)>,
+    gains: Option<(ParentRun, Vec<Visit>)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-enum Origin {
+enum TrialOrigin {
     /// A whole run, as in a sweep.
     Plain,
     /// A branch at the start of a new seed.
@@ -95,7 +95,7 @@ enum Origin {
 impl<'a> Hunt<'a> {
     /// Begins a hunt.
     pub fn new(scenario: &'a Scenario, bug: Option<Bug>, seed: Seed) -> Self {
-        let (keys, corpus) = (Keys::new(seed), Corpus::default());
+        let (keys, corpus) = (Keys::new(seed), StateCorpus::default());
         Self { scenario, bug, keys, corpus, trials: 0, events: 0, plain_events: 0, digest: Digest(0) }
     }
 
@@ -151,11 +151,14 @@ impl<'a> Hunt<'a> {
                 visits.iter().map(|visit| visit.state).filter(|state| self.corpus.is_rare(*state)).collect();
             visits.retain(|visit| self.corpus.gains(visit));
             trial.gains = (!visits.is_empty()).then(|| {
-                (Trunk { seed: spec.seed, strikes: strikes(&report.fired, spec.branches()), tactics }, visits)
+                (
+                    ParentRun { seed: spec.seed, strikes: strikes(&report.fired, spec.branches()), tactics },
+                    visits,
+                )
             });
         } else if matches!(report.verdict, Verdict::Violation(_)) {
-            // Coverage collection can end a run early. Repeat the run without it to get the verdict that a replay will
-            // have.
+            // A run that collects coverage can stop early, but a replay collects none. Run again without coverage, so
+            // that the reported verdict matches the replay's.
             report = run_spec_within(spec, RunContext::default(), exceeded)?.report;
         }
         (trial.verdict, trial.digest, trial.events) = (report.verdict, report.digest, report.world.events);
@@ -169,9 +172,9 @@ impl<'a> Hunt<'a> {
             self.events += trial.events;
             self.digest.0 = self.digest.0.wrapping_add(trial.digest.0);
             match trial.origin {
-                Origin::Plain => self.plain_events += trial.events,
-                Origin::Root => {}
-                Origin::State(state) => self.corpus.tried(state),
+                TrialOrigin::Plain => self.plain_events += trial.events,
+                TrialOrigin::Root => {}
+                TrialOrigin::State(state) => self.corpus.tried(state),
             }
             trial.gains.into_iter().for_each(|(trunk, visits)| self.corpus.add(trunk, &visits));
             self.corpus.count(&trial.rare);
@@ -199,40 +202,42 @@ impl<'a> Hunt<'a> {
         self.digest
     }
 
-    fn draw(&self, number: u64) -> Result<(RunSpec, Origin, Vec<u32>), ScenarioError> {
+    fn draw(&self, number: u64) -> Result<(RunSpec, TrialOrigin, Vec<u32>), ScenarioError> {
         let rng = &mut self.keys.stream(Purpose::new("hunt"), number);
         let fresh =
-            Trunk { seed: Seed(rng.random::<u32>().into()), strikes: Vec::new(), tactics: Vec::new() };
+            ParentRun { seed: Seed(rng.random::<u32>().into()), strikes: Vec::new(), tactics: Vec::new() };
         if number.is_multiple_of(16) && self.plain_events * WHOLE_RUNS <= self.events {
-            return Ok((self.scenario.spec(fresh.seed, self.bug)?, Origin::Plain, Vec::new()));
+            return Ok((self.scenario.spec(fresh.seed, self.bug)?, TrialOrigin::Plain, Vec::new()));
         }
         let picked = self.corpus.pick(rng).filter(|_| !rng.random_bool(AFRESH));
         let tactics = burst::tactics(picked.map_or(&[], |(trunk, _)| &trunk.tactics), rng);
         let (trunk, visit) = match picked {
             Some((trunk, visit)) if !rng.random_bool(ELSEWHERE) => (trunk, Some(visit)),
-            // Start from a new seed. Inherited tactics are kept, so they are also tried on other configurations.
+            // Start a run from a new seed instead of branching the picked run. Keep `tactics`, the fault patterns
+            // inherited from that run, to try them on another cluster configuration.
             _ => (&fresh, None),
         };
-        let origin = visit.map_or(Origin::Root, |visit| Origin::State(visit.state));
+        let origin = visit.map_or(TrialOrigin::Root, |visit| TrialOrigin::State(visit.state));
         Ok((self.branch(trunk, visit, &tactics, rng)?, origin, tactics))
     }
 
     fn branch(
         &self,
-        trunk: &Trunk,
+        trunk: &ParentRun,
         visit: Option<&Visit>,
         tactics: &[u32],
         rng: &mut ChaCha8Rng,
     ) -> Result<RunSpec, ScenarioError> {
         let mut spec = self.scenario.spec(trunk.seed, self.bug)?;
-        // Add 0 or 1 ns, to branch either before or after the faults that fire at the time of the visit.
+        // `visit.at` is when the parent run reached the chosen state. Randomly add 1 ns, so that the branch point falls
+        // either before or after any fault that fires at that instant.
         let at = visit.map_or(Time::ZERO, |visit| Time(visit.at.0 + rng.random_range(0..2)));
         let (whole, tail) = (spec.quiet_from.since(Time::ZERO), spec.until.since(spec.quiet_from));
         let swarm = self.scenario.swarm.as_ref();
         let siege = swarm.filter(|_| rng.random_bool(SIEGES));
         let is_relapse = swarm.is_some() && siege.is_none() && rng.random_bool(RELAPSES);
-        // A run from a new seed needs a long fault period to reach rare states. A branch at a rare state needs only a
-        // short one.
+        // Choose how long to inject faults. A run from a new seed needs a long time to reach a rare state. A run that
+        // branches at a rare state is already there, so a short time is enough.
         let length = match (siege, visit) {
             (Some(swarm), _) => swarm.lasts.max(),
             (None, Some(_)) => spread(whole / 16, whole / 3, rng),
@@ -240,28 +245,30 @@ impl<'a> Hunt<'a> {
         };
         spec.quiet_from = spec.quiet_from.min(at + length);
         spec.until = spec.until.min(spec.quiet_from + tail.max(3 * HEALING));
-        // Expectations hold only for full-length runs, and this run is shortened.
+        // The scenario's expectations assume a full-length run. This run is shorter, so do not check them.
         spec.expectations.clear();
         let mut past = past(&trunk.strikes, at);
         let mut branch = Branch { at, seed: Seed(rng.random::<u32>().into()), pace: 1.0 };
         let mut future = self.scenario.future(&spec, &past, branch, None);
         if let Some(swarm) = swarm {
-            let burst = Burst { swarm, spec: &spec, at, node: visit.and_then(|visit| visit.node) };
+            let burst =
+                FaultBurstPlanner { swarm, spec: &spec, at, node: visit.and_then(|visit| visit.node) };
             future.extend(match siege {
                 Some(_) => burst.siege(&mut past, rng),
                 None if is_relapse => burst.relapse(&mut past, rng),
                 None => burst.draw(tactics, &mut past, rng),
             });
         }
-        // Lower the client rate to save events, unless the faults need writes in flight (relapses and crashes during a
-        // flush).
+        // Lower the client request rate to make the run cheaper. Keep the full rate if the faults need writes in
+        // flight: repeated restarts on a faulty disk (`is_relapse`), or crashes during a flush.
         if !is_relapse && !future.iter().any(burst::interrupts_flush) {
             let rate: f64 = spec.workloads.iter().map(|workload| workload.rate).sum();
             let operations = OPERATIONS.choose(rng).expect("OPERATIONS is not empty");
             branch.pace =
                 nano((operations / (rate * spec.quiet_from.since(at).as_secs_f64())).clamp(1e-6, 1.0));
         }
-        // End a program's fault points before the quiet tail. The nemesis does this for all other faults.
+        // No fault may be active after `quiet_from`. The fault injector ends most faults then, but not those that a
+        // program injects in its own code with `chance`. Cap their durations here.
         let quiet_from = spec.quiet_from;
         for point in spec.faults_mut() {
             let left = quiet_from.since(due(point));

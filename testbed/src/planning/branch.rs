@@ -10,12 +10,12 @@ use crate::plan::{Branch, Kind, PlannedFault, Trigger};
 use crate::registry;
 use crate::report::Fired;
 use crate::scenario::Scenario;
-use crate::scenario::fault::{Schedule, SwarmSpec};
+use crate::scenario::fault::{FaultTiming, SwarmSpec};
 use crate::spec::{RunSpec, ScheduleEntry};
 
 /// A fault or a branch that has fired, scheduled so that it fires in the same way again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Strike {
+pub(crate) struct FiredScheduleEntry {
     pub(crate) at: Time,
     pub(crate) entry: ScheduleEntry,
 }
@@ -26,15 +26,16 @@ pub(crate) fn reschedule(
     fired: &[Fired],
     mut branches: impl Iterator<Item = Branch>,
     trigger: impl Fn(&Fired) -> Trigger,
-) -> Vec<Strike> {
+) -> Vec<FiredScheduleEntry> {
     let strike = |fired: &Fired| {
         let action = fired.action.clone()?;
         let entry = match action.kind {
-            // The report and the schedule list branches in the same order, so take the next one.
+            // `fired` and `branches` list the branch points in the same order, so this entry is the next item of
+            // `branches`.
             Kind::Branch => branches.next()?.into(),
             _ => PlannedFault { id: 0, name: fired.name.clone(), trigger: trigger(fired), action }.into(),
         };
-        Some(Strike { at: fired.at, entry })
+        Some(FiredScheduleEntry { at: fired.at, entry })
     };
     fired.iter().filter_map(strike).collect()
 }
@@ -46,7 +47,7 @@ pub(crate) fn exact_trigger(fired: &Fired) -> Trigger {
 }
 
 /// A run's strikes. Fault points of programs are not among them.
-pub(crate) fn strikes(fired: &[Fired], branches: impl Iterator<Item = Branch>) -> Vec<Strike> {
+pub(crate) fn strikes(fired: &[Fired], branches: impl Iterator<Item = Branch>) -> Vec<FiredScheduleEntry> {
     let mut strikes = reschedule(fired, branches, exact_trigger);
     strikes.retain(|strike| !is_fault_point(&strike.entry));
     strikes
@@ -62,14 +63,14 @@ pub(crate) fn due(fault: &PlannedFault) -> Time {
 }
 
 /// The strikes before a moment.
-pub(crate) fn past(strikes: &[Strike], at: Time) -> Vec<Strike> {
+pub(crate) fn past(strikes: &[FiredScheduleEntry], at: Time) -> Vec<FiredScheduleEntry> {
     strikes.iter().take_while(|strike| strike.at < at).cloned().collect()
 }
 
 /// Replaces the schedule of a spec. Its fault points stay.
 pub(crate) fn graft(
     mut spec: RunSpec,
-    past: Vec<Strike>,
+    past: Vec<FiredScheduleEntry>,
     branch: Branch,
     future: Vec<PlannedFault>,
 ) -> RunSpec {
@@ -89,7 +90,12 @@ impl Scenario {
         self.branch_after(spec, &strikes(fired, spec.branches()), branch)
     }
 
-    pub(crate) fn branch_after(&self, spec: &RunSpec, strikes: &[Strike], branch: Branch) -> RunSpec {
+    pub(crate) fn branch_after(
+        &self,
+        spec: &RunSpec,
+        strikes: &[FiredScheduleEntry],
+        branch: Branch,
+    ) -> RunSpec {
         let past = past(strikes, branch.at);
         let future = self.future(spec, &past, branch, self.swarm.as_ref());
         graft(spec.clone(), past, branch, future)
@@ -99,7 +105,7 @@ impl Scenario {
     pub(crate) fn future(
         &self,
         spec: &RunSpec,
-        past: &[Strike],
+        past: &[FiredScheduleEntry],
         branch: Branch,
         swarm: Option<&SwarmSpec>,
     ) -> Vec<PlannedFault> {
@@ -108,7 +114,7 @@ impl Scenario {
         let planner =
             FaultPlanner { choices, nodes, zones: &spec.zones, quiet_from: spec.quiet_from, versions };
         let mut rules = self.faults.clone();
-        // A shrunk spec may have fewer nodes than its scenario.
+        // Shrinking may have removed nodes from the cluster. Drop the fault rules that target a removed node.
         rules.retain(|rule| {
             rule.action.aim.targets().iter().all(|it| it.node().is_none_or(|node| node.0 <= nodes))
         });
@@ -123,10 +129,10 @@ impl Scenario {
                     *at_most = at_most.saturating_sub(earlier.count() as u32);
                     true
                 }
-                (Trigger::At(at), Some(Schedule::Every { interval, .. })) => {
+                (Trigger::At(at), Some(FaultTiming::Every { interval, .. })) => {
                     earlier.next_back().is_none_or(|last| last.at + interval.min() <= *at)
                 }
-                (Trigger::At(at), Some(Schedule::At(times))) => {
+                (Trigger::At(at), Some(FaultTiming::At(times))) => {
                     *at = (*at).max(branch.at.min(Time::ZERO + times.max()));
                     earlier.next().is_none() && *at < spec.quiet_from
                 }

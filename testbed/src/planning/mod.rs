@@ -26,7 +26,7 @@ use crate::plan::{
 use crate::plan::{Draw, Drawable, nano};
 use crate::registry::{self, STABILITY};
 use crate::scenario::latency::Latency;
-use crate::scenario::scalar::{DrawField, Share};
+use crate::scenario::scalar::{Proportion, RandomizableField};
 use crate::scenario::sections::{Cluster, Workload};
 use crate::scenario::{Scenario, ScenarioError, numbered};
 use crate::spec::{EngineSpec, RunSpec, SystemSpec};
@@ -163,7 +163,7 @@ impl Scenario {
                 continue;
             }
             let values: Vec<serde_json::Value> = serde_json::from_str(values).unwrap_or_else(|error| {
-                panic!("the range of {protocol}'s {name} must be a JSON array: {error}")
+                panic!("the values listed for option {name} of {protocol} must be a JSON array: {error}")
             });
             let Some(value) = values.choose(rng) else { continue };
             let mut varied = system.clone();
@@ -256,7 +256,7 @@ impl Scenario {
         if let Some(given) = &net.latency {
             config.latency = latency("net.latency", &given.value, choices);
         }
-        let shares: [(&str, &Option<DrawField<Share>>, &mut f64); 4] = [
+        let shares: [(&str, &Option<RandomizableField<Proportion>>, &mut f64); 4] = [
             ("net.loss", &net.loss, &mut config.loss),
             ("net.duplicate", &net.duplicate, &mut config.duplicate),
             ("net.corrupt", &net.corrupt, &mut config.corrupt),
@@ -350,10 +350,11 @@ impl Scenario {
         }
         if let Some(given) = &disk.torn_unit {
             let unit = choices.make("disk.torn-unit", &given.value).0;
-            config.torn_unit = u16::try_from(unit).expect("a validated torn unit is at most 4KiB");
+            config.torn_unit =
+                u16::try_from(unit).expect("validation limits `disk.torn-unit` to 4KiB, which fits in u16");
         }
         let known = config::SUBMISSIONS.iter().find(|(name, _)| *name == disk.submission.text);
-        config.submission = known.expect("the submission mode was validated during parsing").1;
+        config.submission = known.expect("`disk.submission` was validated during parsing").1;
         if let Some(given) = &disk.persistence {
             let known = config::PERSISTENCES.iter().find(|(name, _)| *name == given.text);
             config.persistence = known.expect("the persistence mode was validated during parsing").1;

@@ -17,7 +17,7 @@ use crate::plan::{
     Action, Cast, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, Scope, Shape,
     Target, Targets, Trigger,
 };
-use crate::scenario::fault::{FaultSpec, Schedule, SwarmSpec};
+use crate::scenario::fault::{FaultSpec, FaultTiming, SwarmSpec};
 
 /// The share of a swarm's kinds of faults that wait for a state instead of a time.
 const STATE_AWARE: f64 = 0.2;
@@ -47,7 +47,8 @@ impl FaultPlanner<'_> {
         if let Some(swarm) = swarm {
             faults.extend(self.swarm(swarm));
         }
-        // Sort by time, with state-aware faults last. The sort is stable, so ties keep the scenario's order.
+        // Sort by start time, and put faults that wait for a condition last. The sort is stable, so ties keep the
+        // scenario's order.
         faults.sort_by_key(|fault| match fault.trigger {
             Trigger::At(time) => time,
             Trigger::When { .. } | Trigger::Nth(_) => Time::FAR,
@@ -66,11 +67,11 @@ impl FaultPlanner<'_> {
     fn occurrences(&self, spec: &FaultSpec) -> Vec<PlannedFault> {
         let path = |field: &str| format!("fault.{}.{field}", spec.name);
         match &spec.schedule {
-            Schedule::At(draw) => {
+            FaultTiming::At(draw) => {
                 let at = Time::ZERO + self.choices.make(&path("at"), draw);
                 self.timed(&spec.name, &spec.action, spec.name.clone(), at, 0).into_iter().collect()
             }
-            Schedule::Every { interval, from } => {
+            FaultTiming::Every { interval, from } => {
                 let mut at = Time::ZERO + self.choices.make(&path("from"), from);
                 let mut faults = Vec::new();
                 for number in 1.. {
@@ -83,7 +84,7 @@ impl FaultPlanner<'_> {
                 }
                 faults
             }
-            Schedule::When { condition, probability, at_most } => {
+            FaultTiming::When { condition, probability, at_most } => {
                 let trigger = Trigger::When {
                     condition: condition.clone(),
                     probability: self.choices.make(&path("probability"), probability).0,
@@ -156,7 +157,8 @@ impl FaultPlanner<'_> {
             }
         }
         let mut faults = thinned(faults, Vec::new(), at_once);
-        // One entry covers all fault points of a program. Each point is then enabled independently.
+        // A program can mark fault injection points in its code with `chance`. One planned fault stands for all of
+        // these points. The run decides for each point whether to enable it.
         if on > 0.0 && spec.kinds.contains(&Kind::Chance) {
             faults.push(PlannedFault::all_points(self.quiet_from));
         }
@@ -165,12 +167,13 @@ impl FaultPlanner<'_> {
 
     fn state_aware(&self, kind: Kind, name: &str, spec: &SwarmSpec) -> Option<PlannedFault> {
         let rng = &mut self.choices.stream(&format!("{name}.when"), 0);
-        // Trigger on flushes only if `swarm.extreme` is set, so that other scenarios draw the same faults as in 0.1.0.
+        // A seed must draw the same faults as in version 0.1.0 unless the scenario sets `swarm.extreme`. That version
+        // never triggered a fault on an engine flush, so allow that trigger only with this setting.
         let is_open = |moment: &Event| *moment != Event::EngineFlushPending || spec.extreme.max().0 > 0.0;
         let moments: Vec<Event> = MOMENTS.into_iter().filter(is_open).collect();
         let trigger = Trigger::When {
             condition: Predicate::Event(
-                *moments.choose(rng).expect("MOMENTS has events other than the flush"),
+                *moments.choose(rng).expect("MOMENTS has at least one event besides EngineFlushPending"),
             ),
             probability: f64::between(0.05, 0.5, rng),
             at_most: rng.random_range(1..=5),
@@ -197,7 +200,7 @@ pub(crate) fn usual(kind: Kind, lasts: &Draw<Duration>, state_aware: bool, rng: 
         },
         Scope::Links if rng.random_bool(0.5) => Targets::Nodes(vec![Target::Rest]),
         Scope::Links => Targets::Nodes(vec![someone]),
-        // Several nodes go down at once when a rack loses its power.
+        // Sometimes take several nodes down together, to model a rack that loses power.
         Scope::Nodes if info.length == Length::Restart && rng.random_bool(0.2) => Targets::Nodes(vec![
             *[Target::Minority, Target::Majority].choose(rng).expect("the list of targets is not empty"),
         ]),
@@ -216,7 +219,8 @@ pub(crate) fn make_extreme(action: &mut Action) {
     let (measure, min, max) = match action.kind {
         // Delay messages long enough for a log to be compacted before they arrive.
         Kind::Reorder => (Measure::By, 0.2, 2.0),
-        // Followers commit without the leader's disk, so the leader applies far behind its commit index.
+        // Make the leader's disk very slow. The followers still form a quorum, so the leader's commit index runs far
+        // ahead of its applied index.
         Kind::SlowDisk => (Measure::Factor, 50.0, 500.0),
         Kind::SlowCpu => (Measure::By, 0.001, 0.004),
         _ => return,

@@ -44,7 +44,7 @@ pub struct Protocol {
     pub failures: FailureModel,
     /// The values from which swarms draw its options: see [`ProtocolOptions::RANGES`].
     pub ranges: &'static [(&'static str, &'static str)],
-    launcher: Launcher,
+    launcher: RunLauncher,
     /// `None` if the system cannot be explored.
     #[cfg(feature = "explore")]
     explore: Option<ExploreFn>,
@@ -53,7 +53,7 @@ pub struct Protocol {
 impl Protocol {
     /// Whether a program's clients run transactions. `None` for a protocol.
     pub fn transacts(&self) -> Option<bool> {
-        self.setup().map(|Setup(setup)| programs::transacts(setup))
+        self.setup().map(|ProgramSetupFn(setup)| programs::transacts(setup))
     }
 
     /// Whether it is a program, in which no built-in bugs are planted.
@@ -61,29 +61,29 @@ impl Protocol {
         self.setup().is_some()
     }
 
-    fn setup(&self) -> Option<Setup> {
-        if let Launcher::Program(setup) = self.launcher { Some(setup) } else { None }
+    fn setup(&self) -> Option<ProgramSetupFn> {
+        if let RunLauncher::Program(setup) = self.launcher { Some(setup) } else { None }
     }
 }
 
 /// Starts the runs of a registered system.
 #[derive(Clone, Copy, Debug)]
-enum Launcher {
+enum RunLauncher {
     /// A system that builds itself, with a check for its options.
     System(RunFn, CheckFn),
     /// A program. Its setup can be combined with those of other versions.
-    Program(Setup),
+    Program(ProgramSetupFn),
 }
 
 /// A function that registers the programs of a testbed.
 #[derive(Clone, Copy)]
-struct Setup(&'static (dyn Fn(&mut Testbed) + Send + Sync));
+struct ProgramSetupFn(&'static (dyn Fn(&mut Testbed) + Send + Sync));
 
-// Each run calls the setup again, so a panic does not affect the next run.
-impl UnwindSafe for Setup {}
-impl RefUnwindSafe for Setup {}
+// Each run calls the setup function on a fresh `Testbed`, so a panic in one run leaves no broken state for the next.
+impl UnwindSafe for ProgramSetupFn {}
+impl RefUnwindSafe for ProgramSetupFn {}
 
-impl fmt::Debug for Setup {
+impl fmt::Debug for ProgramSetupFn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Setup")
     }
@@ -138,17 +138,17 @@ pub fn program(
     about: &'static str,
     setup: impl Fn(&mut Testbed) + Send + Sync + 'static,
 ) -> Protocol {
-    // Registry entries live as long as the process.
-    entry(Named { name, about }, Launcher::Program(Setup(Box::leak(Box::new(setup)))))
+    // Leaking the closure is fine: registry entries are never removed.
+    entry(Named { name, about }, RunLauncher::Program(ProgramSetupFn(Box::leak(Box::new(setup)))))
 }
 
 /// Defines any other [`SystemUnderTest`](run::SystemUnderTest) that scenarios can name like a protocol. `run` builds
 /// the system on a [`Harness`](run::Harness) and runs it.
 pub const fn system(named: Named, run: RunFn, check_options: CheckFn) -> Protocol {
-    entry(named, Launcher::System(run, check_options))
+    entry(named, RunLauncher::System(run, check_options))
 }
 
-const fn entry(named: Named, launcher: Launcher) -> Protocol {
+const fn entry(named: Named, launcher: RunLauncher) -> Protocol {
     Protocol {
         named,
         operations: &Op::NAMES,
@@ -192,7 +192,8 @@ pub(crate) fn setup_of(system: &SystemSpec) -> Option<impl Fn(&mut Testbed) + Se
     let version = |name| find(name).and_then(|program| Some((program.named.name, program.setup()?.0)));
     let versions: Vec<_> = system.names().map(version).collect::<Option<_>>()?;
     Some(move |bed: &mut Testbed| match versions[..] {
-        // A single setup may add later versions itself, with `Testbed::servers_of`.
+        // With only one program named, call its setup function directly. That function can still register later
+        // versions of the program with `Testbed::servers_of`.
         [(_, setup)] => setup(bed),
         _ => bed.versions(&Vec::from_iter(versions.iter().map(|&(name, setup)| (name, setup as _)))),
     })
@@ -207,7 +208,7 @@ pub(crate) fn versions(system: &SystemSpec) -> usize {
 pub(crate) fn check_system(system: &SystemSpec, voters: Option<usize>) -> Result<(), String> {
     match (setup_of(system), find(&system.name).map(|protocol| protocol.launcher)) {
         (Some(setup), _) => programs::check_options(&setup, &system.options),
-        (None, Some(Launcher::System(_, check))) if system.later_versions.is_empty() => {
+        (None, Some(RunLauncher::System(_, check))) if system.later_versions.is_empty() => {
             check(&system.options, voters)
         }
         _ => Err(format!("`{system}` is not a known protocol")),
@@ -246,7 +247,7 @@ pub fn run_spec_within(
 ) -> Result<RunResult, Unfinished> {
     match (setup_of(&spec.system), find(&spec.system.name)) {
         (Some(setup), Some(program)) => programs::run(spec, &setup, program.failures, context, exceeded),
-        (_, Some(Protocol { launcher: Launcher::System(run, _), .. })) => run(spec, context, exceeded),
+        (_, Some(Protocol { launcher: RunLauncher::System(run, _), .. })) => run(spec, context, exceeded),
         _ => panic!("the protocol {} is not registered", spec.system),
     }
 }

@@ -6,13 +6,13 @@ use std::time::Duration;
 use sim::config::Machine;
 
 use super::decode::WithSpan;
-use super::diagnostic::Problems;
+use super::diagnostic::ProblemList;
 use super::fault::{self, FaultSpec, SwarmSpec};
 use super::latency::Latency;
-use super::scalar::{DrawField, Factor, Scalar, Size};
+use super::scalar::{ByteSize, Multiplier, RandomizableField, ScalarValue};
 use super::sections::{Cluster, File, Workload};
 use crate::Recorded;
-use crate::limits::{self, Load};
+use crate::limits::{self, RunSizeFactors};
 use crate::plan::Draw;
 use crate::plan::{KINDS, Target};
 use crate::registry;
@@ -22,7 +22,7 @@ use crate::workload::{own_operations, transactions};
 
 /// The bounds of a run, over all seeds.
 #[derive(Clone, Copy)]
-pub(super) struct Bounds {
+pub(super) struct ScenarioBounds {
     /// The fewest nodes that a seed can draw.
     pub(super) nodes: u16,
     /// The latest moment at which faults may still strike.
@@ -36,23 +36,23 @@ pub(super) struct Bounds {
 }
 
 /// Reports invalid combinations, and returns the faults ready for planning.
-pub(super) fn check(file: &File, problems: &mut Problems) -> (Vec<FaultSpec>, Option<SwarmSpec>) {
+pub(super) fn check(file: &File, problems: &mut ProblemList) -> (Vec<FaultSpec>, Option<SwarmSpec>) {
     if file.name.value.trim().is_empty() {
         problems.add::<()>(file.name.span.clone(), "a scenario needs a name");
     }
     at_least(&file.cluster.nodes, 1, "a cluster has at least one node", problems);
     at_least(&file.cluster.clients, 1, "a run needs at least one client", problems);
-    at_least(&file.engine.memtable, Size(1024), "a memtable holds at least 1KiB", problems);
+    at_least(&file.engine.memtable, ByteSize(1024), "a memtable holds at least 1KiB", problems);
     for size in [&file.engine.level, &file.engine.cache].into_iter().flatten() {
         let least = EngineSpec::SMALLEST;
-        at_least(size, Size(least as u64), &format!("this size is at least {least}B"), problems);
+        at_least(size, ByteSize(least as u64), &format!("this size is at least {least}B"), problems);
     }
     if let Some(entries) = &file.engine.flush_every {
         at_least(entries, 1, "a flush follows at least one entry", problems);
     }
     if let Some(journal) = &file.engine.journal {
         let [least, most] =
-            [EngineSpec::JOURNALS.start(), EngineSpec::JOURNALS.end()].map(|it| Size(*it as u64));
+            [EngineSpec::JOURNALS.start(), EngineSpec::JOURNALS.end()].map(|it| ByteSize(*it as u64));
         within(journal, least..=most, "a journal's segment has 1KiB to 64MiB", problems);
     }
     check_machine(file, problems);
@@ -112,14 +112,14 @@ pub(super) fn check(file: &File, problems: &mut Problems) -> (Vec<FaultSpec>, Op
     check_zones(file, nodes, problems);
     let zones = file.net.zones.is_some();
     let programs = registry::is_program(file.cluster.protocol.text);
-    let bounds = Bounds { nodes, quiet: end.max() - tail, end: end.max(), zones, programs };
+    let bounds = ScenarioBounds { nodes, quiet: end.max() - tail, end: end.max(), zones, programs };
     let swarm = file.swarm.as_ref().and_then(|swarm| fault::check_swarm(swarm, bounds, problems));
     (fault::check(&file.faults, bounds, problems), swarm)
 }
 
-fn is_power_of_two(size: &WithSpan<DrawField<Size>>, within: RangeInclusive<usize>) -> bool {
+fn is_power_of_two(size: &WithSpan<RandomizableField<ByteSize>>, within: RangeInclusive<usize>) -> bool {
     let fits =
-        |size: &Size| size.0.is_power_of_two() && size.0.try_into().is_ok_and(|it| within.contains(&it));
+        |size: &ByteSize| size.0.is_power_of_two() && size.0.try_into().is_ok_and(|it| within.contains(&it));
     match &size.value.0 {
         Draw::Fixed(size) => fits(size),
         Draw::OneOf(sizes) => sizes.iter().all(fits),
@@ -128,7 +128,7 @@ fn is_power_of_two(size: &WithSpan<DrawField<Size>>, within: RangeInclusive<usiz
 }
 
 /// Checks the combined limits, with every draw at its maximum.
-fn check_load(file: &File, problems: &mut Problems) {
+fn check_load(file: &File, problems: &mut ProblemList) {
     let (time, events) = (file.budget.time.value.max(), file.budget.events.value.max());
     let left = |workload: &Workload| {
         limits::bytes(workload.rate.max().0, time, events, workload.value_size.value.max().0)
@@ -143,7 +143,7 @@ fn check_load(file: &File, problems: &mut Problems) {
         let kinds = swarm.value.kinds.as_ref().map_or(of_protocols, Vec::len);
         time.as_secs_f64() / swarm.value.every.value.min().as_secs_f64().max(1e-3) * kinds as f64
     });
-    let load = Load {
+    let load = RunSizeFactors {
         nodes: file.cluster.nodes.value.max().into(),
         clients: file.cluster.clients.value.max().into(),
         groups: 1.0 + groups,
@@ -164,12 +164,13 @@ fn check_load(file: &File, problems: &mut Problems) {
                 .map(|workload| &workload.value.value_size.span),
             _ => file.swarm.as_ref().map(|swarm| &swarm.value.every.span),
         };
-        let span = span.expect("an exceeded limit refers to a section that the scenario has").clone();
+        let span =
+            span.expect("a limit can be exceeded only by a section that is present in the scenario").clone();
         problems.add_with_help::<()>(span, message, "lower one of these numbers");
     }
 }
 
-fn check_zones(file: &File, nodes: u16, problems: &mut Problems) {
+fn check_zones(file: &File, nodes: u16, problems: &mut ProblemList) {
     let mut named = Vec::new();
     for target in file.net.zones.iter().flat_map(|zones| &zones.value).flat_map(|zone| &zone.value) {
         match target.value {
@@ -190,24 +191,29 @@ fn check_zones(file: &File, nodes: u16, problems: &mut Problems) {
     }
 }
 
-fn at_least<T: Scalar>(field: &WithSpan<DrawField<T>>, least: T, message: &str, problems: &mut Problems) {
+fn at_least<T: ScalarValue>(
+    field: &WithSpan<RandomizableField<T>>,
+    least: T,
+    message: &str,
+    problems: &mut ProblemList,
+) {
     if field.value.min() < least {
         problems.add::<()>(field.span.clone(), message);
     }
 }
 
-fn within<T: Scalar>(
-    given: &WithSpan<DrawField<T>>,
+fn within<T: ScalarValue>(
+    given: &WithSpan<RandomizableField<T>>,
     allowed: RangeInclusive<T>,
     message: &str,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) {
     if !allowed.contains(&given.value.min()) || !allowed.contains(&given.value.max()) {
         problems.add::<()>(given.span.clone(), message);
     }
 }
 
-fn check_machine(file: &File, problems: &mut Problems) {
+fn check_machine(file: &File, problems: &mut ProblemList) {
     let Some(WithSpan { value: given, span }) = &file.machine else { return };
     if registry::is_program(file.cluster.protocol.text) {
         let help = "remove [machine]; [cpu] gives a program's messages a cost";
@@ -221,14 +227,14 @@ fn check_machine(file: &File, problems: &mut Problems) {
     }
     within(
         &given.slowdown,
-        Factor(1.0)..=Factor(Machine::SLOWDOWN_MAX),
+        Multiplier(1.0)..=Multiplier(Machine::SLOWDOWN_MAX),
         "a slowdown is from 1 to 100",
         problems,
     );
     given.wake_up.iter().for_each(|latency| check_latency(latency, problems));
 }
 
-fn check_latency(latency: &WithSpan<Latency>, problems: &mut Problems) {
+fn check_latency(latency: &WithSpan<Latency>, problems: &mut ProblemList) {
     let message = match &latency.value {
         Latency::Uniform(uniform) if uniform.min.max() > uniform.max.min() => "`min` is above `max`",
         Latency::LogNormal(log_normal) if log_normal.median.max() > log_normal.p99.min() => {
@@ -243,20 +249,22 @@ fn check_latency(latency: &WithSpan<Latency>, problems: &mut Problems) {
 }
 
 /// Checks that at least one voter keeps the state.
-fn check_roles(cluster: &Cluster, problems: &mut Problems) {
+fn check_roles(cluster: &Cluster, problems: &mut ProblemList) {
     let nodes = cluster.nodes.value.min();
     let aside = [&cluster.spares, &cluster.learners, &cluster.witnesses];
     let most: u32 = aside.iter().map(|part| u32::from(part.value.max())).sum();
     if most >= u32::from(nodes) && most > 0 {
-        let part =
-            aside.into_iter().find(|part| part.value.max() > 0).expect("a positive sum has a positive term");
+        let part = aside
+            .into_iter()
+            .find(|part| part.value.max() > 0)
+            .expect("spares + learners + witnesses is above 0, so one of these counts is above 0");
         let message = format!("of {nodes} nodes, none is a voter that keeps the state");
         problems.add_with_help::<()>(part.span.clone(), message, "raise `nodes`, or lower this number");
     }
 }
 
 /// Checks that transactional workloads and the sharded store are used only together.
-fn check_transactions(file: &File, problems: &mut Problems) {
+fn check_transactions(file: &File, problems: &mut ProblemList) {
     let transactional = |kind: &str| transactions::kind(kind).is_some();
     let workloads = file.workloads.iter().map(|workload| (&workload.span, workload.value.kind.value.text));
     let protocol = file.cluster.protocol.text;
@@ -285,7 +293,7 @@ fn check_transactions(file: &File, problems: &mut Problems) {
         let message = "`split-above` has no effect without rebalancing";
         problems.add_with_help::<()>(above.span.clone(), message, "give `balance-every`, too");
     }
-    // Programs support only transactions over lists.
+    // For a user's program, the only supported transactional workloads are those that record list-append histories.
     let fits = |recorded| of_program.is_none() || recorded == Some(Recorded::Lists);
     let kinds = transactions::KINDS.into_iter().filter(|(_, recorded)| fits(*recorded));
     let kinds: Vec<&str> = kinds.map(|(kind, _)| kind).collect();
@@ -317,7 +325,7 @@ fn check_transactions(file: &File, problems: &mut Problems) {
     }
 }
 
-fn check_workload(workload: &Workload, protocol: &str, problems: &mut Problems) {
+fn check_workload(workload: &Workload, protocol: &str, problems: &mut ProblemList) {
     at_least(&workload.keys, 1, "a workload needs at least one key", problems);
     at_least(&workload.retry_after, Duration::from_millis(1), "a client waits at least 1ms", problems);
     at_least(&workload.timeout, Duration::from_nanos(1), "a timeout is more than 0", problems);

@@ -5,16 +5,16 @@ use std::borrow::Cow;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use toml::de::DeValue;
 
-use super::decode::{Decode, Fields, Node, mismatch};
-use super::diagnostic::{Problems, suggest};
-use super::names::{Name, Situations};
-use super::scalar::Share;
+use super::decode::{Decode, TableFields, TomlValue, mismatch};
+use super::diagnostic::{ProblemList, suggest};
+use super::names::{Situations, ValidatedName};
+use super::scalar::Proportion;
 use crate::measure::{self, Claim};
 use crate::plan::{Event, NoPredicate, Predicate};
 use crate::report::lasting;
 
 impl Decode for Predicate {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let DeValue::String(text) = node.get_ref() else {
             return mismatch(node, "a condition such as \"leader-elected\"", problems);
         };
@@ -33,9 +33,9 @@ impl Decode for Predicate {
 }
 
 /// How a [`Predicate`] is written.
-pub(crate) struct Condition;
+pub(crate) struct ConditionSchema;
 
-impl JsonSchema for Condition {
+impl JsonSchema for ConditionSchema {
     fn schema_name() -> Cow<'static, str> {
         "Condition".into()
     }
@@ -50,7 +50,7 @@ impl JsonSchema for Condition {
 }
 
 impl Decode for Claim {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let DeValue::String(text) = node.get_ref() else {
             return mismatch(node, "a claim such as \"answered == 0\"", problems);
         };
@@ -66,9 +66,9 @@ impl Decode for Claim {
 }
 
 /// How a [`Claim`] is written.
-pub(crate) struct ClaimText;
+pub(crate) struct ClaimSchema;
 
-impl JsonSchema for ClaimText {
+impl JsonSchema for ClaimSchema {
     fn schema_name() -> Cow<'static, str> {
         "Claim".into()
     }
@@ -84,43 +84,43 @@ impl JsonSchema for ClaimText {
 
 /// A situation that a sweep must reach in at least one seed, or in a share of the seeds.
 #[derive(Clone, Debug)]
-pub(crate) struct Sometimes {
+pub(crate) struct CoverageGoal {
     pub(crate) situation: &'static str,
-    pub(crate) share: Share,
+    pub(crate) share: Proportion,
 }
 
 /// The name of a situation. Programs define their own in code.
-struct Situation(&'static str);
+struct SituationName(&'static str);
 
-impl Decode for Situation {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+impl Decode for SituationName {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         match node.get_ref() {
             DeValue::String(text) if problems.programs => Some(Self(lasting(text))),
-            _ => Name::<Situations>::decode(node, problems).map(|name| Self(name.text)),
+            _ => ValidatedName::<Situations>::decode(node, problems).map(|name| Self(name.text)),
         }
     }
 }
 
-impl Decode for Sometimes {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+impl Decode for CoverageGoal {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         if !node.get_ref().is_table() {
-            let Situation(situation) = Situation::decode(node, problems)?;
-            return Some(Self { situation, share: Share(0.0) });
+            let SituationName(situation) = SituationName::decode(node, problems)?;
+            return Some(Self { situation, share: Proportion(0.0) });
         }
-        let fields = Fields::of(node, &["situation", "share"], problems)?;
-        let situation: Option<Situation> = fields.read("situation", None, problems);
+        let fields = TableFields::of(node, &["situation", "share"], problems)?;
+        let situation: Option<SituationName> = fields.read("situation", None, problems);
         let share = fields.read("share", Some("0"), problems);
         Some(Self { situation: situation?.0, share: share? })
     }
 }
 
-impl JsonSchema for Sometimes {
+impl JsonSchema for CoverageGoal {
     fn schema_name() -> Cow<'static, str> {
         "Sometimes".into()
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let known = generator.subschema_for::<Name<Situations>>();
+        let known = generator.subschema_for::<ValidatedName<Situations>>();
         let name = json_schema!({"anyOf": [known, {"type": "string", "description": "A situation defined by a program."}]});
         json_schema!({
             "anyOf": [

@@ -9,16 +9,16 @@ use std::borrow::Cow;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::diagnostic::{Problems, Span, suggest};
+use super::diagnostic::{ProblemList, Span, suggest};
 use super::set;
 
 /// A TOML value with its span.
-pub(super) type Node<'i> = Spanned<DeValue<'i>>;
+pub(super) type TomlValue<'i> = Spanned<DeValue<'i>>;
 
 /// A type that can be read from a TOML value.
 pub(super) trait Decode: Sized {
     /// Reads the value, or reports a problem and returns `None`.
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self>;
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self>;
 
     /// The value of a missing key, if the key is optional.
     fn absent() -> Option<Self> {
@@ -36,13 +36,13 @@ pub(crate) struct WithSpan<T> {
 }
 
 impl<T: Decode> Decode for WithSpan<T> {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         Some(Self { value: T::decode(node, problems)?, span: node.span() })
     }
 }
 
 impl<T: Decode> Decode for Option<T> {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         T::decode(node, problems).map(Some)
     }
 
@@ -52,7 +52,7 @@ impl<T: Decode> Decode for Option<T> {
 }
 
 impl<T: Decode> Decode for Vec<T> {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let Some(items) = node.get_ref().as_array() else {
             if node.get_ref().is_table() {
                 let help = "several tables of one name are written with two brackets, as in [[fault]]";
@@ -66,7 +66,7 @@ impl<T: Decode> Decode for Vec<T> {
 }
 
 impl Decode for String {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         match node.get_ref() {
             DeValue::String(text) => Some(text.clone().into_owned()),
             _ => mismatch(node, "a string", problems),
@@ -75,11 +75,11 @@ impl Decode for String {
 }
 
 /// Reports a type mismatch.
-pub(super) fn mismatch<T>(node: &Node<'_>, expected: &str, problems: &mut Problems) -> Option<T> {
+pub(super) fn mismatch<T>(node: &TomlValue<'_>, expected: &str, problems: &mut ProblemList) -> Option<T> {
     problems.add(node.span(), mismatched(node, expected))
 }
 
-fn mismatched(node: &Node<'_>, expected: &str) -> String {
+fn mismatched(node: &TomlValue<'_>, expected: &str) -> String {
     let found = match node.get_ref().type_str() {
         "integer" => "an integer",
         "array" => "a list",
@@ -93,14 +93,18 @@ fn mismatched(node: &Node<'_>, expected: &str) -> String {
 }
 
 /// The fields of a table whose keys are known.
-pub(super) struct Fields<'a, 'i> {
+pub(super) struct TableFields<'a, 'i> {
     table: &'a DeTable<'i>,
     span: Span,
 }
 
-impl<'a, 'i> Fields<'a, 'i> {
+impl<'a, 'i> TableFields<'a, 'i> {
     /// The table at `node`. Reports keys that are not `known`.
-    pub(super) fn of(node: &'a Node<'i>, known: &[&'static str], problems: &mut Problems) -> Option<Self> {
+    pub(super) fn of(
+        node: &'a TomlValue<'i>,
+        known: &[&'static str],
+        problems: &mut ProblemList,
+    ) -> Option<Self> {
         let Some(table) = node.get_ref().as_table() else {
             return mismatch(node, "a table", problems);
         };
@@ -113,7 +117,7 @@ impl<'a, 'i> Fields<'a, 'i> {
     }
 
     /// The node for `key`.
-    pub(super) fn get(&self, key: &str) -> Option<&'a Node<'i>> {
+    pub(super) fn get(&self, key: &str) -> Option<&'a TomlValue<'i>> {
         self.table.iter().find(|(name, _)| name.get_ref() == key).map(|(_, node)| node)
     }
 
@@ -122,7 +126,7 @@ impl<'a, 'i> Fields<'a, 'i> {
         &self,
         key: &str,
         default: Option<&'static str>,
-        problems: &mut Problems,
+        problems: &mut ProblemList,
     ) -> Option<T> {
         match self.given(key, default) {
             Some(node) => T::decode(&node, problems),
@@ -131,7 +135,7 @@ impl<'a, 'i> Fields<'a, 'i> {
     }
 
     /// The node for `key`, or `default` with the table's span.
-    fn given(&self, key: &str, default: Option<&'static str>) -> Option<Cow<'a, Node<'i>>> {
+    fn given(&self, key: &str, default: Option<&'static str>) -> Option<Cow<'a, TomlValue<'i>>> {
         let default = || default.map(|text| set::respan(set::default(text), &|_| self.span.clone()));
         self.get(key).map(Cow::Borrowed).or_else(|| default().map(Cow::Owned))
     }
@@ -159,11 +163,11 @@ macro_rules! section {
 
         impl crate::scenario::decode::Decode for $name {
             fn decode(
-                node: &crate::scenario::decode::Node<'_>,
-                problems: &mut crate::scenario::diagnostic::Problems,
+                node: &crate::scenario::decode::TomlValue<'_>,
+                problems: &mut crate::scenario::diagnostic::ProblemList,
             ) -> Option<Self> {
                 let known = [$($key),*].into_iter()$(.chain(<$more_type>::keys()))?.collect::<Vec<_>>();
-                let fields = crate::scenario::decode::Fields::of(node, &known, problems)?;
+                let fields = crate::scenario::decode::TableFields::of(node, &known, problems)?;
                 $(let $field = fields.read($key, None$(.or(Some($default)))?, problems);)*
                 $(let $more = <$more_type>::read(&fields, problems);)?
                 Some(Self { $($field: $field?,)* $($more: $more?)? })

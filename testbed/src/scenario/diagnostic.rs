@@ -105,11 +105,11 @@ pub(super) type Span = Range<usize>;
 
 /// The texts of a scenario, end to end.
 #[derive(Debug)]
-pub(super) struct Sources {
+pub(super) struct SourceTexts {
     texts: Vec<(String, Arc<str>)>,
 }
 
-impl Sources {
+impl SourceTexts {
     pub(super) fn new(file: &str, text: &str) -> Self {
         Self { texts: vec![(file.to_owned(), text.into())] }
     }
@@ -124,7 +124,8 @@ impl Sources {
     fn locate(&self, span: &Span) -> (&str, &Arc<str>, Span) {
         let mut base = 0;
         for (name, text) in &self.texts {
-            // Each text has one extra position, so that a span can point at its end.
+            // Spans index into all source texts laid end to end, with a gap of one byte after each. The gap lets a span
+            // point just past the end of a text.
             if span.start <= base + text.len() {
                 return (name, text, span.start - base..span.end.max(span.start) - base);
             }
@@ -136,13 +137,13 @@ impl Sources {
 
 /// Collects errors, so that one pass reports several.
 #[derive(Default)]
-pub(super) struct Problems {
+pub(super) struct ProblemList {
     found: Vec<(Span, String, Option<String>)>,
     /// Whether nodes run programs, which define their own situation names.
     pub(super) programs: bool,
 }
 
-impl Problems {
+impl ProblemList {
     /// Records an error. Returns `None` for decoders to propagate.
     pub(super) fn add<T>(&mut self, span: Span, message: impl Into<String>) -> Option<T> {
         self.found.push((span, message.into(), None));
@@ -168,11 +169,12 @@ impl Problems {
     ///
     /// # Panics
     /// If nothing is wrong.
-    pub(super) fn into_error(mut self, sources: &Sources) -> ScenarioError {
+    pub(super) fn into_error(mut self, sources: &SourceTexts) -> ScenarioError {
         assert!(!self.found.is_empty(), "into_error called without any recorded problem");
         self.found.sort_by_key(|(span, ..)| span.start);
         self.found.dedup();
-        // An error whose span encloses another error is probably caused by it.
+        // If one error's span contains another's, the outer error is probably a consequence of the inner one. Report
+        // only the inner error.
         let inner: Vec<Span> = self.found.iter().map(|(span, ..)| span.clone()).collect();
         let encloses = |outer: &Span, span: &Span| {
             outer != span && outer.start <= span.start && span.end <= outer.end && !span.is_empty()

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use contract::NodeId;
 
-use super::check::Bounds;
+use super::check::ScenarioBounds;
 use super::decode::WithSpan;
-use super::diagnostic::{Problems, Span};
-use super::names::{Faults, Name};
+use super::diagnostic::{ProblemList, Span};
+use super::names::{Faults, ValidatedName};
 use super::numbered;
-use super::scalar::{DrawField, Share};
+use super::scalar::{Proportion, RandomizableField};
 use super::sections::{Fault, Swarm};
-use super::target::Groups;
+use super::target::PartitionGroups;
 use crate::plan::{
     Action, Draw, KINDS, Kind, KindInfo, Length, Measures, Predicate, Scope, Settings, Target, Targets,
 };
@@ -25,7 +25,7 @@ const OCCURRENCES_MAX: u128 = 100_000;
 #[derive(Clone, Debug)]
 pub(crate) struct FaultSpec {
     pub(crate) name: String,
-    pub(crate) schedule: Schedule,
+    pub(crate) schedule: FaultTiming,
     /// The action, with its draws not yet made.
     pub(crate) action: Action,
     /// The span of its `kind`.
@@ -34,7 +34,7 @@ pub(crate) struct FaultSpec {
 
 /// When a fault strikes.
 #[derive(Clone, Debug)]
-pub(crate) enum Schedule {
+pub(crate) enum FaultTiming {
     At(Draw<Duration>),
     /// One interval after `from`, and then after each further interval.
     Every {
@@ -43,7 +43,7 @@ pub(crate) enum Schedule {
     },
     When {
         condition: Predicate,
-        probability: Draw<Share>,
+        probability: Draw<Proportion>,
         at_most: Draw<u32>,
     },
 }
@@ -52,15 +52,19 @@ pub(crate) enum Schedule {
 #[derive(Clone, Debug)]
 pub(crate) struct SwarmSpec {
     pub(crate) kinds: Vec<Kind>,
-    pub(crate) on: Draw<Share>,
+    pub(crate) on: Draw<Proportion>,
     pub(crate) every: Draw<Duration>,
     pub(crate) lasts: Draw<Duration>,
     pub(crate) at_once: Draw<u32>,
-    pub(crate) extreme: Draw<Share>,
+    pub(crate) extreme: Draw<Proportion>,
 }
 
 /// Returns the valid faults, and reports errors for the others.
-pub(super) fn check(faults: &[WithSpan<Fault>], bounds: Bounds, problems: &mut Problems) -> Vec<FaultSpec> {
+pub(super) fn check(
+    faults: &[WithSpan<Fault>],
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
+) -> Vec<FaultSpec> {
     let names = numbered(faults.iter().map(|WithSpan { value: fault, .. }| {
         (fault.name.as_ref().map(|name| name.value.as_str()), fault.kind.value.text)
     }));
@@ -87,7 +91,7 @@ pub(super) fn check(faults: &[WithSpan<Fault>], bounds: Bounds, problems: &mut P
     specs
 }
 
-fn check_name(name: &str, span: &Span, problems: &mut Problems) {
+fn check_name(name: &str, span: &Span, problems: &mut ProblemList) {
     let allowed = |c: char| c.is_alphanumeric() || c == '-' || c == '_';
     if name.is_empty() || !name.chars().all(allowed) {
         problems.add_with_help::<()>(
@@ -117,7 +121,7 @@ pub fn keys(info: &KindInfo) -> Vec<&'static str> {
 }
 
 /// Reports keys that do not apply to the fault's kind or schedule.
-fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut Problems) {
+fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut ProblemList) {
     fn place<T>(field: &Option<WithSpan<T>>) -> Option<Span> {
         field.as_ref().map(|at| at.span.clone())
     }
@@ -150,7 +154,7 @@ fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut Proble
 }
 
 /// Reports a program-only fault in a cluster that runs a protocol.
-fn check_program(name: &WithSpan<Name<Faults>>, bounds: Bounds, problems: &mut Problems) {
+fn check_program(name: &WithSpan<ValidatedName<Faults>>, bounds: ScenarioBounds, problems: &mut ProblemList) {
     if kind(&name.value).is_of_programs() && !bounds.programs {
         let message = format!("`{}` is for programs, and this cluster runs a protocol", name.value.text);
         problems.add_with_help::<()>(name.span.clone(), message, "name a program by `cluster.program`");
@@ -158,7 +162,7 @@ fn check_program(name: &WithSpan<Name<Faults>>, bounds: Bounds, problems: &mut P
 }
 
 /// Validates a `chance` fault. Its point fires inside the program, which must test states and roles itself.
-fn check_point(fault: &Fault, span: &Span, problems: &mut Problems) {
+fn check_point(fault: &Fault, span: &Span, problems: &mut ProblemList) {
     if fault.name.is_none() {
         let help = "for seedbed::chance(\"short-batch\") that is name = \"short-batch\"";
         problems.add_with_help::<()>(span.clone(), "a chance needs the name of its point", help);
@@ -174,12 +178,17 @@ fn check_point(fault: &Fault, span: &Span, problems: &mut Problems) {
     }
 }
 
-fn schedule(fault: &Fault, span: &Span, bounds: Bounds, problems: &mut Problems) -> Option<Schedule> {
+fn schedule(
+    fault: &Fault,
+    span: &Span,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
+) -> Option<FaultTiming> {
     match (&fault.at, &fault.every, &fault.when) {
         (Some(at), None, None) => {
             in_time(at.value.min(), &at.span, bounds, problems)?;
             check_end(fault, at, bounds, problems)?;
-            Some(Schedule::At(at.value.0.clone()))
+            Some(FaultTiming::At(at.value.0.clone()))
         }
         (None, Some(every), None) => {
             let from = fault.from.as_ref().map_or(Draw::Fixed(Duration::ZERO), |from| from.value.0.clone());
@@ -192,18 +201,18 @@ fn schedule(fault: &Fault, span: &Span, bounds: Bounds, problems: &mut Problems)
                 let message = format!("it would strike up to {occurrences} times in one run");
                 return problems.add_with_help(every.span.clone(), message, "use a longer interval");
             }
-            Some(Schedule::Every { interval: every.value.0.clone(), from })
+            Some(FaultTiming::Every { interval: every.value.0.clone(), from })
         }
         (None, None, Some(when)) => {
             if let Some(node) = when.value.nodes().into_iter().find(|node| node.0 > bounds.nodes) {
                 return no_such_node(node, &when.span, bounds, problems);
             }
-            Some(Schedule::When {
+            Some(FaultTiming::When {
                 condition: when.value.clone(),
                 probability: fault
                     .probability
                     .as_ref()
-                    .map_or(Draw::Fixed(Share(1.0)), |at| at.value.0.clone()),
+                    .map_or(Draw::Fixed(Proportion(1.0)), |at| at.value.0.clone()),
                 at_most: fault.at_most.as_ref().map_or(Draw::Fixed(20), |at| at.value.0.clone()),
             })
         }
@@ -218,11 +227,10 @@ fn schedule(fault: &Fault, span: &Span, bounds: Bounds, problems: &mut Problems)
                 every.as_ref().map(|at| &at.span),
                 when.as_ref().map(|at| &at.span),
             ];
-            let last = spans
-                .into_iter()
-                .flatten()
-                .max_by_key(|span| span.start)
-                .expect("this arm has at least two of `at`, `every` and `when`");
+            let last =
+                spans.into_iter().flatten().max_by_key(|span| span.start).expect(
+                    "a fault with conflicting triggers sets at least two of `at`, `every` and `when`",
+                );
             problems.add_with_help(
                 last.clone(),
                 "the fault says more than once when it strikes",
@@ -233,7 +241,7 @@ fn schedule(fault: &Fault, span: &Span, bounds: Bounds, problems: &mut Problems)
 }
 
 /// Reports a fault that would first strike too late.
-fn in_time(first: Duration, span: &Span, bounds: Bounds, problems: &mut Problems) -> Option<()> {
+fn in_time(first: Duration, span: &Span, bounds: ScenarioBounds, problems: &mut ProblemList) -> Option<()> {
     if first < bounds.quiet {
         return Some(());
     }
@@ -245,9 +253,9 @@ fn in_time(first: Duration, span: &Span, bounds: Bounds, problems: &mut Problems
 /// Reports a fault that would always outlast the run, which indicates a mistake.
 fn check_end(
     fault: &Fault,
-    at: &WithSpan<DrawField<Duration>>,
-    bounds: Bounds,
-    problems: &mut Problems,
+    at: &WithSpan<RandomizableField<Duration>>,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
 ) -> Option<()> {
     let Some(lasts) = &fault.lasts else { return Some(()) };
     let end = at.value.min() + lasts.value.min();
@@ -259,7 +267,7 @@ fn check_end(
     problems.add_with_help(lasts.span.clone(), message, "shorten `for`, or lengthen `budget.time`")
 }
 
-fn kind(name: &Name<Faults>) -> Kind {
+fn kind(name: &ValidatedName<Faults>) -> Kind {
     KINDS
         .iter()
         .find(|info| info.name == name.text)
@@ -271,8 +279,8 @@ fn action(
     fault: &Fault,
     info: &KindInfo,
     span: &Span,
-    bounds: Bounds,
-    problems: &mut Problems,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
 ) -> Option<Action> {
     let aim = targets(fault, info, bounds, problems);
     let lasts = match info.length {
@@ -315,7 +323,12 @@ fn action(
 }
 
 /// The targets of a fault.
-fn targets(fault: &Fault, info: &KindInfo, bounds: Bounds, problems: &mut Problems) -> Option<Targets> {
+fn targets(
+    fault: &Fault,
+    info: &KindInfo,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
+) -> Option<Targets> {
     let state_aware = fault.when.is_some();
     let targets = match &fault.target {
         None => None,
@@ -335,23 +348,29 @@ fn targets(fault: &Fault, info: &KindInfo, bounds: Bounds, problems: &mut Proble
             *one
         }
         (_, target) => {
-            let span = target.as_ref().expect("the first arm handles a missing `target`").span.clone();
+            let span = target
+                .as_ref()
+                .expect("`target` is set here, because an earlier match arm handles `None`")
+                .span
+                .clone();
             return problems.add(span, "a partition's `target` must be one node");
         }
     };
     let has_middle = matches!(
         fault.groups.as_ref().map(|groups| &groups.value),
-        Some(Groups::IsolateOne | Groups::Shape(_))
+        Some(PartitionGroups::IsolateOne | PartitionGroups::Shape(_))
     );
     if let (Some(target), false) = (&fault.target, has_middle) {
         let message = "`target` is the centre of a shape, but this partition has no shape";
         problems.add_with_help::<()>(target.span.clone(), message, "for example groups = \"isolate-one\"");
     }
     match fault.groups.as_ref().map(|groups| (&groups.value, &groups.span)) {
-        None | Some((Groups::RandomHalves, _)) => Some(Targets::Groups(Vec::new())),
-        Some((Groups::IsolateOne, _)) => Some(Targets::Groups(vec![vec![middle], vec![Target::Rest]])),
-        Some((Groups::Shape(shape), _)) => Some(Targets::Shape(*shape, vec![middle, Target::Rest])),
-        Some((Groups::Listed(listed), span)) => groups(listed, span, state_aware, bounds, problems),
+        None | Some((PartitionGroups::RandomHalves, _)) => Some(Targets::Groups(Vec::new())),
+        Some((PartitionGroups::IsolateOne, _)) => {
+            Some(Targets::Groups(vec![vec![middle], vec![Target::Rest]]))
+        }
+        Some((PartitionGroups::Shape(shape), _)) => Some(Targets::Shape(*shape, vec![middle, Target::Rest])),
+        Some((PartitionGroups::Listed(listed), span)) => groups(listed, span, state_aware, bounds, problems),
     }
 }
 
@@ -359,8 +378,8 @@ fn check_targets(
     targets: &[WithSpan<Target>],
     span: &Span,
     state_aware: bool,
-    bounds: Bounds,
-    problems: &mut Problems,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
 ) -> Option<Vec<Target>> {
     if targets.is_empty() {
         return problems.add(span.clone(), "the list of targets is empty");
@@ -373,7 +392,12 @@ fn check_targets(
 }
 
 /// Reports targets that need more nodes than the cluster has.
-fn check_number(targets: &[Target], span: &Span, bounds: Bounds, problems: &mut Problems) -> Option<()> {
+fn check_number(
+    targets: &[Target],
+    span: &Span,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
+) -> Option<()> {
     let needed: u32 = targets.iter().map(|target| u32::from(target.least(bounds.nodes))).sum();
     if needed <= u32::from(bounds.nodes) {
         return Some(());
@@ -381,7 +405,12 @@ fn check_number(targets: &[Target], span: &Span, bounds: Bounds, problems: &mut 
     problems.add(span.clone(), format!("this needs {needed} nodes, and there are {}", bounds.nodes))
 }
 
-fn no_such_node<T>(node: NodeId, span: &Span, bounds: Bounds, problems: &mut Problems) -> Option<T> {
+fn no_such_node<T>(
+    node: NodeId,
+    span: &Span,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
+) -> Option<T> {
     let nodes = bounds.nodes;
     let help =
         if nodes == 1 { "the only node is n1".to_owned() } else { format!("the nodes are n1 to n{nodes}") };
@@ -391,8 +420,8 @@ fn no_such_node<T>(node: NodeId, span: &Span, bounds: Bounds, problems: &mut Pro
 fn check_target(
     target: &WithSpan<Target>,
     state_aware: bool,
-    bounds: Bounds,
-    problems: &mut Problems,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
 ) -> Option<Target> {
     match target.value {
         Target::Node(node) if node.0 > bounds.nodes => no_such_node(node, &target.span, bounds, problems),
@@ -414,8 +443,8 @@ fn groups(
     listed: &[WithSpan<Vec<WithSpan<Target>>>],
     span: &Span,
     state_aware: bool,
-    bounds: Bounds,
-    problems: &mut Problems,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
 ) -> Option<Targets> {
     if listed.len() < 2 {
         let help = "add [\"*\"] for all other nodes";
@@ -447,8 +476,8 @@ fn groups(
 /// Validates the swarm.
 pub(super) fn check_swarm(
     swarm: &WithSpan<Swarm>,
-    bounds: Bounds,
-    problems: &mut Problems,
+    bounds: ScenarioBounds,
+    problems: &mut ProblemList,
 ) -> Option<SwarmSpec> {
     let WithSpan { value: swarm, .. } = swarm;
     swarm.kinds.iter().flatten().for_each(|name| check_program(name, bounds, problems));

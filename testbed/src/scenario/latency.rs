@@ -6,9 +6,9 @@ use std::time::Duration;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use sim::config::Quantiles;
 
-use super::decode::{Decode, Fields, Node, mismatch};
-use super::diagnostic::Problems;
-use super::scalar::{DrawField, Share, looks_drawn};
+use super::decode::{Decode, TableFields, TomlValue, mismatch};
+use super::diagnostic::ProblemList;
+use super::scalar::{Proportion, RandomizableField, looks_drawn};
 use super::sections::{LogNormalLatency, UniformLatency};
 
 const LATENCIES: [&str; 5] = ["constant", "uniform", "log-normal", "exponential", "table"];
@@ -16,25 +16,25 @@ const LATENCIES: [&str; 5] = ["constant", "uniform", "log-normal", "exponential"
 /// A distribution of delays.
 #[derive(Clone, Debug)]
 pub(crate) enum Latency {
-    Constant(DrawField<Duration>),
+    Constant(RandomizableField<Duration>),
     Uniform(UniformLatency),
     LogNormal(LogNormalLatency),
-    Exponential(DrawField<Duration>),
+    Exponential(RandomizableField<Duration>),
     Table(Quantiles),
 }
 
 impl Decode for Latency {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         if !node.get_ref().is_table() || looks_drawn(node) {
-            return DrawField::decode(node, problems).map(Self::Constant);
+            return RandomizableField::decode(node, problems).map(Self::Constant);
         }
-        let fields = Fields::of(node, &LATENCIES, problems)?;
+        let fields = TableFields::of(node, &LATENCIES, problems)?;
         let given: Vec<_> = LATENCIES.iter().filter_map(|name| Some((*name, fields.get(name)?))).collect();
         match given[..] {
-            [("constant", node)] => DrawField::decode(node, problems).map(Self::Constant),
+            [("constant", node)] => RandomizableField::decode(node, problems).map(Self::Constant),
             [("uniform", node)] => UniformLatency::decode(node, problems).map(Self::Uniform),
             [("log-normal", node)] => LogNormalLatency::decode(node, problems).map(Self::LogNormal),
-            [("exponential", node)] => DrawField::decode(node, problems).map(Self::Exponential),
+            [("exponential", node)] => RandomizableField::decode(node, problems).map(Self::Exponential),
             [("table", node)] => quantiles(node, problems).map(Self::Table),
             _ => problems.add_with_help(
                 node.span(),
@@ -46,18 +46,18 @@ impl Decode for Latency {
 }
 
 /// The points of a measured distribution: quantile and delay, the first at 0, the last at 1.
-fn quantiles(node: &Node<'_>, problems: &mut Problems) -> Option<Quantiles> {
+fn quantiles(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Quantiles> {
     let Some(points) = node.get_ref().as_array() else {
         return mismatch(node, "a list of points such as [0.5, \"2ms\"]", problems);
     };
     let mut table = Vec::new();
     for point in points.iter() {
-        let pair: Vec<&Node<'_>> =
+        let pair: Vec<&TomlValue<'_>> =
             point.get_ref().as_array().into_iter().flat_map(|pair| pair.iter()).collect();
         let [quantile, delay] = pair[..] else {
             return problems.add(point.span(), "a point is a quantile and a delay, such as [0.5, \"2ms\"]");
         };
-        let quantile: Share = Share::decode(quantile, problems)?;
+        let quantile: Proportion = Proportion::decode(quantile, problems)?;
         table.push((quantile.0, Duration::decode(delay, problems)?));
     }
     Quantiles::new(&table).map_err(|error| problems.add::<()>(node.span(), error.to_string())).ok()
@@ -69,7 +69,7 @@ impl JsonSchema for Latency {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let constant = generator.subschema_for::<DrawField<Duration>>();
+        let constant = generator.subschema_for::<RandomizableField<Duration>>();
         let uniform = generator.subschema_for::<UniformLatency>();
         let log_normal = generator.subschema_for::<LogNormalLatency>();
         let table = json_schema!({

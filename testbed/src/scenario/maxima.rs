@@ -2,20 +2,20 @@
 
 use toml::de::{DeTable, DeValue};
 
-use super::decode::Node;
-use super::diagnostic::Problems;
+use super::decode::TomlValue;
+use super::diagnostic::ProblemList;
 use super::set;
-use crate::limits::{Amount, exceeded};
+use crate::limits::{Quantity, exceeded};
 
 /// Keys to skip: names, descriptions and row definitions.
 const TEXTS: [&str; 3] = ["name", "about", "row"];
 
 /// Reports numbers above their limits, and clamps them to avoid follow-up errors.
-pub(super) fn check(root: &mut DeTable<'_>, problems: &mut Problems) {
+pub(super) fn check(root: &mut DeTable<'_>, problems: &mut ProblemList) {
     fields("", root, problems);
 }
 
-fn fields(path: &str, table: &mut DeTable<'_>, problems: &mut Problems) {
+fn fields(path: &str, table: &mut DeTable<'_>, problems: &mut ProblemList) {
     for (key, node) in table.iter_mut().filter(|(key, _)| !TEXTS.contains(&&**key.get_ref())) {
         let name = key.get_ref();
         let path = if path.is_empty() { name.to_string() } else { format!("{path}.{name}") };
@@ -23,21 +23,22 @@ fn fields(path: &str, table: &mut DeTable<'_>, problems: &mut Problems) {
     }
 }
 
-fn check_value(path: &str, node: &mut Node<'_>, problems: &mut Problems) {
+fn check_value(path: &str, node: &mut TomlValue<'_>, problems: &mut ProblemList) {
     let span = node.span();
     let amount = match node.get_mut() {
         DeValue::Table(table) => return fields(path, table, problems),
         DeValue::Array(items) => return items.iter_mut().for_each(|item| check_value(path, item, problems)),
-        // A protocol option may use a huge integer to mean "unlimited".
+        // Do not limit integers in protocol options: a huge value there can mean "unlimited".
         DeValue::Integer(_) if path.starts_with("cluster.options") => return,
         DeValue::Integer(integer) => {
             let digits = integer.as_str().trim_start_matches('+');
             let is_number = !digits.starts_with('-');
-            // TOML accepted the digits, so a failure here is an overflow.
+            // The TOML parser has already validated the digits, so a non-negative number fails to parse only by
+            // overflow.
             let number = u128::from_str_radix(digits, integer.radix()).unwrap_or(u128::MAX);
-            is_number.then_some(Amount::Count(number))
+            is_number.then_some(Quantity::Count(number))
         }
-        DeValue::String(text) => Amount::of_text(text),
+        DeValue::String(text) => Quantity::of_text(text),
         _ => None,
     };
     let Some(limit) = amount.and_then(|amount| exceeded(path, amount)) else { return };

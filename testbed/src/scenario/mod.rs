@@ -46,7 +46,7 @@ use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, DeValue};
 
 use decode::Decode;
-use diagnostic::{Problems, Sources, Span};
+use diagnostic::{ProblemList, SourceTexts, Span};
 use fault::{FaultSpec, SwarmSpec};
 use sections::{File, Row};
 
@@ -64,7 +64,7 @@ pub use seeds::{Seeds, SeedsError};
 pub struct Scenario {
     source: Source,
     /// The source texts, for errors that depend on the seed.
-    texts: Arc<Sources>,
+    texts: Arc<SourceTexts>,
     pub(crate) file: File,
     /// The versions of the program after the first, which `file` has as its protocol.
     pub(crate) later_versions: Vec<String>,
@@ -119,8 +119,8 @@ impl Scenario {
     /// If any scenario in it is invalid.
     pub fn parse_all(file: &str, text: &str, set: &[String]) -> Result<Vec<Self>, ScenarioError> {
         let (root, _) = DeTable::parse_recoverable(text);
-        // Invalid names are reported when a row is parsed.
-        let names = rows::names(root.get_ref(), &mut Problems::default());
+        // Discard errors about row names here. Parsing each row below reports them.
+        let names = rows::names(root.get_ref(), &mut ProblemList::default());
         if names.is_empty() {
             return Ok(vec![Self::parse(file, text, set)?]);
         }
@@ -146,8 +146,8 @@ impl Scenario {
         set: &[String],
         row: Option<&str>,
     ) -> Result<Self, ScenarioError> {
-        let mut sources = Sources::new(file, text);
-        let mut problems = Problems::default();
+        let mut sources = SourceTexts::new(file, text);
+        let mut problems = ProblemList::default();
         let (mut root, errors) = DeTable::parse_recoverable(text);
         for error in errors {
             problems.add::<()>(error.span().unwrap_or(0..0), error.message());
@@ -172,7 +172,8 @@ impl Scenario {
         }
         let later_versions = take_program(root.get_mut(), text.len(), &mut problems);
         if !problems.is_empty() {
-            // The remaining checks depend on the protocol or program.
+            // Stop here: it is unclear which protocol or program the scenario runs, and the remaining checks depend on
+            // that.
             return Err(problems.into_error(&sources));
         }
         let protocol = root.get_ref().get("cluster").and_then(|cluster| cluster.get_ref().get("protocol"));
@@ -196,7 +197,8 @@ impl Scenario {
         let source = Source { file: file.to_owned(), text: text.to_owned(), set: set.to_vec(), row };
         let scenario =
             Self { source, texts: Arc::new(sources), file: decoded, later_versions, faults, swarm };
-        // Drawn options can be validated only once they are drawn.
+        // Protocol options can be random, and only concrete values can be validated. Build the run for seed 0 to check
+        // one set of values.
         scenario.spec(Seed(0), None).map(|_| scenario)
     }
 
@@ -227,7 +229,8 @@ impl Scenario {
         let expectations = self.file.expectations.iter().map(|expected| &expected.value.name);
         let failed = expectations.filter(|name| signature.strip_prefix("expect/") == Some(&name.value));
         let mut names = failed.chain(self.row().map(|row| &row.name)).chain([&self.file.name]);
-        // Skip names that came from `--set`: their spans lie beyond the end of the file.
+        // Find the file's text before the first of these names. A name given with `--set` has a span beyond the end of
+        // the file, so `get` fails and the name is skipped.
         let before = names.find_map(|name| self.source.text.get(..name.span.start));
         before.unwrap_or_default().matches('\n').count() + 1
     }
@@ -237,7 +240,7 @@ impl Scenario {
     }
 
     pub(crate) fn error_at(&self, span: &Span, message: &str) -> ScenarioError {
-        let mut problems = Problems::default();
+        let mut problems = ProblemList::default();
         problems.add::<()>(span.clone(), message);
         problems.into_error(&self.texts)
     }
@@ -277,7 +280,7 @@ pub(crate) fn numbered<'a>(of: impl Iterator<Item = (Option<&'a str>, &'a str)>)
 
 /// Moves the first version of `cluster.program` to `cluster.protocol`, and returns the later versions. If both keys are
 /// given, the one from `--set` wins. Its span lies beyond the first `file` bytes.
-fn take_program(root: &mut DeTable<'_>, file: usize, problems: &mut Problems) -> Vec<String> {
+fn take_program(root: &mut DeTable<'_>, file: usize, problems: &mut ProblemList) -> Vec<String> {
     let Some(DeValue::Table(cluster)) = root.get_mut("cluster").map(toml::Spanned::get_mut) else {
         return Vec::new();
     };
@@ -300,7 +303,7 @@ fn take_program(root: &mut DeTable<'_>, file: usize, problems: &mut Problems) ->
 /// Splits a list of program versions into the first one and the names of the others.
 fn split_versions<'i>(
     program: toml::Spanned<DeValue<'i>>,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Option<(toml::Spanned<DeValue<'i>>, Vec<String>)> {
     let DeValue::Array(versions) = program.get_ref() else { return Some((program, Vec::new())) };
     let name = |version: &toml::Spanned<DeValue<'_>>| {

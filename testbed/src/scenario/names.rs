@@ -8,9 +8,9 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use sim::config::{self, Latency};
 use toml::de::DeValue;
 
-use super::decode::{Decode, Node, mismatch};
-use super::diagnostic::{Problems, nearest, suggest};
-use super::scalar::Scalar;
+use super::decode::{Decode, TomlValue, mismatch};
+use super::diagnostic::{ProblemList, nearest, suggest};
+use super::scalar::ScalarValue;
 use crate::plan::{Drawable, KINDS};
 use crate::registry::{self, Named};
 use crate::report::SITUATIONS;
@@ -20,7 +20,7 @@ use crate::units::format_duration;
 pub(super) const DEFAULT_ENGINE: &str = "lsm";
 
 /// A set of known names.
-pub(crate) trait Names: Clone + Copy + Debug {
+pub(crate) trait NameSet: Clone + Copy + Debug {
     /// The noun for error messages, as in "unknown protocol".
     const WHAT: &'static str;
     /// The names.
@@ -33,14 +33,14 @@ pub(crate) trait Names: Clone + Copy + Debug {
 
 /// One of a set of known names.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
-pub(crate) struct Name<N> {
+pub(crate) struct ValidatedName<N> {
     /// The name itself.
     pub(crate) text: &'static str,
     set: PhantomData<N>,
 }
 
-impl<N: Names> Decode for Name<N> {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+impl<N: NameSet> Decode for ValidatedName<N> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let DeValue::String(text) = node.get_ref() else {
             return mismatch(node, &format!("the name of a {}", N::WHAT), problems);
         };
@@ -55,7 +55,7 @@ impl<N: Names> Decode for Name<N> {
     }
 }
 
-impl<N: Names> JsonSchema for Name<N> {
+impl<N: NameSet> JsonSchema for ValidatedName<N> {
     fn schema_name() -> Cow<'static, str> {
         format!("Name of a {}", N::WHAT).into()
     }
@@ -69,13 +69,13 @@ impl<N: Names> JsonSchema for Name<N> {
     }
 }
 
-impl Drawable for Name<Engines> {
+impl Drawable for ValidatedName<Engines> {
     fn between(min: Self, max: Self, rng: &mut impl rand::Rng) -> Self {
         if rng.random_bool(0.5) { min } else { max }
     }
 }
 
-impl Scalar for Name<Engines> {
+impl ScalarValue for ValidatedName<Engines> {
     const NAME: &'static str = "Engine";
 
     fn schema() -> Schema {
@@ -84,15 +84,15 @@ impl Scalar for Name<Engines> {
 }
 
 /// The schema of a program name or a list of versions.
-pub(crate) struct Programs;
+pub(crate) struct ProgramListSchema;
 
-impl JsonSchema for Programs {
+impl JsonSchema for ProgramListSchema {
     fn schema_name() -> Cow<'static, str> {
         "Programs".into()
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let name = generator.subschema_for::<Name<Protocols>>();
+        let name = generator.subschema_for::<ValidatedName<ProtocolNames>>();
         json_schema!({"anyOf": [name, {"type": "array", "items": name, "minItems": 1}]})
     }
 }
@@ -131,7 +131,7 @@ macro_rules! sets {
         #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
         pub(crate) struct $name;
 
-        impl Names for $name {
+        impl NameSet for $name {
             const WHAT: &'static str = $what;
 
             fn known() -> Vec<&'static str> {
@@ -143,9 +143,9 @@ macro_rules! sets {
 
 /// Protocols and programs.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Protocols;
+pub(crate) struct ProtocolNames;
 
-impl Names for Protocols {
+impl NameSet for ProtocolNames {
     const WHAT: &'static str = "protocol";
 
     fn known() -> Vec<&'static str> {

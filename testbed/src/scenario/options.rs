@@ -11,18 +11,18 @@ use serde::Deserialize;
 use toml::de::{DeString, DeTable, DeValue, ValueDeserializer};
 use toml::{Spanned, Value};
 
-use super::decode::{Decode, Node, WithSpan, mismatch};
-use super::diagnostic::{Problems, suggest};
+use super::decode::{Decode, TomlValue, WithSpan, mismatch};
+use super::diagnostic::{ProblemList, suggest};
 use crate::plan::Drawable;
 use crate::spec::SystemSpec;
 use crate::{registry, units};
 
 /// A table for the protocol, with draws not yet made.
 #[derive(Clone, Debug)]
-pub(crate) struct Options(pub(crate) WithSpan<Value>);
+pub(crate) struct ProtocolOptions(pub(crate) WithSpan<Value>);
 
-impl Decode for Options {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+impl Decode for ProtocolOptions {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         if !node.get_ref().is_table() {
             return mismatch(node, "a table", problems);
         }
@@ -33,7 +33,7 @@ impl Decode for Options {
     }
 }
 
-impl JsonSchema for Options {
+impl JsonSchema for ProtocolOptions {
     fn schema_name() -> Cow<'static, str> {
         "Options".into()
     }
@@ -43,7 +43,7 @@ impl JsonSchema for Options {
     }
 }
 
-impl Options {
+impl ProtocolOptions {
     /// Whether the options contain no draws.
     pub(super) fn is_fixed(&self) -> bool {
         fn fixed(value: &Value) -> bool {
@@ -74,7 +74,12 @@ impl Options {
 }
 
 /// Validates the options for the selected protocol, and for each protocol that has a subtable.
-pub(super) fn check(protocol: &str, later_versions: &[String], node: &Node<'_>, problems: &mut Problems) {
+pub(super) fn check(
+    protocol: &str,
+    later_versions: &[String],
+    node: &TomlValue<'_>,
+    problems: &mut ProblemList,
+) {
     let table = node.get_ref().as_table().expect("decoding verified that the options are a table");
     let names = registry::protocols();
     let is_protocol = |key: &str| names.iter().any(|known| known.name == key);
@@ -90,8 +95,8 @@ pub(super) fn check(protocol: &str, later_versions: &[String], node: &Node<'_>, 
     }
 }
 
-fn check_one(protocol: &str, later_versions: &[String], node: &Node<'_>, problems: &mut Problems) {
-    let error_of = |node: &Node<'_>| {
+fn check_one(protocol: &str, later_versions: &[String], node: &TomlValue<'_>, problems: &mut ProblemList) {
+    let error_of = |node: &TomlValue<'_>| {
         let options = serde_json::Value::deserialize(ValueDeserializer::from(node.clone())).ok()?;
         let mut system = SystemSpec::new(protocol, options);
         system.later_versions = later_versions.to_vec();
@@ -109,9 +114,9 @@ fn check_one(protocol: &str, later_versions: &[String], node: &Node<'_>, problem
         );
         return;
     }
-    // The protocol's error has no span. Blame the option that the message names first, or that reproduces the error
-    // alone.
-    let is_culprit = |key: &Spanned<DeString<'_>>, value: &Node<'_>| {
+    // The protocol's error message has no source position. Point at an option if the message starts with its key, or if
+    // that option alone causes the same error.
+    let is_culprit = |key: &Spanned<DeString<'_>>, value: &TomlValue<'_>| {
         let alone = DeValue::Table([(key.clone(), value.clone())].into_iter().collect());
         message.starts_with(&format!("{}:", key.get_ref()))
             || error_of(&Spanned::new(value.span(), alone)).is_some_and(|error| error == message)

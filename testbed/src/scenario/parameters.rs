@@ -6,25 +6,27 @@ use std::time::Duration;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
-use super::decode::{Decode, Fields, Node, WithSpan};
-use super::diagnostic::Problems;
+use super::decode::{Decode, TableFields, TomlValue, WithSpan};
+use super::diagnostic::ProblemList;
 use super::fault;
-use super::scalar::{BitRate, DrawField, Drift, Factor, Scalar, Share, Size};
+use super::scalar::{
+    BitRate, ByteSize, ClockDriftPpm, Multiplier, Proportion, RandomizableField, ScalarValue,
+};
 use crate::plan::{Draw, KINDS, KindInfo, Measure, Setting, Unit, Word};
 
 /// The kind-specific values given for one fault.
 #[derive(Clone, Debug)]
-pub(crate) struct Parameters {
+pub(crate) struct FaultParameters {
     pub(super) measures: Vec<(Measure, WithSpan<Draw<f64>>)>,
     pub(super) settings: Vec<(Setting, WithSpan<Draw<Word>>)>,
 }
 
-impl Parameters {
+impl FaultParameters {
     pub(super) fn keys() -> impl Iterator<Item = &'static str> {
         Measure::ALL.map(Measure::name).into_iter().chain(Setting::ALL.map(Setting::name))
     }
 
-    pub(super) fn read(fields: &Fields<'_, '_>, problems: &mut Problems) -> Option<Self> {
+    pub(super) fn read(fields: &TableFields<'_, '_>, problems: &mut ProblemList) -> Option<Self> {
         let given = |name| fields.get(name).into_iter();
         let measures = Measure::ALL
             .into_iter()
@@ -42,7 +44,10 @@ impl Parameters {
             .flat_map(|setting| given(setting.name()).map(move |node| (setting, node)));
         let settings: Vec<_> = settings
             .map(|(setting, node)| {
-                Some((setting, WithSpan { value: DrawField::decode(node, problems)?.0, span: node.span() }))
+                Some((
+                    setting,
+                    WithSpan { value: RandomizableField::decode(node, problems)?.0, span: node.span() },
+                ))
             })
             .collect();
         Some(Self {
@@ -53,22 +58,26 @@ impl Parameters {
 }
 
 /// Decodes a quantity and converts it to the unit used in specs.
-fn number(unit: Unit, node: &Node<'_>, problems: &mut Problems) -> Option<Draw<f64>> {
-    fn read<T: Scalar>(node: &Node<'_>, problems: &mut Problems, plain: fn(T) -> f64) -> Option<Draw<f64>> {
-        DrawField::decode(node, problems).map(|drawn| drawn.map(plain))
+fn number(unit: Unit, node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Draw<f64>> {
+    fn read<T: ScalarValue>(
+        node: &TomlValue<'_>,
+        problems: &mut ProblemList,
+        plain: fn(T) -> f64,
+    ) -> Option<Draw<f64>> {
+        RandomizableField::decode(node, problems).map(|drawn| drawn.map(plain))
     }
     match unit {
-        Unit::Share => read(node, problems, |share: Share| share.0),
-        Unit::Times => read(node, problems, |factor: Factor| factor.0),
+        Unit::Share => read(node, problems, |share: Proportion| share.0),
+        Unit::Times => read(node, problems, |factor: Multiplier| factor.0),
         Unit::Seconds => read(node, problems, |time: Duration| time.as_secs_f64()),
-        Unit::Ppm => read(node, problems, |drift: Drift| drift.0),
+        Unit::Ppm => read(node, problems, |drift: ClockDriftPpm| drift.0),
         Unit::BytesPerSecond => read(node, problems, |rate: BitRate| rate.0 as f64),
-        Unit::Bytes => read(node, problems, |size: Size| size.0 as f64),
+        Unit::Bytes => read(node, problems, |size: ByteSize| size.0 as f64),
         Unit::Count => read(node, problems, |count: u32| f64::from(count)),
     }
 }
 
-impl JsonSchema for Parameters {
+impl JsonSchema for FaultParameters {
     fn schema_name() -> Cow<'static, str> {
         "Parameters".into()
     }
@@ -81,13 +90,13 @@ impl JsonSchema for Parameters {
         };
         for measure in Measure::ALL {
             let number = match measure.unit() {
-                Unit::Share => generator.subschema_for::<Option<DrawField<Share>>>(),
-                Unit::Times => generator.subschema_for::<Option<DrawField<Factor>>>(),
-                Unit::Seconds => generator.subschema_for::<Option<DrawField<Duration>>>(),
-                Unit::Ppm => generator.subschema_for::<Option<DrawField<Drift>>>(),
-                Unit::BytesPerSecond => generator.subschema_for::<Option<DrawField<BitRate>>>(),
-                Unit::Bytes => generator.subschema_for::<Option<DrawField<Size>>>(),
-                Unit::Count => generator.subschema_for::<Option<DrawField<u32>>>(),
+                Unit::Share => generator.subschema_for::<Option<RandomizableField<Proportion>>>(),
+                Unit::Times => generator.subschema_for::<Option<RandomizableField<Multiplier>>>(),
+                Unit::Seconds => generator.subschema_for::<Option<RandomizableField<Duration>>>(),
+                Unit::Ppm => generator.subschema_for::<Option<RandomizableField<ClockDriftPpm>>>(),
+                Unit::BytesPerSecond => generator.subschema_for::<Option<RandomizableField<BitRate>>>(),
+                Unit::Bytes => generator.subschema_for::<Option<RandomizableField<ByteSize>>>(),
+                Unit::Count => generator.subschema_for::<Option<RandomizableField<u32>>>(),
             };
             add(measure.name(), measure.about(), number);
         }
@@ -109,7 +118,7 @@ impl JsonSchema for Parameters {
 /// A schema that forbids the keys of other kinds.
 fn own(info: &KindInfo) -> Schema {
     let own = fault::keys(info);
-    let all = ["groups", "for", "restart-after"].into_iter().chain(Parameters::keys());
+    let all = ["groups", "for", "restart-after"].into_iter().chain(FaultParameters::keys());
     let others: BTreeMap<_, _> = all.filter(|key| !own.contains(key)).map(|key| (key, false)).collect();
     json_schema!({
         "if": {"properties": {"kind": {"const": info.name}}, "required": ["kind"]},

@@ -7,16 +7,16 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::decode::{Decode, Node, mismatch};
-use super::diagnostic::{Problems, Span, suggest};
+use super::decode::{Decode, TomlValue, mismatch};
+use super::diagnostic::{ProblemList, Span, suggest};
 use super::set;
 
 /// The fields that a row overrides. They are validated when the row is applied.
 #[derive(Clone, Debug)]
-pub(crate) struct Overrides;
+pub(crate) struct RowOverrides;
 
-impl Decode for Overrides {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+impl Decode for RowOverrides {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         match node.get_ref() {
             DeValue::Table(_) => Some(Self),
             _ => mismatch(node, "a table such as { \"net.loss\" = 0.1 }", problems),
@@ -24,7 +24,7 @@ impl Decode for Overrides {
     }
 }
 
-impl JsonSchema for Overrides {
+impl JsonSchema for RowOverrides {
     fn schema_name() -> Cow<'static, str> {
         "Overrides".into()
     }
@@ -34,7 +34,7 @@ impl JsonSchema for Overrides {
     }
 }
 
-fn field<'a, 'i>(table: &'a DeTable<'i>, key: &str) -> Option<&'a Node<'i>> {
+fn field<'a, 'i>(table: &'a DeTable<'i>, key: &str) -> Option<&'a TomlValue<'i>> {
     table.iter().find(|(name, _)| name.get_ref() == key).map(|(_, node)| node)
 }
 
@@ -49,7 +49,7 @@ fn name_of(row: &DeTable<'_>) -> Option<(String, Span)> {
 }
 
 /// The names of the rows, in order. Reports invalid and duplicate names.
-pub(super) fn names(root: &DeTable<'_>, problems: &mut Problems) -> Vec<String> {
+pub(super) fn names(root: &DeTable<'_>, problems: &mut ProblemList) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for (name, span) in rows(root).filter_map(name_of) {
         let allowed = |c: char| c.is_alphanumeric() || c == '-' || c == '_';
@@ -65,7 +65,7 @@ pub(super) fn names(root: &DeTable<'_>, problems: &mut Problems) -> Vec<String> 
 }
 
 /// Applies a row to the tree.
-pub(super) fn apply(root: &mut DeTable<'_>, name: &str, problems: &mut Problems) {
+pub(super) fn apply(root: &mut DeTable<'_>, name: &str, problems: &mut ProblemList) {
     let Some(row) = rows(root).find(|row| name_of(row).is_some_and(|(known, _)| known == name)).cloned()
     else {
         let names = names(root, problems);

@@ -8,14 +8,14 @@ use rand::Rng;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use toml::de::DeValue;
 
-use super::decode::{Decode, Fields, Node, WithSpan, mismatch};
-use super::diagnostic::{Problems, suggest};
+use super::decode::{Decode, TableFields, TomlValue, WithSpan, mismatch};
+use super::diagnostic::{ProblemList, suggest};
 use crate::plan::{CommitMode, Isolation, Word};
 use crate::plan::{Draw, Drawable, nano};
 use crate::units::{self, UnitError};
 
 /// A leaf value that can be drawn.
-pub(super) trait Scalar: Drawable + Decode {
+pub(super) trait ScalarValue: Drawable + Decode {
     /// Its schema name.
     const NAME: &'static str;
     /// Its JSON schema.
@@ -24,23 +24,23 @@ pub(super) trait Scalar: Drawable + Decode {
 
 /// A share of a whole, 0 to 1.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
-pub(crate) struct Share(pub(crate) f64);
+pub(crate) struct Proportion(pub(crate) f64);
 
 /// A rate per second, above 0.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
-pub(crate) struct Rate(pub(crate) f64);
+pub(crate) struct RatePerSecond(pub(crate) f64);
 
 /// A relative weight, 0 or more.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
-pub(crate) struct Weight(pub(crate) f64);
+pub(crate) struct RelativeWeight(pub(crate) f64);
 
 /// A multiplier, above 0.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
-pub(crate) struct Factor(pub(crate) f64);
+pub(crate) struct Multiplier(pub(crate) f64);
 
 /// Parts per million, positive or negative.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
-pub(crate) struct Drift(pub(crate) f64);
+pub(crate) struct ClockDriftPpm(pub(crate) f64);
 
 /// Bits per second, held as bytes per second.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
@@ -48,10 +48,10 @@ pub(crate) struct BitRate(pub(crate) u64);
 
 /// A number of bytes.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
-pub(crate) struct Size(pub(crate) u64);
+pub(crate) struct ByteSize(pub(crate) u64);
 
 macro_rules! fraction {
-    ($name:ident, $holds:expr, $law:literal, $schema:tt) => {
+    ($name:ident, $schema_name:literal, $holds:expr, $law:literal, $schema:tt) => {
         impl Drawable for $name {
             fn between(min: Self, max: Self, rng: &mut impl Rng) -> Self {
                 Self(f64::between(min.0, max.0, rng))
@@ -59,7 +59,7 @@ macro_rules! fraction {
         }
 
         impl Decode for $name {
-            fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+            fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
                 let value = number(node, problems)?;
                 let holds: fn(f64) -> bool = $holds;
                 if !holds(value) {
@@ -69,8 +69,8 @@ macro_rules! fraction {
             }
         }
 
-        impl Scalar for $name {
-            const NAME: &'static str = stringify!($name);
+        impl ScalarValue for $name {
+            const NAME: &'static str = $schema_name;
 
             fn schema() -> Schema {
                 json_schema!($schema)
@@ -79,24 +79,24 @@ macro_rules! fraction {
     };
 }
 
-fraction!(Share, |x| (0.0..=1.0).contains(&x), "a share: 0 to 1", {
+fraction!(Proportion, "Share", |x| (0.0..=1.0).contains(&x), "a share: 0 to 1", {
     "type": "number", "minimum": 0, "maximum": 1
 });
-fraction!(Rate, |x| x > 0.0 && x <= 1e6, "a rate: more than 0, at most 1000000 per second", {
+fraction!(RatePerSecond, "Rate", |x| x > 0.0 && x <= 1e6, "a rate: more than 0, at most 1000000 per second", {
     "type": "number", "exclusiveMinimum": 0, "maximum": 1_000_000
 });
-fraction!(Weight, |x| (0.0..=1e6).contains(&x), "a weight: 0 to 1000000", {
+fraction!(RelativeWeight, "Weight", |x| (0.0..=1e6).contains(&x), "a weight: 0 to 1000000", {
     "type": "number", "minimum": 0, "maximum": 1_000_000
 });
 
-fraction!(Factor, |x| x > 0.0 && x <= 1e6, "a factor: more than 0, at most 1000000", {
+fraction!(Multiplier, "Factor", |x| x > 0.0 && x <= 1e6, "a factor: more than 0, at most 1000000", {
     "type": "number", "exclusiveMinimum": 0, "maximum": 1_000_000
 });
-fraction!(Drift, |x| (-1e5..=1e5).contains(&x), "a drift: -100000 to 100000 parts per million", {
+fraction!(ClockDriftPpm, "Drift", |x| (-1e5..=1e5).contains(&x), "a drift: -100000 to 100000 parts per million", {
     "type": "number", "minimum": -100_000, "maximum": 100_000
 });
 
-fn number(node: &Node<'_>, problems: &mut Problems) -> Option<f64> {
+fn number(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<f64> {
     let text = match node.get_ref() {
         DeValue::Integer(integer) if integer.radix() == 10 => integer.as_str(),
         DeValue::Float(float) => float.as_str(),
@@ -109,7 +109,7 @@ fn number(node: &Node<'_>, problems: &mut Problems) -> Option<f64> {
 macro_rules! whole {
     ($($type:ident $name:literal)*) => {$(
         impl Decode for $type {
-            fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+            fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
                 let DeValue::Integer(integer) = node.get_ref() else {
                     return mismatch(node, "a whole number", problems);
                 };
@@ -120,7 +120,7 @@ macro_rules! whole {
             }
         }
 
-        impl Scalar for $type {
+        impl ScalarValue for $type {
             const NAME: &'static str = $name;
 
             fn schema() -> Schema {
@@ -133,14 +133,14 @@ macro_rules! whole {
 whole!(u16 "U16" u32 "U32" u64 "U64");
 
 fn quantity<T>(
-    node: &Node<'_>,
+    node: &TomlValue<'_>,
     (what, example): (&str, &str),
     parse: impl Fn(&str) -> Result<T, UnitError>,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Option<T> {
     let parsed = match node.get_ref() {
         DeValue::String(text) => parse(text),
-        // A bare number gets the same error as a string without a unit.
+        // Parse a bare number as text, so that `5` gets the same missing-unit error as `"5"`.
         DeValue::Integer(number) => parse(number.as_str()),
         DeValue::Float(number) => parse(number.as_str()),
         _ => return mismatch(node, &format!("{what} such as \"{example}\""), problems),
@@ -153,12 +153,12 @@ fn quantity<T>(
 }
 
 impl Decode for Duration {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         quantity(node, ("a duration", "50ms"), units::parse_duration, problems)
     }
 }
 
-impl Scalar for Duration {
+impl ScalarValue for Duration {
     const NAME: &'static str = "Duration";
 
     fn schema() -> Schema {
@@ -170,19 +170,19 @@ impl Scalar for Duration {
     }
 }
 
-impl Decode for Size {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+impl Decode for ByteSize {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         quantity(node, ("a size", "64KiB"), units::parse_bytes, problems).map(Self)
     }
 }
 
-impl Drawable for Size {
+impl Drawable for ByteSize {
     fn between(min: Self, max: Self, rng: &mut impl Rng) -> Self {
         Self(u64::between(min.0, max.0, rng))
     }
 }
 
-impl Scalar for Size {
+impl ScalarValue for ByteSize {
     const NAME: &'static str = "Size";
 
     fn schema() -> Schema {
@@ -195,7 +195,7 @@ impl Scalar for Size {
 }
 
 impl Decode for BitRate {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         quantity(node, ("a bandwidth", "50Mbit"), units::parse_bit_rate, problems).map(Self)
     }
 }
@@ -206,7 +206,7 @@ impl Drawable for BitRate {
     }
 }
 
-impl Scalar for BitRate {
+impl ScalarValue for BitRate {
     const NAME: &'static str = "BitRate";
 
     fn schema() -> Schema {
@@ -219,7 +219,7 @@ impl Scalar for BitRate {
 }
 
 impl Decode for Word {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let DeValue::String(text) = node.get_ref() else {
             return mismatch(node, "a word", problems);
         };
@@ -230,7 +230,7 @@ impl Decode for Word {
     }
 }
 
-impl Scalar for Word {
+impl ScalarValue for Word {
     const NAME: &'static str = "Word";
 
     fn schema() -> Schema {
@@ -242,7 +242,7 @@ impl Scalar for Word {
 macro_rules! choices {
     ($($choice:ident, $what:literal;)*) => {$(
         impl Decode for $choice {
-            fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+            fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
                 let DeValue::String(text) = node.get_ref() else { return mismatch(node, $what, problems) };
                 let found = Self::ALL.iter().find(|(name, _)| name == text);
                 found.map(|(_, choice)| *choice).or_else(|| {
@@ -252,7 +252,7 @@ macro_rules! choices {
             }
         }
 
-        impl Scalar for $choice {
+        impl ScalarValue for $choice {
             const NAME: &'static str = stringify!($choice);
 
             fn schema() -> Schema {
@@ -268,7 +268,7 @@ choices! {
 }
 
 impl Decode for bool {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         match node.get_ref() {
             DeValue::Boolean(value) => Some(*value),
             _ => mismatch(node, "true or false", problems),
@@ -279,16 +279,16 @@ impl Decode for bool {
 const DRAW_KEYS: &[&str] = &["min", "max", "one_of"];
 
 /// Whether a table is meant as a draw.
-pub(super) fn looks_drawn(node: &Node<'_>) -> bool {
+pub(super) fn looks_drawn(node: &TomlValue<'_>) -> bool {
     let table = node.get_ref().as_table();
     table.is_some_and(|table| table.keys().any(|key| DRAW_KEYS.contains(&&**key.get_ref())))
 }
 
 /// A draw decoded from a scenario.
 #[derive(Clone, Debug)]
-pub(crate) struct DrawField<T>(pub(crate) Draw<T>);
+pub(crate) struct RandomizableField<T>(pub(crate) Draw<T>);
 
-impl<T> Deref for DrawField<T> {
+impl<T> Deref for RandomizableField<T> {
     type Target = Draw<T>;
 
     fn deref(&self) -> &Draw<T> {
@@ -296,12 +296,12 @@ impl<T> Deref for DrawField<T> {
     }
 }
 
-impl<T: Scalar> Decode for DrawField<T> {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+impl<T: ScalarValue> Decode for RandomizableField<T> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let Some(table) = node.get_ref().as_table() else {
             return T::decode(node, problems).map(|value| Self(Draw::Fixed(value)));
         };
-        let fields = Fields::of(node, DRAW_KEYS, problems)?;
+        let fields = TableFields::of(node, DRAW_KEYS, problems)?;
         match (fields.get("min"), fields.get("max"), fields.get("one_of"), table.len()) {
             (Some(min), Some(max), None, 2) => {
                 let (min, max) = (T::decode(min, problems), T::decode(max, problems));
@@ -326,7 +326,7 @@ impl<T: Scalar> Decode for DrawField<T> {
     }
 }
 
-impl<T: Scalar> JsonSchema for DrawField<T> {
+impl<T: ScalarValue> JsonSchema for RandomizableField<T> {
     fn schema_name() -> Cow<'static, str> {
         format!("Draw{}", T::NAME).into()
     }

@@ -2,18 +2,20 @@
 
 use std::time::Duration;
 
-use super::condition::{ClaimText, Condition, Sometimes};
+use super::condition::{ClaimSchema, ConditionSchema, CoverageGoal};
 use super::decode::{WithSpan, section};
 use super::latency::Latency;
 use super::names::{
-    Cores, DEFAULT_ENGINE, DiskProfiles, Engines, Faults, HistoryChecks, LimitNames, Monitors, Name,
-    NetProfiles, Persistences, Programs, Protocols, Submissions, Workloads,
+    Cores, DEFAULT_ENGINE, DiskProfiles, Engines, Faults, HistoryChecks, LimitNames, Monitors, NetProfiles,
+    Persistences, ProgramListSchema, ProtocolNames, Submissions, ValidatedName, Workloads,
 };
-use super::options::Options;
-use super::parameters::Parameters;
-use super::rows::Overrides;
-use super::scalar::{BitRate, DrawField, Factor, Rate, Share, Size, Weight};
-use super::target::{Groups, TargetList, TargetText};
+use super::options::ProtocolOptions;
+use super::parameters::FaultParameters;
+use super::rows::RowOverrides;
+use super::scalar::{
+    BitRate, ByteSize, Multiplier, Proportion, RandomizableField, RatePerSecond, RelativeWeight,
+};
+use super::target::{PartitionGroups, TargetList, TargetSchema};
 use crate::measure::Claim;
 use crate::plan::{CommitMode, Isolation, Predicate, Target};
 
@@ -49,7 +51,7 @@ section! {
         /// Randomly generated faults.
         "swarm" swarm: Option<WithSpan<Swarm>>,
         /// The fault limit. `survivable` stays within the failures that the protocol tolerates. `any` has no limit.
-        "faults" limits: Name<LimitNames> = "survivable",
+        "faults" limits: ValidatedName<LimitNames> = "survivable",
         /// Safety, liveness and coverage checks.
         "check" check: Check = "{}",
         /// Expectations on a run's measures.
@@ -68,7 +70,7 @@ section! {
         "tags" tags: Vec<String> = "[]",
         /// Field overrides by path, as in `--set`.
         #[expect(dead_code, reason = "rows are taken from the tree before it is decoded")]
-        "set" set: Overrides = "{}",
+        "set" set: RowOverrides = "{}",
         /// Additional expectations for this row.
         #[expect(dead_code, reason = "rows are taken from the tree before it is decoded")]
         "expect" expectations: Vec<WithSpan<Expect>> = "[]",
@@ -79,124 +81,124 @@ section! {
         /// The expectation's name.
         "name" name: WithSpan<String>,
         /// The claim that must hold. Examples: `answered == 0`, `peer-messages / answered <= 12`.
-        #[schemars(with = "ClaimText")]
+        #[schemars(with = "ClaimSchema")]
         "that" that: Claim,
         /// Start of the measurement window.
-        "from" from: DrawField<Duration> = "0s",
+        "from" from: RandomizableField<Duration> = "0s",
         /// End of the measurement window. By default the end of the run.
-        "until" until: Option<DrawField<Duration>>,
+        "until" until: Option<RandomizableField<Duration>>,
     }
 
     /// The servers, clients and protocol.
     Cluster {
         /// Number of servers.
-        "nodes" nodes: WithSpan<DrawField<u16>> = "5",
+        "nodes" nodes: WithSpan<RandomizableField<u16>> = "5",
         /// Number of servers outside the initial group. They are the last servers, and a reconfiguration may add them.
-        "spares" spares: WithSpan<DrawField<u16>> = "0",
+        "spares" spares: WithSpan<RandomizableField<u16>> = "0",
         /// Number of non-voting members. They are the last members, and receive all data.
-        "learners" learners: WithSpan<DrawField<u16>> = "0",
+        "learners" learners: WithSpan<RandomizableField<u16>> = "0",
         /// Number of voters that keep no state. They are the last voters, and keep only a log.
-        "witnesses" witnesses: WithSpan<DrawField<u16>> = "0",
+        "witnesses" witnesses: WithSpan<RandomizableField<u16>> = "0",
         /// Number of clients.
-        "clients" clients: WithSpan<DrawField<u16>> = "5",
+        "clients" clients: WithSpan<RandomizableField<u16>> = "5",
         /// The replication protocol.
-        "protocol" protocol: Name<Protocols> = "raft",
+        "protocol" protocol: ValidatedName<ProtocolNames> = "raft",
         /// A program to run instead of a protocol. Give its registered name, or a list of names for its versions.
         #[expect(dead_code, reason = "it is taken for the protocol before the tree is decoded")]
-        #[schemars(with = "Option<Programs>")]
-        "program" program: Option<Name<Protocols>>,
+        #[schemars(with = "Option<ProgramListSchema>")]
+        "program" program: Option<ValidatedName<ProtocolNames>>,
         /// The storage engine.
-        "engine" engine: DrawField<Name<Engines>> = DEFAULT_ENGINE,
+        "engine" engine: RandomizableField<ValidatedName<Engines>> = DEFAULT_ENGINE,
         /// Options for the protocol.
-        "options" options: Options = "{}",
+        "options" options: ProtocolOptions = "{}",
     }
 
     /// Storage engine settings.
     Engine {
         /// Memtable size that triggers a flush. For a B-tree it is the log size, at least 16 pages. For a log-structured
         /// store it is the segment size.
-        "memtable" memtable: WithSpan<DrawField<Size>> = "64KiB",
+        "memtable" memtable: WithSpan<RandomizableField<ByteSize>> = "64KiB",
         /// Size of a B-tree page or an LSM block. It is a power of two from 512B to 32KiB. The default is 4KiB.
-        "page" page: Option<WithSpan<DrawField<Size>>>,
+        "page" page: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// Size of an LSM tree's base level. That is the first below level 0. The default is 8MiB.
-        "level" level: Option<WithSpan<DrawField<Size>>>,
+        "level" level: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// Memory for pages or blocks. The default is 8MiB for a B-tree and 1MiB for an LSM tree.
-        "cache" cache: Option<WithSpan<DrawField<Size>>>,
+        "cache" cache: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// Entries applied between two flushes. Only flushed entries can leave the log. The default is 256.
-        "flush-every" flush_every: Option<WithSpan<DrawField<u32>>>,
+        "flush-every" flush_every: Option<WithSpan<RandomizableField<u32>>>,
         /// Size of a segment of the server's journal, from 1KiB to 64MiB. The default is 256KiB.
-        "journal" journal: Option<WithSpan<DrawField<Size>>>,
+        "journal" journal: Option<WithSpan<RandomizableField<ByteSize>>>,
     }
 
     /// A transactional store over several replica groups. Each shard is a replica group.
     Transactions {
         /// Initial number of key regions. Each has its own replica group.
-        "shards" shards: WithSpan<DrawField<u32>> = "3",
+        "shards" shards: WithSpan<RandomizableField<u32>> = "3",
         /// Number of initially empty replica groups. Regions may move to them.
-        "spares" spares: DrawField<u32> = "1",
+        "spares" spares: RandomizableField<u32> = "1",
         /// The commit protocol. One of `optimistic`, `pessimistic`, `async-commit` or `one-phase`.
-        "commit" commit: DrawField<CommitMode> = "optimistic",
+        "commit" commit: RandomizableField<CommitMode> = "optimistic",
         /// The isolation level. Either `snapshot` or `serializable`.
-        "isolation" isolation: DrawField<Isolation> = "snapshot",
+        "isolation" isolation: RandomizableField<Isolation> = "snapshot",
         /// Time until a lock expires.
-        "lock-ttl" lock_ttl: DrawField<Duration> = "500ms",
+        "lock-ttl" lock_ttl: RandomizableField<Duration> = "500ms",
         /// Mean interval between region splits or moves. Off by default.
-        "move-every" move_every: Option<WithSpan<DrawField<Duration>>>,
+        "move-every" move_every: Option<WithSpan<RandomizableField<Duration>>>,
         /// Mean interval between rebalancing rounds. Each round moves data to even out the groups. Off by default.
-        "balance-every" balance_every: Option<WithSpan<DrawField<Duration>>>,
+        "balance-every" balance_every: Option<WithSpan<RandomizableField<Duration>>>,
         /// Key count above which a region splits. Requires `balance-every`.
-        "split-above" split_above: Option<WithSpan<DrawField<u32>>>,
+        "split-above" split_above: Option<WithSpan<RandomizableField<u32>>>,
         /// Mean interval between garbage collections. Off by default.
-        "collect-every" collect_every: Option<WithSpan<DrawField<Duration>>>,
+        "collect-every" collect_every: Option<WithSpan<RandomizableField<Duration>>>,
         /// Share of transactions that clients abandon mid-commit.
-        "leave" leave: DrawField<Share> = "0",
+        "leave" leave: RandomizableField<Proportion> = "0",
     }
 
     /// The network model. Keys given here override the profile's.
     Net {
         /// The network preset.
-        "profile" profile: Name<NetProfiles> = "lan",
+        "profile" profile: ValidatedName<NetProfiles> = "lan",
         /// One-way delay of a message.
         "latency" latency: Option<WithSpan<Latency>>,
         /// Share of messages that are lost.
-        "loss" loss: Option<DrawField<Share>>,
+        "loss" loss: Option<RandomizableField<Proportion>>,
         /// Share of datagrams that arrive twice.
-        "duplicate" duplicate: Option<DrawField<Share>>,
+        "duplicate" duplicate: Option<RandomizableField<Proportion>>,
         /// Share of messages that are corrupted. A checksum detects the damage, and they are dropped.
-        "corrupt" corrupt: Option<DrawField<Share>>,
+        "corrupt" corrupt: Option<RandomizableField<Proportion>>,
         /// Share of messages delayed for reordering. Later messages can overtake them.
-        "reorder" reorder: Option<DrawField<Share>>,
+        "reorder" reorder: Option<RandomizableField<Proportion>>,
         /// Maximum extra delay of a reordered message.
-        "reorder-by" reorder_by: DrawField<Duration> = "10ms",
+        "reorder-by" reorder_by: RandomizableField<Duration> = "10ms",
         /// Bandwidth of each link. Unlimited by default.
-        "bandwidth" bandwidth: Option<DrawField<BitRate>>,
+        "bandwidth" bandwidth: Option<RandomizableField<BitRate>>,
         /// Queue size of each link. Applies only with `bandwidth`.
-        "queue" queue: DrawField<Size> = "256KiB",
+        "queue" queue: RandomizableField<ByteSize> = "256KiB",
         /// Spells of loss and delay on links. Off by default.
         "weather" weather: Option<Weather>,
         /// Groups of nearby nodes. Each unlisted node is in its own zone.
-        #[schemars(with = "Option<Vec<Vec<TargetText>>>")]
+        #[schemars(with = "Option<Vec<Vec<TargetSchema>>>")]
         "zones" zones: Option<WithSpan<Vec<WithSpan<Vec<WithSpan<Target>>>>>>,
         /// The network preset between zones. Applies only with `zones`.
-        "between-zones" between_zones: Name<NetProfiles> = "wan",
+        "between-zones" between_zones: ValidatedName<NetProfiles> = "wan",
     }
 
     /// Spells of loss and delay on links.
     Weather {
         /// Duration of one spell.
-        "spell" spell: DrawField<Duration> = "500ms",
+        "spell" spell: RandomizableField<Duration> = "500ms",
         /// Share of spells that are bad.
-        "bad" bad: DrawField<Share> = "0.05",
+        "bad" bad: RandomizableField<Proportion> = "0.05",
         /// Extra message loss in a bad spell.
-        "loss" loss: DrawField<Share> = "0.3",
+        "loss" loss: RandomizableField<Proportion> = "0.3",
         /// Latency multiplier in a bad spell.
-        "slowdown" slowdown: DrawField<Factor> = "4",
+        "slowdown" slowdown: RandomizableField<Multiplier> = "4",
     }
 
     /// The disk model. Keys given here override the profile's.
     Disk {
         /// The disk preset.
-        "profile" profile: Name<DiskProfiles> = "nvme",
+        "profile" profile: ValidatedName<DiskProfiles> = "nvme",
         /// Latency of an uncached 4 KiB read.
         "read" read: Option<WithSpan<Latency>>,
         /// Latency until a write is acknowledged.
@@ -206,93 +208,93 @@ section! {
         /// Latency of a flush that includes metadata.
         "flush-metadata" flush_metadata: Option<WithSpan<Latency>>,
         /// Which unflushed changes may survive power loss. By default the profile's value.
-        "persistence" persistence: Option<Name<Persistences>>,
+        "persistence" persistence: Option<ValidatedName<Persistences>>,
         /// The device's atomic write size. It is a power of two, at most 4KiB. Below 512B, a power loss tears sectors.
         /// By default the profile's value.
-        "torn-unit" torn_unit: Option<WithSpan<DrawField<Size>>>,
+        "torn-unit" torn_unit: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// How I/O requests reach the device. They cost nothing, use one blocking system call each, or go through a
         /// ring.
-        "submission" submission: Name<Submissions> = "free",
+        "submission" submission: ValidatedName<Submissions> = "free",
     }
 
     /// Clock skew and drift.
     Clock {
         /// Maximum initial clock offset. Each node's clock starts ahead by a random amount up to this.
-        "skew" skew: DrawField<Duration> = "0s",
+        "skew" skew: RandomizableField<Duration> = "0s",
         /// Maximum clock drift in parts per million. It is drawn per node, fast or slow.
-        "drift" drift: DrawField<u32> = "0",
+        "drift" drift: RandomizableField<u32> = "0",
     }
 
     /// CPU cost of messages.
     Cpu {
         /// CPU time per message sent or received.
-        "per-message" per_message: DrawField<Duration> = "0s",
+        "per-message" per_message: RandomizableField<Duration> = "0s",
         /// CPU time per KiB sent or received.
-        "per-kib" per_kib: DrawField<Duration> = "0s",
+        "per-kib" per_kib: RandomizableField<Duration> = "0s",
     }
 
     /// A shared machine. Each cost is at most 1s.
     Machine {
         /// Number of cores.
-        "cores" cores: WithSpan<DrawField<u16>> = "2",
+        "cores" cores: WithSpan<RandomizableField<u16>> = "2",
         /// Delay until a sleeping core runs again. None by default.
         "wake-up" wake_up: Option<WithSpan<Latency>>,
         /// CPU time whenever a thread gets a core.
-        "per-switch" per_switch: WithSpan<DrawField<Duration>> = "0s",
+        "per-switch" per_switch: WithSpan<RandomizableField<Duration>> = "0s",
         /// CPU time per packet. Messages that leave together for one receiver share a packet.
-        "per-packet" per_packet: WithSpan<DrawField<Duration>> = "0s",
+        "per-packet" per_packet: WithSpan<RandomizableField<Duration>> = "0s",
         /// CPU time to apply a log entry or serve a read.
-        "per-entry" per_entry: WithSpan<DrawField<Duration>> = "0s",
+        "per-entry" per_entry: WithSpan<RandomizableField<Duration>> = "0s",
         /// CPU time per flush.
-        "per-flush" per_flush: WithSpan<DrawField<Duration>> = "0s",
+        "per-flush" per_flush: WithSpan<RandomizableField<Duration>> = "0s",
         /// CPU time per KiB of files written or allocated. Removing costs a quarter.
-        "per-file-kib" per_file_kib: WithSpan<DrawField<Duration>> = "0s",
+        "per-file-kib" per_file_kib: WithSpan<RandomizableField<Duration>> = "0s",
         /// Disk time per KiB flushed. All nodes queue for one disk.
-        "per-flushed-kib" per_flushed_kib: WithSpan<DrawField<Duration>> = "0s",
+        "per-flushed-kib" per_flushed_kib: WithSpan<RandomizableField<Duration>> = "0s",
         /// Multiplier of all CPU times in the slowest of 100 spells, from 1 to 100. A spell lasts 50ms.
-        "slowdown" slowdown: WithSpan<DrawField<Factor>> = "1",
+        "slowdown" slowdown: WithSpan<RandomizableField<Multiplier>> = "1",
     }
 
     /// A client workload.
     Workload {
         /// The type of workload.
-        "kind" kind: WithSpan<Name<Workloads>> = "kv",
+        "kind" kind: WithSpan<ValidatedName<Workloads>> = "kv",
         /// Operations per second, over all clients.
-        "rate" rate: DrawField<Rate> = "250.0",
+        "rate" rate: RandomizableField<RatePerSecond> = "250.0",
         /// Number of keys.
-        "keys" keys: WithSpan<DrawField<u32>> = "5",
+        "keys" keys: WithSpan<RandomizableField<u32>> = "5",
         /// Relative weights of the operations. Unlisted operations do not occur. The default is { get = 0.4, put = 0.3,
         /// append = 0.1, cas = 0.1, delete = 0.05, scan = 0.05 }, restricted to those that the protocol serves. If it
         /// serves none of these, all its operations have equal weight.
         "mix" mix: Option<WithSpan<Mix>>,
         /// Time until a client abandons an operation.
-        "timeout" timeout: WithSpan<DrawField<Duration>> = "2s",
+        "timeout" timeout: WithSpan<RandomizableField<Duration>> = "2s",
         /// Time until a client tries the next server. A range is drawn again for each attempt.
-        "retry-after" retry_after: WithSpan<DrawField<Duration>> = "{ min = \"200ms\", max = \"300ms\" }",
+        "retry-after" retry_after: WithSpan<RandomizableField<Duration>> = "{ min = \"200ms\", max = \"300ms\" }",
         /// Minimum size of a written value.
-        "value-size" value_size: WithSpan<DrawField<Size>> = "8B",
+        "value-size" value_size: WithSpan<RandomizableField<ByteSize>> = "8B",
         /// Number of operations per list transaction. A range is drawn again for each transaction.
-        "actions" actions: WithSpan<DrawField<u32>> = "{ min = 1, max = 4 }",
+        "actions" actions: WithSpan<RandomizableField<u32>> = "{ min = 1, max = 4 }",
         /// Share of read-only operations or transactions. Applies only to transactional workloads.
-        "reads" reads: DrawField<Share> = "0.5",
+        "reads" reads: RandomizableField<Proportion> = "0.5",
     }
 
     /// Relative weights of the operations.
     Mix {
         /// Weight of reads.
-        "get" get: DrawField<Weight> = "0",
+        "get" get: RandomizableField<RelativeWeight> = "0",
         /// Weight of writes.
-        "put" put: DrawField<Weight> = "0",
+        "put" put: RandomizableField<RelativeWeight> = "0",
         /// Weight of appends to a value.
-        "append" append: DrawField<Weight> = "0",
+        "append" append: RandomizableField<RelativeWeight> = "0",
         /// Weight of compare-and-sets.
-        "cas" cas: DrawField<Weight> = "0",
+        "cas" cas: RandomizableField<RelativeWeight> = "0",
         /// Weight of deletes.
-        "delete" delete: DrawField<Weight> = "0",
+        "delete" delete: RandomizableField<RelativeWeight> = "0",
         /// Weight of range scans.
-        "scan" scan: DrawField<Weight> = "0",
+        "scan" scan: RandomizableField<RelativeWeight> = "0",
         /// Weight of write-once writes. The first write to a key wins.
-        "decide" decide: DrawField<Weight> = "0",
+        "decide" decide: RandomizableField<RelativeWeight> = "0",
     }
 
     /// A fault to inject. It strikes `at` a time, `every` interval, or `when` a node reaches a state.
@@ -300,65 +302,65 @@ section! {
         /// The fault's name. By default its kind and its number among the unnamed faults of that kind.
         "name" name: Option<WithSpan<String>>,
         /// The type of fault.
-        "kind" kind: WithSpan<Name<Faults>>,
+        "kind" kind: WithSpan<ValidatedName<Faults>>,
         /// Whether the fault is injected. A row or `--set` can switch it.
         "enabled" enabled: bool = "true",
         /// Time at which the fault strikes. It is measured from the start of the run.
-        "at" at: Option<WithSpan<DrawField<Duration>>>,
+        "at" at: Option<WithSpan<RandomizableField<Duration>>>,
         /// Interval at which the fault repeats. It repeats until the quiet tail.
-        "every" every: Option<WithSpan<DrawField<Duration>>>,
+        "every" every: Option<WithSpan<RandomizableField<Duration>>>,
         /// Start of the first `every` interval. By default the start of the run.
-        "from" from: Option<WithSpan<DrawField<Duration>>>,
+        "from" from: Option<WithSpan<RandomizableField<Duration>>>,
         /// Node state that triggers the fault. Examples: `leader-elected`, `term >= 3 && leader == n1`.
-        #[schemars(with = "Option<Condition>")]
+        #[schemars(with = "Option<ConditionSchema>")]
         "when" when: Option<WithSpan<Predicate>>,
         /// Chance of striking each time `when` matches. The default is 1.
-        "probability" probability: Option<WithSpan<DrawField<Share>>>,
+        "probability" probability: Option<WithSpan<RandomizableField<Proportion>>>,
         /// Maximum number of strikes with `when`. The default is 20.
-        "at-most" at_most: Option<WithSpan<DrawField<u32>>>,
+        "at-most" at_most: Option<WithSpan<RandomizableField<u32>>>,
         /// The groups or shape of a partition. The default is `random-halves`.
-        "groups" groups: Option<WithSpan<Groups>>,
+        "groups" groups: Option<WithSpan<PartitionGroups>>,
         /// The nodes that the fault strikes. A link fault strikes their links, by default all links. Other faults
         /// default to the node that matched `when`, or otherwise usually a random node. For a partition with a shape,
         /// it is the node at the centre.
         "target" target: Option<WithSpan<TargetList>>,
         /// Duration of the fault.
-        "for" lasts: Option<WithSpan<DrawField<Duration>>>,
+        "for" lasts: Option<WithSpan<RandomizableField<Duration>>>,
         /// Downtime before the node restarts.
-        "restart-after" restart_after: Option<WithSpan<DrawField<Duration>>>,
-        ..parameters: Parameters
+        "restart-after" restart_after: Option<WithSpan<RandomizableField<Duration>>>,
+        ..parameters: FaultParameters
     }
 
     /// Randomly generated faults. Each seed turns each kind on or off, and draws every magnitude.
     Swarm {
         /// Fault kinds to draw from. All by default.
-        "kinds" kinds: Option<Vec<WithSpan<Name<Faults>>>>,
+        "kinds" kinds: Option<Vec<WithSpan<ValidatedName<Faults>>>>,
         /// Share of kinds enabled per seed.
-        "on" on: WithSpan<DrawField<Share>> = "0.5",
+        "on" on: WithSpan<RandomizableField<Proportion>> = "0.5",
         /// Interval between faults of one kind.
-        "every" every: WithSpan<DrawField<Duration>> = "{ min = \"300ms\", max = \"3s\" }",
+        "every" every: WithSpan<RandomizableField<Duration>> = "{ min = \"300ms\", max = \"3s\" }",
         /// Duration of each fault.
-        "for" lasts: WithSpan<DrawField<Duration>> = "{ min = \"50ms\", max = \"2s\" }",
+        "for" lasts: WithSpan<RandomizableField<Duration>> = "{ min = \"50ms\", max = \"2s\" }",
         /// Maximum number of concurrent timed faults.
-        "at-once" at_once: WithSpan<DrawField<u32>> = "3",
+        "at-once" at_once: WithSpan<RandomizableField<u32>> = "3",
         /// Share of slowdowns that are extreme. Messages then arrive seconds late, or the leader alone gets very slow.
-        "extreme" extreme: DrawField<Share> = "0",
+        "extreme" extreme: RandomizableField<Proportion> = "0",
         /// Share of the protocol's options drawn per seed. Options that `cluster.options` sets are not drawn.
-        "options" options: DrawField<Share> = "0",
+        "options" options: RandomizableField<Proportion> = "0",
     }
 
     /// Safety, liveness and coverage checks.
     Check {
         /// Consistency model for the client history. By default the one that the service guarantees.
-        "history" history: Option<Name<HistoryChecks>>,
+        "history" history: Option<ValidatedName<HistoryChecks>>,
         /// Step limit for the history checker.
-        "steps" steps: DrawField<u64> = "20_000_000",
+        "steps" steps: RandomizableField<u64> = "20_000_000",
         /// Invariants to monitor during the run. By default all but `stability`.
-        "monitors" monitors: Option<Vec<Name<Monitors>>>,
+        "monitors" monitors: Option<Vec<ValidatedName<Monitors>>>,
         /// Progress required after faults end. Off by default.
         "liveness" liveness: Option<WithSpan<Liveness>>,
         /// Situations that a sweep must reach. Each must occur in some of the seeds.
-        "sometimes" sometimes: Vec<WithSpan<Sometimes>> = "[]",
+        "sometimes" sometimes: Vec<WithSpan<CoverageGoal>> = "[]",
         /// Whether the first history violation ends the run.
         "stop-at-first" stop_at_first: bool = "false",
         /// Whether to add the monitor `stability`.
@@ -370,51 +372,51 @@ section! {
     /// Budgets per operation.
     Cost {
         /// Maximum messages between servers per operation.
-        "messages" messages: Option<DrawField<u64>>,
+        "messages" messages: Option<RandomizableField<u64>>,
         /// Maximum bytes between servers per operation.
-        "bytes" bytes: Option<DrawField<u64>>,
+        "bytes" bytes: Option<RandomizableField<u64>>,
         /// Maximum disk flushes per operation.
-        "flushes" flushes: Option<DrawField<u64>>,
+        "flushes" flushes: Option<RandomizableField<u64>>,
     }
 
     /// Progress required after faults end. This final period is the quiet tail.
     Liveness {
         /// Length of the final, fault-free period. Faults stop and heal this long before the end.
-        "after-heal" after_heal: WithSpan<DrawField<Duration>> = "10s",
+        "after-heal" after_heal: WithSpan<RandomizableField<Duration>> = "10s",
         /// Minimum number of operations answered after healing.
-        "operations" operations: DrawField<u64> = "100",
+        "operations" operations: RandomizableField<u64> = "100",
         /// The nodes whose faults heal. Either `all`, or a `majority` while the others keep their faults.
-        "core" core: Name<Cores> = "all",
+        "core" core: ValidatedName<Cores> = "all",
     }
 
     /// Time and event limits of a run.
     Budget {
         /// Simulated duration of a run.
-        "time" time: WithSpan<DrawField<Duration>> = "60s",
+        "time" time: WithSpan<RandomizableField<Duration>> = "60s",
         /// Maximum number of events. A run that needs more is inconclusive.
-        "events" events: WithSpan<DrawField<u64>> = "5_000_000",
+        "events" events: WithSpan<RandomizableField<u64>> = "5_000_000",
     }
 
     /// A uniform distribution between two bounds.
     UniformLatency {
         /// The minimum delay.
-        "min" min: DrawField<Duration>,
+        "min" min: RandomizableField<Duration>,
         /// The maximum delay.
-        "max" max: DrawField<Duration>,
+        "max" max: RandomizableField<Duration>,
     }
 
     /// A log-normal distribution. It resembles measurements of real links.
     LogNormalLatency {
         /// The median delay.
-        "median" median: DrawField<Duration>,
+        "median" median: RandomizableField<Duration>,
         /// The 99th percentile delay.
-        "p99" p99: DrawField<Duration>,
+        "p99" p99: RandomizableField<Duration>,
     }
 }
 
 impl Mix {
     /// Each operation's weight, by its name.
-    pub(crate) fn weights(&self) -> [(&'static str, &DrawField<Weight>); 7] {
+    pub(crate) fn weights(&self) -> [(&'static str, &RandomizableField<RelativeWeight>); 7] {
         [
             ("get", &self.get),
             ("put", &self.put),

@@ -56,7 +56,8 @@ impl Seeds {
             None => Seed(number),
             Some(salt) => {
                 let mut key = [0_u8; 32];
-                // Texts longer than a key are folded into it, so that every byte counts.
+                // The salt can be longer than the 32-byte key. Wrap around and mix, so that every byte of the salt
+                // affects the key.
                 for (index, byte) in salt.bytes().enumerate() {
                     key[index % 32] = byte ^ key[index % 32].rotate_left(3);
                 }
@@ -74,7 +75,7 @@ impl Seeds {
     /// If the index is not below [`Seeds::len`].
     pub fn number(&self, index: u64) -> u64 {
         assert!(index < self.len(), "index {index} is out of range for {} seeds", self.len());
-        self.numbers(index..index + 1).next().expect("an index below the length has a seed").start
+        self.numbers(index..index + 1).next().expect("every index below `len()` maps to a seed").start
     }
 
     /// The indices at which a number occurs. There are several if ranges overlap.
@@ -148,7 +149,7 @@ impl FromStr for Seeds {
             None => (text, None),
         };
         let ranges = match (numbers.split(',').count(), &salt) {
-            // A single number is a seed, but with `@text` it is a count.
+            // `5` alone means seed 5, but `5@salt` means five seeds, like `0..5@salt`.
             (1, Some(_)) if !numbers.contains("..") => iter::once(range(&format!("0..{numbers}"))).collect(),
             (_, Some(_)) if numbers.split(',').any(|part| !part.contains("..")) => {
                 Err("in a list with `@`, write a single number as a range: 5..6".to_owned())
@@ -210,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_numbers_and_salted_counts_parse() {
+    fn seeds_parse_from_a_range_a_number_or_a_count_with_a_salt() {
         let seeds = |text: &str| text.parse::<Seeds>().expect(text);
         assert_eq!(seeds("3..6").iter().map(|seed| seed.0).collect::<Vec<_>>(), [3, 4, 5]);
         assert_eq!(seeds("7").iter().map(|seed| seed.0).collect::<Vec<_>>(), [7]);
@@ -240,15 +241,18 @@ mod tests {
     }
 
     #[test]
-    fn selecting_index_ranges_keeps_seed_order() {
+    fn seeds_selected_by_index_keep_their_order() {
         let numbers = |seeds: &Seeds| seeds.iter().map(|seed| seed.0).collect::<Vec<_>>();
         let seeds: Seeds = "4,7..9,100..103".parse().expect("the seed list should parse");
         assert_eq!(numbers(&seeds), [4, 7, 8, 100, 101, 102]);
-        let left =
-            seeds.at([1..2, 4..5, 5..u64::MAX].into_iter()).expect("the selection should not be empty");
+        let left = seeds
+            .at([1..2, 4..5, 5..u64::MAX].into_iter())
+            .expect("the index ranges should select at least one seed");
         assert_eq!((left.to_string().as_str(), numbers(&left)), ("7..8,101..103", vec![7, 101, 102]));
         let open: Seeds = "5..@a,b".parse().expect("a salt with commas should parse");
-        let left = open.at([3..4, 10..u64::MAX].into_iter()).expect("an open range should have seeds left");
+        let left = open
+            .at([3..4, 10..u64::MAX].into_iter())
+            .expect("selecting from an unbounded seed range should yield seeds");
         assert_eq!(left.to_string(), "8..9,15..@a,b");
         assert_eq!(left.to_string().parse(), Ok(left.clone()));
         assert_eq!([left.get(0), left.get(2)], [open.get(3), open.get(11)]);

@@ -15,12 +15,12 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
-use super::decode::Node;
-use super::diagnostic::{Problems, Span, suggest};
+use super::decode::TomlValue;
+use super::diagnostic::{ProblemList, Span, suggest};
 use super::numbered;
 
 /// Puts `text`, whose first byte is at position `base`, into the tree.
-pub(super) fn apply<'i>(root: &mut DeTable<'i>, text: &'i str, base: usize, problems: &mut Problems) {
+pub(super) fn apply<'i>(root: &mut DeTable<'i>, text: &'i str, base: usize, problems: &mut ProblemList) {
     let Some((path, value_text)) = text.split_once('=') else {
         let help = "write it as --set net.loss=0.1";
         problems.add_with_help::<()>(base..base + text.len(), "an override is a path, `=` and a value", help);
@@ -52,10 +52,11 @@ pub(super) fn steps<'i>(key: &Spanned<Cow<'i, str>>) -> impl Iterator<Item = (Co
 pub(super) fn assign<'i>(
     root: &mut DeTable<'i>,
     path: &[(Cow<'i, str>, Span)],
-    value: Node<'i>,
-    problems: &mut Problems,
+    value: TomlValue<'i>,
+    problems: &mut ProblemList,
 ) {
-    // A table implied by a dotted key or a header has the same span as its key. Treat such a table as a path segment.
+    // In `a.b = 1` or `[a]`, TOML creates the table `a` implicitly and gives it the span of its key. For such a table,
+    // set its fields one by one instead of replacing the whole table.
     let is_step = path.last().is_some_and(|(_, span)| *span == value.span());
     let span = value.span();
     match value.into_inner() {
@@ -83,8 +84,8 @@ fn is_section(root: &DeTable<'_>, path: &[(Cow<'_, str>, Span)]) -> bool {
 fn put<'i>(
     table: &mut DeTable<'i>,
     steps: &[(Cow<'i, str>, Span)],
-    value: Node<'i>,
-    problems: &mut Problems,
+    value: TomlValue<'i>,
+    problems: &mut ProblemList,
 ) {
     let ((name, span), rest) = steps.split_first().expect("an override path has at least one segment");
     if name.is_empty() {
@@ -93,7 +94,8 @@ fn put<'i>(
     }
     let old_key = table.keys().find(|key| key.get_ref() == name).cloned();
     if rest.is_empty() {
-        // Replace the key too, so that its span points at the override.
+        // Remove the old key first. `insert` would keep it, and errors would then point at the old key instead of the
+        // override.
         if let Some(old_key) = old_key {
             table.remove(&old_key);
         }
@@ -130,9 +132,9 @@ fn element<'a, 'i>(
     array: &'a mut DeArray<'i>,
     of: &str,
     (name, span): &(Cow<'_, str>, Span),
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Option<&'a mut DeTable<'i>> {
-    fn text<'n>(node: &'n Node<'_>, key: &str) -> Option<&'n str> {
+    fn text<'n>(node: &'n TomlValue<'_>, key: &str) -> Option<&'n str> {
         node.get_ref().get(key)?.get_ref().as_str()
     }
     let default_kind = if of == "workload" { "kv" } else { of };
@@ -144,7 +146,7 @@ fn element<'a, 'i>(
     };
     match array.get_mut(place)?.get_mut() {
         DeValue::Table(table) => Some(table),
-        // The decoder reports the wrong type.
+        // The element is not a table. Decoding reports that error later.
         _ => None,
     }
 }
@@ -153,7 +155,7 @@ fn element<'a, 'i>(
 ///
 /// # Errors
 /// If it begins like a list, a table or a string but is malformed.
-pub(super) fn value(text: &str) -> Result<Node<'_>, toml::de::Error> {
+pub(super) fn value(text: &str) -> Result<TomlValue<'_>, toml::de::Error> {
     let text = text.trim();
     DeValue::parse(text).or_else(|error| match text.chars().next() {
         Some('{' | '[' | '"' | '\'') => Err(error),
@@ -162,12 +164,12 @@ pub(super) fn value(text: &str) -> Result<Node<'_>, toml::de::Error> {
 }
 
 /// Parses a default value.
-pub(super) fn default(text: &'static str) -> Node<'static> {
+pub(super) fn default(text: &'static str) -> TomlValue<'static> {
     value(text).expect("a built-in default value should parse")
 }
 
 /// Maps all spans of a value through `place`.
-pub(super) fn respan<'i>(node: Node<'i>, place: &dyn Fn(Range<usize>) -> Span) -> Node<'i> {
+pub(super) fn respan<'i>(node: TomlValue<'i>, place: &dyn Fn(Range<usize>) -> Span) -> TomlValue<'i> {
     let span = place(node.span());
     let value = match node.into_inner() {
         DeValue::Array(items) => DeValue::Array(items.into_iter().map(|item| respan(item, place)).collect()),

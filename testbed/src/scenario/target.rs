@@ -6,12 +6,12 @@ use contract::NodeId;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use toml::de::DeValue;
 
-use super::decode::{Decode, Node, WithSpan, mismatch};
-use super::diagnostic::{Problems, suggest};
+use super::decode::{Decode, TomlValue, WithSpan, mismatch};
+use super::diagnostic::{ProblemList, suggest};
 use crate::plan::{Shape, Target};
 
 impl Decode for Target {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let DeValue::String(text) = node.get_ref() else {
             return mismatch(node, "a node such as \"n1\" or \"@leader\"", problems);
         };
@@ -25,9 +25,9 @@ impl Decode for Target {
 }
 
 /// How a [`Target`] is written.
-pub(crate) struct TargetText;
+pub(crate) struct TargetSchema;
 
-impl JsonSchema for TargetText {
+impl JsonSchema for TargetSchema {
     fn schema_name() -> Cow<'static, str> {
         "Target".into()
     }
@@ -48,7 +48,7 @@ impl JsonSchema for TargetText {
 pub(crate) struct TargetList(pub(crate) Vec<WithSpan<Target>>);
 
 impl Decode for TargetList {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         match node.get_ref() {
             DeValue::Array(_) => Vec::decode(node, problems).map(Self),
             _ => WithSpan::decode(node, problems).map(|one| Self(vec![one])),
@@ -62,14 +62,14 @@ impl JsonSchema for TargetList {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let target = generator.subschema_for::<TargetText>();
+        let target = generator.subschema_for::<TargetSchema>();
         json_schema!({"anyOf": [target, {"type": "array", "minItems": 1, "items": target}]})
     }
 }
 
 /// The groups or shape of a partition.
 #[derive(Clone, Debug)]
-pub(crate) enum Groups {
+pub(crate) enum PartitionGroups {
     RandomHalves,
     IsolateOne,
     Shape(Shape),
@@ -81,8 +81,8 @@ fn shapes() -> Vec<&'static str> {
     ["random-halves", "isolate-one"].into_iter().chain(Shape::ALL.map(|(name, _)| name)).collect()
 }
 
-impl Decode for Groups {
-    fn decode(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+impl Decode for PartitionGroups {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let DeValue::String(shape) = node.get_ref() else {
             return Vec::decode(node, problems).map(Self::Listed);
         };
@@ -100,13 +100,13 @@ impl Decode for Groups {
     }
 }
 
-impl JsonSchema for Groups {
+impl JsonSchema for PartitionGroups {
     fn schema_name() -> Cow<'static, str> {
         "Groups".into()
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let target = generator.subschema_for::<TargetText>();
+        let target = generator.subschema_for::<TargetSchema>();
         json_schema!({
             "description": "The groups or shape of a partition.",
             "anyOf": [

@@ -5,14 +5,14 @@ use std::time::Duration;
 use contract::Time;
 
 use super::fault_reductions::as_struck;
-use super::search::Search;
+use super::search::ShrinkSearch;
 use crate::plan::Trigger;
 use crate::spec::RunSpec;
 
 /// The resolution of the search for the earliest end.
 const TIME_GRAIN: Duration = Duration::from_millis(20);
 
-impl Search<'_> {
+impl ShrinkSearch<'_> {
     pub(super) fn cut(&mut self) {
         self.expect_less();
         let concrete = as_struck(&self.best, |fired| Trigger::At(fired.at));
@@ -33,7 +33,8 @@ impl Search<'_> {
         if !self.needs_whole_run()
             && let Some(liveness) = &mut self.best.spec.checks.liveness
         {
-            // No rerun is needed: the required operation count affects only the final check.
+            // Changing the spec without a rerun is safe: `liveness.operations` is read only by the liveness check at
+            // the end, so the recorded failure stays valid.
             liveness.operations = 0;
         }
         let mut spec = self.best.spec.clone();

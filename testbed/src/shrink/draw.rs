@@ -13,7 +13,7 @@ use sim::rng::{Keys, Purpose};
 
 use super::fault_reductions::{isolated, with_nodes};
 use super::reductions::{PLAIN_LATENCY, with_clients};
-use super::search::Candidate;
+use super::search::FailingRun;
 use super::weight::ideal_disk;
 use crate::plan::nano;
 use crate::plan::{Action, Cause, Draw, Event, Kind, PlannedFault, Predicate, Target, Targets, Trigger};
@@ -40,14 +40,14 @@ pub(super) struct SpecGenerator {
 type FiredAction = (Fired, Action);
 
 impl SpecGenerator {
-    pub(super) fn new(best: &Candidate) -> Self {
+    pub(super) fn new(best: &FailingRun) -> Self {
         Self { original: best.spec.clone(), struck: struck(best), keys: Keys::new(best.spec.seed) }
     }
 
     /// Generates small specs. Each depends only on its number, the original spec and the best spec so far.
     pub(super) fn small<'a>(
         &'a self,
-        best: &Candidate,
+        best: &FailingRun,
         numbers: Range<u64>,
     ) -> impl Iterator<Item = RunSpec> + use<'a> {
         let (spec, since) = (best.spec.clone(), struck(best));
@@ -61,7 +61,7 @@ impl SpecGenerator {
     }
 }
 
-fn struck(best: &Candidate) -> Vec<FiredAction> {
+fn struck(best: &FailingRun) -> Vec<FiredAction> {
     let struck = best.report.fired.iter();
     struck
         .filter_map(|fired| {
@@ -98,12 +98,12 @@ fn small(base: &RunSpec, struck: &[FiredAction], most: usize, rng: &mut ChaCha8R
 fn draw_strike<'a>(struck: &'a [FiredAction], rng: &mut ChaCha8Rng) -> &'a FiredAction {
     let origin = |(fired, _): &FiredAction| fired.name.split('#').next().unwrap_or_default().to_owned();
     let origins: BTreeSet<String> = struck.iter().map(origin).collect();
-    let drawn = origins.iter().choose(rng).expect("draw_strike needs at least one fired fault");
+    let drawn = origins.iter().choose(rng).expect("cannot pick a fault from a run in which no fault fired");
     struck
         .iter()
         .filter(|strike| origin(strike) == *drawn)
         .choose(rng)
-        .expect("the chosen origin comes from a fired fault")
+        .expect("at least one fired fault has the name that was just picked")
 }
 
 fn draw_fault(fired: &Fired, action: &Action, at: Time, nodes: u16, rng: &mut ChaCha8Rng) -> PlannedFault {
@@ -112,10 +112,10 @@ fn draw_fault(fired: &Fired, action: &Action, at: Time, nodes: u16, rng: &mut Ch
     if let Some(Draw::Fixed(lasts)) = &mut action.lasts {
         *lasts = draw_length(*lasts, rng);
     }
-    // A program's fault point can be triggered only by time.
+    // A `Chance` fault enables an injection point in a program's code. It supports only a time as its trigger.
     let is_point = action.kind == Kind::Chance;
     let trigger = if is_point { Trigger::At(at) } else { draw_trigger(fired, at, nodes, rng) };
-    // A fault triggered by a node's state usually targets that node.
+    // If a node's state triggers the fault, aim the fault at that same node 80 % of the time.
     if let (Trigger::Nth(cause), Targets::Nodes(targets)) = (&trigger, &action.aim)
         && targets.len() == 1
         && *targets != [Target::Rest]

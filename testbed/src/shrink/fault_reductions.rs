@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use contract::{NodeId, Time};
 
-use super::search::Candidate;
+use super::search::FailingRun;
 use crate::plan::{Action, Draw, PlannedFault, Target, Targets, Trigger};
 use crate::planning::branch::{exact_trigger, reschedule};
 use crate::registry;
@@ -18,7 +18,7 @@ const MILLISECOND: u64 = 1_000_000;
 
 /// Replaces the schedule with one concrete entry per strike, without draws or roles. `trigger` chooses each fault's
 /// trigger. Other events at the same time still run first, as in the original run.
-pub(super) fn as_struck(best: &Candidate, trigger: impl Fn(&Fired) -> Trigger) -> RunSpec {
+pub(super) fn as_struck(best: &FailingRun, trigger: impl Fn(&Fired) -> Trigger) -> RunSpec {
     let strikes = reschedule(&best.report.fired, best.spec.branches(), trigger);
     let mut spec = best.spec.clone();
     spec.schedule = strikes.into_iter().map(|strike| strike.entry).collect();
@@ -28,7 +28,7 @@ pub(super) fn as_struck(best: &Candidate, trigger: impl Fn(&Fired) -> Trigger) -
 }
 
 /// All specs that simplify the schedule in one way.
-pub(super) fn fault_reductions(best: &Candidate) -> Vec<RunSpec> {
+pub(super) fn fault_reductions(best: &FailingRun) -> Vec<RunSpec> {
     let spec = &best.spec;
     let indices = 0..spec.schedule.len();
     let mut reductions: Vec<RunSpec> = indices.clone().map(|index| without(spec, index)).collect();
@@ -72,7 +72,10 @@ fn without(spec: &RunSpec, index: usize) -> RunSpec {
 
 fn with_action(spec: &RunSpec, index: usize, action: Action) -> RunSpec {
     let mut spec = spec.clone();
-    spec.schedule[index].fault_mut().expect("only a fault has an action to replace").action = action;
+    spec.schedule[index]
+        .fault_mut()
+        .expect("the schedule entry whose action is replaced must be a fault")
+        .action = action;
     spec
 }
 

@@ -31,7 +31,7 @@ use contract::Time;
 
 use crate::report::{Report, Verdict};
 use crate::spec::RunSpec;
-use search::{Candidate, Search};
+use search::{FailingRun, ShrinkSearch};
 
 pub use crate::compat::{Shrunk, shrink};
 pub use workers::{InTurn, Shared, Workers};
@@ -112,16 +112,16 @@ pub fn shrink_spec(
     workers: &dyn Workers,
     mut proceed: impl FnMut(Progress) -> bool,
 ) -> Result<ShrunkRun, DoesNotFail> {
-    let first = Candidate::of(spec.clone());
+    let first = FailingRun::of(spec.clone());
     let Verdict::Violation(finding) = &first.report.verdict else {
         return Err(DoesNotFail { verdict: first.report.verdict });
     };
     let signature = finding.signature.clone();
     let before = first.size();
-    let mut search = Search::new(first, signature, effort, workers, &mut proceed);
+    let mut search = ShrinkSearch::new(first, signature, effort, workers, &mut proceed);
     search.exhaust();
     let after = search.best.size();
-    let Search { best, runs, stopped: cut_short, .. } = search;
+    let ShrinkSearch { best, runs, stopped: cut_short, .. } = search;
     assert!(matches!(best.report.verdict, Verdict::Violation(_)), "the shrunk run must still fail");
     Ok(ShrunkRun { spec: best.spec, report: best.report, before, after, runs, cut_short })
 }
@@ -133,13 +133,13 @@ const MORE_DRAWS: u64 = 4_000;
 /// The number of world seeds tried for each reduction.
 const SALTS: usize = 24;
 
-impl Search<'_> {
+impl ShrinkSearch<'_> {
     fn exhaust(&mut self) {
         let generator = draw::SpecGenerator::new(&self.best);
         self.cut();
         let drawn = self.draw(&generator, 0, FIRST_DRAWS);
         self.descend();
-        // Draw again: draws are partly based on the best spec, which the reductions may have changed.
+        // Generate random specs again. The generator builds on the best spec so far, which `descend` may have improved.
         self.draw(&generator, drawn, MORE_DRAWS);
         self.descend();
     }

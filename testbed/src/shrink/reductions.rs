@@ -7,7 +7,7 @@ use sim::config::{CpuConfig, Latency, NetConfig};
 
 use super::cut::ending;
 use super::fault_reductions::{fault_reductions, with_nodes};
-use super::search::Candidate;
+use super::search::FailingRun;
 use super::weight::ideal_disk;
 use crate::plan::nano;
 use crate::plan::{CommitMode, Isolation, KvMix, TransactionPlan};
@@ -23,7 +23,7 @@ pub(super) const PLAIN_LATENCY: Duration = Duration::from_millis(1);
 
 /// All specs that are simpler in one way, largest gains first. For a liveness failure, the clients and the quiet tail
 /// stay unchanged.
-pub(super) fn reductions(best: &Candidate, liveness: bool) -> Vec<RunSpec> {
+pub(super) fn reductions(best: &FailingRun, liveness: bool) -> Vec<RunSpec> {
     let mut reductions = fault_reductions(best);
     if !liveness {
         reductions.extend(operations(best));
@@ -43,7 +43,7 @@ fn changed(spec: &RunSpec, change: impl FnOnce(&mut RunSpec)) -> RunSpec {
     spec
 }
 
-fn operations(best: &Candidate) -> Vec<RunSpec> {
+fn operations(best: &FailingRun) -> Vec<RunSpec> {
     let (spec, invoked) = (&best.spec, &best.invoked);
     let only = |only| changed(spec, |spec| spec.only = Some(only));
     let slower = |factor: f64| {
@@ -65,7 +65,7 @@ fn operations(best: &Candidate) -> Vec<RunSpec> {
     reductions
 }
 
-fn times(best: &Candidate) -> Vec<RunSpec> {
+fn times(best: &FailingRun) -> Vec<RunSpec> {
     let (spec, end) = (&best.spec, best.report.simulated);
     let mut reductions = vec![ending(spec, end + Duration::from_nanos(1))];
     for eighths in [4, 6, 7] {
@@ -90,7 +90,7 @@ fn sooner(spec: &RunSpec, by: Duration) -> RunSpec {
     spec
 }
 
-fn clients(best: &Candidate) -> Vec<RunSpec> {
+fn clients(best: &FailingRun) -> Vec<RunSpec> {
     let spec = &best.spec;
     let mut reductions = Vec::new();
     let needed = best.invoked.iter().map(|(client, _)| client.0).max().unwrap_or(1);
@@ -141,7 +141,8 @@ fn simpler_mixes(mix: &KvMix) -> Vec<KvMix> {
 fn store(spec: &RunSpec) -> Vec<RunSpec> {
     let Some(store) = &spec.transactions else { return Vec::new() };
     if registry::is_program(&spec.system.name) {
-        // A program implements its own store, so these settings do not affect it.
+        // A user's program implements its own transactional store, so simplifying the built-in store's settings would
+        // have no effect.
         return Vec::new();
     }
     let keys = [store.keys / 2, store.keys - 1].into_iter().filter(|keys| *keys >= store.shards.max(1));
@@ -176,7 +177,12 @@ fn cluster(spec: &RunSpec) -> Vec<RunSpec> {
         spec.system.options.as_object().map_or(Vec::new(), |options| options.keys().cloned().collect());
     for name in options {
         let mut plain = spec.clone();
-        plain.system.options.as_object_mut().expect("options with keys are a JSON object").remove(&name);
+        plain
+            .system
+            .options
+            .as_object_mut()
+            .expect("the protocol options contain a key, so they must be a JSON object")
+            .remove(&name);
         let voters = plain.founders().voters.len();
         if registry::check_system(&plain.system, Some(voters)).is_ok() {
             reductions.push(plain);

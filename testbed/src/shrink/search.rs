@@ -15,14 +15,14 @@ use crate::report::{Report, Verdict};
 const BATCH: usize = 32;
 
 /// A spec that reproduces the failure, and its run.
-pub(super) struct Candidate {
+pub(super) struct FailingRun {
     pub(super) spec: RunSpec,
     pub(super) report: Report,
     pub(super) invoked: Vec<(ClientId, u64)>,
     weight: u64,
 }
 
-impl Candidate {
+impl FailingRun {
     /// Runs and weighs a spec.
     pub(super) fn of(spec: RunSpec) -> Self {
         let run = registry::run_spec(&spec, RunContext::default());
@@ -53,13 +53,13 @@ impl Candidate {
 }
 
 /// The result of a trial: its event count, and the spec with its run if it is the new best.
-struct AttemptResult {
+struct ShrinkAttemptResult {
     events: u64,
-    better: Option<Box<Candidate>>,
+    better: Option<Box<FailingRun>>,
 }
 
-pub(super) struct Search<'a> {
-    pub(super) best: Candidate,
+pub(super) struct ShrinkSearch<'a> {
+    pub(super) best: FailingRun,
     pub(super) signature: String,
     pub(super) stopped: bool,
     pub(super) runs: u64,
@@ -73,9 +73,9 @@ pub(super) struct Search<'a> {
     bug_decides: bool,
 }
 
-impl<'a> Search<'a> {
+impl<'a> ShrinkSearch<'a> {
     pub(super) fn new(
-        best: Candidate,
+        best: FailingRun,
         signature: String,
         effort: Effort,
         workers: &'a dyn Workers,
@@ -118,7 +118,8 @@ impl<'a> Search<'a> {
     }
 
     fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
-        let outcomes: Vec<OnceLock<Option<AttemptResult>>> = specs.iter().map(|_| OnceLock::new()).collect();
+        let outcomes: Vec<OnceLock<Option<ShrinkAttemptResult>>> =
+            specs.iter().map(|_| OnceLock::new()).collect();
         let (signature, lighter, bug_decides) = (&self.signature, self.best.weight, self.bug_decides);
         self.workers.until(specs.len(), &|index| {
             let outcome = attempt(&specs[index], signature, lighter, bug_decides);
@@ -161,14 +162,14 @@ fn passes_without_its_bug(spec: &RunSpec) -> bool {
 }
 
 /// Tries a spec. Returns `None` without running it if its minimum weight is too high.
-fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> Option<AttemptResult> {
+fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> Option<ShrinkAttemptResult> {
     if least(spec) >= lighter {
         return None;
     }
-    let best = Candidate::of(spec.clone());
+    let best = FailingRun::of(spec.clone());
     let events = best.report.world.events;
     let better =
         best.fails_as(signature) && best.weight < lighter && (!bug_decides || passes_without_its_bug(spec));
     let better = better.then(|| Box::new(best));
-    Some(AttemptResult { events, better })
+    Some(ShrinkAttemptResult { events, better })
 }

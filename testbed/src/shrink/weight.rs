@@ -30,7 +30,7 @@ const SECOND: u64 = 4_000;
 
 /// The weight of a spec, given the results of its run.
 pub(super) fn weight(spec: &RunSpec, struck: usize, operations: usize, simulated: Time) -> u64 {
-    // A state-aware fault counts as often as it strikes.
+    // A fault triggered by a condition is one schedule entry but can fire many times. Add weight for each extra firing.
     let more = struck.saturating_sub(spec.schedule.len()) as u64;
     least(spec) + more * FAULT + operations as u64 * OPERATION + time(simulated)
 }
@@ -62,14 +62,15 @@ fn odd(time: Time) -> u64 {
 fn faults(spec: &RunSpec) -> u64 {
     let of = |entry: &ScheduleEntry| {
         let odd_start = entry.time().map_or(0, odd);
-        // A branch weighs as much as a fault without targets.
+        // An entry that is not a fault is a branch point, which reseeds the run. Give it the base weight of a fault.
         let Some(fault) = entry.fault() else { return FAULT + odd_start };
         if fault.is_all_points() {
             return ALL_POINTS;
         }
         let targets = match &fault.action.aim {
             Targets::Nodes(targets) | Targets::Shape(_, targets) => targets.len(),
-            // Do not count the largest group: a reader sees it as "all other nodes".
+            // Count the nodes that a user must keep in mind. The partition's largest group is just "all other nodes",
+            // so leave it out.
             Targets::Groups(groups) => {
                 let largest = groups.iter().map(Vec::len).max().unwrap_or(0);
                 groups.iter().map(Vec::len).sum::<usize>() - largest

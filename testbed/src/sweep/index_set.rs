@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_three_ranges_merge_like_a_bitmap() {
+    fn index_set_agrees_with_a_bitmap_after_inserting_any_three_ranges() {
         let ranges = Vec::from_iter((0..6).flat_map(|start| (start + 1..=6).map(move |end| start..end)));
         for number in 0..ranges.len().pow(3) {
             let inserted = [0, 1, 2].map(|digit| &ranges[number / ranges.len().pow(digit) % ranges.len()]);

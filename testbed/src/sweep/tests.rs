@@ -36,11 +36,14 @@ fn records(work: &Work, limit: Option<Exceeded>) -> Vec<(Task, RunRecord)> {
 }
 
 #[test]
-fn run_until_failure_stops_at_first_failing_seed() {
+fn sweep_can_stop_at_the_first_failing_seed() {
     let work = flaky(Seeds::range(0, 8));
     let all = records(&work, None);
     let (task, expected) = all.iter().find(|(_, record)| record.is_failure()).expect("some seed should fail");
-    assert!(task.seed_index < 7, "the test needs seeds after the failure");
+    assert!(
+        task.seed_index < 7,
+        "the first failing seed must not be the last seed, or the test proves nothing"
+    );
     let mut sweep = Sweep::new(&work);
     let failure = sweep.run_until_failure(&InTurn).expect("the test scenario should be valid for each seed");
     let failure = failure.expect("some seed should fail");
@@ -51,7 +54,7 @@ fn run_until_failure_stops_at_first_failing_seed() {
 }
 
 #[test]
-fn unfinished_run_stays_among_the_seeds_left() {
+fn seed_of_a_timed_out_run_is_listed_as_still_to_run() {
     let work = flaky(Seeds::range(5, 6));
     let mut sweep = Sweep::new(&work);
     for (task, record) in records(&work, Some(Exceeded::Time(Duration::ZERO))) {

@@ -156,15 +156,18 @@ impl<'a> Sweep<'a> {
         let shared = Mutex::new((&mut *self, BTreeMap::new()));
         let unlimited = || || None;
         work.run(tasks, workers, unlimited, |task, result| {
-            let (sweep, failures) = &mut *shared.lock().expect("adding a run record should not panic");
+            let (sweep, failures) =
+                &mut *shared.lock().expect("no worker should panic while holding the sweep's lock");
             match result {
                 Ok(record) if !record.is_failure() => sweep.add(task, &record),
                 failure => drop(failures.insert(task, failure)),
             }
             !failures.is_empty()
         });
-        // Tasks start in order and all started tasks finish, so no task before the first failure was skipped.
-        let (_, mut failures) = shared.into_inner().expect("adding a run record should not panic");
+        // Tasks start in order, and every started task finishes. So the first entry of `failures` is the earliest
+        // failing task, however the threads were scheduled.
+        let (_, mut failures) =
+            shared.into_inner().expect("no worker should panic while holding the sweep's lock");
         let Some((task, result)) = failures.pop_first() else { return Ok(None) };
         self.end = if result.is_ok() { End::Failures } else { End::Refused };
         let record = result?;

@@ -72,9 +72,10 @@ impl Work {
         take: impl Fn(Task, Result<RunRecord, ScenarioError>) -> bool + Sync,
     ) {
         let queue = Mutex::new(Some(tasks));
-        let queue = || queue.lock().expect("the task iterator should not panic");
+        let queue = || queue.lock().expect("no worker should panic while holding the task queue's lock");
         let next = || queue().as_mut()?.next();
-        // Each worker takes one job, which drains the queue. So the number of tasks may be unknown.
+        // `workers.until` needs a job count, but the number of tasks can be unknown. So give each worker one long job
+        // that pulls tasks from the shared queue until it is empty.
         workers.until(usize::MAX, &|_| {
             while let Some(task) = next() {
                 if take(task, RunRecord::run(self, task, &limits)) {
@@ -87,6 +88,8 @@ impl Work {
 
     /// Draws the plan of a run that has a record.
     pub(super) fn spec_again(&self, scenario: &Scenario, seed: Seed) -> RunSpec {
-        scenario.spec(seed, self.bug).expect("a seed that has run should have a valid plan")
+        scenario
+            .spec(seed, self.bug)
+            .expect("planning succeeded for this seed before, so it should succeed again")
     }
 }

@@ -26,7 +26,8 @@ impl Draft {
     pub fn of(target: &Path) -> io::Result<Self> {
         let (folder, prefix) = folder_and_prefix(target);
         fs::create_dir_all(&folder)?;
-        // Temporary files are private by default. Use the usual permissions, so that other users can merge the results.
+        // `tempfile` makes files readable only by their owner. Use `File::create_new` to get default permissions, so
+        // that other users can read the results.
         let file = Builder::new().prefix(&prefix).make_in(folder, |path| File::create_new(path))?;
         Ok(Self { file, target: target.to_owned() })
     }
@@ -46,10 +47,11 @@ impl Draft {
             Err(_) if target.exists() => return Ok(false),
             Err(error) => return Err(error),
         }
-        // A new name is durable only after a sync of its folder (fsync(2)).
+        // The rename is durable only after the parent directory is synced (see fsync(2)).
         #[cfg(unix)]
         File::open(target.with_file_name("."))?.sync_all()?;
-        // Remove the drafts of killed processes. A live process may lose its draft too, but it then finds the target.
+        // Remove temporary files that killed processes left for this target. This can also remove the file of a running
+        // process. That is harmless: its rename fails, and it sees that the target already exists.
         let (folder, prefix) = folder_and_prefix(&target);
         for draft in fs::read_dir(folder)?.flatten() {
             if draft.file_name().to_string_lossy().starts_with(&prefix) {

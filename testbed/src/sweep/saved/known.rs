@@ -12,12 +12,12 @@ use crate::scenario::{Scenario, Source};
 use crate::sweep::{RunRecord, Work};
 
 #[derive(Debug)]
-pub(super) struct KnownRuns {
+pub(super) struct RunRecordCache {
     /// By scenario.
     files: Vec<PathBuf>,
 }
 
-impl KnownRuns {
+impl RunRecordCache {
     pub(super) fn open(out: &Path, work: &Work) -> Result<Self, SweepError> {
         let (folder, program) = (out.join("known"), fingerprint::of_program()?);
         fs::create_dir_all(&folder).map_err(SweepError::io(&folder))?;
@@ -33,7 +33,8 @@ impl KnownRuns {
     pub(super) fn read(&self, mut take: impl FnMut(RunRecord)) -> Result<(), SweepError> {
         for (scenario, path) in self.files.iter().enumerate() {
             let take = |mut record: RunRecord| {
-                // The earlier sweep may have listed the scenario at another index.
+                // The stored scenario index comes from an earlier sweep, whose list of scenarios may differ. Replace it
+                // with the index in this sweep.
                 record.scenario = scenario;
                 take(record);
             };
@@ -70,7 +71,8 @@ fn read_file(path: &Path, mut take: impl FnMut(RunRecord)) -> io::Result<()> {
             take(record);
         }
         if !line.ends_with(b"\n") {
-            // End the torn last line, or the next appended record would become part of it.
+            // An interrupted write left the last line incomplete. Add a newline, so that the next record starts on its
+            // own line.
             return file.get_mut().write_all(b"\n");
         }
         line.clear();

@@ -20,7 +20,7 @@ pub use scenario_files::scenario_files;
 
 use super::{Outcome, RunRecord, Sweep, SweepFinding, Task};
 use crate::replay::ReplayError;
-use known::KnownRuns;
+use known::RunRecordCache;
 
 /// Receives the news of a running sweep.
 pub trait Observer {
@@ -42,7 +42,7 @@ pub trait Observer {
 pub struct SweepStore {
     folder: ReplayFolder,
     /// `None` unless run records are saved.
-    known: Option<KnownRuns>,
+    known: Option<RunRecordCache>,
 }
 
 impl SweepStore {
@@ -57,7 +57,7 @@ impl SweepStore {
     /// # Errors
     /// If the records or this program's file cannot be read.
     pub fn resume(&mut self, sweep: &mut Sweep<'_>, observer: &mut dyn Observer) -> Result<(), SweepError> {
-        let known = KnownRuns::open(self.folder.path(), sweep.work)?;
+        let known = RunRecordCache::open(self.folder.path(), sweep.work)?;
         known.read(|record| {
             if let Some(task) = sweep.task_for(&record, &(0..u64::MAX)) {
                 sweep.known += 1;
@@ -82,7 +82,8 @@ impl SweepStore {
         if let Some(known) = &self.known
             && let Err(error) = known.append(record)
         {
-            // A full disk costs only the ability to resume, so the sweep goes on.
+            // Saved records are needed only to resume a sweep. If a write fails (say, on a full disk), stop saving and
+            // continue the sweep.
             observer.on_record_not_saved(known.file(record), &error);
             self.known = None;
         }
@@ -101,7 +102,10 @@ impl SweepStore {
             return;
         };
         let totals = &mut sweep.scenarios[task.scenario];
-        let details = totals.details.get_mut(signature).expect("Sweep::add should record each violation");
+        let details = totals
+            .details
+            .get_mut(signature)
+            .expect("Sweep::add should have stored details for this violation's signature");
         let spec = || sweep.work.spec_again(totals.scenario, record.seed());
         let saved = self.folder.keep(&mut details.replays, totals.scenario.source(), digest, spec);
         let finding = totals.finding(signature);

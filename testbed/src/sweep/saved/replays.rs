@@ -83,7 +83,7 @@ impl ReplayFolder {
 impl Drop for ReplayFolder {
     fn drop(&mut self) {
         if self.is_new {
-            // This fails, as intended, if the folder is not empty.
+            // Remove the folder only if it is empty: `remove_dir` fails otherwise, and the error is ignored.
             let _ = fs::remove_dir(&self.path);
         }
     }

@@ -20,7 +20,8 @@ pub fn scenario_files(folder: &Path, ignored: &str) -> Result<Vec<PathBuf>, Swee
         entry.depth() == 0 || !(name.starts_with('.') || name == "target" || name == ignored)
     };
     let (schema, mut files) = (scenario::schema(), Vec::new());
-    // A file that does not parse counts as a scenario, so that its error is shown.
+    // Skip TOML files that have no scenario key, such as `Cargo.toml`. Keep files that do not parse, so that the user
+    // sees the syntax error.
     let is_other_toml = |text: &str| {
         let is_key = |key: &str| schema["properties"].get(key).is_some();
         DeTable::parse(text).is_ok_and(|table| !table.get_ref().keys().any(|key| is_key(key.get_ref())))

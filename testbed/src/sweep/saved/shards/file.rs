@@ -14,7 +14,7 @@ use crate::sweep::saved::{Draft, SweepError};
 use crate::sweep::{RunRecord, Tally};
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Trailer {
+pub(super) struct ShardTrailer {
     plan: String,
     shard: u64,
     pub(super) violations: u64,
@@ -29,7 +29,7 @@ pub(super) enum ShardState {
     Missing,
     /// The file is truncated or changed, or belongs to another shard or plan.
     Damaged,
-    Done(Trailer),
+    Done(ShardTrailer),
 }
 
 impl ShardedSweep {
@@ -67,11 +67,11 @@ impl ShardedSweep {
             Ok(())
         });
         let trailer = match last {
-            Ok(line) => serde_json::from_slice::<Trailer>(&line).ok(),
+            Ok(line) => serde_json::from_slice::<ShardTrailer>(&line).ok(),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(ShardState::Missing),
             Err(cause) => return Err(SweepError::Io { path, cause }),
         };
-        let is_whole = |trailer: &Trailer| {
+        let is_whole = |trailer: &ShardTrailer| {
             (trailer.plan.as_str(), trailer.shard, trailer.crc32c) == (self.id(), shard, crc)
                 && records == self.runs(shard)
         };
@@ -190,7 +190,7 @@ impl ShardWriter<'_> {
         let Self { sharded, shard, path, mut draft, records, crc, tally, .. } = self;
         let (violations, digest) = (tally.violations(), tally.digest.filter(|_| tally.runs == records));
         let (plan, ms) = (sharded.id().to_owned(), took.as_millis() as u64);
-        let trailer = Trailer { plan, shard, violations, digest, ms, crc32c: crc };
+        let trailer = ShardTrailer { plan, shard, violations, digest, ms, crc32c: crc };
         let publish = || {
             writeln!(draft, "{}", serde_json::to_string(&trailer)?)?;
             draft.publish()

@@ -136,7 +136,7 @@ impl ShardedSweep {
         let malformed = |error| not_a_plan(io::Error::other(error));
         let value: Value =
             serde_json::from_str(&text::read(&path).map_err(not_a_plan)?).map_err(malformed)?;
-        // Check the format first, because other formats may have any layout.
+        // Check the format version first, because a file of another version may not deserialise as `ShardPlan`.
         if let Some(found) = value["format"].as_u64().filter(|format| *format != u64::from(FORMAT)) {
             return Err(SweepError::OtherFormat { path, found, program_folder: folder.join(PROGRAM_FOLDER) });
         }
