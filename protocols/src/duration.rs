@@ -44,19 +44,19 @@ pub(crate) mod range {
 
     #[derive(Serialize, Deserialize)]
     #[serde(transparent)]
-    struct RangeBound(#[serde(with = "super")] Duration);
+    struct DurationRangeBound(#[serde(with = "super")] Duration);
 
     pub(crate) fn serialize<S: Serializer>(
         (min, max): &(Duration, Duration),
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        [RangeBound(*min), RangeBound(*max)].serialize(serializer)
+        [DurationRangeBound(*min), DurationRangeBound(*max)].serialize(serializer)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<(Duration, Duration), D::Error> {
-        let [min, max] = <[RangeBound; 2]>::deserialize(deserializer)?;
+        let [min, max] = <[DurationRangeBound; 2]>::deserialize(deserializer)?;
         Ok((min.0, max.0))
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct KeyedJournal {
 impl KeyedJournal {
     /// A journal with `holds` records. It may grow to `limit` before the first rewrite.
     pub(crate) fn recovered(holds: usize, limit: usize) -> Self {
-        assert!(limit > 0, "the rewrite limit must be at least 1");
+        assert!(limit > 0, "the record count that triggers a journal rewrite must be at least 1");
         Self { holds, limit, writing: None }
     }
 
@@ -37,7 +37,8 @@ impl KeyedJournal {
         }
         let all = all();
         self.holds = all.len();
-        // Leave room for as many records again, so that rewrites cost a constant amount per write.
+        // Let the journal grow to at least twice its rewritten size before the next rewrite. This keeps the amortised
+        // cost per write constant.
         self.limit = self.limit.max(2 * all.len());
         self.writing = Some(fx.persist(all));
         fx.push(Effect::Purge { below: Index(1) });

@@ -104,7 +104,8 @@ impl<S: ReadStore> OverlayStore<'_, S> {
             }
             Step::Keys { from, limit } => {
                 let (from, mut keys) = (user_key(from), Vec::new());
-                // The byte after the user keys' prefix bounds the scan, so that sessions stay out of it.
+                // All user keys start with the same prefix byte. End the scan at the next byte value, so that it
+                // returns no session records.
                 let end = [from[0] + 1];
                 let mut key = |key: &[u8], _: &[u8]| keys.push(key[1..].into());
                 self.visit(Range::between(&from, &end), *limit as usize, &mut key).await?;

@@ -103,7 +103,7 @@ impl Solo {
         assert_eq!(
             entries[0].mark.index,
             self.commit.next(),
-            "the next committed entry must directly follow the commit index"
+            "the first newly committed entry must directly follow the commit index"
         );
         self.commit = last.mark.index;
         fx.push(Effect::Commit(entries));

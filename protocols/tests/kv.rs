@@ -13,9 +13,9 @@ use seedbed_protocols::multi::{Multi, Outcome, Step, Stepped, VALUE_BYTES_MAX};
 use seedbed_protocols::{KvService, MultiService};
 
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Store(BTreeMap<Vec<u8>, Vec<u8>>);
+struct InMemoryStore(BTreeMap<Vec<u8>, Vec<u8>>);
 
-impl ReadStore for Store {
+impl ReadStore for InMemoryStore {
     async fn get_in(&self, _family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         Ok(self.0.get(key).cloned())
     }
@@ -36,7 +36,7 @@ fn now<T>(future: impl Future<Output = Result<T, EngineError>>) -> T {
     future.now_or_never().expect("the in-memory store never blocks").expect("the in-memory store never fails")
 }
 
-impl Store {
+impl InMemoryStore {
     /// Applies an entry as a host does.
     fn apply(&mut self, command_data: Option<Bytes>) -> Result<Ret, Rejection> {
         self.apply_by(KvService::default(), command_data)
@@ -64,12 +64,12 @@ impl Store {
 }
 
 #[derive(Default)]
-struct Model {
+struct KvReferenceModel {
     map: BTreeMap<Bytes, Bytes>,
     sessions: BTreeMap<ClientId, (u64, Ret)>,
 }
 
-impl Model {
+impl KvReferenceModel {
     fn apply(&mut self, request: &Request<Op>) -> Result<Ret, Rejection> {
         if let Some((last, answer)) = self.sessions.get(&request.client) {
             match request.seq.cmp(last) {
@@ -146,11 +146,11 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn kv_service_matches_model_with_sessions(
+    fn kv_service_with_client_sessions_matches_a_reference_model(
         requests in prop::collection::vec(request(), 1..60),
         reads in prop::collection::vec(op(), 8),
     ) {
-        let (mut store, mut model) = (Store::default(), Model::default());
+        let (mut store, mut model) = (InMemoryStore::default(), KvReferenceModel::default());
         for request in &requests {
             let answer = store.apply(Some(KvService::encode(request)));
             prop_assert_eq!(answer, model.apply(request), "{}", request.op);
@@ -161,10 +161,10 @@ proptest! {
     }
 
     #[test]
-    fn multi_matches_model_and_ignores_retries(
+    fn multi_operation_commands_match_a_reference_model_and_apply_only_once(
         commands in prop::collection::vec(prop::collection::vec(op(), 1..6), 1..20),
     ) {
-        let (mut store, mut model) = (Store::default(), Model::default());
+        let (mut store, mut model) = (InMemoryStore::default(), KvReferenceModel::default());
         for (seq, mut ops) in (1..).zip(commands) {
             ops.retain(|op| !matches!(op, Op::Scan { .. }));
             let expected = Outcome::Done(ops.iter().map(|op| Stepped::Kv(model.effect(op))).collect());
@@ -180,7 +180,7 @@ proptest! {
 
 #[test]
 fn duplicate_commands_and_noops_change_nothing() {
-    let mut store = Store::default();
+    let mut store = InMemoryStore::default();
     let append = |seq| {
         let op = Op::Append { key: "x".into(), value: "1".into() };
         Some(KvService::encode(&Request { client: ClientId(1), seq, op }))
@@ -202,7 +202,7 @@ fn multi(seq: u64, steps: Vec<Step>) -> Option<Bytes> {
 
 #[test]
 fn oversized_value_cancels_the_whole_command() {
-    let mut store = Store::default();
+    let mut store = InMemoryStore::default();
     let append = |bytes| Step::Kv(Op::Append { key: "x".into(), value: vec![0; bytes].into() });
     let too_much = multi(1, vec![append(VALUE_BYTES_MAX), append(1)]);
     assert_eq!(store.apply_by(MultiService, too_much), Ok(Outcome::ValueTooLarge));

@@ -61,7 +61,7 @@ fn run_seed(seed: u64, config: RunConfig) -> Result<TestCluster<MultiPaxos, Acce
 }
 
 #[test]
-fn random_schedules_keep_invariants_and_recover() {
+fn cluster_stays_safe_under_random_schedules_and_recovers_after_faults() {
     let (mut ballots, mut committed, mut snapshots, mut changes, mut served) = (0, 0, 0, 0, 0);
     for seed in 0..500 {
         let cluster =
@@ -117,7 +117,9 @@ fn faulty_peers_and_disks_cause_no_panic() {
         for seed in 0..60 {
             let mut cluster = TestCluster::<MultiPaxos, AcceptorChecker>::new(seed, config);
             for _ in 0..config.actions {
-                cluster.random_action().expect("a run without checks cannot report a violation");
+                cluster
+                    .random_action()
+                    .expect("a run with invariant checks disabled cannot report a violation");
             }
             let broken = |host: &&Host<MultiPaxos>| host.replica().broken_law().is_some();
             noticed += cluster.hosts.iter().flatten().filter(broken).count();
@@ -128,7 +130,7 @@ fn faulty_peers_and_disks_cause_no_panic() {
 }
 
 #[test]
-fn random_schedules_detect_a_lying_disk() {
+fn random_schedules_detect_a_disk_that_loses_acknowledged_writes() {
     let config = RunConfig { lying_disk: true, ..DEFAULT_RUN };
     let found = (0..300).find_map(|seed| run_seed(seed, config).err().map(|violation| (seed, violation)));
     println!("{found:?}");

@@ -15,7 +15,7 @@ fn setting(protocol: &'static Protocol) -> Setting<'static> {
 }
 
 #[test]
-fn goldenscript_and_play_reproduce_every_golden_script() {
+fn both_script_runners_reproduce_the_output_of_every_golden_script() {
     for protocol in PROTOCOLS {
         let files = fs::read_dir(folder().join(protocol.name));
         let files =
@@ -39,17 +39,21 @@ fn goldenscript_and_play_reproduce_every_golden_script() {
 /// Asserts that `play` and goldenscript give the same text or the same error. Returns whether the script ran.
 fn assert_play_matches_goldenscript(script: &str) -> bool {
     let setting = setting(Protocol::named("solo").expect("solo should be a built-in protocol"));
-    // The two parsers word syntax errors differently.
+    // The two parsers use different wording for syntax errors, so compare only that both report one.
     let comparable =
         |error: String| if error.starts_with("parse error") { "parse error".to_owned() } else { error };
     let expected = goldenscript::generate(&mut Runner::new(setting), script);
     let played = play(setting, script).text.map_err(|error| comparable(error.to_string()));
-    assert_eq!(played, expected.map_err(|error| comparable(error.to_string())), "in the script {script:?}");
+    assert_eq!(
+        played,
+        expected.map_err(|error| comparable(error.to_string())),
+        "`play` and goldenscript should give the same result for {script:?}"
+    );
     played.is_ok()
 }
 
 #[test]
-fn play_matches_goldenscript_on_every_syntax_form() {
+fn builtin_script_runner_matches_goldenscript_on_every_syntax_form() {
     for commands in [
         "( propose 1 a ) # silent\n\t// indented comment\n\nstatus\t",
         "label: propose 1 a\n(label:[tag] ! nonsense)\n'two words': status [a,b c]",
@@ -62,7 +66,8 @@ fn play_matches_goldenscript_on_every_syntax_form() {
         for ending in ["---", "---\nstale", "---\nstale\n\n# trailing comment"] {
             let script = format!("cluster nodes=1\n{commands}\n{ending}");
             assert!(assert_play_matches_goldenscript(&script), "the script should run: {script:?}");
-            // With CRLF, goldenscript adds a stray empty line to labelled output, which `play` does not copy.
+            // Test CRLF line endings only on scripts without labels. With both, goldenscript prints a stray empty line
+            // and `play` does not.
             if !commands.contains("label:") {
                 assert_play_matches_goldenscript(&script.replace('\n', "\r\n"));
             }
@@ -71,7 +76,7 @@ fn play_matches_goldenscript_on_every_syntax_form() {
 }
 
 #[test]
-fn play_matches_goldenscript_on_all_short_token_sequences() {
+fn builtin_script_runner_matches_goldenscript_on_all_short_token_sequences() {
     const TOKENS: [&str; 14] =
         ["status", " ", "\n", "(", ")", "!", ":", "=", "\"", "\\", "[a]", ">", "#", "---"];
     let mut lines = vec![String::new()];
@@ -102,7 +107,7 @@ fn syntax_errors_name_line_and_column() {
 
 /// `courses.tsv` pairs scripts with planted bugs. Each script's output must change with its bug, and only with it.
 #[test]
-fn course_scripts_detect_their_planted_bugs() {
+fn each_planted_bug_changes_the_output_of_its_test_script() {
     let table = fs::read_to_string(folder().join("courses.tsv")).expect("courses.tsv should be readable");
     let mut tested = Vec::new();
     for fields in table.lines().skip(1).map(|line| line.split('\t').collect::<Vec<_>>()) {

@@ -100,7 +100,7 @@ struct PendingOperation {
     key: Bytes,
     /// The value to write, for a put.
     put: Option<Bytes>,
-    round: Round,
+    round: OperationPhase,
     /// The newest copy received. In the second round, the copy being stored.
     register: Register,
     /// The nodes that have answered in this round.
@@ -108,7 +108,7 @@ struct PendingOperation {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Round {
+enum OperationPhase {
     Query,
     Store,
 }
@@ -126,7 +126,7 @@ impl Abd {
         if self.open.is_empty() {
             self.arm_timer(fx);
         }
-        let (round, register, heard) = (Round::Query, Register::default(), BTreeSet::new());
+        let (round, register, heard) = (OperationPhase::Query, Register::default(), BTreeSet::new());
         self.open.insert(operation, PendingOperation { request, key, put, round, register, heard });
         self.ask(operation, None, fx);
     }
@@ -137,8 +137,8 @@ impl Abd {
         for voter in self.cluster.founders.voters.difference(heard) {
             let key = key.clone();
             let message = match round {
-                Round::Query => Message::Query { operation, key },
-                Round::Store => Message::Store { operation, key, register: register.clone() },
+                OperationPhase::Query => Message::Query { operation, key },
+                OperationPhase::Store => Message::Store { operation, key, register: register.clone() },
             };
             fx.send(*voter, message, after);
         }
@@ -149,7 +149,7 @@ impl Abd {
         &mut self,
         from: NodeId,
         operation: Operation,
-        answered: Round,
+        answered: OperationPhase,
         register: Register,
         fx: &mut Effects<Self>,
     ) {
@@ -164,11 +164,14 @@ impl Abd {
         }
         let skip = bugs::skips_write_back(self.cluster.bugs, open);
         match answered {
-            // A get stores too: it must leave its value on a majority, so that no later get returns an older one.
-            Round::Query if !skip => self.begin_storing(operation, fx),
-            Round::Query | Round::Store => {
-                let PendingOperation { request, put, register, .. } =
-                    self.open.remove(&operation).expect("an unfinished operation must be in the open map");
+            // A get also runs the store round. Writing the value back to a majority ensures that no later get returns
+            // an older value.
+            OperationPhase::Query if !skip => self.begin_storing(operation, fx),
+            OperationPhase::Query | OperationPhase::Store => {
+                let PendingOperation { request, put, register, .. } = self
+                    .open
+                    .remove(&operation)
+                    .expect("an unfinished operation must be among the pending operations");
                 let answer = put.map_or(Ret::Value(register.value), |_| Ret::Done);
                 fx.push(Effect::Reply { request, answer: KvService::encode_answer(&answer), after: None });
             }
@@ -176,12 +179,16 @@ impl Abd {
     }
 
     fn begin_storing(&mut self, operation: Operation, fx: &mut Effects<Self>) {
-        let open = self.open.get_mut(&operation).expect("an unfinished operation must be in the open map");
-        (open.round, open.heard) = (Round::Store, BTreeSet::new());
+        let open = self
+            .open
+            .get_mut(&operation)
+            .expect("an unfinished operation must be among the pending operations");
+        (open.round, open.heard) = (OperationPhase::Store, BTreeSet::new());
         if open.put.is_none() {
             return self.ask(operation, None, fx);
         }
-        // A concurrent put on this node may have stored a higher tag than the query found. Exceed that tag too.
+        // A concurrent put on this node may have stored a higher tag than the query found. The new tag must be higher
+        // than both.
         let own = self.registers.get(&open.key).map(|held| held.tag).unwrap_or_default();
         let tag = Tag { number: open.register.tag.max(own).number + 1, node: self.cluster.me };
         open.register = Register { tag, value: open.put.clone() };
@@ -245,17 +252,17 @@ impl Replica for Abd {
                 fx.send(from, Message::Found { operation, register }, None);
             }
             Message::Found { operation, register } => {
-                self.on_answer(from, operation, Round::Query, register, fx);
+                self.on_answer(from, operation, OperationPhase::Query, register, fx);
             }
             Message::Store { operation, key, register } => {
                 self.store(key, register, fx);
-                // Wait for the latest write even if this copy was not stored: the newer local copy may not be durable
-                // yet.
+                // `store` skips the write if the local copy is at least as new, but that copy may not be durable yet.
+                // So the acknowledgement always waits for the latest journal write.
                 let after = bugs::ack_waits_for(self.cluster.bugs, self.journal.writing());
                 fx.send(from, Message::Stored { operation }, after);
             }
             Message::Stored { operation } => {
-                self.on_answer(from, operation, Round::Store, Register::default(), fx);
+                self.on_answer(from, operation, OperationPhase::Store, Register::default(), fx);
             }
         }
     }
@@ -279,8 +286,8 @@ impl Replica for Abd {
         let contract::Request { client, seq, op } = KvService::decode(&command.data);
         let latest = self.latest.entry(client).or_default();
         if seq <= *latest {
-            // The network duplicated this request. Running it again could apply a put twice, and the original gets its
-            // own answer.
+            // The network duplicated this request. Reject the duplicate, because running it could apply a put twice.
+            // The original request is answered separately.
             return fx.push(Effect::Reject { request, reason: Rejection::Lost });
         }
         *latest = seq;
@@ -288,7 +295,7 @@ impl Replica for Abd {
     }
 
     fn read(&mut self, request: RequestId, _: &mut Effects<Self>) {
-        unreachable!("read {request} must go through propose, because ABD answers clients itself");
+        unreachable!("ABD does not use the read path, so read {request} must be proposed");
     }
 
     fn view(&self) -> View {

@@ -4,7 +4,7 @@
 //!
 //! | Field | Meaning |
 //! |---|---|
-//! | `message` | How [`AnyMessage`](super::AnyMessage) stores a message: `Inline`, or `Box` for a large one. |
+//! | `message` | How [`AnyMessage`](super::AnyMessage) stores a message: `InlineMessage`, or `Box` for a large one. |
 //! | `about` | One line for `seedbed list`. |
 //! | `real_servers` | Whether real servers offer the protocol. If so, its messages must implement serde's traits. |
 //! | `script_options` | Optional. The options whose defaults differ in scripts. |
@@ -16,10 +16,10 @@ macro_rules! with_table {
     ($reader:ident) => {
         $reader! {
             raft::Raft {
-                message: Inline,
+                message: InlineMessage,
                 about: "Raft with ReadIndex and snapshots",
                 real_servers: true,
-                // Scripts show elections as in the paper, unless they turn pre-vote on.
+                // Test scripts default to no pre-vote, so that their elections match the Raft paper.
                 script_options: { "pre-vote" => "false" },
                 timers: {
                     "campaign" => (Timer::Election, "election timeout"),
@@ -70,19 +70,19 @@ macro_rules! with_table {
                 log: entries,
             }
             paxos::Paxos {
-                message: Inline,
+                message: InlineMessage,
                 about: "single-decree Paxos for every key: write-once values",
                 real_servers: false,
                 timers: { "retry" => (Timer::Retry, "retry timer") },
             }
             abd::Abd {
-                message: Inline,
+                message: InlineMessage,
                 about: "Attiya, Bar-Noy and Dolev's atomic registers, without consensus",
                 real_servers: false,
                 timers: { "resend" => (Timer::Resend, "resend timer") },
             }
             solo::Solo {
-                message: Inline,
+                message: InlineMessage,
                 about: "no replication: one node serves alone",
                 real_servers: false,
                 timers: {},

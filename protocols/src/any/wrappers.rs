@@ -48,9 +48,9 @@ trait MessageStorage<M>: From<M> {
     fn into_message(self) -> M;
 }
 
-type Inline<M> = M;
+type InlineMessage<M> = M;
 
-impl<M> MessageStorage<M> for Inline<M> {
+impl<M> MessageStorage<M> for InlineMessage<M> {
     #[inline]
     fn into_message(self) -> M {
         self
@@ -183,13 +183,14 @@ macro_rules! define_wrappers {
 
         impl AnyReplica {
             /// Passes an event to the wrapped replica.
-            fn act(&mut self, fx: &mut Effects<Self>, event: Event) {
+            fn act(&mut self, fx: &mut Effects<Self>, event: ReplicaInput) {
                 each!(self, it => it.act(fx, |replica, fx| event.deliver_to(replica, fx)); $($name)*);
             }
         }
 
         impl Replica for AnyReplica {
-            // These constants depend on the wrapped protocol, so any use of them fails to compile. Call `profile`.
+            // These constants differ between protocols, so `AnyReplica` cannot define them. Using one is a compile
+            // error. Call `profile` to get the values at run time.
             const NAME: &'static str = panic!("AnyReplica has no NAME: it depends on the wrapped protocol");
             const CHANNEL: Channel = panic!("AnyReplica has no CHANNEL: call `profile`");
             const FAILURES: FailureModel = panic!("AnyReplica has no FAILURES: call `profile`");
@@ -265,35 +266,35 @@ macro_rules! define_wrappers {
             }
 
             fn on_disconnect(&mut self, peer: NodeId, fx: &mut Effects<Self>) {
-                self.act(fx, Event::Disconnect(peer));
+                self.act(fx, ReplicaInput::Disconnect(peer));
             }
 
             fn on_durable(&mut self, token: Token, fx: &mut Effects<Self>) {
-                self.act(fx, Event::Durable(token));
+                self.act(fx, ReplicaInput::Durable(token));
             }
 
             fn on_failed(&mut self, token: Token, fx: &mut Effects<Self>) {
-                self.act(fx, Event::Failed(token));
+                self.act(fx, ReplicaInput::Failed(token));
             }
 
             fn on_applied(&mut self, applied: Index, durable: Mark, fx: &mut Effects<Self>) {
-                self.act(fx, Event::Applied(applied, durable));
+                self.act(fx, ReplicaInput::Applied(applied, durable));
             }
 
             fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
-                self.act(fx, Event::Chunk(to, chunk));
+                self.act(fx, ReplicaInput::Chunk(to, chunk));
             }
 
             fn propose(&mut self, request: RequestId, command: Command, fx: &mut Effects<Self>) {
-                self.act(fx, Event::Propose(request, command));
+                self.act(fx, ReplicaInput::Propose(request, command));
             }
 
             fn read(&mut self, request: RequestId, fx: &mut Effects<Self>) {
-                self.act(fx, Event::Read(request));
+                self.act(fx, ReplicaInput::Read(request));
             }
 
             fn control(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {
-                self.act(fx, Event::Control(request, control));
+                self.act(fx, ReplicaInput::Control(request, control));
             }
         }
     };
@@ -347,7 +348,7 @@ impl<R: Replica> fmt::Debug for Acting<R> {
 }
 
 /// An input to a replica that has the same type for all protocols.
-enum Event {
+enum ReplicaInput {
     Disconnect(NodeId),
     Durable(Token),
     Failed(Token),
@@ -358,7 +359,7 @@ enum Event {
     Control(RequestId, Control),
 }
 
-impl Event {
+impl ReplicaInput {
     fn deliver_to<R: Replica>(self, replica: &mut R, fx: &mut Effects<R>) {
         match self {
             Self::Disconnect(peer) => replica.on_disconnect(peer, fx),
@@ -391,5 +392,5 @@ impl<'de> Deserialize<'de> for AnyRecord {
 const INLINE_MOVE_BYTES_MAX: usize = 128;
 const _: () = assert!(
     size_of::<AnyMessage>() < INLINE_MOVE_BYTES_MAX - 16,
-    "AnyMessage is too large: set `message: Box` in the table"
+    "AnyMessage is too large: set `message: Box` for the protocol in any/table.rs"
 );

@@ -35,7 +35,7 @@ pub(crate) fn session_key(client: ClientId) -> Vec<u8> {
 }
 
 fn key_of(kind: u8, name: &[u8]) -> Vec<u8> {
-    // Reserve one extra byte, so that the engine can prepend the family without reallocating.
+    // Reserve one extra byte, so that the storage engine can prepend its column family byte without reallocating.
     let mut key = Vec::with_capacity(name.len() + 2);
     key.push(kind);
     key.extend_from_slice(name);

@@ -29,8 +29,8 @@ impl MultiPaxos {
             return self.report_violation(Law::BallotsAreUnique);
         }
         if ballot > self.promised {
-            // The leader's lease depends on this acceptor promising no other ballot, unless the leader asked for the
-            // transfer.
+            // A leader's lease relies on its followers promising no other ballot. So ignore the prepare while that
+            // lease may be valid, unless the leader itself asked the candidate to take over.
             if self.cluster.options.lease_reads && self.trusts() && !by_leave {
                 return;
             }
@@ -40,7 +40,8 @@ impl MultiPaxos {
         } else if self.is_long_report(first, commit)
             && matches!(self.role, RoleState::Follower { leader: None, .. })
         {
-            // The candidate is still fetching a long report, so extend its time.
+            // The candidate is fetching this acceptor's accepted entries in several batches. Restart the timeout, so
+            // that the candidate has time to finish Phase 1.
             self.follow(None, true, fx);
         }
         let mut accepted = self.slots.from(first).map(|slot| slot.entry.clone());
@@ -71,17 +72,17 @@ impl MultiPaxos {
         }
         assert!(
             !matches!(self.role, RoleState::Proposer(_)),
-            "a proposer learnt a decision from a ballot above its own"
+            "a proposer must not learn a decision from a ballot above its own"
         );
         (self.promised, self.leader_commit) = (ballot, Index::ZERO);
-        // The known leader owned a lower ballot, so it has been superseded.
+        // The promised ballot has just risen above the known leader's ballot, so forget that leader.
         if let RoleState::Follower { leader, .. } = &mut self.role {
             *leader = None;
         }
     }
 
     fn refuse(&mut self, from: NodeId, ballot: Epoch, fx: &mut Effects<Self>) {
-        assert!(ballot < self.promised, "only a ballot below the promise may be refused");
+        assert!(ballot < self.promised, "an acceptor must refuse only ballots below its promised ballot");
         fx.send(from, Message::Nack { ballot, promised: self.promised }, None);
     }
 
@@ -127,8 +128,8 @@ impl MultiPaxos {
             let index = entry.mark.index;
             match self.slots.get(index) {
                 _ if index > bound => continue,
-                // The slot is decided and compacted. Acknowledge it, because any later ballot proposes the decided
-                // value (P2b).
+                // The slot is already decided and compacted. Acknowledging it without a check is safe, because every
+                // later ballot proposes the decided value (P2b).
                 None if index <= self.commit => {}
                 // The slot is decided, so the proposal must repeat its value. No write is needed.
                 Some(held) if held.chosen => {
@@ -137,14 +138,16 @@ impl MultiPaxos {
                         return None;
                     }
                 }
-                // This is a retransmission, so it must carry the same value.
+                // The slot was already accepted in this ballot. The proposal is a retransmission, and must carry the
+                // same value.
                 Some(held) if held.entry.mark.epoch == entry.mark.epoch => {
                     if held.entry.payload != entry.payload {
                         self.report_violation(Law::OneValuePerBallot);
                         return None;
                     }
                 }
-                // A slot's ballot never decreases. Normally the promise has already refused such a proposal.
+                // Never replace a value that was accepted in a higher ballot. Normally the check against the promised
+                // ballot has already refused such a proposal.
                 Some(held) if held.entry.mark.epoch > entry.mark.epoch => continue,
                 Some(_) | None => {
                     records.push(Record::Accepted(entry.clone()));

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use contract::{Effect, Effects, Entry, Epoch, Index, Mark, NodeId};
 
 use super::message::Message;
-use super::proposer::{Proposer, ReportProgress};
+use super::proposer::{Phase1ReplyProgress, Proposer};
 use super::record::Record;
 use super::{Law, MultiPaxos, RoleState, Timer, bugs};
 
@@ -23,7 +23,8 @@ impl MultiPaxos {
         if !self.votes() {
             self.announce(fx);
         } else if self.incoming.is_none() {
-            // Do not probe during a snapshot transfer: Phase 1 would only find that the snapshot is needed.
+            // Start a pre-election only if no snapshot is being received. A replica that still needs a snapshot could
+            // not complete Phase 1.
             self.probe(fx);
         }
     }
@@ -40,7 +41,8 @@ impl MultiPaxos {
     /// Answers a probe. A replica that trusts a leader refuses, to protect that leader's quorum. A removed voter is
     /// refused too, and learns of its removal through the commit index.
     pub(super) fn on_probe(&mut self, from: NodeId, ballot: Epoch, commit: Index, fx: &mut Effects<Self>) {
-        // A prober with a higher commit index may be a voter in a membership that this replica has not learnt yet.
+        // Treat a sender with a higher commit index as a voter: it may have been added by a membership change that this
+        // replica has not learnt yet.
         let votes = self.config.members.votes(from) || commit > self.commit;
         let free = match &self.role {
             RoleState::Follower { trusts, .. } => !trusts,
@@ -94,7 +96,7 @@ impl MultiPaxos {
         (self.promised, self.leader_commit) = (ballot, Index::ZERO);
         let token = self.write(vec![Record::Promise { ballot }], fx);
         self.role = RoleState::Proposer(Box::new(Proposer::new(token, by_leave)));
-        // Phase 1 reports the missing slots, so stop fetching them.
+        // Cancel any catch-up request. The acceptors' Phase 1 replies will carry the missing slots anyway.
         if self.catch_up.take().is_some() {
             fx.push(Effect::CancelTimer(Timer::Ask));
         }
@@ -113,8 +115,8 @@ impl MultiPaxos {
             panic!("ask_promise called on a non-proposer")
         };
         let from = match proposer.reports.get(&voter) {
-            Some(ReportProgress { done: true, .. }) => return,
-            Some(ReportProgress { next, .. }) => *next,
+            Some(Phase1ReplyProgress { done: true, .. }) => return,
+            Some(Phase1ReplyProgress { next, .. }) => *next,
             None => self.commit.next(),
         };
         let (ballot, commit, by_leave) = (self.promised, self.commit, proposer.by_leave);
@@ -142,8 +144,9 @@ impl MultiPaxos {
         let Some(peer) = proposer.peers.get_mut(&from) else { return };
         peer.heard(commit, 0);
         let report =
-            proposer.reports.entry(from).or_insert(ReportProgress { next: here.next(), done: false });
-        // Ignore a part after the report is complete, or one that would leave a gap in the report.
+            proposer.reports.entry(from).or_insert(Phase1ReplyProgress { next: here.next(), done: false });
+        // An acceptor reports its accepted entries in batches. Ignore this batch if the report is already complete, or
+        // if an earlier batch is missing.
         if report.done || first > report.next.max(here.next()) {
             return;
         }
@@ -157,10 +160,11 @@ impl MultiPaxos {
             return;
         }
         let end = entries.last().map_or(first, |entry| entry.mark.index.next());
-        let updated = ReportProgress { next: end.max(report.next), done: last };
+        let updated = Phase1ReplyProgress { next: end.max(report.next), done: last };
         let advanced = std::mem::replace(report, updated) != updated;
         self.adopt_reported(entries, commit, fx);
-        // Request the next part only on progress. Otherwise each duplicate answer would multiply the traffic.
+        // Request the next batch only if this reply advanced the acceptor's report. Otherwise each duplicate reply
+        // would trigger another request.
         if advanced {
             self.ask_promise(from, fx);
             if !self.leads() && self.is_long_report(end, here) {
@@ -175,17 +179,19 @@ impl MultiPaxos {
     /// P2c). Also learns the decided entries.
     pub(super) fn adopt_reported(&mut self, entries: Vec<Entry>, commit: Index, fx: &mut Effects<Self>) {
         let (ballot, next) = (self.promised, self.next_slot());
-        // An acceptor that promised this ballot holds no higher one. It also cannot hold this ballot in a slot that has
-        // not been proposed yet.
+        // Two kinds of reported entry are impossible: one from a ballot above the one just promised, and one from this
+        // ballot in a slot that this proposer has not proposed yet.
         let is_impossible = |mark: Mark| mark.epoch > ballot || mark.epoch == ballot && mark.index >= next;
         if entries.iter().any(|entry| is_impossible(entry.mark)) {
             return self.report_violation(Law::BallotsAreUnique);
         }
-        // With no slot open, learn the reported decisions directly instead of proposing them again.
+        // If this proposer has no proposal in flight, it learns the entries that the acceptor reports as committed,
+        // instead of proposing them again.
         if next == self.commit.next() {
             self.learn(entries.iter().filter(|entry| entry.mark.index <= commit).cloned().collect(), fx);
         }
-        // If a lower ballot decided a slot, the highest ballot that a quorum reports carries that value (P2c).
+        // For each slot, adopt the reported value with the highest ballot. If an earlier ballot decided the slot, this
+        // is the decided value (P2c).
         let replaces = bugs::adoption_rule(self, |held, reported| reported > held);
         let RoleState::Proposer(proposer) = &mut self.role else {
             panic!("adopt_reported called on a non-proposer")

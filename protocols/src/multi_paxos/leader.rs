@@ -19,7 +19,8 @@ impl MultiPaxos {
         let RoleState::Proposer(proposer) = &self.role else { return };
         let leads = proposer.leads;
         self.arm_heartbeat_timer(fx);
-        // Resend lost prepares. A leader needs this too, to get promises from a new membership.
+        // Resend prepares that may have been lost. Even an established leader does this after a membership change, when
+        // it needs promises from the new voters.
         if !self.has_phase_one() {
             self.ask_promises(fx);
         }
@@ -33,7 +34,7 @@ impl MultiPaxos {
             let entries = self.unanswered(peer);
             fx.send(peer, Message::Accept { ballot, entries, commit, round }, None);
         }
-        // A slot that is still open at the next heartbeat is sent again.
+        // Mark the undecided slots, so that the next heartbeat resends those that are still unacknowledged.
         self.proposer().open.iter_mut().for_each(|open| open.is_old = true);
     }
 
@@ -58,7 +59,7 @@ impl MultiPaxos {
         };
         let is_active = |node: NodeId| proposer.peers.get(&node).is_some_and(|peer| peer.active);
         let heard = self.count_voters(|node| node == self.cluster.me || is_active(node));
-        // A leader needs only a Phase 2 quorum to make progress.
+        // Step down if fewer voters than a Phase 2 quorum have answered, because the leader can then decide nothing.
         if heard < self.quorums().second {
             return self.follow(None, false, fx);
         }

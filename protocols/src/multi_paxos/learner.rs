@@ -23,7 +23,7 @@ pub(super) struct PendingMembership {
 
 /// A catch-up request in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct CatchUp {
+pub(super) struct CatchUpRequest {
     peer: NodeId,
     /// The highest commit index that a peer reported.
     goal: Index,
@@ -42,7 +42,8 @@ impl MultiPaxos {
             self.slots.choose(upto);
             let slot = self.slots.get(upto).expect("a decided slot must hold a value");
             if matches!(slot.entry.payload, Payload::Membership(_)) {
-                // Commit the slots before the membership. The membership itself waits until its decision is durable.
+                // This slot holds a membership change. Commit the earlier slots now, and commit this slot only after
+                // its decision is durable.
                 if upto.prev() > self.commit {
                     self.commit_to(upto.prev(), fx);
                 }
@@ -102,9 +103,10 @@ impl MultiPaxos {
         }
         assert_eq!(index, self.commit.next(), "the commit index moved while a membership was being written");
         self.commit_to(index, fx);
-        assert_eq!(self.config.since, index, "the committed membership must be the current one");
+        assert_eq!(self.config.since, index, "a membership must take effect as soon as its slot commits");
         if let Some(proposer) = self.promised.owner().filter(|owner| *owner != self.cluster.me) {
-            // Report the new commit index at once: the proposer counts a voter only if it knows the current membership.
+            // Send the new commit index to the proposer at once. The proposer counts a voter's promise only after that
+            // voter has committed the current membership.
             let ack =
                 Message::Accepted { ballot: self.promised, slots: Vec::new(), commit: self.commit, round: 0 };
             fx.send(proposer, ack, None);
@@ -122,7 +124,8 @@ impl MultiPaxos {
         }
         match &mut self.catch_up {
             Some(catch_up) => catch_up.goal = commit.max(catch_up.goal),
-            // Commits are paused for a membership write, so this replica may already hold the slots.
+            // Do not start a catch-up while a membership is being written. The write pauses commits, so this replica
+            // may only appear to be behind.
             None if self.pending_membership.is_some() => {}
             None => self.ask(peer, commit, fx),
         }
@@ -130,14 +133,14 @@ impl MultiPaxos {
 
     fn ask(&mut self, peer: NodeId, goal: Index, fx: &mut Effects<Self>) {
         assert!(goal > self.commit, "the catch-up target must be past the commit index");
-        self.catch_up = Some(CatchUp { peer, goal });
+        self.catch_up = Some(CatchUpRequest { peer, goal });
         fx.send(peer, Message::Learn { from: self.commit.next() }, None);
         self.arm_ask_timer(fx);
     }
 
     /// Requests the slots that are still missing, if a catch-up is in progress.
     fn continue_catch_up(&mut self, fx: &mut Effects<Self>) {
-        if let Some(CatchUp { peer, goal }) = self.catch_up {
+        if let Some(CatchUpRequest { peer, goal }) = self.catch_up {
             self.ask(peer, goal, fx);
         }
     }
@@ -152,7 +155,7 @@ impl MultiPaxos {
         if self.incoming.is_some() {
             return self.pull_again(fx);
         }
-        let Some(CatchUp { peer, goal }) = self.catch_up else { return };
+        let Some(CatchUpRequest { peer, goal }) = self.catch_up else { return };
         let peer = self.next_member(peer);
         self.ask(peer, goal, fx);
     }
@@ -169,7 +172,8 @@ impl MultiPaxos {
             return;
         }
         let (start, commit) = (self.slots.start().index, self.commit);
-        // If the slot was compacted, send no entries. `start` then tells the receiver to pull a snapshot.
+        // If the first requested slot was compacted, send no entries. The receiver then sees from `start` that it needs
+        // a snapshot.
         let entries = if first > start {
             let upto = commit.min(Index(first.prev().0 + self.cluster.options.max_batch as u64));
             self.slots.between(first.prev(), upto)
@@ -186,7 +190,8 @@ impl MultiPaxos {
         (start, commit): (Index, Index),
         fx: &mut Effects<Self>,
     ) {
-        // A proposer learns decisions in Phase 1 instead. An incoming snapshot may already cover these slots.
+        // Ignore these decided entries in two cases. A proposer gets them through Phase 1 instead. A replica that is
+        // receiving a snapshot may get them in the snapshot.
         if matches!(self.role, RoleState::Proposer(_)) || self.incoming.is_some() {
             return;
         }

@@ -118,7 +118,7 @@ pub use options::{OptionError, Options};
 pub use read::Half;
 pub use record::Record;
 
-use learner::{CatchUp, PendingMembership};
+use learner::{CatchUpRequest, PendingMembership};
 use options::QuorumSizes;
 use role::RoleState;
 use slots::SlotLog;
@@ -192,7 +192,7 @@ pub struct MultiPaxos {
     /// While this non-voter retires: the voters that know it has no vote.
     retiring: Option<BTreeSet<NodeId>>,
     role: RoleState,
-    catch_up: Option<CatchUp>,
+    catch_up: Option<CatchUpRequest>,
     incoming: Option<IncomingSnapshot>,
     /// The last entry in the service's durable state.
     durable: Mark,
@@ -213,7 +213,11 @@ impl Replica for MultiPaxos {
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, fx: &mut Effects<Self>) -> Self {
         assert_eq!(cluster.options.check(), Ok(()), "options must be validated before the replica starts");
         let voters = cluster.founders.voters.len();
-        assert_eq!(cluster.options.check_for(voters), Ok(()), "quorum sizes must fit the founding voters");
+        assert_eq!(
+            cluster.options.check_for(voters),
+            Ok(()),
+            "the quorum sizes must be valid for the initial number of voters"
+        );
         let applied = durable.applied;
         let folded = record::fold(durable.records, applied, &cluster.founders);
         // The old leader may still hold a lease, so promise no new ballot for one timeout after a restart.
@@ -239,7 +243,8 @@ impl Replica for MultiPaxos {
             broken: None,
         };
         if folded.start_moved {
-            // The service is ahead of the journal. Record the log's new start before any new entry.
+            // The service has applied more slots than the journal records as decided, so recovery moved the log's start
+            // forward. Persist the new start before any new entry.
             paxos.persist_log_start(fx);
         }
         if paxos.commit > applied.index {
@@ -427,7 +432,7 @@ impl MultiPaxos {
     /// The sizes of quorums in the membership that is in force.
     fn quorums(&self) -> QuorumSizes {
         let quorums = self.cluster.options.quorums(self.config.members.voters.len());
-        quorums.expect("the quorum sizes must fit every decided membership")
+        quorums.expect("the quorum sizes must be valid for every decided membership")
     }
 
     fn count_voters(&self, holds: impl Fn(NodeId) -> bool) -> usize {
@@ -454,7 +459,7 @@ impl MultiPaxos {
         assert!(self.commit <= self.slots.last().index, "the commit index is past the last slot");
         assert!(
             self.base.since <= self.slots.start().index && self.config.since <= self.commit,
-            "a membership took effect before its slot was compacted or committed"
+            "the base membership must be from a compacted slot, the current one from a committed slot"
         );
         if let RoleState::Proposer(proposer) = &self.role {
             let owner = self.promised.owner();
@@ -466,7 +471,10 @@ impl MultiPaxos {
                 "a slot was proposed before Phase 1 completed"
             );
             let open = proposer.open.len() as u64;
-            assert!(open <= self.cluster.options.window, "the open slots exceed the window");
+            assert!(
+                open <= self.cluster.options.window,
+                "the number of slots in flight exceeds the `window` option"
+            );
         }
     }
 }

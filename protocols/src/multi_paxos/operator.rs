@@ -64,7 +64,8 @@ impl MultiPaxos {
     }
 
     fn campaign_on_request(&mut self, fx: &mut Effects<Self>) -> bool {
-        // A follower that trusts its leader must not promise even its own ballot: the leader's lease may depend on it.
+        // A campaign starts by promising a new ballot. A follower must not do that while its leader may still hold a
+        // lease.
         let protects_lease = self.cluster.options.lease_reads && self.trusts();
         if !self.votes() || self.incoming.is_some() || protects_lease {
             return false;
@@ -88,8 +89,8 @@ impl MultiPaxos {
 
     fn appoint(&mut self, to: NodeId, fx: &mut Effects<Self>) {
         let ballot = self.promised;
-        // The successor overrides the followers' trust, and the message may be delayed. So give up leases for the rest
-        // of this ballot.
+        // Followers will promise the successor's ballot even during this leader's lease, and the `Stand` message may
+        // arrive at any later time. So stop using leases for the rest of this ballot.
         let lease = &mut self.proposer().lease;
         lease.drop_lease();
         lease.given_up = true;
@@ -131,7 +132,8 @@ impl MultiPaxos {
             return fx.push(Effect::Reject { request, reason: Rejection::Unsupported });
         }
         let change = MembershipChange { request: Some(request), to };
-        // A new request replaces an earlier one whose voters have not caught up yet.
+        // This request replaces any earlier membership request that is still waiting for its new voters to catch up.
+        // Reject the earlier request.
         if let Some(request) = self.proposer().change.replace(change).and_then(|given_up| given_up.request) {
             fx.push(Effect::Reject { request, reason: Rejection::Unsupported });
         }
@@ -178,7 +180,8 @@ impl MultiPaxos {
             self.add_peers();
         }
         if is_proposer && votes {
-            // The old quorum's lease and promises need not cover a quorum of the new voters.
+            // Drop the lease. It was granted by a quorum of the old voters, which might not intersect a quorum of the
+            // new voters.
             self.proposer().lease.drop_lease();
             if leads {
                 self.broadcast(fx);

@@ -128,7 +128,8 @@ impl ProtocolOptions for Options {
         ("max-uncommitted", "[2, 16]"),
         ("keep-entries", "[0, 1, 10]"),
         ("snapshot-entries", "[12, 40, 120]"),
-        // Never vary the quorum sizes. The fault limit assumes majorities, so a larger quorum could stall the cluster.
+        // Never randomise the quorum sizes. Fault injection only keeps a majority of nodes available, so a larger
+        // quorum could stall the cluster.
         ("phase-1-quorum", "[]"),
         ("phase-2-quorum", "[]"),
         ("lease-reads", "[true]"),
@@ -223,7 +224,7 @@ mod tests {
     proptest! {
         /// For all valid options, every Phase 1 quorum shares a voter with every Phase 2 quorum.
         #[test]
-        fn valid_phase_quorums_always_intersect(
+        fn valid_phase_1_and_phase_2_quorums_always_intersect(
             voters in 1usize..12,
             first in prop::option::of(1usize..12),
             second in prop::option::of(1usize..12),
@@ -236,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn unset_quorum_size_is_derived_from_the_other() {
+    fn omitted_phase_quorum_size_is_derived_from_the_configured_one() {
         let quorums = |first, second, voters| flexible(first, second).quorums(voters);
         assert_eq!(quorums(None, None, 5), Ok(QuorumSizes { first: 3, second: 3 }));
         assert_eq!(quorums(None, Some(2), 5), Ok(QuorumSizes { first: 4, second: 2 }));
@@ -267,10 +268,13 @@ mod tests {
     }
 
     #[test]
-    fn lease_expires_before_follower_trust_despite_drift() {
+    fn lease_expires_before_followers_time_out_despite_clock_drift() {
         let options = Options { max_drift_ppm: 10_000, ..Options::default() };
         let (slow, fast) =
             (options.lease().as_secs_f64() / 0.99, options.election_timeout.0.as_secs_f64() / 1.01);
-        assert!(slow <= fast, "a slow leader's lease ({slow} s) outlasts a fast follower's trust ({fast} s)");
+        assert!(
+            slow <= fast,
+            "the lease on a slow clock ({slow} s) outlasts the follower timeout on a fast one ({fast} s)"
+        );
     }
 }

@@ -21,7 +21,7 @@ pub(super) struct Proposer {
     /// Whether the previous leader asked it to stand.
     pub(super) by_leave: bool,
     /// The other acceptors' Phase 1 reports.
-    pub(super) reports: BTreeMap<NodeId, ReportProgress>,
+    pub(super) reports: BTreeMap<NodeId, Phase1ReplyProgress>,
     /// For each slot not yet proposed, the reported entry with the highest ballot.
     pub(super) adopted: BTreeMap<Index, Entry>,
     /// The last reported slot in which an earlier ballot may have decided a value.
@@ -29,7 +29,7 @@ pub(super) struct Proposer {
     /// Whether Phase 1 has ever completed, making it the leader.
     pub(super) leads: bool,
     /// The consecutive proposed slots after the commit index.
-    pub(super) open: VecDeque<OpenSlot>,
+    pub(super) open: VecDeque<InflightSlot>,
     /// Proposals waiting for a slot.
     pub(super) queue: VecDeque<(RequestId, Payload)>,
     /// The replicas that receive heartbeats.
@@ -42,7 +42,7 @@ pub(super) struct Proposer {
 
 /// The progress of an acceptor's Phase 1 report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct ReportProgress {
+pub(super) struct Phase1ReplyProgress {
     /// The first slot not yet reported.
     pub(super) next: Index,
     /// Whether the report is complete.
@@ -51,7 +51,7 @@ pub(super) struct ReportProgress {
 
 /// A proposed slot that is undecided or follows an undecided slot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct OpenSlot {
+pub(super) struct InflightSlot {
     /// The acceptors that have accepted it.
     acks: BTreeSet<NodeId>,
     /// This replica's in-flight write of the slot.
@@ -71,7 +71,7 @@ pub(super) struct PeerProgress {
     pub(super) active: bool,
 }
 
-impl OpenSlot {
+impl InflightSlot {
     pub(super) fn lacks(&self, acceptor: NodeId) -> bool {
         self.is_old && !self.acks.contains(&acceptor)
     }
@@ -137,7 +137,8 @@ impl MultiPaxos {
     /// Becomes leader, proposes values and starts reads, if their conditions are met.
     pub(super) fn proceed(&mut self, fx: &mut Effects<Self>) {
         let RoleState::Proposer(proposer) = &self.role else { return };
-        // Wait while a decided membership is being written: it is about to change the quorums.
+        // Do not become leader while a decided membership is being written, because the new membership will change the
+        // quorums.
         if !proposer.leads && self.has_phase_one() && self.pending_membership.is_none() {
             self.lead(fx);
         }
@@ -171,7 +172,7 @@ impl MultiPaxos {
                 let mark = Mark { epoch: self.promised, index: self.next_slot() };
                 let entry = Entry { mark, payload };
                 self.slots.accept(entry.clone());
-                self.proposer().open.push_back(OpenSlot::default());
+                self.proposer().open.push_back(InflightSlot::default());
                 if let Some(request) = request {
                     fx.push(Effect::Proposed { request, mark });
                 }
@@ -220,7 +221,7 @@ impl MultiPaxos {
         for voter in self.other_voters() {
             fx.send(voter, Message::Accept { ballot, entries: entries.clone(), commit, round }, None);
         }
-        // A slot that was proposed again may already be known as decided.
+        // Some of these slots may be re-proposals of values that are already known to be decided, so try to commit now.
         self.advance(fx);
     }
 
@@ -233,7 +234,8 @@ impl MultiPaxos {
     ) {
         let next = self.next_slot();
         let proposer = self.proposer();
-        // This proposer never sent that round or slot, so another proposer has used the same ballot.
+        // The reply acknowledges a read round or a slot that this proposer never sent. Another proposer must have used
+        // the same ballot.
         if round > proposer.reads.round || slots.iter().any(|slot| *slot >= next) {
             return self.report_violation(Law::BallotsAreUnique);
         }
@@ -275,12 +277,13 @@ impl MultiPaxos {
         let RoleState::Proposer(proposer) = &mut self.role else { return };
         if proposer.promise.is_some_and(|promise| promise <= token) {
             proposer.promise = None;
-            // The proposer's own promise is durable. Its accepted entries are its Phase 1 report.
+            // The proposer's own promise is now durable. Process its own accepted entries like any other acceptor's
+            // Phase 1 reply.
             let own = self.slots.from(self.commit.next()).map(|slot| slot.entry.clone()).collect();
             self.adopt_reported(own, self.commit, fx);
         }
         let first = self.commit.next();
-        let durable = |open: &mut OpenSlot| open.written.take_if(|written| *written <= token).is_some();
+        let durable = |open: &mut InflightSlot| open.written.take_if(|written| *written <= token).is_some();
         for offset in 0..self.proposer().open.len() {
             if durable(&mut self.proposer().open[offset]) {
                 self.count_acceptance(Index(first.0 + offset as u64), self.cluster.me);

@@ -75,12 +75,13 @@ impl MultiPaxos {
             return fx.push(Effect::Reject { request, reason });
         }
         let index = self.commit;
-        // No other leader can exist during the lease, so the read needs no round.
+        // No other leader can exist during the lease, so serve the read without confirming leadership with a quorum.
         let under_lease = self.proposer().lease.holds.is_some() && self.knows_commit();
         if bugs::reads_locally(self, under_lease) {
             return fx.push(Effect::ReadAt { request, index });
         }
-        // The read must wait for a new round. A round in flight was sent earlier, and proves nothing about this read.
+        // Queue the read for the next heartbeat round. A round already in flight was sent before the read arrived, so
+        // it cannot prove that this replica still leads.
         self.proposer().reads.queued.push(request);
         self.begin_reads(fx);
     }
@@ -104,13 +105,15 @@ impl MultiPaxos {
         let round = reads.round;
         reads.begun.extend(reads.queued.drain(..).map(|request| PendingRead { request, round, index }));
         self.broadcast(fx);
-        // The leader alone may form a Phase 2 quorum, so the round may already be confirmed.
+        // If the leader alone forms a Phase 2 quorum, the new read round is confirmed without any replies.
         self.finish_reads(fx);
     }
 
     /// Whether a Phase 2 quorum has echoed `round` or a later round.
     fn is_echoed(&self, round: u64) -> bool {
-        let RoleState::Proposer(proposer) = &self.role else { panic!("is_echoed called on a non-proposer") };
+        let RoleState::Proposer(proposer) = &self.role else {
+            panic!("read quorum checked on a non-proposer")
+        };
         assert!(round <= proposer.reads.round, "checked a read round that was never sent");
         let echoes = |node: NodeId| {
             node == self.cluster.me || proposer.peers.get(&node).is_some_and(|peer| peer.round >= round)
@@ -146,7 +149,8 @@ impl MultiPaxos {
         reads.round += 1;
         let half = if lease.holds == Some(Half::A) { Half::B } else { Half::A };
         lease.asked = Some((half, reads.round));
-        // Start the timer before the heartbeats leave, so that the lease ends before any follower's trust.
+        // Start the lease timer before sending the heartbeats. The lease then expires before any follower becomes free
+        // to promise another ballot.
         fx.push(Effect::SetTimer { timer: Timer::Lease(half), within: within..=within });
         self.renew_lease(fx);
     }

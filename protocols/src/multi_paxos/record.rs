@@ -131,12 +131,14 @@ pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -
                 held.insert(entry.mark.index, entry);
             }
             Record::Chosen(entry) => {
-                // Learning a decision also implies a promise, because a quorum has accepted that ballot.
+                // A decided entry also raises the promised ballot: a quorum has accepted its ballot, so lower ballots
+                // can no longer succeed.
                 promised = entry.mark.epoch.max(promised);
                 held.insert(entry.mark.index, entry);
             }
             Record::Decided { upto } => decided = upto.max(decided),
-            // The service has not reached this snapshot, so the installation never finished.
+            // The service's applied index is below this snapshot, so the installation never finished. Ignore the
+            // record.
             Record::Snapshot { mark, .. } if mark.index > applied.index => {}
             Record::Snapshot { mark, config } | Record::Compacted { mark, config } => {
                 assert!(
@@ -164,7 +166,8 @@ pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -
     let start_moved = applied.index > commit;
     if start_moved {
         // The service applied slots before the journal recorded them as decided, so the journal may hold stale values
-        // for them. Start the log at the applied slot. No membership is missed: each is durable before it is applied.
+        // for them. Start the log at the applied slot. This loses no membership change, because a change is durable
+        // before it is applied.
         apply_memberships(&mut base, start.index, decided.min(applied.index));
         (start, commit) = (applied, decided_after(applied.index));
     }
@@ -208,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn recovery_treats_an_acceptance_as_a_promise() {
+    fn recovery_raises_the_promised_ballot_to_the_highest_accepted_ballot() {
         let journal = [Record::Promise { ballot: Epoch(3) }, accepted(1, 5)];
         assert_eq!(recover(&journal, Mark::ZERO).promised, Epoch(5));
         let journal = [accepted(1, 5), Record::Promise { ballot: Epoch(8) }];
@@ -224,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn recovery_starts_log_at_service_ahead_of_journal() {
+    fn recovery_moves_log_start_forward_if_service_applied_more_than_journal() {
         let journal = [accepted(1, 2), accepted(2, 2), Record::Decided { upto: Index(1) }, accepted(4, 2)];
         let found = recover(&journal, mark(2, 3));
         assert_eq!((found.commit, found.slots.start(), found.start_moved), (Index(2), mark(2, 3), true));
@@ -232,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn recovery_uses_a_snapshot_only_if_installed() {
+    fn recovery_ignores_a_snapshot_whose_installation_did_not_finish() {
         let snapshot = Record::Snapshot { mark: mark(9, 3), config: config(7, &[1, 4]) };
         let journal = [accepted(1, 2), Record::Decided { upto: Index(1) }, accepted(12, 3), snapshot];
         let before = recover(&journal, mark(1, 2));
@@ -255,7 +258,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "the service lost compacted slots")]
-    fn recovery_panics_if_the_service_lost_compacted_slots() {
+    fn recovery_panics_if_applied_state_is_older_than_the_compacted_log() {
         recover(&[Record::Compacted { mark: mark(5, 1), config: config(0, &[1]) }], mark(4, 1));
     }
 }

@@ -61,7 +61,8 @@ impl MultiPaxos {
         }
         if trusts {
             self.arm_trust_timer(fx);
-            // The election timer stays off while the follower trusts a leader. `on_trust_timer` rearms it.
+            // While a follower considers its leader alive, only the trust timer runs. When that expires,
+            // `on_trust_timer` starts the election timer again.
             if !trusted {
                 fx.push(Effect::CancelTimer(Timer::Election));
             }
@@ -70,7 +71,8 @@ impl MultiPaxos {
         if trusted {
             fx.push(Effect::CancelTimer(Timer::Trust));
         }
-        // A removed voter uses the election timer to announce the new membership.
+        // A voter needs the election timer to campaign. A recently removed voter needs it to resend its announcement of
+        // the new membership.
         if self.votes() || self.retiring.is_some() {
             self.arm_election_timer(fx);
         } else {

@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn decided_value_replaces_one_from_a_lower_ballot() {
+    fn decided_value_replaces_a_value_accepted_in_a_lower_ballot() {
         let mut slots = SlotLog::after(Mark::ZERO);
         slots.accept(entry(1, 2, "x"));
         assert!(slots.learn(entry(1, 3, "a")), "learning a different value should need a write");
@@ -176,13 +176,13 @@ mod tests {
         slots.accept(entry(2, 3, "b"));
         assert!(
             !slots.learn(entry(2, 2, "b")),
-            "a value already accepted in a higher ballot should need no write"
+            "learning a value already accepted in a higher ballot should need no journal write"
         );
         assert_eq!(slots.get(Index(2)).map(|slot| slot.entry.mark.epoch), Some(Epoch(3)));
         slots.accept(entry(3, 1, "c"));
         assert!(
             slots.learn(entry(3, 2, "c")),
-            "a value accepted in a lower ballot should be rewritten with the deciding ballot"
+            "learning a value accepted in a lower ballot should need a journal write"
         );
     }
 

@@ -54,7 +54,10 @@ impl MultiPaxos {
     }
 
     fn pull(&mut self, fx: &mut Effects<Self>) {
-        let incoming = self.incoming.as_ref().expect("pulling a part requires an incoming snapshot");
+        let incoming = self
+            .incoming
+            .as_ref()
+            .expect("cannot request a snapshot chunk without a snapshot transfer in progress");
         let snapshot = incoming.snapshot.as_ref().map(|(mark, _)| *mark);
         fx.send(incoming.peer, Message::Pull { snapshot, offset: incoming.next }, None);
         self.arm_ask_timer(fx);
@@ -62,7 +65,10 @@ impl MultiPaxos {
 
     /// Repeats an unanswered request for a part, or abandons the sender.
     pub(super) fn pull_again(&mut self, fx: &mut Effects<Self>) {
-        let incoming = self.incoming.as_mut().expect("pulling a part requires an incoming snapshot");
+        let incoming = self
+            .incoming
+            .as_mut()
+            .expect("cannot request a snapshot chunk without a snapshot transfer in progress");
         if incoming.stage != InstallStage::Receiving {
             return;
         }
@@ -70,7 +76,8 @@ impl MultiPaxos {
         if incoming.unanswered < UNANSWERED_MAX {
             return self.pull(fx);
         }
-        // Abandon this sender. The next message with a higher commit index restarts the catch-up.
+        // The sender has stopped answering, so abandon the snapshot transfer. Catch-up restarts when any peer next
+        // reports a higher commit index.
         self.incoming = None;
     }
 
@@ -107,10 +114,13 @@ impl MultiPaxos {
             return self.pull(fx);
         }
         fx.push(Effect::CancelTimer(Timer::Ask));
-        // Persist the membership before the installation, so that a crash cannot leave the state without it.
+        // Persist the snapshot's membership before installing the snapshot. Otherwise a crash could leave the new state
+        // with an outdated membership.
         let token = self.write(vec![Record::Snapshot { mark, config }], fx);
-        self.incoming.as_mut().expect("staging a part requires an incoming snapshot").stage =
-            InstallStage::WritingMembership(token);
+        self.incoming
+            .as_mut()
+            .expect("cannot store a snapshot chunk without a snapshot transfer in progress")
+            .stage = InstallStage::WritingMembership(token);
     }
 
     /// Whether a snapshot is replacing the service's state.
@@ -156,8 +166,8 @@ impl MultiPaxos {
             incoming.snapshot.expect("a fully received snapshot must have a mark and a membership");
         assert!(mark.index > self.commit, "an installed snapshot must be past the commit index");
         if config.since < self.config.since {
-            // The snapshot lacks a membership that this replica has committed, so the sender decided another value in
-            // that slot.
+            // The snapshot is past the commit index, yet its membership is older than the one committed here. The two
+            // replicas must have decided different values in the membership's slot.
             self.report_violation(Law::Agreement);
         }
         self.slots.start_after(mark);
@@ -188,7 +198,8 @@ impl MultiPaxos {
     pub(super) fn send_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         let index = chunk.snapshot.index;
         if index < self.slots.start().index {
-            // The slots after this snapshot have been compacted since. Send a newer snapshot instead.
+            // The log has been compacted beyond this snapshot, so the receiver could not catch up from it. Read a newer
+            // snapshot instead.
             return fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }
         if index > Index::ZERO && index <= self.commit {

@@ -53,14 +53,15 @@ impl GarbageCollection {
                 split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
             self.next = [&encoded[..], &[0]].concat();
             if self.current_key.as_ref() != Some(&key) {
-                // The previous key's deletion can go: the versions that it hid are removed in this batch or an earlier
-                // one.
+                // The scan has moved on to a new key, so the previous key's tombstone can be removed. The older
+                // versions that it hid are removed in this batch or an earlier one.
                 garbage.extend(self.deletion.take());
             }
             if written > self.safepoint {
                 continue;
             }
-            // No reader can see a mark, or a version below the key's newest one at the safepoint.
+            // At or below the safepoint, readers need only each key's newest version. Older versions are garbage, and
+            // so are versions that carry no value for readers, such as rollback records.
             if self.current_key.as_ref() == Some(&key) || is_mark(&value)? {
                 garbage.push((encoded, value));
             } else {

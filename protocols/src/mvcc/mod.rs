@@ -87,7 +87,7 @@ pub fn version_key(key: &[u8], at: Timestamp) -> Vec<u8> {
     assert_eq!(
         encoded.len() % (GROUP + 1),
         TIMESTAMP_BYTES,
-        "a version key must be whole groups followed by a timestamp"
+        "a versioned key must consist of 9-byte blocks followed by a timestamp"
     );
     encoded
 }
@@ -174,7 +174,7 @@ fn is_mark(encoded: &[u8]) -> Result<bool, EngineError> {
 
 fn decode_value(mut encoded: Vec<u8>) -> Result<Option<Vec<u8>>, EngineError> {
     let kind = kind(&encoded)?;
-    assert!(kind <= PUT, "decode_value called on a mark, which has no value");
+    assert!(kind <= PUT, "decode_value called on a version that has no value, such as a rollback record");
     if kind == DELETED {
         return Ok(None);
     }
@@ -245,9 +245,9 @@ impl<'a, S: ReadStore> Versions<'a, S> {
     }
 
     /// Reads the next versions in a range of store keys, each as user key, timestamp and value.
-    async fn chunk(&self, from: &[u8], to: Option<&[u8]>, order: Order) -> Result<Chunk, EngineError> {
+    async fn chunk(&self, from: &[u8], to: Option<&[u8]>, order: Order) -> Result<VersionBatch, EngineError> {
         let range = Range { family: self.family, from, to, order };
-        let mut chunk = Chunk::new();
+        let mut chunk = VersionBatch::new();
         for (encoded, value) in self.store.scan(range, CHUNK).await? {
             let split = split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
             chunk.push((split, value));
@@ -277,7 +277,8 @@ impl<'a, S: ReadStore> Versions<'a, S> {
                 }
             }
             let Some(last) = last.filter(|_| more) else { break };
-            // Seek past the versions that are too new or already hidden, so that a long history is not scanned.
+            // Start the next chunk after the versions that are newer than the read timestamp, or older than the version
+            // already found. This avoids scanning a key's whole history.
             from = match last {
                 (key, _) if found.as_ref() == Some(&key) => behind(&key),
                 (key, written) if written > at => version_key(&key, at),
@@ -314,7 +315,8 @@ impl<'a, S: ReadStore> Versions<'a, S> {
                 }
             }
             let Some((key, written)) = last.filter(|_| more) else { break };
-            // If this version is too new, the key's remaining versions are too, so skip them.
+            // The scan visits a key's versions from oldest to newest. If this one is newer than the read timestamp, the
+            // remaining ones are too, so skip them.
             to = Some(version_key(&key, if written > at { Timestamp::MAX } else { written }));
         }
         pairs.extend(emit(candidate)?);
@@ -322,7 +324,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
     }
 }
 
-type Chunk = Vec<((Vec<u8>, Timestamp), Vec<u8>)>;
+type VersionBatch = Vec<((Vec<u8>, Timestamp), Vec<u8>)>;
 
 #[cfg(test)]
 mod tests {
@@ -330,7 +332,7 @@ mod tests {
 
     #[test]
     fn key_encoding_matches_tinykv() {
-        // These are TinyKV's test vectors. TinyKV inverts timestamps too.
+        // These test vectors come from TinyKV, which also stores timestamps bitwise inverted.
         let inverted = |at: u64| (!at).to_be_bytes();
         let zeros = inverted(0);
         let expect = |key: &[u8], group: [u8; 9], at: u64, inverted: [u8; 8]| {

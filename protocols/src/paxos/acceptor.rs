@@ -45,8 +45,8 @@ impl Paxos {
         match self.promise(&key, ballot, None, fx) {
             Err(promised) => fx.send(from, Message::Refused { key, ballot, promised }, None),
             Ok(()) => {
-                // Report the last accepted proposal, which may be decided. The answer waits until the promise is
-                // durable.
+                // Include the last accepted proposal, because its value may already be decided. Send the reply only
+                // once the promise is durable.
                 let accepted = self.acceptors[&key].accepted.clone();
                 fx.send(from, Message::Promise { key, ballot, accepted }, self.journal.writing());
             }

@@ -36,7 +36,8 @@ impl Paxos {
         let acceptances = match learner {
             Learner::Open(acceptances) => acceptances,
             Learner::Decided(decided) => {
-                // A lower ballot may carry another value, but no later ballot may (P2b).
+                // The key is decided. A proposal from an earlier ballot can carry a different value, but one from the
+                // deciding ballot or later must carry the decided value (P2b).
                 if proposal.ballot >= decided.ballot && proposal.value != decided.value {
                     self.report_violation(Law::Agreement);
                 }
@@ -47,7 +48,8 @@ impl Paxos {
         if acceptances.get(&from).is_none_or(|last| last.ballot < proposal.ballot) {
             acceptances.insert(from, proposal.clone());
         }
-        // The quorum must accept in one ballot. Equal values spread over several ballots can still be overridden.
+        // A value is decided only if a quorum accepts it in the same ballot. If the acceptances are spread over several
+        // ballots, a later ballot can still choose another value.
         let same = |node| acceptances.get(&node).is_some_and(|last| last.ballot == proposal.ballot);
         let decided = self.cluster.founders.is_quorum(same);
         let differs =

@@ -191,7 +191,7 @@ impl Replica for Paxos {
     }
 
     fn read(&mut self, request: RequestId, _: &mut Effects<Self>) {
-        unreachable!("read {request} must go through propose, because Paxos answers clients itself");
+        unreachable!("Paxos does not use the read path, so read {request} must be proposed");
     }
 
     fn view(&self) -> View {

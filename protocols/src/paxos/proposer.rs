@@ -15,11 +15,11 @@ pub(super) struct Proposer {
     /// The requests that wait for the decision.
     pub(super) requests: Vec<RequestId>,
     ballot: Ballot,
-    phase: Phase,
+    phase: ProposerPhase,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Phase {
+enum ProposerPhase {
     /// Collects promises, each with the acceptor's last accepted proposal.
     Prepare(BTreeMap<NodeId, Option<Proposal>>),
     /// Requests acceptances. The learner counts them.
@@ -46,7 +46,7 @@ impl Paxos {
             self.arm_timer(fx);
         }
         let (requests, ballot) = (vec![request], Ballot::default());
-        let phase = Phase::Refused(ballot);
+        let phase = ProposerPhase::Refused(ballot);
         self.proposers.insert(key.clone(), Proposer { value, requests, ballot, phase });
         self.prepare(&key, fx);
     }
@@ -54,17 +54,18 @@ impl Paxos {
     /// Phase 1a, with a ballot above every ballot that this node has seen for the key.
     fn prepare(&mut self, key: &Bytes, fx: &mut Effects<Self>) {
         tracing::debug!(target: "paxos", %key, "begins phase 1");
-        // The local acceptor has durably promised every ballot that this node has sent, so a higher ballot is unused.
+        // This node durably promises each of its own ballots before sending it. So any ballot above its local promise
+        // is one that it has never used, even before a restart.
         let promised = self.acceptors.get(key).map(|acceptor| acceptor.promised).unwrap_or_default();
         let promised = bugs::ballot_to_exceed(self.cluster.bugs, promised);
         let proposer = self.proposers.get_mut(key).expect("prepare called for a key without a proposer");
-        let Phase::Refused(by) = proposer.phase else {
+        let ProposerPhase::Refused(by) = proposer.phase else {
             panic!("a new ballot was started before the previous one was refused")
         };
         let round = promised.round.max(by.round) + 1;
         let ballot = Ballot { round, node: self.cluster.me };
         assert!(ballot > proposer.ballot && ballot > promised, "a new ballot must exceed all earlier ones");
-        (proposer.ballot, proposer.phase) = (ballot, Phase::Prepare(BTreeMap::new()));
+        (proposer.ballot, proposer.phase) = (ballot, ProposerPhase::Prepare(BTreeMap::new()));
         let own = self.promise(key, ballot, None, fx);
         assert!(
             own.is_ok() || bugs::ignores_own_refusal(self.cluster.bugs),
@@ -79,9 +80,9 @@ impl Paxos {
         let Proposer { ballot, phase, .. } = &self.proposers[key];
         let (key, ballot) = (key.clone(), *ballot);
         let message = match phase {
-            Phase::Prepare(_) => Message::Prepare { key, ballot },
-            Phase::Accept(proposal) => Message::Accept { key, proposal: proposal.clone() },
-            Phase::Refused(_) => return,
+            ProposerPhase::Prepare(_) => Message::Prepare { key, ballot },
+            ProposerPhase::Accept(proposal) => Message::Accept { key, proposal: proposal.clone() },
+            ProposerPhase::Refused(_) => return,
         };
         self.broadcast(&message, self.journal.writing(), fx);
     }
@@ -98,18 +99,19 @@ impl Paxos {
         let Some(proposer) = self.proposers.get_mut(&key).filter(|proposer| proposer.ballot == ballot) else {
             return;
         };
-        let Phase::Prepare(promises) = &mut proposer.phase else { return };
+        let ProposerPhase::Prepare(promises) = &mut proposer.phase else { return };
         promises.insert(from, accepted);
         if !self.cluster.founders.is_quorum(|node| promises.contains_key(&node)) {
             return;
         }
-        // If a lower ballot decided a value, the highest ballot that a quorum reports carries it (P2c).
+        // Adopt the reported proposal with the highest ballot. If an earlier ballot decided a value, that proposal
+        // carries it (P2c).
         let reported = promises.values().flatten();
         let highest = reported.clone().max_by_key(|proposal| proposal.ballot);
         let adopted = bugs::adopted_proposal(self.cluster.bugs, highest, reported);
         // If no acceptor reports a proposal, no lower ballot can have decided, so the client's value is safe.
         let value = adopted.map_or(&proposer.value, |proposal| &proposal.value).clone();
-        proposer.phase = Phase::Accept(Proposal { ballot, value });
+        proposer.phase = ProposerPhase::Accept(Proposal { ballot, value });
         self.ask(&key, fx);
     }
 
@@ -118,17 +120,17 @@ impl Paxos {
         let Some(proposer) = self.proposers.get_mut(key).filter(|proposer| proposer.ballot == ballot) else {
             return;
         };
-        let known = if let Phase::Refused(known) = proposer.phase { known } else { promised };
-        proposer.phase = Phase::Refused(known.max(promised));
+        let known = if let ProposerPhase::Refused(known) = proposer.phase { known } else { promised };
+        proposer.phase = ProposerPhase::Refused(known.max(promised));
     }
 
     pub(super) fn retry(&mut self, fx: &mut Effects<Self>) {
         let open: Vec<Bytes> = self.proposers.keys().cloned().collect();
         for key in &open {
             match self.proposers[key].phase {
-                Phase::Refused(_) => self.prepare(key, fx),
+                ProposerPhase::Refused(_) => self.prepare(key, fx),
                 // No acceptor has refused, so resend in the same ballot in case messages were lost.
-                Phase::Prepare(_) | Phase::Accept(_) => self.ask(key, fx),
+                ProposerPhase::Prepare(_) | ProposerPhase::Accept(_) => self.ask(key, fx),
             }
         }
         if !open.is_empty() {

@@ -56,7 +56,7 @@ pub(super) fn scan_start(bugs: Bugs, correct: &[u8]) -> &[u8] {
 
 /// The highest noted read timestamp, which [`Bug::MaxTsNotReplicated`] keeps only in memory.
 #[derive(Clone, Debug, Default)]
-pub(super) struct VolatileReads {
+pub(super) struct InMemoryMaxReadTimestamp {
     noted: Timestamp,
     /// The epoch in which the read was noted.
     epoch: Epoch,
@@ -83,7 +83,7 @@ pub(super) fn noted_after_load(shard: &Shard, correct: Timestamp) -> Timestamp {
 #[inline]
 pub(super) fn forget_reads_of_old_epoch(shard: &mut Shard, epoch: Epoch) {
     if epoch != shard.volatile.epoch {
-        shard.volatile = VolatileReads { noted: Timestamp::ZERO, epoch };
+        shard.volatile = InMemoryMaxReadTimestamp { noted: Timestamp::ZERO, epoch };
     }
 }
 
@@ -132,7 +132,8 @@ pub(super) async fn conflict(
     } else if view.bugs.has(Bug::ConflictsByShard) {
         let records = view.store.scan(Range::all().of(WRITES), usize::MAX).await?;
         records.iter().find_map(|(encoded, bytes)| {
-            let (_, at) = split_version_key(encoded).expect("a write record has a valid version key");
+            let (_, at) = split_version_key(encoded)
+                .expect("a write record's key must decode as a key and a timestamp");
             let write = WriteRecord::decode(bytes);
             (at > seen && !write.is_rollback()).then_some((write.start, at))
         })
@@ -264,7 +265,7 @@ pub(super) fn reports_given_away(bugs: Bugs) -> bool {
 
 /// The last issued timestamp, which [`Bug::TimestampFallsBack`] keeps in memory.
 #[derive(Clone, Debug, Default)]
-pub(super) struct VolatileCounter(Timestamp);
+pub(super) struct InMemoryTimestampCounter(Timestamp);
 
 /// [`Bug::TimestampFallsBack`]: the counter is stored only when it passes a multiple of 1000, and stays in memory
 /// otherwise. A restart then issues timestamps again. Returns whether to skip the write.

@@ -21,9 +21,9 @@ impl<T: Display> Display for CommaList<'_, T> {
     }
 }
 
-struct OptionalValue<'a>(&'a Option<Bytes>);
+struct OptionalValueDisplay<'a>(&'a Option<Bytes>);
 
-impl Display for OptionalValue<'_> {
+impl Display for OptionalValueDisplay<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self.0 {
             Some(value) => write!(f, "\"{value}\""),
@@ -171,9 +171,9 @@ impl Display for Ret {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self {
             Self::Done => f.write_str("done"),
-            Self::Value(value) => OptionalValue(value).fmt(f),
+            Self::Value(value) => OptionalValueDisplay(value).fmt(f),
             Self::Values(values) => {
-                let values: Vec<_> = values.iter().map(OptionalValue).collect();
+                let values: Vec<_> = values.iter().map(OptionalValueDisplay).collect();
                 write!(f, "[{}]", CommaList(&values))
             }
             Self::Pairs(pairs) => {

@@ -156,7 +156,7 @@ impl WriteRecord {
     pub(super) fn encoded(&self) -> Vec<u8> {
         assert!(
             !(self.is_rollback() && self.overlaps_rollback),
-            "only a commit record can carry an overlapped rollback"
+            "only a commit record may have the `overlaps_rollback` flag"
         );
         let kind = match self.kind {
             WriteKind::Delete => mvcc::DELETED,
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn record_range_includes_oldest_timestamp_and_no_more() {
+    fn write_record_scan_range_ends_exactly_at_the_given_oldest_timestamp() {
         let (from, to) = records_from(b"k", Timestamp(5));
         let key_at = |at| version_key(b"k", Timestamp(at));
         assert!(from <= key_at(u64::MAX) && key_at(5) < to && to <= key_at(4));

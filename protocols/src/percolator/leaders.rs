@@ -48,8 +48,8 @@ impl LeaderTable {
         if is_stale && !bugs::believes_old_leader(bugs) {
             return None;
         }
-        // The same leader still reports in the same epoch, so the requested handover did not happen. Treat its target
-        // as down until that server reports again.
+        // A requested leader transfer records its target as the group's leader in advance. If the old leader reports
+        // again in the same epoch, the transfer failed. Treat the target as down until the target itself reports.
         let noted = self.of.insert(group, (epoch, leader));
         if let Some((_, target)) = noted.filter(|(noted, target)| *noted == epoch && *target != leader) {
             self.silent_for.remove(&target);
@@ -57,11 +57,13 @@ impl LeaderTable {
         let led = |server: NodeId| self.of.values().filter(|(_, leader)| *leader == server).count();
         let lives = |server: &&NodeId| self.is_alive(**server) || bugs::hands_over_to_dead(bugs);
         let to = candidates.iter().filter(lives).copied().min_by_key(|server| (led(*server), *server))?;
-        // With a difference of one, a handover would only reverse the imbalance.
+        // Transfer leadership only if the leader's server leads at least two more groups than the target. With a
+        // difference of one, a transfer would only reverse the imbalance.
         if led(leader) < led(to) + 2 || bugs::never_balances_leaders(bugs) {
             return None;
         }
-        // Count the handover before it is reported, so that several groups do not move to the same server at once.
+        // Record the target as the group's leader before the transfer happens. Otherwise several groups could all pick
+        // the same least loaded server.
         if !bugs::forgets_handover(bugs) {
             self.of.insert(group, (epoch, to));
         }

@@ -128,20 +128,24 @@ impl<S: ReadStore> StoreView<'_, S> {
         if span_table.overlapping(&span).any(|known| known.version >= version) {
             return Ok(Ret::Done);
         }
-        // Never overwrite a span that is served here: a valid move would have frozen it first.
+        // Never overwrite a span that this group is serving. In a valid region move, the destination is not serving the
+        // span.
         if span_table.overlapping(&span).any(|known| known.state == SpanState::Held) {
             return Err(Refusal::Answer(Ret::NotHere));
         }
         wipe(&span, batch);
         for (family, pairs) in content.families {
             let family = Family(family);
-            assert!([DATA, LOCKS, WRITES].contains(&family), "region content has an unknown family");
+            assert!(
+                [DATA, LOCKS, WRITES].contains(&family),
+                "a moved region's data names an unknown column family"
+            );
             for (key, value) in pairs {
                 let inside = match split_version_key(&key) {
                     Some((user_key, _)) if family != LOCKS => span.contains(&user_key),
                     _ => family == LOCKS && span.contains(&key),
                 };
-                assert!(inside, "region content has a key outside its span");
+                assert!(inside, "a moved region's data has a key outside the region's span");
                 batch.put_in(family, &*key, &*value);
             }
         }

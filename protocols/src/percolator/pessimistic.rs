@@ -10,7 +10,7 @@ use super::op::Ret;
 use super::view::{Refusal, StoreView};
 
 /// The transaction that locks, and its timestamps.
-pub(super) struct AcquireRequest<'a> {
+pub(super) struct PessimisticLockRequest<'a> {
     pub(super) primary: &'a Bytes,
     pub(super) start: Timestamp,
     pub(super) for_update: Timestamp,
@@ -22,7 +22,7 @@ impl<S: ReadStore> StoreView<'_, S> {
     pub(super) async fn acquire(
         &self,
         keys: &[Bytes],
-        by: AcquireRequest<'_>,
+        by: PessimisticLockRequest<'_>,
         batch: &mut Batch,
     ) -> Result<Ret, Refusal> {
         let mut values = Vec::with_capacity(keys.len());
@@ -32,7 +32,8 @@ impl<S: ReadStore> StoreView<'_, S> {
                 Some(lock) if lock.start != by.start => {
                     return Err(Refusal::Answer(Ret::Locked(self.lock_info(key, &lock))));
                 }
-                // A retry finds this transaction's own lock, and may only extend its life.
+                // The transaction already holds this lock, so the request is a retry. Keep the lock, and at most extend
+                // its expiry time.
                 Some(lock) => Lock { expires: lock.expires.max(expires), ..lock },
                 None => {
                     self.check_lockable(key, by.start, by.for_update).await?;

@@ -33,14 +33,14 @@ pub(super) struct RegionReports {
 }
 
 /// How regions are weighed.
-enum LoadMeasure<'a> {
+enum RegionLoadMetric<'a> {
     /// By pair count, when every region has been reported.
     Pairs(&'a BTreeMap<Span, u64>),
     /// Equally, when no region has been reported.
     Regions,
 }
 
-impl LoadMeasure<'_> {
+impl RegionLoadMetric<'_> {
     fn of(&self, region: &Region) -> u64 {
         match self {
             Self::Pairs(sizes) => sizes[&region.span],
@@ -70,8 +70,9 @@ impl RegionReports {
         let mut stale = Vec::new();
         for reported in held {
             let known = regions.iter().find(|region| region.span.contains(&reported.span.start));
-            let known = known.expect("the region map covers every key");
-            // A report from before a split or a move describes data that has changed since.
+            let known = known.expect("the region map must cover every key");
+            // Use a reported size only if the region's span, version and group still match the region map. Otherwise
+            // the report predates a split or a move.
             let fits =
                 known.span == reported.span && known.version == reported.version && known.group == group;
             let fits = bugs::report_fits(bugs, fits, &self.sizes, &reported.span);
@@ -85,11 +86,11 @@ impl RegionReports {
     }
 
     /// Returns `None` while only some regions are reported, because pair counts and region counts cannot be added.
-    fn measure(&self, regions: &[Region]) -> Option<LoadMeasure<'_>> {
+    fn measure(&self, regions: &[Region]) -> Option<RegionLoadMetric<'_>> {
         let reported = regions.iter().filter(|region| self.sizes.contains_key(&region.span)).count();
         match reported {
-            0 => Some(LoadMeasure::Regions),
-            all if all == regions.len() => Some(LoadMeasure::Pairs(&self.sizes)),
+            0 => Some(RegionLoadMetric::Regions),
+            all if all == regions.len() => Some(RegionLoadMetric::Pairs(&self.sizes)),
             _ => None,
         }
     }
@@ -137,7 +138,8 @@ impl RegionReports {
         }
         let moves = regions.iter().enumerate().filter_map(|(index, region)| {
             let new_gap = gap.abs_diff(2 * measure.of(region));
-            // A move that does not narrow the gap would be undone by the next one.
+            // Consider only moves that reduce the load difference between the two groups. The next balancing pass would
+            // undo any other move.
             let helps = new_gap < gap || bugs::overshoots(bugs);
             (region.group == from && helps).then_some((new_gap, index))
         });

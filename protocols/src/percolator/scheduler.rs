@@ -33,13 +33,13 @@ pub struct Scheduler {
     pub bugs: Bugs,
     founding: Vec<Region>,
     /// Unused unless a bug is planted.
-    pub(super) volatile: bugs::VolatileCounter,
+    pub(super) volatile: bugs::InMemoryTimestampCounter,
 }
 
 /// Asserts that the map covers each key exactly once.
 fn assert_valid_map(regions: &[Region]) {
-    let first = regions.first().expect("the region map is not empty");
-    let last = regions.last().expect("the region map is not empty");
+    let first = regions.first().expect("the region map must not be empty");
+    let last = regions.last().expect("the region map must not be empty");
     assert!(first.span.start.is_empty() && last.span.end.is_none(), "the region map must cover every key");
     let adjoins = |pair: &[Region]| pair[0].span.end.as_ref() == Some(&pair[1].span.start);
     assert!(regions.windows(2).all(adjoins), "each region must start where the previous one ends");
@@ -51,10 +51,13 @@ fn assert_valid_map(regions: &[Region]) {
 
 /// Splits a region at a key and gives the upper part to a group. Returns whether anything changed.
 fn split(regions: &mut Vec<Region>, at: &Bytes, to: GroupId, bugs: Bugs) -> bool {
-    let index =
-        regions.iter().position(|region| region.span.contains(at)).expect("the region map covers every key");
+    let index = regions
+        .iter()
+        .position(|region| region.span.contains(at))
+        .expect("the region map must cover every key");
     let region = &regions[index];
-    // Allow one move out of a group at a time: the rest of a split region gets its new version only at the freeze.
+    // Allow only one move out of a group at a time. After a split, the group learns the new version of the part that it
+    // keeps only when it freezes the part that moves.
     let is_busy = regions.iter().any(|other| other.moving_from == Some(region.group));
     if region.moving_from.is_some() || is_busy || region.group == to || to == SCHEDULER {
         return false;
@@ -194,7 +197,8 @@ impl Scheduler {
             }
             SchedulerOp::Moved { start, version } => {
                 let mut regions = self.regions(store).await?;
-                // Match the version too, so that a late report cannot end a later move of the same region.
+                // Match the version too, so that a delayed `Moved` request cannot mark a later move of the same region
+                // as finished.
                 let moved = regions.iter_mut().find(|region| {
                     region.span.start == start && region.version == version && region.moving_from.is_some()
                 });

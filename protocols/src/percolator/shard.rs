@@ -10,7 +10,7 @@ use super::layout::{
     decode, encode,
 };
 use super::op::{Held, Region, Ret, ShardOp, Span};
-use super::pessimistic::AcquireRequest;
+use super::pessimistic::PessimisticLockRequest;
 use super::span_table::{SpanState, SpanTable};
 use super::view::{Refusal, StoreView};
 
@@ -22,7 +22,7 @@ pub struct Shard {
     group: GroupId,
     founding: Vec<Region>,
     /// Unused unless a bug is planted.
-    pub(super) volatile: bugs::VolatileReads,
+    pub(super) volatile: bugs::InMemoryMaxReadTimestamp,
 }
 
 impl Shard {
@@ -57,7 +57,8 @@ impl Shard {
         };
         let serves = found.is_some_and(|found| match found.state {
             SpanState::Held => found.version == version,
-            // A frozen span's content is already on its way to the next group, which would miss a write here.
+            // A frozen span is being copied to another group. Refuse requests for it, because the copy would miss any
+            // new write.
             SpanState::Frozen => bugs::serves_frozen_span(self.bugs),
             SpanState::Gone => false,
         });
@@ -120,7 +121,8 @@ impl<S: ReadStore> StoreView<'_, S> {
             ShardOp::Resolve { keys, start, commit } => self.resolve(keys, *start, *commit, batch).await,
             ShardOp::Heartbeat { primary, start, ttl } => self.heartbeat(primary, *start, *ttl, batch).await,
             ShardOp::Acquire { keys, primary, start, for_update, ttl } => {
-                let by = AcquireRequest { primary, start: *start, for_update: *for_update, ttl: *ttl };
+                let by =
+                    PessimisticLockRequest { primary, start: *start, for_update: *for_update, ttl: *ttl };
                 self.acquire(keys, by, batch).await
             }
             ShardOp::Abandon { keys, start, for_update } => {
@@ -130,7 +132,9 @@ impl<S: ReadStore> StoreView<'_, S> {
             | ShardOp::Freeze { .. }
             | ShardOp::Install { .. }
             | ShardOp::Release { .. }
-            | ShardOp::Sizes => panic!("Shard::apply handles the operations on the whole data group"),
+            | ShardOp::Sizes => {
+                panic!("an operation on the whole data group must be handled by Shard::apply, not here")
+            }
         }
     }
 
@@ -140,7 +144,8 @@ impl<S: ReadStore> StoreView<'_, S> {
         let Some(below) = safepoint.prev() else { return Ok(Ret::Done) };
         for (key, bytes) in self.store.scan(Range::all().of(LOCKS), usize::MAX).await? {
             let lock: Lock = decode(&bytes, "a lock");
-            // An older lock must be resolved first: that needs the records which this pass would remove.
+            // Refuse garbage collection while a lock from before the safepoint exists. Resolving that lock needs write
+            // records that the collection would remove.
             if lock.start < safepoint {
                 return Err(Refusal::Answer(Ret::Locked(self.lock_info(&key, &lock))));
             }
@@ -156,7 +161,8 @@ impl<S: ReadStore> StoreView<'_, S> {
             let write = WriteRecord::decode(&bytes);
             assert!(write.start < safepoint, "collected a record of a transaction at or above the safepoint");
             if write.kind == WriteKind::Put {
-                let (key, _) = split_version_key(&record).expect("a write record has a valid version key");
+                let (key, _) = split_version_key(&record)
+                    .expect("a write record's key must decode as a key and a timestamp");
                 batch.delete_in(DATA, version_key(&key, write.start));
             }
             batch.delete_in(WRITES, record);
@@ -185,7 +191,8 @@ impl Shard {
         let mut span_table = self.span_table(store).await?;
         let mut changes = Batch::default();
         let answer = if self.serves(&span_table, version, &op) {
-            // Note the read, so that no commit timestamp chosen later is at or below it.
+            // Record the timestamp of a read that asks for it. Async and one-phase commits choose their commit
+            // timestamps above the highest recorded read.
             clocks.noted = clocks.noted.max(noted_by(&op).unwrap_or_default());
             let view = StoreView { store, bugs: self.bugs, clocks };
             match op {
@@ -208,7 +215,8 @@ impl Shard {
                     };
                     let installed = view.install(span, version, content, &mut span_table, &mut changes);
                     if installed.is_ok() {
-                        // The region's noted reads, lock expiries and safepoint must still hold in this group.
+                        // Merge in the source group's clock, highest read timestamp and safepoint, so that none of them
+                        // goes backwards for the moved region.
                         clocks = clocks.join(known);
                     }
                     installed
@@ -270,7 +278,7 @@ impl Shard {
 
     fn persist(&mut self, before: GroupClocks, mut clocks: GroupClocks, batch: &mut Batch) {
         assert!(clocks.clock >= before.clock, "the data group's clock moved backwards");
-        assert!(clocks.noted >= before.noted, "the highest noted read timestamp decreased");
+        assert!(clocks.noted >= before.noted, "the highest recorded read timestamp decreased");
         assert!(clocks.safepoint >= before.safepoint, "the safepoint decreased");
         clocks.noted = bugs::noted_to_store(self, clocks.noted);
         if clocks != before {

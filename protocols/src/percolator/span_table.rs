@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn setting_inner_span_keeps_both_remainders() {
+    fn updating_the_middle_of_a_key_range_splits_it_in_three() {
         let mut span_table = SpanTable(vec![entry("a", "", 1, SpanState::Held)]);
         span_table.set(entry("m", "p", 2, SpanState::Frozen), true);
         let mut expected = vec![
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "a span's version or state must advance")]
-    fn reviving_span_at_same_version_panics() {
+    fn serving_a_released_key_range_again_without_a_new_version_panics() {
         let mut span_table = SpanTable(vec![entry("a", "", 3, SpanState::Gone)]);
         span_table.set(entry("b", "", 3, SpanState::Held), false);
     }

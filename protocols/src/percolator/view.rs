@@ -55,7 +55,8 @@ impl WriteRecords {
                     TransactionStatus::Committed(*at)
                 };
             }
-            // Another transaction's commit occupies this timestamp, and also carries the rollback.
+            // A rollback record is stored at the transaction's start timestamp. Here another transaction committed at
+            // that same timestamp, so the rollback is a flag on that commit record.
             if *at == start && write.overlaps_rollback {
                 return TransactionStatus::RolledBack;
             }
@@ -91,7 +92,8 @@ impl<S: ReadStore> StoreView<'_, S> {
         let (from, to) = records_from(key, start);
         let found = self.store.scan(Range::between(&from, &to).of(WRITES), usize::MAX).await?;
         let records = found.iter().map(|(encoded, bytes)| {
-            let (found, at) = split_version_key(encoded).expect("a write record has a valid version key");
+            let (found, at) = split_version_key(encoded)
+                .expect("a write record's key must decode as a key and a timestamp");
             assert_eq!(found, key, "a scan of one key's records returned another key");
             (at, WriteRecord::decode(bytes))
         });
@@ -126,7 +128,7 @@ impl<S: ReadStore> StoreView<'_, S> {
     /// The value that a transaction's write record points to.
     async fn value(&self, key: &[u8], start: Timestamp) -> Result<Bytes, EngineError> {
         let value = self.store.get_in(DATA, &version_key(key, start)).await?;
-        Ok(value.expect("a put record's value should be in the data family").into())
+        Ok(value.expect("a committed put must have its value in the data column family").into())
     }
 
     /// The value of a key as of a timestamp, ignoring locks.
@@ -207,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn records_give_transaction_status_and_conflicts() {
+    fn write_records_determine_transaction_status_and_write_conflicts() {
         let rollback = WriteKind::Rollback { protected: false };
         let overlapped = WriteRecord { overlaps_rollback: true, ..write(WriteKind::Put, 5) };
         let records = WriteRecords(vec![
@@ -218,7 +220,7 @@ mod tests {
         assert_eq!(
             records.status(Timestamp(10)),
             TransactionStatus::RolledBack,
-            "the commit at 10 carries the overlapped rollback"
+            "the flag on the commit at 10 should mark the transaction started at 10 as rolled back"
         );
         let records = WriteRecords(records.0[..2].to_vec());
         assert_eq!(records.status(Timestamp(12)), TransactionStatus::Committed(Timestamp(20)));

@@ -22,8 +22,8 @@ impl<S: ReadStore> StoreView<'_, S> {
         let start = prewrite.start;
         let chooses = prewrite.shards_choose || prewrite.one_phase;
         let mut for_update = prewrite.for_update.unwrap_or_default();
-        // The highest minimum commit timestamp of this transaction's existing locks. A retry must not answer with less,
-        // because other clients resolve the transaction from those locks.
+        // Tracks the highest `min_commit` among the locks that this transaction already holds. A retried prewrite must
+        // return at least that value, because other clients compute the commit timestamp from those locks.
         let mut promised = Timestamp::ZERO;
         let mut written = Vec::new();
         for mutation in &prewrite.mutations {
@@ -39,8 +39,8 @@ impl<S: ReadStore> StoreView<'_, S> {
                 }
                 Some(lock) if lock.is_prewritten() => {
                     promised = promised.max(lock.min_commit);
-                    // A repeated prewrite leaves its lock unchanged. Only a one-phase commit still has to write the
-                    // key.
+                    // The key is already prewritten, so this request is a retry and the lock stays unchanged. A
+                    // one-phase commit must still commit the key.
                     if prewrite.one_phase {
                         written.push((mutation, true));
                     }
@@ -56,7 +56,8 @@ impl<S: ReadStore> StoreView<'_, S> {
                 }
             }
         }
-        // Commit after every version that the transaction saw, and after every noted read that missed this write.
+        // The commit timestamp must exceed the transaction's start and for-update timestamps. For an async or one-phase
+        // commit, it must also exceed every recorded read timestamp, because those reads did not see this write.
         let noted = if chooses { self.clocks.noted } else { Timestamp::ZERO };
         let chosen = noted.max(start).max(for_update).next();
         let min_commit = if written.is_empty() { promised } else { promised.max(chosen) };
@@ -110,7 +111,8 @@ impl<S: ReadStore> StoreView<'_, S> {
             TransactionStatus::RolledBack => Ret::RolledBack,
             // The transaction started below the safepoint, so its rollback record may have been collected.
             TransactionStatus::Unknown if start < self.clocks.safepoint => Ret::RolledBack,
-            // The first committer wins: overwriting a commit that this transaction missed would lose it (Fig. 6).
+            // Check for a write-write conflict. If another transaction committed this key after this transaction's
+            // snapshot, overwriting it would lose that update (Fig. 6).
             TransactionStatus::Unknown => {
                 match bugs::conflict(self, records.commit_after(seen), key, seen).await? {
                     Some((start, commit)) => Ret::Conflict { key: key.clone(), start, commit },
@@ -153,7 +155,8 @@ impl<S: ReadStore> StoreView<'_, S> {
         commit: Timestamp,
         batch: &mut Batch,
     ) -> Result<(), Refusal> {
-        // Readers below `min_commit` have ignored this lock, so an earlier commit would change their snapshots.
+        // Reads at timestamps below `min_commit` were allowed to ignore this lock. Committing below `min_commit` could
+        // change what those reads should have seen.
         if commit < lock.min_commit {
             return Err(Refusal::Answer(Ret::TooLow { min_commit: lock.min_commit }));
         }
@@ -177,7 +180,8 @@ impl<S: ReadStore> StoreView<'_, S> {
                 bugs::keep_committed_lock(self.bugs, key, &lock, batch);
                 continue;
             }
-            // Without its lock, the commit succeeds only as a repeat: another client may have aborted it (Fig. 6).
+            // The transaction's lock is gone: either the key is already committed, or another client rolled the
+            // transaction back (Fig. 6). Succeed only if the key was committed at this same timestamp.
             let status = self.status(key, start).await?;
             match bugs::status_at_commit(self.bugs, status, commit) {
                 TransactionStatus::Committed(at) if at == commit => {}
@@ -208,15 +212,18 @@ impl<S: ReadStore> StoreView<'_, S> {
         if bugs::skips_rollback_record(self.bugs) {
             return Ok(());
         }
-        // Protect the rollback record if the prewrite may still arrive, or if this key is the primary.
+        // A later rollback on this key deletes this rollback record, unless the record is marked as protected. Protect
+        // it if the prewrite may still arrive, or if this key is the primary.
         let protected = lock.is_none_or(|lock| !lock.is_prewritten() || *lock.primary == *key);
         let record = match self.record_at(key, start).await? {
-            // Another transaction may have committed at this timestamp. Keep its record and mark the rollback on it.
+            // A record already exists at this timestamp. If it is another transaction's commit, keep it, and record the
+            // rollback as a flag on it.
             Some(other) => WriteRecord { overlaps_rollback: !other.is_rollback(), ..other },
             None => WriteRecord { kind: WriteKind::Rollback { protected }, start, overlaps_rollback: false },
         };
         batch.put_in(WRITES, version_key(key, start), record.encoded());
-        // Collapse the previous rollback record, so that such records do not pile up on a contended key.
+        // Delete the key's previous rollback record unless it is protected, so that rollback records do not pile up on
+        // a contended key.
         if let Some((before, protected)) = self.rollback_before(key, start).await?
             && (!protected || bugs::collapses_protected_rollback(self.bugs))
         {
@@ -252,8 +259,9 @@ impl<S: ReadStore> StoreView<'_, S> {
         match &lock {
             Some(lock) => {
                 let over = self.has_expired(lock) || bugs::ignores_ttl(self.bugs);
-                // Keep even an expired lock in two cases. An async commit may already be complete, which only its
-                // secondaries can show. And if the lock names another primary, that key decides the outcome.
+                // Do not roll back an unexpired lock. Do not roll back an expired one either if it belongs to an async
+                // commit, whose outcome depends on its secondary locks, or if its transaction has a different primary
+                // key.
                 if !over || lock.secondaries.is_some() || lock.primary != *primary {
                     return refuse(Ret::Locked(self.lock_info(primary, lock)));
                 }

@@ -123,7 +123,8 @@ pub(super) fn truncate_after_append(raft: &mut Raft, last: Index, fx: &mut Effec
     if raft.cluster.bugs.has(Bug::StaleAppendTruncates) && last < raft.log.last().index {
         let kept = raft.log.between(raft.log.start().index.max(Index(last.0.saturating_sub(1))), last);
         raft.log.truncate(last);
-        // The journal has no truncation record. Rewriting the last kept entry discards the entries after it.
+        // Persist the truncation by writing the last kept entry again. On replay, an entry record discards all entries
+        // after it.
         raft.write(kept.into_iter().map(Record::Entry).collect(), fx);
     }
 }

@@ -21,7 +21,8 @@ impl Raft {
         match &mut self.role {
             RoleState::Leader(_) => self.check_quorum(fx),
             RoleState::Follower { loyal: loyal @ true, .. } => {
-                // The minimum timeout has passed, so loyalty ends. Wait out the random rest of the timeout.
+                // The leader has been silent for the minimum election timeout, so this follower may vote for other
+                // candidates again. It waits for the random remainder of the timeout before campaigning itself.
                 *loyal = false;
                 let (min, max) = self.election_timeout();
                 let least = self.cluster.options.election_timeout.0;
@@ -36,7 +37,8 @@ impl Raft {
 
     /// Starts an election at an operator's request, unless that could break a lease.
     pub(super) fn campaign_on_request(&mut self, request: RequestId, fx: &mut Effects<Self>) {
-        // A loyal follower must not vote even for itself: the leader's lease may depend on it.
+        // A follower that recently heard from its leader must not campaign, because the leader's lease relies on that
+        // follower casting no vote.
         let protects_lease = self.cluster.options.lease().is_some()
             && matches!(self.role, RoleState::Follower { loyal: true, .. });
         if protects_lease || !self.may_campaign() || self.is_installing() {
@@ -52,8 +54,8 @@ impl Raft {
     pub(super) fn start_election(&mut self, fx: &mut Effects<Self>) {
         assert!(!self.is_leader(), "a leader must not start an election");
         if !self.may_campaign() {
-            // A non-voter needs no timer: the next message from a leader rearms it. Forget the silent leader, so that
-            // clients are not redirected to a node that may be down.
+            // A non-voter cannot campaign, so its election timer stays off until a leader contacts it. Forget the
+            // silent leader, so that clients are not redirected to a node that may be down.
             if let RoleState::Follower { leader, .. } = &mut self.role {
                 *leader = None;
             }
@@ -87,7 +89,7 @@ impl Raft {
         self.role = RoleState::PreCandidate { votes: BTreeSet::from([me]) };
         self.arm_election_timer(fx);
         for voter in self.other_voters() {
-            // A pre-vote promises nothing, so the request waits for no write.
+            // A pre-vote changes no durable state, so send the request without waiting for a journal write.
             fx.send(voter, Message::RequestPreVote { term, last }, None);
         }
     }
@@ -107,7 +109,8 @@ impl Raft {
         // The candidate's own vote is added in `on_durable`, once it would survive a crash.
         self.role = RoleState::Candidate { votes: BTreeSet::new() };
         self.arm_election_timer(fx);
-        // Writes become durable in order, so this token also covers the whole log.
+        // Persist the new term and vote. Writes become durable in order, so once this write is durable, the whole log
+        // is too.
         let token = self.write(Vec::new(), fx);
         let (term, last) = (self.term, self.log.last());
         for voter in self.other_voters() {
@@ -131,13 +134,15 @@ impl Raft {
     /// Whether this message is a vote request that must be ignored.
     pub(super) fn ignores(&self, message: &Message) -> bool {
         match message {
-            // An appointed candidate is never ignored: the leader itself asked for that election (dissertation §4.2.3).
+            // Only ordinary vote and pre-vote requests can be ignored. A request with `appointed` set comes from a
+            // leadership transfer, which the leader itself started (dissertation §4.2.3).
             Message::RequestPreVote { .. } | Message::RequestVote { appointed: false, .. } => {}
             _ => return false,
         }
         match self.role {
             RoleState::Follower { loyal, .. } => loyal,
-            // The leader counts itself in the lease quorum, so it must ignore candidates too.
+            // The leader is part of the quorum that backs its lease, so it must ignore vote requests just as its
+            // followers do.
             RoleState::Leader(_) => self.cluster.options.pre_vote,
             // A replica that is campaigning has already given up on its leader.
             RoleState::PreCandidate { .. } | RoleState::Candidate { .. } => false,
@@ -156,7 +161,7 @@ impl Raft {
         let RoleState::PreCandidate { votes } = &mut self.role else { return };
         votes.insert(from);
         if self.log.membership().is_quorum(|voter| votes.contains(&voter)) {
-            // A quorum has lost its leader and accepts this log, so a real election can succeed.
+            // A quorum has granted pre-votes, so a real election can succeed.
             self.campaign(false, fx);
         }
     }
@@ -198,7 +203,8 @@ impl Raft {
         let RoleState::Candidate { votes } = &mut self.role else { return };
         votes.insert(voter);
         let elected = self.log.membership().is_quorum(|voter| votes.contains(&voter));
-        // Wait for the candidate's own vote even if the others form a quorum: it proves that the term is durable.
+        // Wait for the candidate's own vote even if the others form a quorum. That vote is counted only once the new
+        // term is durable.
         if elected && votes.contains(&self.cluster.me) {
             self.win(fx);
         }
@@ -253,7 +259,8 @@ impl Raft {
     pub(super) fn arm_election_timer(&self, fx: &mut Effects<Self>) {
         let loyal = matches!(self.role, RoleState::Follower { loyal: true, .. });
         let least = self.cluster.options.election_timeout.0;
-        // A loyal follower first waits exactly the minimum timeout, which ends its loyalty.
+        // A follower that has just heard from its leader ignores vote requests for exactly the minimum timeout. Time
+        // that period first. The random remainder is timed when it ends.
         let (min, max) = if loyal { (least, least) } else { self.election_timeout() };
         fx.push(Effect::SetTimer { timer: Timer::Election, within: min..=max });
     }

@@ -12,7 +12,7 @@ use super::progress::FollowerProgress;
 use super::{Raft, RoleState, Timer, bugs};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Handover {
+pub(super) struct LeaderTransfer {
     pub(super) to: NodeId,
     /// The operator's request, if any.
     pub(super) request: Option<RequestId>,
@@ -35,7 +35,7 @@ impl Raft {
         if to == self.cluster.me {
             return fx.push(Effect::Controlled { request });
         }
-        self.leading_mut().handover = Some(Handover { to, request: Some(request), appointed: false });
+        self.leading_mut().handover = Some(LeaderTransfer { to, request: Some(request), appointed: false });
         // Proposals pause during the transfer, so give up after one election timeout (dissertation §3.10).
         let (_, max) = self.cluster.options.election_timeout;
         fx.push(Effect::SetTimer { timer: Timer::Handover, within: max..=max });
@@ -52,7 +52,8 @@ impl Raft {
     pub(super) fn hand_over_to(&mut self, peer: NodeId, fx: &mut Effects<Self>) {
         let RoleState::Leader(leading) = &self.role else { return };
         let chosen = leading.handover.as_ref().is_some_and(|handover| handover.to == peer);
-        // A leader without service state needs no request: it hands over to the first full voter that catches up.
+        // Proceed if the peer is the requested successor. A leader without service state, such as a witness, also hands
+        // over unasked, to the first non-witness voter that catches up.
         if !(chosen || self.keeps_no_state() && self.may_lead(peer)) {
             return;
         }
@@ -73,7 +74,7 @@ impl Raft {
         if let Some(handover) = &mut leading.handover {
             handover.appointed |= handover.to == successor;
         }
-        // Loyal followers will vote for the successor, so the lease is void.
+        // Followers will vote for the successor even during this leader's lease, so give the lease up.
         leading.lease.give_up(fx);
         if !bugs::withholds_timeout_now(self) {
             fx.send(successor, Message::TimeoutNow { term }, None);
@@ -83,7 +84,7 @@ impl Raft {
     /// Abandons a transfer whose successor did not take over in time.
     pub(super) fn on_handover_timer(&mut self, fx: &mut Effects<Self>) {
         let RoleState::Leader(leading) = &mut self.role else { return };
-        if let Some(Handover { request: Some(request), .. }) = leading.handover.take() {
+        if let Some(LeaderTransfer { request: Some(request), .. }) = leading.handover.take() {
             // The outcome is unknown: a delayed `TimeoutNow` may still start the election.
             fx.push(Effect::Reject { request, reason: Rejection::Lost });
         }
@@ -102,9 +103,10 @@ impl Raft {
     /// Starts an election at once, because the leader has appointed this replica.
     pub(super) fn on_timeout_now(&mut self, fx: &mut Effects<Self>) {
         let free = !self.is_leader() && !self.is_installing();
-        // The message may be delayed: this replica may have been removed, or be installing a snapshot by now.
+        // `TimeoutNow` may have been delayed. Since it was sent, this replica may have been removed, or started to
+        // install a snapshot.
         if free && self.may_campaign() {
-            // Skip the pre-vote, which loyal followers would ignore.
+            // Skip the pre-vote: followers that recently heard from the leader would ignore the request.
             self.campaign(true, fx);
         }
     }

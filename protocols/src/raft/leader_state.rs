@@ -2,7 +2,7 @@
 
 use contract::{Index, NodeId, RequestId};
 
-use super::handover::Handover;
+use super::handover::LeaderTransfer;
 use super::lease::Lease;
 use super::progress::FollowerProgress;
 use super::read::ReadQueue;
@@ -21,7 +21,7 @@ pub(super) struct LeaderState {
     /// A change of the membership that an operator asked for.
     pub(super) change: Option<MembershipChange>,
     /// The leadership transfer in progress.
-    pub(super) handover: Option<Handover>,
+    pub(super) handover: Option<LeaderTransfer>,
     /// The index up to which witnesses were told to trim their logs.
     pub(super) trimmed: Index,
 }

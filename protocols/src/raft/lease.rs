@@ -70,12 +70,13 @@ impl Lease {
         let Some(latest) = latest.max() else { return };
         for (slot, held) in (0..).zip(&mut self.rounds) {
             match *held {
-                // The timer keeps running, so the lease counts from when the round was sent.
+                // A quorum has confirmed this heartbeat round, so it becomes the lease. Its timer keeps running, so the
+                // lease is measured from when the heartbeats were sent.
                 LeaseRound::Asked(asked) if asked == latest => *held = LeaseRound::Held,
                 // A newer round still waits for its quorum.
                 LeaseRound::Asked(asked) if asked > latest => {}
                 LeaseRound::None => {}
-                // The new lease outlasts this older round, so free its timer.
+                // This round is older than the confirmed one and would expire first, so drop it and cancel its timer.
                 LeaseRound::Asked(_) | LeaseRound::Held => {
                     *held = LeaseRound::None;
                     fx.push(Effect::CancelTimer(Timer::Lease(slot)));
@@ -94,7 +95,8 @@ impl Raft {
             panic!("begin_lease_round called on a non-leader")
         };
         let free = leading.lease.rounds.iter().position(|round| *round == LeaseRound::None);
-        // Skip the round if both timers are in use, or if an appointed successor could be elected at any time.
+        // Start a lease round only if one of the two lease timers is free and no leadership transfer has given up the
+        // lease.
         if let Some(slot) = free.filter(|_| !leading.lease.given_up) {
             leading.lease.rounds[slot] = LeaseRound::Asked(leading.reads.next_round());
             fx.push(Effect::SetTimer { timer: Timer::Lease(slot as u8), within: duration..=duration });
@@ -111,16 +113,17 @@ impl Raft {
     /// Serves reads and renews the lease, for the rounds that a quorum has echoed.
     pub(super) fn confirm_rounds(&mut self, fx: &mut Effects<Self>) {
         let RoleState::Leader(leading) = &mut self.role else { return };
-        // No round is waiting, so skip the quorum computation.
+        // No read or lease renewal is waiting for confirmation, so skip the quorum computation.
         if !leading.reads.has_pending_round() && !leading.lease.is_asked() {
             return;
         }
         let (me, membership) = (self.cluster.me, self.log.membership());
         let round = leading.reads.round;
-        // An answer to one round confirms all earlier rounds too. The leader counts as having answered the latest.
+        // Find the latest heartbeat round that a quorum has answered. An answer also confirms all earlier rounds, and
+        // the leader counts as having answered every round.
         let echo = |voter| if voter == me { round } else { leading.peer(voter).round };
         let echoed = quorum_value(membership, echo);
-        assert!(echoed <= round, "a quorum echoed a round that was never sent");
+        assert!(echoed <= round, "a quorum acknowledged a heartbeat round that was never sent");
         leading.lease.confirm(echoed, fx);
         self.finish_reads(echoed, fx);
     }
@@ -141,19 +144,19 @@ mod tests {
     }
 
     #[test]
-    fn latest_confirmed_round_becomes_the_lease() {
+    fn lease_comes_from_the_latest_heartbeat_round_a_quorum_confirmed() {
         use LeaseRound::{Asked, Held, None};
         assert_eq!(confirm([Asked(1), None], 1), ([Held, None], vec![]));
         assert_eq!(
             confirm([Held, Asked(2)], 1),
             ([Held, Asked(2)], vec![]),
-            "an older echo should not renew the lease"
+            "an acknowledgement of round 1 should not confirm round 2"
         );
         assert_eq!(confirm([Held, Asked(2)], 2), ([None, Held], vec![Timer::Lease(0)]));
         assert_eq!(
             confirm([Held, Asked(2)], 5),
             ([None, Held], vec![Timer::Lease(0)]),
-            "an echo of round 5 should confirm round 2"
+            "an acknowledgement of round 5 should also confirm round 2"
         );
         assert_eq!(confirm([Asked(3), Asked(2)], 3), ([Held, None], vec![Timer::Lease(1)]));
         assert_eq!(confirm([Asked(3), Asked(2)], 2), ([Asked(3), Held], vec![]));

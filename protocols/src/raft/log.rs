@@ -81,7 +81,7 @@ impl Log {
     /// The membership as of an index at or after the log's start.
     pub(super) fn membership_at(&self, index: Index) -> &Arc<Membership> {
         let held = self.memberships.iter().rfind(|(from, _)| *from <= index);
-        &held.expect("membership requested for a compacted index").1
+        &held.expect("membership requested for a compacted log index").1
     }
 
     /// The last index up to `commit` that the service may apply. The service may run ahead of the journal, but not
@@ -111,7 +111,7 @@ impl Log {
 
     /// The mark at an index that the log holds.
     pub(super) fn mark_at(&self, index: Index) -> Mark {
-        let epoch = self.epoch_at(index).expect("mark requested for an index outside the log");
+        let epoch = self.epoch_at(index).expect("term requested for an index outside the log");
         Mark { epoch, index }
     }
 
@@ -127,7 +127,8 @@ impl Log {
             return None;
         }
         let held = self.entries.len().min((mark.index.0 - self.start.index.0) as usize);
-        // Terms are sorted, so binary search finds the last entry whose term is at most the mark's.
+        // Terms never decrease along the log, so a binary search finds the last entry whose term is at most
+        // `mark.epoch`.
         let (mut low, mut high) = (0, held);
         while low < high {
             let middle = (low + high) / 2;
@@ -140,7 +141,7 @@ impl Log {
         let agreed = low.checked_sub(1).map_or(self.start, |offset| self.entries[offset].mark);
         assert!(
             agreed.index <= mark.index && agreed.epoch <= mark.epoch,
-            "the possible match point must not be after the given mark"
+            "the match point must not have a higher index or term than the other log's entry"
         );
         Some(agreed)
     }
@@ -185,7 +186,7 @@ impl Log {
         assert_eq!(entry.mark.index, self.last().index.next(), "log indices must be consecutive");
         assert!(entry.mark.epoch >= self.last().epoch, "terms must not decrease along the log");
         match self.writes.back_mut() {
-            // The entries of one append share a write.
+            // Consecutive entries can share one journal write. Extend that write's range to include this entry.
             Some((last, covers)) if *last == token => *covers = entry.mark.index,
             back => {
                 assert!(back.is_none_or(|(last, _)| *last < token), "write tokens must increase");
@@ -209,7 +210,8 @@ impl Log {
         // Truncating a membership entry restores the previous membership (dissertation §4.1).
         self.membership_changed |= self.membership_index() > last;
         self.memberships.retain(|(from, _)| *from <= last);
-        // Writes in flight hold the truncated entries, so they must not mark the replacements as durable.
+        // Writes in flight may still contain the truncated entries. Shorten their ranges, so that their completion does
+        // not mark new entries at those indices as durable.
         for (_, covers) in &mut self.writes {
             *covers = last.min(*covers);
         }
@@ -246,10 +248,11 @@ impl Log {
         self.entries.drain(..(mark.index.0 - self.start.index.0) as usize);
         // Keep the membership in force at `mark`, although its entry is dropped.
         let outdated = self.memberships.iter().rposition(|(from, _)| *from <= mark.index);
-        self.memberships.drain(..outdated.expect("the log's start must have a membership"));
+        self.memberships.drain(..outdated.expect("a membership must be known at the log's start index"));
         self.memberships[0].0 = mark.index;
         self.start = mark;
-        // Compacted entries need no further write, even if their own is still in flight.
+        // The compacted entries are in the service's durable state, so count them as durable even if their journal
+        // writes are still in flight.
         self.durable = self.durable.max(mark.index);
     }
 
@@ -291,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn write_of_truncated_entry_does_not_cover_its_replacement() {
+    fn late_write_of_truncated_entry_does_not_make_its_replacement_durable() {
         let mut log = log(&[1, 1]);
         log.append(entry(3, 1), Token(1));
         log.append(entry(4, 1), Token(2));
@@ -307,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn match_point_skips_terms_the_other_log_lacks() {
+    fn search_for_last_matching_entry_skips_terms_the_other_log_lacks() {
         let log = log(&[1, 1, 3, 3, 5]);
         let match_point = |index, epoch| log.match_point(Mark { epoch: Epoch(epoch), index: Index(index) });
         assert_eq!(
@@ -326,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn match_point_in_compacted_entries_is_unknown() {
+    fn search_for_last_matching_entry_finds_nothing_if_it_was_compacted() {
         let mut log = log(&[1, 2, 2]);
         log.compact(log.mark_at(Index(2)));
         assert_eq!(log.match_point(Mark { epoch: Epoch(2), index: Index(1) }), None);
@@ -335,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn membership_follows_appends_truncation_and_compaction() {
+    fn log_tracks_current_membership_across_appends_truncation_and_compaction() {
         let mut log = log(&[1]);
         assert_eq!(log.apply_limit(Index(1)), Index(1));
         for (index, nodes) in [(2, 4), (3, 5)] {
@@ -347,7 +350,7 @@ mod tests {
         assert_eq!(
             log.apply_limit(Index(4)),
             Index(2),
-            "entry 3 should not be applied before its membership is durable"
+            "membership entry 3 should not be applied before it is durable"
         );
         log.on_durable(Token(4));
         assert_eq!(log.apply_limit(Index(4)), Index(4));
@@ -358,7 +361,7 @@ mod tests {
         assert_eq!(
             log.apply_limit(Index(3)),
             Index(2),
-            "entry 3 should wait until the truncated membership is durably overwritten"
+            "the new entry 3 replaces a membership, so it should not be applied until durable"
         );
         log.append(entry(4, 2), Token(6));
         log.on_durable(Token(5));
@@ -370,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn batch_respects_limits_but_is_never_empty() {
+    fn append_batch_respects_size_limits_but_holds_at_least_one_entry() {
         let log = log(&[1, 1, 1]);
         let (one, all) = (entry(1, 1).wire_size() as u64, 3 * entry(1, 1).wire_size() as u64);
         let sizes = |most, bytes| {

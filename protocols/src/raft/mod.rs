@@ -220,7 +220,8 @@ impl Replica for Raft {
             broken: None,
         };
         if was_reset {
-            // The service is ahead of the journal or diverges from it. Record the log's new start before any new entry.
+            // Recovery reset the log, because it did not contain the service's last applied entry. Persist the log's
+            // new start before any new entry.
             raft.persist_log_start(Record::Reset, fx);
         }
         raft.arm_election_timer(fx);
@@ -237,7 +238,8 @@ impl Replica for Raft {
         if message.term() < self.term {
             return self.refuse_outdated(from, &message, fx);
         }
-        // Check loyalty before the term, so that a disruptive candidate cannot raise it (dissertation §4.2.3).
+        // Drop disruptive vote requests before comparing terms, so that they cannot raise this replica's term
+        // (dissertation §4.2.3).
         if self.ignores(&message) {
             return;
         }
@@ -284,7 +286,8 @@ impl Replica for Raft {
             if grew && self.is_leader() {
                 self.advance_commit(fx);
             }
-            // Committed entries may have been waiting for a membership entry to become durable.
+            // A membership entry is applied only once it is durable, so this write may have unblocked committed
+            // entries.
             self.apply_committed(fx);
             self.install_if_ready(token, fx);
         }
@@ -312,7 +315,8 @@ impl Replica for Raft {
         assert!(applied <= self.handed, "the service applied an entry that it was never given");
         assert!(durable.index <= applied, "the service's durable index exceeds its applied index");
         (self.applied, self.durable) = (applied, durable);
-        // A replica without service state cannot offer a snapshot in place of the entries that it drops.
+        // Only a replica with service state compacts here. A witness could not send a snapshot in place of the dropped
+        // entries.
         if !self.keeps_no_state() {
             self.compact(durable, fx);
         }
@@ -328,7 +332,8 @@ impl Replica for Raft {
             return fx.push(Effect::Reject { request, reason });
         }
         let mark = self.append_own(Payload::Command(command), fx);
-        // A later leader may overwrite this entry. The host compares marks to find out whether the command took effect.
+        // A later leader may overwrite this entry. The host detects that by comparing this term and index with the
+        // entry that commits at the index.
         fx.push(Effect::Proposed { request, mark });
         self.assert_invariants();
     }
@@ -383,7 +388,7 @@ impl Raft {
     fn on_current_message(&mut self, from: NodeId, message: Message, fx: &mut Effects<Self>) {
         match message {
             Message::RequestPreVote { .. } => {
-                unreachable!("on_message answers pre-vote requests before this point")
+                unreachable!("a pre-vote request must already have been answered by on_message")
             }
             Message::PreVote { granted: true, .. } => self.count_pre_vote(from, fx),
             Message::RequestVote { last, .. } => self.answer_candidate(from, last, fx),
@@ -455,7 +460,8 @@ impl Raft {
         } else if !self.is_leader() {
             Some(Rejection::NotLeader { leader: self.leader() })
         } else if self.keeps_no_state() {
-            // A leader without service state cannot serve clients. It leads only until a full voter can take over.
+            // A leader without service state, such as a witness, cannot serve clients. It leads only until a voter with
+            // that state can take over.
             Some(Rejection::NotLeader { leader: None })
         } else {
             None

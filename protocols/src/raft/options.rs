@@ -157,7 +157,8 @@ impl ProtocolOptions for Options {
         ("heartbeat-interval", r#"["20ms", "40ms"]"#),
         ("max-append-entries", "[1, 2, 8]"),
         ("max-append-bytes", "[64, 1024]"),
-        // With a smaller window, client retries can pile up faster than a slow network replicates them.
+        // Do not go below 4 appends in flight: on a slow network, client retries would then arrive faster than the
+        // leader replicates them.
         ("max-inflight", "[4, 64]"),
         ("max-inflight-bytes", "[1024, 8192]"),
         ("max-uncommitted", "[2, 16]"),
@@ -226,8 +227,8 @@ impl Options {
         if self.clock_drift_bound >= MILLION {
             return Err(OptionError::Drift { bound: self.clock_drift_bound });
         }
-        // Leases rely on loyalty, which only `pre-vote` enables. `check-quorum` frees the followers of a leader that
-        // has lost its quorum.
+        // Lease reads need both options. With `pre-vote`, followers ignore candidates while they hear from a leader.
+        // With `check-quorum`, a leader without a quorum steps down, so that its followers can vote again.
         if self.reads == ReadMode::Lease && !(self.pre_vote && self.check_quorum) {
             return Err(OptionError::Lease);
         }
@@ -267,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn only_single_server_changes_list_intermediate_memberships() {
+    fn intermediate_memberships_are_listed_in_single_server_mode_but_not_joint_mode() {
         let group = |nodes: &[u16]| Membership::of(nodes.iter().copied().map(NodeId));
         let (from, to) = (group(&[1, 2, 3]), group(&[2, 3, 4]));
         let steps = |membership_change, to: &Membership| {
@@ -278,7 +279,7 @@ mod tests {
         assert_eq!(
             steps(ChangeMode::SingleServer, &from),
             std::slice::from_ref(&from),
-            "an unchanged membership should list only itself"
+            "a change to the same membership should take exactly one step"
         );
         assert_eq!(steps(ChangeMode::Joint, &to), std::slice::from_ref(&to));
     }

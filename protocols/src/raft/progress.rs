@@ -70,7 +70,10 @@ impl InflightWindow {
             self.bytes -= bytes;
             self.grown += usize::from(is_used);
         }
-        assert!(!self.appends.is_empty() || self.bytes == 0, "an empty window must count zero bytes");
+        assert!(
+            !self.appends.is_empty() || self.bytes == 0,
+            "the in-flight byte count must be zero when no append is in flight"
+        );
     }
 }
 
@@ -138,8 +141,8 @@ impl FollowerProgress {
             ReplicationMode::Probe { .. } => self.replicate(),
             ReplicationMode::Replicate(window) => window.free_up_to(matched),
             ReplicationMode::Snapshot(transfer) => {
-                // The transfer ends once the follower has service state, and has reached the snapshot or the log's
-                // start.
+                // End the snapshot transfer once the follower has service state, and its match index has reached either
+                // the snapshot's index or the start of the leader's log.
                 let arrived = transfer.snapshot.map_or(log_start, |mark| mark.index.min(log_start));
                 if self.matched >= arrived && self.lacks.is_none() {
                     self.replicate();
@@ -162,7 +165,8 @@ impl FollowerProgress {
             // A pipelined append was lost or reordered. Resume after the last acknowledged entry.
             ReplicationMode::Replicate(_) if rejected > self.matched => self.next = self.matched.next(),
             ReplicationMode::Probe { .. } if rejected.next() == self.next && rejected > self.matched => {
-                // Follow the hint. Move back by at least one entry, but never into the acknowledged prefix.
+                // Move `next` back to just after the follower's suggested match point. Go back by at least one entry,
+                // but never into the acknowledged prefix.
                 self.next = match_point.next().min(rejected).max(self.matched.next());
             }
             // The rejection is stale: a later acknowledgement, probe or snapshot has superseded that append.

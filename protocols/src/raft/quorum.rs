@@ -9,7 +9,7 @@ pub(super) fn quorum_value<T: Copy + Ord>(membership: &Membership, reached: impl
     let by_majority = |voters: &BTreeSet<NodeId>| {
         let mut values: Vec<T> = voters.iter().map(|voter| reached(*voter)).collect();
         values.sort_unstable();
-        // This value and the larger ones form a majority.
+        // Take the lower median: it is the highest value that a majority of the voters has reached.
         values.get(values.len().saturating_sub(1) / 2).copied()
     };
     let quorum_value = by_majority(&membership.voters).expect("a leader's membership must have a voter");
@@ -34,13 +34,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn quorum_value_is_the_lower_median(values in prop::collection::vec(0u64..9, 1..10)) {
+        fn highest_value_reached_by_a_majority_is_the_lower_median(values in prop::collection::vec(0u64..9, 1..10)) {
             let membership = Membership::of(nodes(1..=values.len() as u16));
             prop_assert_eq!(quorum_value(&membership, |node| values[node.slot()]), majority_of(values.clone()));
         }
 
         #[test]
-        fn joint_quorum_takes_the_lower_of_both_majorities(values in prop::collection::vec(0u64..9, 5)) {
+        fn joint_consensus_uses_the_lower_of_both_majority_values(values in prop::collection::vec(0u64..9, 5)) {
             let joint = Membership { outgoing: nodes(3..=5).collect(), ..Membership::of(nodes(1..=3)) };
             let both = majority_of(values[..3].to_vec()).min(majority_of(values[2..].to_vec()));
             prop_assert_eq!(quorum_value(&joint, |node| values[node.slot()]), both);

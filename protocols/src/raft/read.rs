@@ -65,12 +65,14 @@ impl Raft {
         if let Some(reason) = self.refusal() {
             return fx.push(Effect::Reject { request, reason });
         }
-        // No other leader can exist during the lease, so the read needs no round (dissertation §6.4.1).
+        // No other leader can exist during the lease, so serve the read without confirming leadership with a quorum
+        // (dissertation §6.4.1).
         let under_lease = self.knows_commit() && self.leading().lease.is_held();
         if under_lease || bugs::reads_without_quorum(self) {
             return fx.push(Effect::ReadAt { request, index: self.commit });
         }
-        // The read must wait for a new round. A round in flight was sent earlier, and proves nothing about this read.
+        // Queue the read for the next heartbeat round. A round already in flight was sent before the read arrived, so
+        // it cannot prove that this replica still leads.
         self.leading_mut().reads.queued.push(request);
         self.begin_reads(fx);
     }
@@ -90,7 +92,7 @@ impl Raft {
         let commit = self.commit;
         self.leading_mut().reads.begin_round(commit);
         self.broadcast_heartbeat(fx);
-        // A sole voter is its own quorum, and gets no answers.
+        // A single-voter group gets no heartbeat replies, so check for a quorum right away.
         self.confirm_rounds(fx);
     }
 
@@ -99,12 +101,13 @@ impl Raft {
         let echoed = bugs::echoed_round(self, echoed);
         let commit = self.commit;
         let reads = &mut self.leading_mut().reads;
-        // A quorum still followed this leader after these reads arrived, so their noted commit index is recent enough.
+        // A quorum confirmed this leader after these reads arrived, so each read can be served at the commit index
+        // recorded for it.
         while let Some(read) = reads.pending.pop_front_if(|read| read.round <= echoed) {
             assert!(read.index <= commit, "a read's index exceeds the commit index");
             fx.push(Effect::ReadAt { request: read.request, index: read.index });
         }
-        // Reads that arrived during the finished round share the next one.
+        // Start the next heartbeat round for the reads that were queued in the meantime.
         self.begin_reads(fx);
     }
 }

@@ -66,7 +66,7 @@ pub(super) fn single_server_change(from: &Membership, to: &Membership, me: NodeI
             next.witnesses.insert(*added);
         }
     } else if let Some(removed) = removed().find(|node| *node != me).or_else(|| removed().next()) {
-        // The leader goes last, because no other replica would continue the change after it steps down.
+        // Remove the leader last. It steps down once removed, and no other replica would finish the remaining changes.
         next.voters.remove(&removed);
         next.witnesses.remove(&removed);
         if to.learners.contains(&removed) {
@@ -118,12 +118,13 @@ impl Raft {
     fn keeps_state(&self, from: &Membership, to: &Membership) -> bool {
         let leading = self.leading();
         let lacking = leading.peers.iter().any(|peer| peer.lacks.is_some());
-        // Without witnesses or missing state, every quorum holds the service state.
+        // If there are no witnesses and no replica lacks the service state, the change cannot lose that state.
         if from.witnesses.is_empty() && to.witnesses.is_empty() && !lacking && !self.lacks_state() {
             return true;
         }
         let keeps = |group: &Membership, node| group.votes(node) && !group.is_witness(node);
-        // Never count a witness's leftover state: it may trim its log before it learns of its promotion.
+        // Whether a node holds the service state. A current witness never counts, even if it has state from an earlier
+        // role, because it can still discard log entries without applying them.
         let has = |node: NodeId| match leading.slot_of(node) {
             _ if from.is_witness(node) => false,
             _ if node == self.cluster.me => !self.lacks_state(),
@@ -132,8 +133,8 @@ impl Raft {
             None => false,
         };
         let gives_up = from.all().any(|node| keeps(from, node) && !keeps(to, node));
-        // Some full voter must hold the state. If a full voter is removed or demoted, a quorum of the new membership
-        // must also be ready for its roles.
+        // The new membership needs a non-witness voter that holds the service state. If the change removes or demotes a
+        // non-witness voter, it also needs a quorum in which every non-witness holds that state.
         to.all().any(|node| keeps(to, node) && has(node))
             && (!gives_up || to.is_quorum(|node| to.is_witness(node) || has(node)))
     }
@@ -145,7 +146,8 @@ impl Raft {
         }
         let membership = self.log.membership();
         let next = if membership.is_joint() {
-            // The joint membership is committed, so any leader may append the new one (§6).
+            // The joint membership is committed, so append the final membership. Any leader does this, even one that
+            // did not start the change (§6).
             let next = leave_joint(membership);
             if bugs::keeps_inherited_joint(self) || bugs::never_leaves_joint(self) {
                 None
@@ -160,7 +162,7 @@ impl Raft {
             Some(next) if self.keeps_state(membership, &next) => {
                 self.append_own(Payload::Membership(next), fx);
             }
-            // The change would endanger the service state, so wait. Each heartbeat retries.
+            // Too few of the next membership's voters hold the service state yet, so wait. Each heartbeat checks again.
             Some(_) => {}
             // The leader's own removal is committed, so it must step down (dissertation §4.2.2).
             None if !membership.votes(self.cluster.me) => self.leave_group(fx),
@@ -184,7 +186,8 @@ impl Raft {
         let (me, last) = (self.cluster.me, self.log.last().index);
         let now = Arc::clone(self.log.membership());
         let leading = self.leading_mut();
-        // Reset a promoted witness's progress: its match index covers the log, but says nothing about service state.
+        // Drop the progress of removed members. Also reset it for a witness that became a regular member: its match
+        // index does not show that it still lacks the service state.
         let stays = |peer| now.contains(peer) && (!before.is_witness(peer) || now.is_witness(peer));
         leading.peers.retain(|progress| stays(progress.peer));
         for peer in now.all().filter(|peer| *peer != me) {
@@ -213,21 +216,21 @@ mod tests {
     #[test]
     fn invalid_target_memberships_are_rejected() {
         assert!(is_valid_target(&group(&[1, 2], &[3], &[2])));
-        assert!(!is_valid_target(&group(&[], &[3], &[])), "a target needs a voter");
+        assert!(!is_valid_target(&group(&[], &[3], &[])), "a membership without voters should be invalid");
         assert!(
             !is_valid_target(&group(&[1, 2], &[], &[1, 2])),
-            "a target needs a voter that is not a witness"
+            "a membership with only witnesses as voters should be invalid"
         );
         assert!(!is_valid_target(&group(&[1, 2], &[2], &[])), "a voter must not also be a learner");
         assert!(!is_valid_target(&group(&[1, 2], &[], &[3])), "a witness must be a voter");
         assert!(
             !is_valid_target(&joint(&group(&[1], &[], &[]), &group(&[2], &[], &[]))),
-            "a target must not be joint"
+            "a joint membership should be invalid as the target of a change"
         );
     }
 
     #[test]
-    fn single_server_changes_move_one_voter_at_a_time() {
+    fn single_server_changes_add_or_remove_one_voter_at_a_time() {
         let (from, to) = (group(&[1, 2, 3], &[4], &[3]), group(&[2, 4, 5], &[1], &[5]));
         let mut path = vec![from];
         while path[path.len() - 1] != to {
@@ -252,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn leaving_joint_consensus_yields_the_target() {
+    fn leaving_joint_consensus_yields_the_requested_membership() {
         let (from, to) = (group(&[1, 2, 3], &[4], &[3]), group(&[2, 4, 5], &[1], &[5]));
         let both = joint(&from, &to);
         assert_eq!(both.to_string(), "n2,n4,n5 replacing n1,n2,n3 learners n1 witnesses n3,n5");

@@ -143,7 +143,8 @@ impl JournalReplay {
                 (self.term, self.vote) = (term, vote);
             }
             Record::Entry(entry) => self.replace_from(entry),
-            // The entries after this old compaction point were purged too. A later record gives the real start.
+            // This compaction record is outdated: a later purge removed the entries that followed it. Skip it, because
+            // a later record gives the log's real start.
             Record::Compacted(Start { mark, .. }) if mark.index < self.start => {
                 assert!(self.start_epoch.is_none(), "the journal moves the log's start backwards");
             }
@@ -162,7 +163,8 @@ impl JournalReplay {
                 self.entries.clear();
                 self.start_after(start);
             }
-            // This membership counts only if the service's state shows that the installation finished.
+            // Remember the snapshot's membership. Recovery uses it only if the service's state shows that the snapshot
+            // was fully installed.
             Record::Installing { mark, membership } => self.installing = Some((mark, membership)),
         }
     }
@@ -175,8 +177,8 @@ impl JournalReplay {
     fn replace_from(&mut self, entry: Entry) {
         let index = entry.mark.index;
         assert!(index > Index::ZERO, "log indices must start at 1");
-        // After a purge, the journal can begin in the middle of the log. Start the log at this entry if the entries
-        // before it were purged, or if it overwrites all that were replayed so far.
+        // After a purge, the journal can begin in the middle of the log. Restart the log at this entry if its
+        // predecessors were purged, or if it overwrites every entry replayed so far.
         let follows_purged = self.entries.is_empty() && index > self.start.next();
         if follows_purged || (index <= self.start && self.start_epoch.is_none()) {
             self.entries.clear();
@@ -195,9 +197,11 @@ impl JournalReplay {
     }
 
     fn reconcile(mut self, applied: Mark) -> RecoveredState {
-        // Index 0 is only the default start: a lying disk may have lost the record that set it.
+        // A start of 0 is the default, and does not prove that a start record was read. A disk that drops acknowledged
+        // writes may have lost that record.
         let start_was_recorded = self.start > Index::ZERO && self.start_epoch.is_some();
-        // If the start's term was purged and the service stopped exactly there, take the term from the service.
+        // The record with the term at the log's start may have been purged. If the service's last applied entry is at
+        // that same index, use that entry's term.
         let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
         if self.start_epoch.is_none() && applied.index == self.start && follows {
             self.start_epoch = Some(applied.epoch);
@@ -213,9 +217,11 @@ impl JournalReplay {
                 self.start
             ),
         };
-        // The service holds only committed entries, so it wins if the log is shorter or conflicts.
+        // The service has applied only committed entries. If the log lacks the last applied entry or conflicts with it,
+        // the log is stale and must be reset.
         let was_reset = held != Some(applied.epoch);
-        // The log needs a start with a known term. The service's applied entry provides one.
+        // Start the log at the service's last applied entry if the log is stale, or if the term at its start is still
+        // unknown.
         if was_reset || self.start_epoch.is_none() {
             self.begin_at(applied, was_reset);
         }
@@ -224,13 +230,15 @@ impl JournalReplay {
             index: self.start,
         };
         let log = Log::recovered(start, Arc::new(self.membership), self.entries);
-        // Each start record is written with the term and vote. So if the start survived, the term did too.
+        // The record of the log's start is written together with the current term and vote. If that record was
+        // recovered, the term was recovered too.
         let term_was_recorded = start_was_recorded && !was_reset;
         assert!(
             !term_was_recorded || self.term >= log.last().epoch,
             "the journal holds an entry from a term after its saved term"
         );
-        // The write of this term was lost, so no vote was sent in it. Adopt the term without a vote.
+        // The log ends in a term above the saved term, so the record of that term was lost. Votes wait for that record,
+        // so none was sent. Adopt the term without a vote.
         if log.last().epoch > self.term {
             (self.term, self.vote) = (log.last().epoch, None);
         }
@@ -250,7 +258,8 @@ impl JournalReplay {
         });
         let installed = self.installing.take().filter(|(mark, _)| *mark == applied);
         let installed = installed.map(|(_, membership)| membership);
-        // Prefer the installed snapshot's membership, then the last dropped membership entry, then the old start's.
+        // Take the membership from the installed snapshot if there is one. Otherwise use the last membership entry that
+        // was dropped, or else keep the membership of the previous start.
         let membership = installed.or(from_entries).unwrap_or_else(|| self.membership.clone());
         self.start_after(Start { mark: applied, membership, served: true });
     }
@@ -289,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn replayed_entry_truncates_the_log_at_its_index() {
+    fn replaying_an_entry_discards_existing_entries_from_its_index_on() {
         let journal = [state(1), entry(1, 1), entry(2, 1), entry(3, 1), state(2), entry(2, 2)];
         assert_eq!(recover(&journal, Mark::ZERO), (Mark::ZERO, vec![1, 2], 2, false));
         assert_eq!(recover(&journal, mark(2, 2)), (Mark::ZERO, vec![1, 2], 2, false));
@@ -342,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_log_start_defaults_to_the_applied_entry() {
+    fn recovery_starts_log_at_last_applied_entry_if_start_is_unknown() {
         let journal = [entry(5, 2), entry(6, 2), entry(7, 2)];
         assert_eq!(recover(&journal, mark(6, 2)), (mark(6, 2), vec![2], 2, false));
         assert_eq!(recover(&journal, mark(4, 1)), (mark(4, 1), vec![2, 2, 2], 2, false));
@@ -355,7 +364,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "the service lost compacted entries")]
-    fn recovery_panics_if_the_service_lost_compacted_entries() {
+    fn recovery_panics_if_applied_state_is_older_than_the_compacted_log() {
         let start = Start { mark: mark(5, 1), membership: of(3), served: true };
         recover(&[state(1), Record::Reset(start)], mark(4, 1));
     }
@@ -368,7 +377,7 @@ mod tests {
         assert_eq!(
             recover(&journal, mark(6, 1)),
             (mark(5, 1), vec![1], 1, false),
-            "the log should survive a later snapshot installation"
+            "recovery should keep the log when the service has reached one of its entries"
         );
     }
 

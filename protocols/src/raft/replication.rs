@@ -80,7 +80,8 @@ impl Raft {
             // A witness keeps no service state, so it needs no snapshot.
             self.send_skip_to(slot, fx);
         } else if !self.lacks_state() {
-            // Only a leader whose service state reaches the log's start has a useful snapshot.
+            // Send a snapshot only if this leader has the service state itself. A witness or former witness may lack
+            // it.
             self.begin_snapshot(slot, fx);
         }
     }
@@ -175,9 +176,10 @@ impl Raft {
 
     /// Notes that a follower answered in the current term. Returns `None` if the answer must be ignored.
     pub(super) fn heard_from(&mut self, from: NodeId, round: u64) -> Option<(usize, &mut LeaderState)> {
-        // A leader that failed its quorum check is a follower in the same term, and may still get answers.
+        // This replica may have stepped down within the same term after a failed quorum check. Ignore replies that
+        // still arrive.
         let RoleState::Leader(leading) = &mut self.role else { return None };
-        // This leader never sent that round, so the answer is to another leader of the same term.
+        // The reply names a heartbeat round that this leader never sent, so another leader must exist in the same term.
         if round > leading.reads.round {
             self.broken.get_or_insert(Law::LeaderAppendOnly);
             return None;
@@ -195,8 +197,8 @@ impl Raft {
         let held = |voter| if voter == me { self.log.durable() } else { leading.peer(voter).matched };
         let reached = quorum_value(self.log.membership(), held);
         let reached = bugs::quorum_index(self, reached, held);
-        // Count replicas only for an entry of the current term: an older entry on a quorum can still be overwritten
-        // (§5.4.2, Fig. 8). Committing an entry commits all entries before it.
+        // Commit by counting replicas only if the entry is from the current term. An older entry can still be
+        // overwritten even when a quorum holds it (§5.4.2, Fig. 8), so it commits only along with a later entry.
         let own = self.log.epoch_at(reached) == Some(self.term);
         if reached > self.commit && (own || bugs::commits_old_terms(self)) {
             self.commit_to(reached, fx);
@@ -226,7 +228,8 @@ impl Raft {
             return fx.send(from, message, None);
         }
         let term = self.term;
-        // A current leader holds every committed entry (§5.4.3), so a conflict with one proves a bug.
+        // The leader must hold every committed entry (§5.4.3). An append that conflicts with a committed entry is a
+        // safety violation.
         if self.contradicts_commit(prev, &entries) {
             return self.report_violation(Law::LeaderCompleteness);
         }
@@ -295,7 +298,8 @@ impl Raft {
         // The leader may commit on this acknowledgement, so the entries and the term must survive a crash (Fig. 2).
         let after = self.log.write_of(matched).max(self.saving);
         let after = bugs::ack_waits_for(self, after);
-        // A former witness asks for a snapshot that reaches the start of its log.
+        // A former witness has a log but lacks the service state. It reports its log's start index, so that the leader
+        // sends a snapshot that covers at least that index.
         let lacks = self.lacks_state().then_some(self.log.start().index);
         fx.send(to, Message::AppendAck { term: self.term, matched, round, lacks }, after);
     }

@@ -73,8 +73,8 @@ impl Raft {
                 // Reading a snapshot is costly, so skip a follower that may be down.
                 _ if !peer.active => {}
                 ReplicationMode::Snapshot(transfer) => {
-                    // The part or its answer may be lost. Resend only after a delay, because the part may still be in
-                    // flight.
+                    // The last snapshot chunk or its acknowledgement may have been lost. Wait a few heartbeats before
+                    // resending, because it may also still be in flight.
                     transfer.idle_heartbeats += 1;
                     if transfer.idle_heartbeats >= IDLE_HEARTBEATS {
                         transfer.idle_heartbeats = 0;
@@ -92,12 +92,14 @@ impl Raft {
 
     pub(super) fn send_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         let (term, start) = (self.term, self.log.start().index);
-        // During the read, this replica may have stepped down, or the follower may have been removed or caught up.
+        // While the host read the chunk, this replica may have stepped down, or the follower may have been removed or
+        // caught up.
         let RoleState::Leader(leading) = &mut self.role else { return };
         let Some(slot) = leading.slot_of(to) else { return };
         let ReplicationMode::Snapshot(transfer) = &mut leading.peers[slot].mode else { return };
         if chunk.snapshot.index < start {
-            // The entries after this snapshot have been compacted since. Start again with a newer snapshot.
+            // The log has been compacted beyond this snapshot, so the follower could not catch up from it. Start again
+            // with a newer snapshot.
             (transfer.snapshot, transfer.offset, transfer.end) = (None, 0, None);
             return fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }
@@ -106,7 +108,8 @@ impl Raft {
         if newer {
             (transfer.snapshot, transfer.offset, transfer.end) = (Some(chunk.snapshot), 0, None);
         }
-        // Drop the result of an earlier read that the follower does not need any more.
+        // Drop the chunk unless it belongs to the current snapshot and starts at the offset that the follower needs
+        // next.
         if transfer.snapshot != Some(chunk.snapshot) || transfer.offset != chunk.offset {
             return;
         }
@@ -115,7 +118,8 @@ impl Raft {
             transfer.end = Some(chunk.offset + chunk.data.len() as u64);
         }
         transfer.idle_heartbeats = 0;
-        // The snapshot replaces membership entries too, so send the membership as of its last entry (§7).
+        // The snapshot does not contain the membership, so send the membership as of the snapshot's last entry with it
+        // (§7).
         let membership = Arc::clone(self.log.membership_at(chunk.snapshot.index));
         let round = leading.reads.round;
         fx.send(to, Message::InstallSnapshot { term, chunk, membership, round }, None);
@@ -175,7 +179,8 @@ impl Raft {
         }
         let snapshot = chunk.snapshot;
         let fresh = IncomingSnapshot { term, snapshot, membership, next: 0, stage: InstallStage::Receiving };
-        // Resume only the same snapshot from the same term: another leader may encode that state differently.
+        // Resume a partial transfer only if both the snapshot and the leader's term are the same. Another leader may
+        // encode the same snapshot as different bytes.
         let known = self.incoming.take().filter(|held| (held.term, held.snapshot) == (term, snapshot));
         let mut incoming = known.unwrap_or(fresh);
         // Stage parts in order only. For any other part, the answer reports the offset to resend from.
@@ -184,7 +189,8 @@ impl Raft {
             let last = chunk.last;
             fx.push(Effect::Stage(chunk));
             if last {
-                // Persist the membership before the installation, so that a crash cannot leave the state without it.
+                // Persist the snapshot's membership before installing the snapshot. Otherwise a crash could leave the
+                // new state with an outdated membership.
                 let membership = Membership::clone(&incoming.membership);
                 incoming.stage = InstallStage::WritingMembership(
                     self.write(vec![Record::Installing { mark: snapshot, membership }], fx),
@@ -225,13 +231,15 @@ impl Raft {
         assert!(mark.epoch <= self.term, "the snapshot's term exceeds the current term");
         bugs::adopt_snapshot_term(self, mark);
         (self.handed, self.applied, self.durable) = (mark.index, mark.index, mark);
-        // A snapshot holds only committed entries. A former witness may have committed further already.
+        // Everything in a snapshot is committed. Never lower the commit index, though: a former witness commits without
+        // applying, so it can be ahead of the snapshot.
         self.commit = self.commit.max(mark.index);
         let token = self.move_log_to(mark, membership, fx);
         // A former witness may have committed entries after the snapshot. The service can apply them now.
         self.apply_committed(fx);
         if let Some(leader) = self.leader() {
-            // This acknowledgement answers no particular message, so round 0 keeps it from confirming a read.
+            // This acknowledgement is not a reply to a heartbeat. It carries round 0, so that the leader does not count
+            // it towards confirming a read.
             let message = Message::AppendAck { term: self.term, matched: mark.index, round: 0, lacks: None };
             // Like any acknowledgement, this one waits until the log's new start is durable.
             fx.send(leader, message, Some(token));
@@ -262,10 +270,11 @@ impl Raft {
         let membership = Membership::clone(self.log.membership_at(mark.index));
         let start = Start { mark, membership, served: self.durable.index >= mark.index };
         self.save(fx);
-        // Repeat the term and vote, because the purge may remove their last record.
+        // Write the term and vote again, because the purge below may remove the only record that holds them.
         let state = Record::State { term: self.term, vote: self.vote };
         let token = fx.persist(vec![state, record(start)]);
-        // The purge follows the write, so recovery always finds a start record for the remaining entries.
+        // Purge only after the record of the log's new start has been written, so that recovery always finds that
+        // record.
         fx.push(Effect::Purge { below: mark.index.next() });
         token
     }

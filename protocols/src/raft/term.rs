@@ -2,7 +2,7 @@
 
 use contract::{Effect, Effects, Epoch, NodeId, Rejection, Token};
 
-use super::handover::Handover;
+use super::handover::LeaderTransfer;
 use super::message::Message;
 use super::options::TimerRule;
 use super::reconfigure::MembershipChange;
@@ -41,7 +41,8 @@ impl Raft {
         // A vote binds the replica for one term only (§5.2).
         (self.term, self.vote, self.unsaved) = (term, None, true);
         self.step_down(None, fx);
-        // Failed elections must not reset a witness's longer timer: its log may be the only electable one.
+        // A witness has a longer election timeout than other voters. Their failed elections must not keep resetting it,
+        // because the witness may be the only replica whose log is recent enough to win.
         let waits_longer = self.keeps_no_state();
         // For a former leader, `step_down` has already armed the timer.
         if self.cluster.options.timer_rule == TimerRule::HigherTerm && !led && !waits_longer {
@@ -52,7 +53,7 @@ impl Raft {
     /// Becomes a follower.
     pub(super) fn step_down(&mut self, leader: Option<NodeId>, fx: &mut Effects<Self>) {
         let Some(leading) = self.resign(leader, fx) else { return };
-        if let Some(Handover { request: Some(request), appointed, .. }) = leading.handover {
+        if let Some(LeaderTransfer { request: Some(request), appointed, .. }) = leading.handover {
             // The transfer counts as done if the successor was told to start its election.
             fx.push(match appointed {
                 true => Effect::Controlled { request },
@@ -67,14 +68,16 @@ impl Raft {
         for request in leading.reads.into_requests() {
             fx.push(Effect::Reject { request, reason: Rejection::NotLeader { leader } });
         }
-        // A leader uses this timer for its quorum check, so rearm it as an election timeout.
+        // While leading, this replica used the election timer for quorum checks. As a follower, it needs a normal
+        // election timeout again.
         self.arm_election_timer(fx);
     }
 
     /// Switches to the follower role. If this replica was leading, cancels its leader timers and returns its leader
     /// state.
     pub(super) fn resign(&mut self, leader: Option<NodeId>, fx: &mut Effects<Self>) -> Option<LeaderState> {
-        // Keep loyalty across a term change: the old leader's lease may still depend on it.
+        // A follower that recently heard from a leader keeps ignoring vote requests across a term change, because that
+        // leader's lease may still be valid.
         let loyal = matches!(self.role, RoleState::Follower { loyal: true, .. });
         match std::mem::replace(&mut self.role, RoleState::Follower { leader, loyal }) {
             RoleState::Leader(leading) => {
@@ -113,12 +116,13 @@ impl Raft {
     pub(super) fn write(&mut self, mut records: Vec<Record>, fx: &mut Effects<Self>) -> Token {
         let changed = std::mem::take(&mut self.unsaved);
         if changed {
-            // The term goes first, so a torn write cannot leave an entry whose term is not durable.
+            // Put the term record first, so that a torn write cannot persist an entry without the term that it belongs
+            // to.
             records.insert(0, Record::State { term: self.term, vote: self.vote });
         }
         let token = fx.persist(records);
         if changed {
-            // Votes and acknowledgements wait for this token (Fig. 2).
+            // Votes and acknowledgements are sent only after this write of the term and vote is durable (Fig. 2).
             self.saving = Some(token);
         }
         token
@@ -160,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn refused_vote_resets_timer_only_under_higher_term_rule() {
+    fn refusing_a_vote_resets_election_timer_only_if_configured_for_higher_terms() {
         assert!(
             resets_timer(TimerRule::GrantedVote, false, true)
                 && resets_timer(TimerRule::HigherTerm, false, true)
@@ -170,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn refused_vote_never_resets_a_witness_timer() {
+    fn witness_does_not_reset_its_election_timer_when_refusing_a_vote() {
         assert!(
             resets_timer(TimerRule::HigherTerm, true, true),
             "a granted vote should reset the witness's timer"

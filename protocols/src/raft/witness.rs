@@ -45,13 +45,15 @@ impl Raft {
     pub(super) fn apply_committed(&mut self, fx: &mut Effects<Self>) {
         let installing = bugs::installing(self, self.is_installing());
         let to = self.log.apply_limit(self.commit);
-        // Entries need a state to apply to. A witness has none, and a snapshot installation is replacing it.
+        // Apply nothing if this replica keeps no service state, as on a witness, or if a snapshot is about to replace
+        // that state.
         if self.handed >= to || self.keeps_no_state() || installing {
             return;
         }
         fx.push(Effect::Commit(self.log.between(self.handed, to)));
         self.handed = to;
-        // Drop a partly received snapshot that the service has caught up with: installing it would undo entries.
+        // Drop a partly received snapshot once the applied entries reach its index. Installing it would roll the
+        // service back.
         let outdated = self.incoming.as_ref().is_some_and(|incoming| incoming.snapshot.index <= to);
         if outdated && !bugs::keeps_outdated_snapshot(self) {
             self.incoming = None;
@@ -90,9 +92,9 @@ impl Raft {
         };
         let full_voters =
             membership.all().filter(|node| membership.votes(*node) && !membership.is_witness(*node));
-        // A witness cannot send a snapshot, so it keeps each entry until all full voters have it.
+        // A witness cannot send snapshots, so it must keep each entry until all non-witness voters have it.
         let index = full_voters.map(held).min().unwrap_or_default().min(self.applied);
-        // Trim in large batches, as often as a full voter compacts.
+        // Let witnesses trim their logs only in large batches, at the same interval at which other voters compact.
         if index.0 < leading.trimmed.0 + every {
             return;
         }
@@ -108,9 +110,10 @@ impl Raft {
         let RoleState::Leader(leading) = &mut self.role else { return };
         let Some(slot) = leading.slot_of(follower).filter(|_| offers) else { return };
         let peer = &mut leading.peers[slot];
-        // The snapshot must reach the start of the follower's log, so wait until the leader has applied that far.
+        // A follower without service state needs a snapshot that covers everything before its log's start. Wait until
+        // the leader has applied that far.
         let Some(state) = peer.lacks.filter(|state| *state <= self.applied) else { return };
-        // Restart a running transfer only if its snapshot is too old to close the follower's gap.
+        // Leave a running snapshot transfer alone, unless its snapshot ends before the follower's log starts.
         let under_way = match &peer.mode {
             ReplicationMode::Snapshot(transfer) => transfer.snapshot.is_none_or(|mark| mark.index >= state),
             ReplicationMode::Probe { .. } | ReplicationMode::Replicate(_) => false,
@@ -136,9 +139,10 @@ impl Raft {
         if self.is_installing() {
             return;
         }
-        // Trust the leader that this node is a witness: the membership entry that says so may not have arrived.
+        // A leader sends `SkipTo` only to witnesses. Obey it even if the membership entry that makes this node a
+        // witness has not arrived yet.
         if mark.index > self.commit {
-            // The leader compacts only committed entries.
+            // `mark` is the start of the leader's compacted log, so every entry up to it is committed.
             self.commit = mark.index;
             self.move_log_to(mark, membership, fx);
         }
@@ -147,12 +151,13 @@ impl Raft {
 
     /// Trims a witness's log, since all full voters hold it up to `index`.
     pub(super) fn on_trim(&mut self, index: Index, fx: &mut Effects<Self>) {
-        // An uncommitted membership may be rolled back, which could make this node a full voter again.
+        // Trim only if the latest membership is committed. An uncommitted one could be rolled back, and this node might
+        // then stop being a witness.
         let settled = self.log.membership_index() <= self.commit;
         // Entries after the local commit index may still differ from the leader's, so keep them.
         let index = index.min(self.commit);
-        // Do not start the log among entries that are applied only in memory. A crash would open a gap between the
-        // state and the log, while the leader still counts on that state.
+        // Do not trim entries that the service has applied but not yet made durable. After a crash they could not be
+        // applied again, although the leader assumes that this node has that state.
         let start = Index(index.0.saturating_sub(self.cluster.options.keep_entries));
         let is_premature = self.durable.index < start && start <= self.handed;
         let is_free = self.is_witness() && settled && !self.is_installing();

@@ -15,7 +15,7 @@ use contract::{Effect, Effects, Epoch, Index, Membership, NodeId, Payload, Rejec
 
 use super::group::{Group, epoch_of};
 use super::message::Message;
-use super::{Handover, Record, Status, Vr};
+use super::{EpochHandover, Record, Status, Vr};
 
 impl Vr {
     /// Whether this replica takes part in the current epoch, with its memory intact.
@@ -47,7 +47,8 @@ impl Vr {
     pub(super) fn end_epoch(&mut self, members: Membership, since: Index, fx: &mut Effects<Self>) {
         assert_eq!(self.log.last().index, since, "the reconfiguration must be the last entry of its epoch");
         if matches!(self.status, Status::Primary(_)) {
-            // Announce the commit in the old epoch, so that backups with the entry can follow without a checkpoint.
+            // Broadcast the commit before leaving the old epoch. Backups that hold the reconfiguration entry can then
+            // enter the new epoch without fetching a checkpoint.
             self.broadcast_commit(fx);
         }
         let group = self.group.followed_by(members, since);
@@ -68,16 +69,17 @@ impl Vr {
         self.group = group;
         (self.view, self.last_normal) = (first, first);
         if is_member && view > first {
-            // The epoch is past its first view, and this replica lacks the later view's log. Join through a view
-            // change.
+            // The new epoch has already moved beyond its first view, and this replica lacks the current view's log. It
+            // gets that log by joining through a view change.
             self.enter(Status::Backup, fx);
             self.start_view_change(view, fx);
         } else if is_member {
             self.enter_view(first, fx);
         } else {
-            // A replaced replica keeps announcing the epoch until the new group has started (§7.1.2).
+            // This replica is not in the new group. If it was in the old group, it keeps announcing the new epoch until
+            // the new members have started (§7.1.2).
             self.view = view;
-            let handover = Handover { begun: BTreeSet::new(), forgot: false };
+            let handover = EpochHandover { begun: BTreeSet::new(), forgot: false };
             self.enter(Status::Outside(was_member.then_some(handover)), fx);
         }
         match self.status {

@@ -61,7 +61,7 @@ impl Group {
             .voters
             .iter()
             .nth(turn as usize)
-            .expect("the turn is an index modulo the number of voters")
+            .expect("the primary's position must be below the number of voters")
     }
 
     /// The first view after `view` in which `node` is primary.
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn recovery_answers_intersect_every_quorum() {
+    fn replies_required_for_recovery_intersect_every_quorum() {
         for nodes in 1..=9 {
             let group = group(nodes);
             let (others, quorum) = (usize::from(nodes) - 1, group.quorum());

@@ -119,7 +119,7 @@ impl Log {
 
     /// Drops the entries up to `mark`, which the service's state includes.
     pub(super) fn compact(&mut self, mark: Mark) {
-        assert!(self.holds(mark), "the compaction mark is not in the log");
+        assert!(self.holds(mark), "the compaction point must be in the log");
         self.entries
             .drain(..usize::try_from(mark.index.0 - self.start.index.0).expect("a log offset fits in usize"));
         self.start = mark;

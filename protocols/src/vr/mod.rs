@@ -169,7 +169,7 @@ pub struct Vr {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Status {
     /// The replica has not yet joined the group, or has left it.
-    Outside(Option<Handover>),
+    Outside(Option<EpochHandover>),
     Backup,
     Primary(PrimaryState),
     Changing(ViewChange),
@@ -178,7 +178,7 @@ enum Status {
 
 /// The state of a replaced replica, until enough of the new group have started.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Handover {
+struct EpochHandover {
     /// The new members that have started.
     begun: BTreeSet<NodeId>,
     /// The replica has crashed since it was replaced, and has no state to hand over.
@@ -204,15 +204,16 @@ impl Replica for Vr {
                 Record::Group(next) => group = next,
             }
         }
-        // A replica sends nothing until its first start is durable. Without a start record, it has nothing to recover.
+        // Each start is recorded in the journal before the replica sends any message. With no such record and nothing
+        // applied, the replica has never taken part and has nothing to recover.
         let fresh = number == 0 && applied == Mark::ZERO;
         number += 1;
         let status = if group.contains(cluster.me) {
             Status::Recovering(RecoveryState::new(fresh))
         } else if group.since > Index::ZERO {
-            // The replica was replaced before it crashed. It announces the new epoch again, in case the handover is
-            // unfinished.
-            Status::Outside(Some(Handover { begun: BTreeSet::new(), forgot: true }))
+            // A reconfiguration removed this replica before it crashed. It announces the new epoch again, in case the
+            // new members have not started yet.
+            Status::Outside(Some(EpochHandover { begun: BTreeSet::new(), forgot: true }))
         } else {
             Status::Outside(None)
         };
@@ -333,7 +334,7 @@ impl Replica for Vr {
 
     fn view(&self) -> View {
         let role = match self.status {
-            Status::Outside(Some(Handover { forgot: true, .. })) => Role::Recovering,
+            Status::Outside(Some(EpochHandover { forgot: true, .. })) => Role::Recovering,
             Status::Outside(_) | Status::Backup => Role::Follower,
             Status::Primary(_) => Role::Leader,
             Status::Changing(_) => Role::Candidate,
@@ -432,7 +433,7 @@ impl Vr {
             }
         }
         match self.status {
-            // Only a backup or a replica in a view change waits for a primary.
+            // The view change timer detects a missing primary. Only backups and replicas in a view change need it.
             Status::Outside(_) | Status::Recovering(_) | Status::Primary(_) => {
                 fx.push(Effect::CancelTimer(Timer::ViewChange));
             }
@@ -456,12 +457,13 @@ impl Vr {
     /// Replaces the log with another view's, and returns whether it did. Requests a checkpoint instead if earlier
     /// entries are missing.
     fn adopt(&mut self, from: NodeId, log: &Suffix, fx: &mut Effects<Self>) -> bool {
-        // The other log starts after this replica's commit-number, and this log cannot bridge the gap.
+        // The received log starts after this replica's commit-number, and the local log does not reach that start.
+        // Fetch a checkpoint to fill the gap.
         if log.start.index > self.commit && !self.log.holds(log.start) {
             self.fetch_snapshot(from, fx);
             return false;
         }
-        // Every later view's log contains all committed entries (§8.1).
+        // A later view's log must contain every committed entry (§8.1). Anything else is a safety violation.
         if log.last().index < self.commit || self.log.contradicts(log, self.commit) {
             self.record_violation(Law::CommittedStays);
             return false;

@@ -207,7 +207,7 @@ impl Vr {
             self.withheld.extend(entries);
         }
         self.commit = index;
-        // Cancel a checkpoint transfer that the log has overtaken.
+        // Cancel a checkpoint transfer if the commit-number has reached the checkpoint, which is then useless.
         self.fetch = self.fetch.take().filter(|fetch| fetch.is_beyond(index));
         if let Some((members, since)) = ends {
             self.end_epoch(members, since, fx);

@@ -76,7 +76,8 @@ impl Vr {
     ) {
         let asked = self.starts.of(self.cluster.me);
         let Status::Recovering(recovery) = &mut self.status else { return };
-        // Ignore an answer to an earlier start (§4.3), or one older than the sender's previous answer.
+        // Ignore a reply to a recovery request from before the latest restart (§4.3). Also ignore a reply with an older
+        // view than the same sender's previous reply.
         if nonce != asked || recovery.answers.get(&from).is_some_and(|answer| answer.view > view) {
             return;
         }
@@ -97,11 +98,13 @@ impl Vr {
         let latest = answers().map(|(_, answer)| answer.view).max();
         // Only a primary sends a log. The latest view's primary holds every committed operation (§4.3).
         let from_primary = answers().find(|(_, answer)| Some(answer.view) == latest && answer.log.is_some());
-        // With fewer answers, the replica could miss a later view that it joined before the crash (§8.2).
+        // Wait for enough replies to intersect every quorum. Otherwise this replica could miss a later view that it
+        // joined before the crash (§8.2).
         let source = from_primary.filter(|_| answers().count() >= self.group.answers());
         let Some((&primary, answer)) = bugs::recovery_source(self, source, answers()) else { return };
         let view = answer.view;
-        let (log, commit) = answer.log.clone().expect("the chosen recovery answer carries a log");
+        let (log, commit) =
+            answer.log.clone().expect("the recovery reply chosen as the source must contain a log");
         if self.adopt(primary, &log, fx) {
             self.enter_view(view, fx);
             self.acknowledge(0, fx);

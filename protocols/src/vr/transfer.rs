@@ -27,11 +27,11 @@ pub(super) struct CheckpointFetch {
     /// Heartbeats since the last part arrived.
     idle: u8,
     /// Set once all parts are staged, while the service's state is being replaced.
-    installing: Option<Installation>,
+    installing: Option<CheckpointInstallation>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Installation {
+struct CheckpointInstallation {
     token: Token,
     /// Whether `token` is that of the new group's record. The installation follows it.
     saves_group: bool,
@@ -56,8 +56,9 @@ impl Vr {
             return;
         }
         bugs::truncate_before_transfer(self, view);
-        // Only committed entries are sure to be in another view's log (§5.2). Keep the later ones until the answer
-        // arrives: this replica has acknowledged them, and a view change may need them.
+        // If the log is from another view, request everything after the commit-number, because uncommitted entries may
+        // differ there (§5.2). Do not truncate them yet: this replica has acknowledged them, and a view change may need
+        // them.
         let after = if self.last_normal == view { self.log.last().index } else { self.commit };
         self.send(from, Message::GetState { view, after }, fx);
     }
@@ -88,7 +89,8 @@ impl Vr {
                 return;
             }
             if self.group.primary(view) == self.cluster.me {
-                // Only this replica can start a view in which it is primary, and it has not started this one.
+                // The message comes from a running view whose primary would be this replica. This replica never started
+                // that view, so another replica must have acted as its primary.
                 return self.record_violation(Law::OnePrimary);
             }
             if !self.adopt(from, log, fx) {
@@ -156,8 +158,8 @@ impl Vr {
             return;
         }
         if !self.withheld.is_empty() {
-            // The withheld entries must reach the service before a checkpoint does. The heartbeat timer requests this
-            // part again.
+            // Some committed entries are still waiting to be handed to the service, and must be applied before a
+            // checkpoint is installed. Drop this chunk. The heartbeat timer requests it again.
             return;
         }
         // The sender may have replaced its checkpoint. Restart with the newer one at its first part.
@@ -175,10 +177,10 @@ impl Vr {
         if !last {
             return self.ask_for_part(fx);
         }
-        // A later epoch's group must be durable before its state is installed.
+        // If the checkpoint comes from a later epoch, persist that epoch's membership before installing the checkpoint.
         let saves_group = group.first > self.group.first;
         let token = if saves_group { fx.persist(vec![Record::Group(group.clone())]) } else { fx.token() };
-        fetch.installing = Some(Installation { token, saves_group, snapshot, view, group });
+        fetch.installing = Some(CheckpointInstallation { token, saves_group, snapshot, view, group });
         if matches!(self.status, Status::Primary(_)) {
             // Step down: a checkpoint past this primary's commit-number proves that a later view or epoch exists.
             self.start_view_change(self.view.next(), fx);
@@ -201,12 +203,14 @@ impl Vr {
     /// Continues an installation once the new group's record, or after it the service's new state, is durable.
     pub(super) fn on_installed(&mut self, fx: &mut Effects<Self>) {
         let installing = self.fetch.as_mut().and_then(|fetch| fetch.installing.as_mut());
-        if let Some(Installation { token, saves_group: saves_group @ true, snapshot, .. }) = installing {
+        if let Some(CheckpointInstallation { token, saves_group: saves_group @ true, snapshot, .. }) =
+            installing
+        {
             (*token, *saves_group) = (fx.token(), false);
             return fx.push(Effect::Install { token: *token, snapshot: *snapshot });
         }
         let installing = self.fetch.take().and_then(|fetch| fetch.installing);
-        let Installation { snapshot: mark, view, group, .. } =
+        let CheckpointInstallation { snapshot: mark, view, group, .. } =
             installing.expect("on_installed called without an installation in progress");
         assert!(mark.index > self.commit, "an installed checkpoint must be past the commit-number");
         // Keep the entries after the checkpoint only if the log contains its last operation. Otherwise the log is
@@ -221,7 +225,8 @@ impl Vr {
         }
         let ahead = view > self.view;
         match self.status {
-            // The checkpoint may hold commits of the sender's view, so this replica must leave its earlier view.
+            // The sender is in a later view, and its checkpoint may contain operations committed there. This replica
+            // must therefore move to that view.
             Status::Backup | Status::Primary(_) | Status::Changing(_) if ahead => {
                 self.start_view_change(view, fx);
             }
@@ -255,7 +260,8 @@ impl Vr {
     }
 
     pub(super) fn send_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
-        // Do not label an earlier epoch's checkpoint with the current group. The receiver will ask again.
+        // Each chunk is sent with the current membership, so skip a checkpoint from an earlier epoch. The receiver will
+        // ask again.
         if chunk.snapshot.index >= self.group.since {
             let (view, group) = (self.view, self.group.clone());
             self.send(to, Message::Snapshot { view, chunk, group }, fx);

@@ -38,12 +38,14 @@ impl Vr {
 
     pub(super) fn on_view_change_timer(&mut self, fx: &mut Effects<Self>) {
         match &self.status {
-            // A replica ignores messages during an installation, so the silence does not mean that the primary failed.
+            // A replica ignores messages while it installs a checkpoint, so this timeout does not mean that the primary
+            // failed.
             _ if self.is_installing() => self.arm_view_change_timer(fx),
             Status::Backup => self.start_view_change(self.view.next(), fx),
             // A quorum joined, but the new primary has not started the view. Try the next primary (§4.2).
             Status::Changing(change) if change.agreed => self.start_view_change(self.view.next(), fx),
-            // No quorum has joined. Stay in this view, so that an isolated replica does not run ahead.
+            // No quorum has joined this view change. Keep waiting, so that an isolated replica does not keep raising
+            // its view number.
             Status::Changing(_) => self.arm_view_change_timer(fx),
             Status::Outside(_) | Status::Primary(_) | Status::Recovering(_) => {}
         }
@@ -91,7 +93,8 @@ impl Vr {
             return false;
         }
         assert!(self.group.contains(from), "{from} is not a member");
-        // A call for a later view makes this replica join, without waiting for its own timer (§4.2).
+        // Another replica has started a view change to a later view. Join it at once, without waiting for a timeout
+        // (§4.2).
         if view > self.view {
             self.start_view_change(view, fx);
         }
@@ -170,10 +173,15 @@ impl Vr {
         if logs().count() < self.group.quorum() || !change.logs.contains_key(&self.cluster.me) {
             return;
         }
-        // Choose the longest log of the latest normal view: it holds every operation that may have committed (§4.2).
+        // Among the logs with the highest last-normal view, choose the longest. It holds every operation that may have
+        // committed (§4.2).
         let best = logs().max_by_key(|(_, report)| (report.last_normal, report.log.last().index));
-        let (node, ReportedLog { log, .. }) = best.expect("a quorum has at least one log");
-        let commit = logs().map(|(_, report)| report.commit).max().expect("a quorum has at least one log");
+        let (node, ReportedLog { log, .. }) =
+            best.expect("a view change quorum must have reported at least one log");
+        let commit = logs()
+            .map(|(_, report)| report.commit)
+            .max()
+            .expect("a view change quorum must have reported at least one log");
         let (node, log) = (*node, log.clone());
         if commit > log.last().index {
             return self.record_violation(Law::CommittedStays);

@@ -118,7 +118,7 @@ impl Zab {
     pub(super) fn on_propose(&mut self, from: NodeId, entry: Entry, fx: &mut Effects<Self>) {
         let (index, epoch) = (entry.mark.index, entry.mark.epoch);
         let following = self.following_mut();
-        // Proposals follow NEWLEADER in the stream, and belong to the leader's epoch.
+        // A leader sends proposals only after NEWLEADER, and only in its own epoch. Any other proposal is a violation.
         if following.phase < LearnerPhase::Acknowledged || epoch != following.epoch {
             return self.record_violation(Law::PrimaryOrder);
         }
@@ -139,7 +139,8 @@ impl Zab {
             return self.record_violation(Law::Integrity);
         }
         let membership_committed = self.commit_to(index.min(self.log.last().index).max(self.commit), fx);
-        // Leave only if a committed change excludes this server. An invited non-member stays until its change commits.
+        // Leave the group only when a newly committed membership excludes this server. A joining server is also a
+        // non-member, but must stay until the change that adds it commits.
         if membership_committed && !self.group.contains(self.cluster.me) {
             self.abandon(NextRole::Rest, fx);
         }

@@ -48,7 +48,8 @@ impl Zab {
         match &mut self.role {
             RoleState::Leading(leading) => {
                 leading.learners.insert(from, Learner::new(accepted, !self.group.votes(from)));
-                // The learner rejected its pending reads when its previous connection ended, so drop them here too.
+                // The learner has reconnected. It rejected its pending reads when the old connection closed, so the
+                // leader drops them too.
                 leading.reads.forget(from);
                 // The epoch is already chosen. Send it to the late learner once the leader's own epoch record is
                 // durable.
@@ -58,10 +59,11 @@ impl Zab {
                 }
                 self.advance(fx);
             }
-            // The sender finished the election first. Remember it in case this server wins.
+            // The sender has already elected this server, which is still in the election. Remember the sender's epoch
+            // in case this server becomes leader.
             RoleState::Looking(_) => drop(self.early.insert(from, accepted)),
-            // The chosen leader wants to follow this server, so neither leads. Close the connection and drop the
-            // CEPOCH.
+            // This server follows the sender, but the sender is trying to follow this server. Neither is leading, so
+            // drop the CEPOCH message and return to the election.
             RoleState::Following(following) if following.leader == from => self.abandon(NextRole::Look, fx),
             // This server does not lead. Closing the connection sends the learner back to the election.
             RoleState::Following(_) | RoleState::Resting => fx.disconnect(from),
@@ -73,7 +75,8 @@ impl Zab {
         if !self.has_quorum(|_| true) {
             return;
         }
-        // Any two quorums intersect, so this epoch is above that of every leader established so far.
+        // Choose an epoch above every accepted epoch in this quorum. Any two quorums intersect, so it is also above the
+        // epoch of every earlier established leader.
         let known = self.leading().learners.values().map(|learner| learner.accepted);
         let highest = known.fold(self.accepted, Epoch::max);
         self.accepted = highest.next();
@@ -93,14 +96,13 @@ impl Zab {
         let votes = self.group.votes(from);
         let own = self.summary();
         let leading = self.leading_mut();
-        let learner =
-            leading.learners.get_mut(&from).expect("on_message checked that the sender is a learner");
+        let learner = leading.learners.get_mut(&from).expect("the sender must be a connected learner");
         // Ignore an ACKEPOCH that does not answer a NEWEPOCH on this connection.
         if learner.state != LearnerState::Connected || leading.stage == LeaderStage::Connecting {
             return;
         }
         learner.state = LearnerState::Promised(promise);
-        // A quorum has already fixed the epoch's initial history, so a late learner just adopts it.
+        // Discovery has already finished with a quorum of other servers, so synchronise this late learner at once.
         if leading.stage > LeaderStage::Electing {
             return self.synchronise(from, fx);
         }
@@ -165,7 +167,7 @@ impl Zab {
     /// Handles the leader's proposed epoch. An epoch below `acceptedEpoch` is always refused. Accepting the same epoch
     /// again is not a promise, because the first may have gone to another leader that found no quorum.
     pub(super) fn on_new_epoch(&mut self, from: NodeId, epoch: Epoch, fx: &mut Effects<Self>) {
-        // This server promised to follow no leader below `acceptedEpoch`.
+        // By accepting `acceptedEpoch`, this server promised never to follow a leader with a lower epoch.
         let is_stale = epoch < self.accepted;
         if bugs::is_stale_epoch(self, is_stale) {
             return self.abandon(NextRole::Pause, fx);
@@ -207,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cepoch_from_chosen_leader_restarts_election() {
+    fn follower_restarts_election_if_its_leader_tries_to_follow_it() {
         let mut fx = Effects::default();
         let durable = Recovered { records: Vec::new(), applied: Mark::ZERO };
         let mut zab = Zab::start(&Cluster::new(NodeId(3), 3, Default::default()), durable, &mut fx);

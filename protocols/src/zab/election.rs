@@ -146,7 +146,7 @@ impl Zab {
     }
 
     fn notify_all(&self, fx: &mut Effects<Self>) {
-        let notification = self.notification().expect("a looking server has a vote");
+        let notification = self.notification().expect("a server in an election must have a vote");
         for voter in self.voters() {
             fx.send(voter, notification.clone(), None);
         }
@@ -165,7 +165,8 @@ impl Zab {
             if state == PeerState::Looking && self.prefers(vote) {
                 return self.agree(from, round, vote, fx);
             }
-            // Answer only servers that are looking. Two settled servers would answer each other for ever.
+            // Reply only to servers that are looking for a leader. Otherwise two servers that both have a leader would
+            // reply to each other for ever.
             if matches!(state, PeerState::Looking | PeerState::Asking) {
                 match self.notification() {
                     Some(notification) => fx.send(from, notification, None),
@@ -178,22 +179,24 @@ impl Zab {
             return;
         }
         looking.heard.insert(from);
-        // Resend the vote to a peer that has reconnected. Otherwise two servers whose timers fire together could keep
-        // closing the connection that carries the other's vote.
+        // Resend the vote to a peer that has reconnected. Each election timeout disconnects silent peers, so two
+        // servers with synchronised timers could otherwise keep losing each other's votes.
         if looking.cut_off.remove(&from) && state == PeerState::Looking && round == self.round {
-            let notification = self.notification().expect("a looking server has a vote");
+            let notification = self.notification().expect("a server in an election must have a vote");
             fx.send(from, notification, None);
         }
         let RoleState::Looking(looking) = &mut self.role else {
-            unreachable!("the server is still in the election")
+            unreachable!("the server must still be in the election while it counts a vote")
         };
         match state {
-            // A non-voter has no vote to count. It learns the leader by asking again after the election.
+            // The sender is a non-voter that only wants to know the leader. There is no leader yet, so ignore it. It
+            // will ask again.
             PeerState::Asking => return,
             PeerState::Looking if !self.group.votes(self.cluster.me) => {
                 return self.answer_without_vote(from, round, vote, state, fx);
             }
-            // The sender may be a voter in a membership that this server has not seen yet.
+            // The sender is not a voter here, but may be one in a membership that this server has not seen yet. Support
+            // its candidate if that outranks this server's choice.
             PeerState::Looking if !self.group.votes(from) => {
                 let own = looking.vote;
                 if self.outranks(vote, own) {
@@ -201,7 +204,8 @@ impl Zab {
                 }
                 return;
             }
-            // The sender agrees to the vote but will not connect by itself, so the winner must invite it.
+            // The sender supports this vote but is not running an election itself. It will connect to the winner only
+            // if invited, so remember it.
             PeerState::Resting => {
                 looking.settled.remove(&from);
                 if round == self.round && self.group.votes(from) {
@@ -211,7 +215,7 @@ impl Zab {
             }
             // The sender is in an older round. Ignore its vote and send it the current one.
             PeerState::Looking if round < self.round => {
-                let notification = self.notification().expect("a looking server has a vote");
+                let notification = self.notification().expect("a server in an election must have a vote");
                 return fx.send(from, notification, None);
             }
             PeerState::Looking => {
@@ -261,7 +265,7 @@ impl Zab {
         state: PeerState,
         fx: &mut Effects<Self>,
     ) {
-        // The history is being replaced, so this server cannot compare it with the candidate's.
+        // A snapshot is replacing this server's history, so it cannot be compared with the candidate's history yet.
         if self.is_installing() {
             return;
         }
@@ -288,7 +292,8 @@ impl Zab {
         let own = Vote { summary: self.summary(), leader: me };
         let RoleState::Looking(looking) = &self.role else { panic!("join_round called outside an election") };
         let later = round > self.round;
-        // A later round discards the vote so far, so compare with this server's own history.
+        // Joining a later election round discards this server's current vote. The received vote then competes with a
+        // fresh vote for this server itself.
         let current = if later { own } else { looking.vote };
         let better = if self.outranks(vote, current) { vote } else { current };
         if !later && better == current {
@@ -304,7 +309,7 @@ impl Zab {
             looking.resting.clear();
         }
         looking.votes.insert(me, better);
-        // The quorum agreed on the previous vote, so the new vote must gather its own.
+        // The vote has changed, so the quorum for the previous vote does not count. Go back to collecting votes.
         if looking.mode == ElectionMode::Finalizing {
             looking.mode = ElectionMode::Voting;
             fx.push(Effect::CancelTimer(Timer::Finalize));
@@ -389,7 +394,8 @@ impl Zab {
         let interval = looking.interval;
         let heard = std::mem::take(&mut looking.heard);
         fx.push(Effect::SetTimer { timer: Timer::Notify, within: interval..=interval });
-        // A voter that has already connected as a learner is alive, so keep its stream.
+        // Disconnect the voters that have been silent since the last timeout. Spare those that have already asked to
+        // follow this server, because they are waiting for its reply.
         let silent = |voter: &NodeId| !heard.contains(voter) && !self.early.contains_key(voter);
         for voter in self.voters().filter(silent) {
             fx.disconnect(voter);

@@ -122,7 +122,8 @@ impl Log {
         assert!(last < self.last().index, "a truncation must remove at least one entry");
         self.entries.truncate((last.0 - self.start.index.0) as usize);
         self.durable = self.durable.min(last);
-        // A write in flight must not count as durability for the entries that replace the truncated ones.
+        // Writes in flight may still contain the truncated entries. Shorten their ranges, so that their completion does
+        // not mark new entries at those indices as durable.
         for (_, covers) in &mut self.writes {
             *covers = last.min(*covers);
         }
@@ -143,7 +144,7 @@ impl Log {
     /// Drops the entries up to `mark`, which the service durably includes.
     pub(super) fn compact(&mut self, mark: Mark) {
         assert!(mark.index > self.start.index, "a compaction must remove at least one entry");
-        assert!(self.holds(mark), "the compaction mark is not in the log");
+        assert!(self.holds(mark), "the compaction point must be in the log");
         let membership = self.membership_at(mark.index).clone();
         self.entries.drain(..(mark.index.0 - self.start.index.0) as usize);
         self.memberships.retain(|(index, _)| *index > mark.index);
@@ -165,7 +166,7 @@ impl Log {
     /// The membership as of an index at or after the log's start.
     pub(super) fn membership_at(&self, index: Index) -> &Membership {
         let known = self.memberships.iter().rfind(|(from, _)| *from <= index);
-        &known.expect("the log has a membership for its start index").1
+        &known.expect("a membership must be known at the log's start index").1
     }
 
     /// The entry with a membership that is not known to be committed, if there is one.
@@ -211,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn truncated_write_does_not_make_replacement_durable() {
+    fn late_write_of_truncated_entry_does_not_make_its_replacement_durable() {
         let mut log = log(&[1, 1]);
         log.append(entry(3, 1), Token(1));
         log.append(entry(4, 1), Token(2));
@@ -228,20 +229,32 @@ mod tests {
     }
 
     #[test]
-    fn histories_agree_up_to_the_last_common_epoch() {
+    fn two_logs_match_up_to_the_end_of_their_last_common_epoch() {
         let log = log(&[1, 1, 3, 3, 5]);
         let agreement = |index, epoch| log.agreement(Mark { epoch: Epoch(epoch), index: Index(index) });
         let at = |index| Some(log.mark_at(Index(index)));
-        assert_eq!(agreement(5, 5), at(5), "the same history: an empty DIFF");
-        assert_eq!(agreement(9, 5), at(5), "a longer history of the same epoch: TRUNC");
-        assert_eq!(agreement(4, 4), at(4), "unknown epoch 4: the histories agree up to the end of epoch 3");
-        assert_eq!(agreement(4, 2), at(2), "unknown epoch 2: the histories agree up to the end of epoch 1");
-        assert_eq!(agreement(1, 1), at(1), "a prefix: DIFF");
+        assert_eq!(agreement(5, 5), at(5), "identical histories should agree up to their last entry");
+        assert_eq!(
+            agreement(9, 5),
+            at(5),
+            "a longer history in the same epoch should agree up to this log's last entry"
+        );
+        assert_eq!(
+            agreement(4, 4),
+            at(4),
+            "a history ending in epoch 4, which this log lacks, should agree through epoch 3"
+        );
+        assert_eq!(
+            agreement(4, 2),
+            at(2),
+            "a history ending in epoch 2, which this log lacks, should agree through epoch 1"
+        );
+        assert_eq!(agreement(1, 1), at(1), "a prefix of this log should agree up to the prefix's last entry");
         assert_eq!(agreement(0, 0), Some(Mark::ZERO));
     }
 
     #[test]
-    fn agreement_before_the_start_is_unknown() {
+    fn search_for_last_common_entry_finds_nothing_if_it_was_compacted() {
         let mut log = log(&[1, 2, 2]);
         log.compact(log.mark_at(Index(2)));
         assert_eq!(log.agreement(Mark { epoch: Epoch(2), index: Index(1) }), None);
@@ -250,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn pending_membership_ends_on_commit_or_truncation() {
+    fn joint_membership_ends_when_the_change_commits_or_is_truncated() {
         let mut log = log(&[1]);
         let change = Entry { payload: Payload::Membership(nodes(&[2, 3, 4])), ..entry(2, 1) };
         log.append(change, Token(1));

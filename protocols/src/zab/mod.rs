@@ -208,7 +208,8 @@ impl Replica for Zab {
             failed: false,
             broken: None,
         };
-        // The service's state is not part of the recovered log, so persist the log's new start.
+        // Recovery reset the log, because it did not contain the service's last applied entry. Persist the log's new
+        // start.
         if was_reset {
             let membership = zab.log.membership_at(applied.index).clone();
             zab.persist_log_start(Record::Reset { mark: applied, membership }, fx);
@@ -241,7 +242,8 @@ impl Replica for Zab {
                     self.arm_limit(fx);
                     self.on_leader_message(from, message, fx);
                 }
-                // Drop a late message: it belongs to a leader or learner role that one side has abandoned.
+                // Drop a late message. It was sent between a leader and a learner, and one of them has since left that
+                // role.
                 RoleState::Following(_) | RoleState::Looking(_) | RoleState::Resting => {}
             },
         }
@@ -252,7 +254,8 @@ impl Replica for Zab {
         self.early.remove(&peer);
         match &mut self.role {
             RoleState::Following(following) if following.leader == peer => {
-                // Pause after a failed recovery, or the server would elect the same leader again at once.
+                // If the leader disconnected before synchronisation finished, pause before the next election. Otherwise
+                // this server would elect the same leader again at once.
                 let served = following.phase == LearnerPhase::Broadcast;
                 self.abandon(if served { NextRole::Look } else { NextRole::Pause }, fx);
             }
@@ -297,7 +300,7 @@ impl Replica for Zab {
     }
 
     fn on_applied(&mut self, applied: Index, durable: Mark, fx: &mut Effects<Self>) {
-        // Skip compaction: a failed journal cannot record it, and an installation is about to replace the log.
+        // Skip compaction if the journal has failed, or if a snapshot is about to replace the log.
         if self.failed || self.is_installing() {
             return;
         }
@@ -392,7 +395,8 @@ impl Zab {
             Message::Ack { index } => self.on_ack(from, index, fx),
             Message::Pong { round } => self.on_pong(from, round, fx),
             Message::Sync { number } => self.on_sync(from, number, fx),
-            // Only a leader sends the remaining messages, so the sender claims this server's role.
+            // All other messages are sent only by leaders. This server is the leader, so receiving one means that there
+            // are two.
             _ => self.record_violation(Law::EpochUniqueness),
         }
     }
@@ -412,7 +416,7 @@ impl Zab {
             Message::Ping { round } => fx.send(from, Message::Pong { round }, None),
             Message::Synced { number, index } => self.on_synced(number, index, fx),
             Message::HandOver { epoch } => self.on_hand_over(epoch, fx),
-            // Only a learner sends the remaining messages, but the sender should be the leader.
+            // All other messages are sent only by learners, so receiving one from this server's leader is a violation.
             _ => self.record_violation(Law::EpochUniqueness),
         }
     }
@@ -443,7 +447,7 @@ impl Zab {
             Some(Rejection::Stopped)
         } else if !self.serves_as_leader() {
             Some(Rejection::NotLeader { leader: self.serving_leader() })
-        // Do not name a leader: this one is about to step down, and its successor is not established.
+        // This leader is about to step down and no successor is established yet, so give the client no leader hint.
         } else if self.is_leaving() || self.is_counter_exhausted() {
             Some(Rejection::NotLeader { leader: None })
         } else if outstanding >= self.cluster.options.max_outstanding {

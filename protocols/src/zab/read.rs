@@ -110,8 +110,12 @@ impl Zab {
             if !self.has_quorum(|learner| learner.is_synced() && learner.round >= round) {
                 return;
             }
-            let read =
-                self.leading_mut().reads.begun.pop_front().expect("the loop condition found a pending read");
+            let read = self
+                .leading_mut()
+                .reads
+                .begun
+                .pop_front()
+                .expect("the read queue must not be empty after its first read was confirmed");
             assert!(read.index <= self.commit, "a read's index is above the commit index");
             match read.reader {
                 ReadOrigin::Client(request) => fx.push(Effect::ReadAt { request, index: read.index }),
@@ -152,7 +156,8 @@ impl Zab {
         let commit = self.commit;
         let following = self.following_mut();
         match following.syncs.pop_front() {
-            // The stream is FIFO, so answers arrive in request order and after the commits that they cover.
+            // The connection is FIFO, so the leader's replies must arrive in request order, and after the commit of the
+            // index that they name.
             Some((asked, request)) if asked == number && index <= commit => {
                 fx.push(Effect::ReadAt { request, index });
             }

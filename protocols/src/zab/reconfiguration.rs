@@ -19,16 +19,16 @@ use super::{Law, LeaderStage, Learner, LearnerPhase, NextRole, RoleState, Zab};
 
 /// A pending membership change or handover.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct PendingChange {
+pub(super) struct PendingGroupChange {
     /// The operator's request, or `None` if a removed leader started the handover itself.
     pub(super) request: Option<RequestId>,
-    pub(super) kind: ChangeKind,
+    pub(super) kind: GroupChangeKind,
     /// Ticks since the change was requested.
     ticks: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum ChangeKind {
+pub(super) enum GroupChangeKind {
     /// To propose a membership, once its voters keep up.
     Reconfigure(Membership),
     /// To hand over, once the successor is up to date.
@@ -66,14 +66,14 @@ impl Zab {
                 if !synced || !self.group.votes(to) {
                     return reject(Rejection::Unsupported, fx);
                 }
-                self.change(Some(request), ChangeKind::HandOver { to, asked: false }, fx);
+                self.change(Some(request), GroupChangeKind::HandOver { to, asked: false }, fx);
             }
             Control::Reconfigure { to } => {
                 if to.voters.is_empty() || to.is_joint() || !to.witnesses.is_empty() {
                     return reject(Rejection::Unsupported, fx);
                 }
-                self.change(Some(request), ChangeKind::Reconfigure(to), fx);
-                // The change may have found the zxid counter exhausted, and made this leader step down.
+                self.change(Some(request), GroupChangeKind::Reconfigure(to), fx);
+                // `change` makes this leader step down if the zxid counter is exhausted, so check that it still leads.
                 if self.serves_as_leader() {
                     self.invite_absent(fx);
                 }
@@ -89,12 +89,12 @@ impl Zab {
     /// Whether the leader is about to go, so that it takes no more proposals.
     pub(super) fn is_leaving(&self) -> bool {
         let change = self.leading().change.as_ref();
-        let hands_over = change.is_some_and(|change| matches!(change.kind, ChangeKind::HandOver { .. }));
+        let hands_over = change.is_some_and(|change| matches!(change.kind, GroupChangeKind::HandOver { .. }));
         hands_over || !self.group.voters.contains(&self.cluster.me)
     }
 
-    fn change(&mut self, request: Option<RequestId>, kind: ChangeKind, fx: &mut Effects<Self>) {
-        self.leading_mut().change = Some(PendingChange { request, kind, ticks: 0 });
+    fn change(&mut self, request: Option<RequestId>, kind: GroupChangeKind, fx: &mut Effects<Self>) {
+        self.leading_mut().change = Some(PendingGroupChange { request, kind, ticks: 0 });
         self.continue_change(fx);
     }
 
@@ -105,7 +105,7 @@ impl Zab {
         let leading = self.leading_mut();
         let Some(change) = &mut leading.change else { return };
         match &mut change.kind {
-            ChangeKind::Reconfigure(to) => {
+            GroupChangeKind::Reconfigure(to) => {
                 let learners = &leading.learners;
                 let synced = |node| learners.get(&node).is_some_and(Learner::is_synced);
                 // Wait until a quorum of the new voters is synced, or the change would stall all commits.
@@ -119,9 +119,10 @@ impl Zab {
                     self.propose_membership(request, to, fx);
                 }
             }
-            ChangeKind::HandOver { to, asked } => {
+            GroupChangeKind::HandOver { to, asked } => {
                 let to = *to;
-                // The successor must hold the whole history, or it would lose discovery to a more recent voter.
+                // Hand over only once the successor holds the whole history. Otherwise it would meet a voter with a
+                // more recent history during discovery, and give up.
                 let holds_all = leading.learners.get(&to).is_some_and(|l| l.is_synced() && l.acked >= last);
                 if holds_all && !*asked {
                     *asked = true;
@@ -133,8 +134,8 @@ impl Zab {
     }
 
     fn propose_membership(&mut self, request: Option<RequestId>, to: Membership, fx: &mut Effects<Self>) {
-        // New voters need every proposal from here on. First send the uncommitted entries that they missed as
-        // observers.
+        // Observers receive only committed entries. Before promoting one to voter, send it the uncommitted entries that
+        // it has missed.
         let last = self.log.last().index;
         let Self { log, role: RoleState::Leading(leading), .. } = self else {
             panic!("propose_membership called on a non-leader")
@@ -174,7 +175,7 @@ impl Zab {
         // This leader is not a voter in the new membership. Hand over to the voter with the longest history.
         let synced = leading.learners.iter().filter(|(_, learner)| learner.is_synced() && !learner.observes);
         match synced.max_by_key(|(node, learner)| (learner.acked, **node)).map(|(node, _)| *node) {
-            Some(to) => self.change(None, ChangeKind::HandOver { to, asked: false }, fx),
+            Some(to) => self.change(None, GroupChangeKind::HandOver { to, asked: false }, fx),
             None => self.abandon(NextRole::Look, fx),
         }
     }
@@ -200,7 +201,7 @@ impl Zab {
         self.leading_mut().uninvited = 0;
         let leading = self.leading();
         let planned = match leading.change.as_ref().map(|change| &change.kind) {
-            Some(ChangeKind::Reconfigure(to)) => Some(to),
+            Some(GroupChangeKind::Reconfigure(to)) => Some(to),
             _ => None,
         };
         let mut absent: BTreeSet<NodeId> = self.group.all().collect();
@@ -222,25 +223,28 @@ impl Zab {
             RoleState::Resting | RoleState::Looking(_) => {
                 self.abandon(NextRole::Follow(from), fx);
             }
-            // Switch if the chosen leader has not answered yet, or if it has handed its epoch over to the sender.
+            // Follow the sender instead if the current leader has not answered yet, or if the invitation carries the
+            // current epoch, which means that the leader handed over to the sender.
             RoleState::Following(following)
                 if following.leader != from
                     && (following.phase == LearnerPhase::Discovery || is_of_this_epoch) =>
             {
                 self.abandon(NextRole::Follow(from), fx);
             }
-            // This leader's epoch has not started, and it may have agreed to the sender's vote, so yield.
+            // This server has not finished discovery as leader, and may itself have supported the sender in the
+            // election. Give up leading and follow the sender.
             RoleState::Leading(leading) if leading.stage < LeaderStage::Synchronisation => {
                 self.abandon(NextRole::Follow(from), fx);
             }
             RoleState::Leading(leading) if leading.stage > LeaderStage::Electing && is_of_this_epoch => {
-                // Only a successor that this leader asked to take over may invite with this leader's epoch.
+                // An invitation that carries this leader's own epoch must come from a server that this leader asked to
+                // take over.
                 if !leading.successors.contains(&from) {
                     return self.record_violation(Law::EpochUniqueness);
                 }
-                if let Some(PendingChange { request: Some(request), kind, .. }) = leading.change.take() {
+                if let Some(PendingGroupChange { request: Some(request), kind, .. }) = leading.change.take() {
                     fx.push(match kind {
-                        ChangeKind::HandOver { to, .. } if to == from => Effect::Controlled { request },
+                        GroupChangeKind::HandOver { to, .. } if to == from => Effect::Controlled { request },
                         _ => Effect::Reject { request, reason: Rejection::NotLeader { leader: Some(from) } },
                     });
                 }
@@ -260,7 +264,8 @@ impl Zab {
         let leader = following.leader;
         if self.group.votes(self.cluster.me) {
             self.abandon(NextRole::Lead, fx);
-            // Invite the old leader even if it was removed: the invitation confirms the handover.
+            // Invite the old leader even if it has left the group, because the invitation tells it that the handover
+            // succeeded.
             let members = self.group.all().filter(|node| *node != leader && *node != self.cluster.me);
             for node in members.chain([leader]) {
                 fx.send(node, Message::Invite { epoch: Some(epoch) }, None);
@@ -282,7 +287,7 @@ mod tests {
 
     /// The server agreed to another candidate's vote before its own epoch started. That candidate's invitation is late.
     #[test]
-    fn synchronising_leader_ignores_invitation_without_epoch() {
+    fn synchronising_leader_ignores_an_invite_message_that_has_no_epoch() {
         let mut fx = Effects::default();
         let durable = Recovered { records: Vec::new(), applied: Mark::ZERO };
         let mut zab = Zab::start(&Cluster::new(NodeId(2), 3, Default::default()), durable, &mut fx);
@@ -290,14 +295,18 @@ mod tests {
         zab.leading_mut().stage = LeaderStage::Synchronisation;
         zab.on_message(NodeId(3), Message::Invite { epoch: None }, &mut fx);
         assert!(matches!(zab.role, RoleState::Leading(_)), "the server should still lead");
-        assert_eq!(zab.broken_law(), None, "an invitation without an epoch is not a violation");
+        assert_eq!(
+            zab.broken_law(),
+            None,
+            "an invitation without an epoch should not be reported as a violation"
+        );
         zab.on_message(NodeId(3), Message::Invite { epoch: Some(zab.accepted) }, &mut fx);
         assert_eq!(zab.broken_law(), Some(Law::EpochUniqueness));
     }
 
     /// The successor's invitation is delayed, and arrives after the leader has abandoned the handover.
     #[test]
-    fn successor_may_take_over_after_handover_is_abandoned() {
+    fn leader_follows_its_successor_even_after_the_handover_timed_out() {
         let mut fx = Effects::default();
         let durable = Recovered { records: Vec::new(), applied: Mark::ZERO };
         let mut zab = Zab::start(&Cluster::new(NodeId(2), 3, Default::default()), durable, &mut fx);

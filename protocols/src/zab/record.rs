@@ -137,8 +137,8 @@ impl JournalReplay {
             Record::Entry(entry) => self.replace_from(entry),
             Record::Truncated { last } => self.truncate(last),
             Record::Installing { mark, membership } => self.installing = Some((mark, membership)),
-            // Skip an old compaction record whose following entries were purged. A later compaction record gives the
-            // log's start and membership. Until then, the oldest surviving entry or truncation marks the start.
+            // This compaction record is outdated: a later purge removed the entries that followed it. Skip it, because
+            // a later record gives the log's real start and membership.
             Record::Compacted { mark, .. } if mark.index < self.start => {
                 assert!(self.membership.is_none(), "a compaction record is before the log's known start");
             }
@@ -165,7 +165,8 @@ impl JournalReplay {
     fn replace_from(&mut self, entry: Entry) {
         let index = entry.mark.index;
         assert!(index > Index::ZERO, "log indices start at 1");
-        // Restart the log at this entry if the entries before it were purged, or if it replaces all surviving entries.
+        // After a purge, the journal can begin in the middle of the log. Restart the log at this entry if its
+        // predecessors were purged, or if it overwrites every entry replayed so far.
         let follows_purged = self.entries.is_empty() && index > self.start.next();
         if follows_purged || (index <= self.start && self.start_epoch.is_none()) {
             self.entries.clear();
@@ -180,7 +181,8 @@ impl JournalReplay {
     }
 
     fn truncate(&mut self, last: Mark) {
-        // A truncation point outside the surviving entries was purged, so it becomes the log's start.
+        // The truncation may cut the log back to an entry that was later purged from the journal. In that case, start
+        // the log at that entry.
         let purged = self.entries.is_empty() && last.index > self.start;
         if purged || (last.index < self.start && self.start_epoch.is_none()) {
             self.entries.clear();
@@ -193,8 +195,8 @@ impl JournalReplay {
 
     fn settle(mut self, applied: Mark, founders: &Membership) -> RecoveredState {
         let start_is_known = self.start_epoch.is_some();
-        // If no record gave the start's epoch and the service has applied exactly up to the start, use the applied
-        // epoch.
+        // The record with the epoch at the log's start may have been purged. If the service's last applied entry is at
+        // that same index, use that entry's epoch.
         let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
         if self.start_epoch.is_none() && applied.index == self.start && follows {
             self.start_epoch = Some(applied.epoch);
@@ -204,7 +206,8 @@ impl JournalReplay {
             Some(position) => self.entries.get(position as usize - 1).map(|entry| entry.mark.epoch),
             None => panic!("the log starts at {}, after the service's applied mark {applied}", self.start),
         };
-        // The service's state is committed. If the log lacks its last entry, the log is stale and restarts there.
+        // The service has applied only committed entries. If the log lacks the last applied entry, the log is stale and
+        // is reset to start at that entry.
         let was_reset = held != Some(applied.epoch);
         if was_reset || self.start_epoch.is_none() {
             let membership = self.membership_at(applied).or(self.membership.take());
@@ -215,13 +218,15 @@ impl JournalReplay {
             }
             self.start_after(applied, membership.unwrap_or_else(|| founders.clone()));
         }
-        let start =
-            Mark { epoch: self.start_epoch.expect("the start epoch was set above"), index: self.start };
+        let start = Mark {
+            epoch: self.start_epoch.expect("recovery must have found the epoch at the log's start"),
+            index: self.start,
+        };
         let membership = self.membership.unwrap_or_else(|| founders.clone());
         let log = Log::recovered(start, membership, self.entries);
         assert!(self.accepted >= self.current, "currentEpoch is above acceptedEpoch");
-        // A start record is written after the epochs. So if the start is known, the recovered epochs must cover the
-        // log.
+        // `acceptedEpoch` is written before the record of the log's start. If the start was recovered, `acceptedEpoch`
+        // was too, and no entry can have a higher epoch.
         let epochs_are_complete = start_is_known && !was_reset;
         let newest = log.last().epoch;
         assert!(
@@ -316,13 +321,13 @@ mod tests {
         let journal =
             [truncated(4, 1), entry(5, 2), epochs(2, 2), compacted(2, 1), entry(6, 2), compacted(5, 2)];
         assert_eq!(folded(&journal, mark(6, 2)), (mark(5, 2), vec![2], 2, false));
-        // The oldest surviving entry is itself truncated.
+        // The journal's first remaining entry, 9, is removed by the truncation record that follows it.
         let journal = [entry(9, 1), truncated(4, 1), entry(5, 2), epochs(2, 2), compacted(5, 2)];
         assert_eq!(folded(&journal, mark(5, 2)), (mark(5, 2), vec![], 2, false));
     }
 
     #[test]
-    fn old_compaction_with_purged_suffix_is_ignored() {
+    fn recovery_ignores_a_superseded_compaction_record() {
         let after = [epochs(1, 1), compacted(3, 1), entry(7, 1), entry(8, 1), entry(9, 1), compacted(8, 1)];
         assert_eq!(folded(&after, mark(8, 1)), (mark(8, 1), vec![1], 1, false));
         let before = [entry(7, 1), epochs(1, 1), compacted(3, 1), entry(8, 1), entry(9, 1), compacted(8, 1)];
@@ -330,27 +335,27 @@ mod tests {
     }
 
     #[test]
-    fn log_resets_when_applied_mark_is_missing() {
+    fn recovery_resets_a_log_that_lacks_the_last_applied_entry() {
         let journal = [epochs(1, 1), entry(1, 1), entry(2, 1), entry(3, 1)];
         assert_eq!(
             folded(&journal, mark(9, 1)),
             (mark(9, 1), vec![], 1, true),
-            "the applied mark is past the end of the log"
+            "the log should reset if the service has applied past its end"
         );
         assert_eq!(
             folded(&journal, mark(9, 3)),
             (mark(9, 3), vec![], 3, true),
-            "the applied mark has an epoch that the journal lost"
+            "recovery should reset the log and adopt the service's later epoch"
         );
         assert_eq!(
             folded(&journal, mark(2, 2)),
             (mark(2, 2), vec![], 2, true),
-            "the log has another entry at the applied index"
+            "the log should reset if it conflicts with the last applied entry"
         );
     }
 
     #[test]
-    fn recovery_finds_membership_without_its_entry() {
+    fn recovery_restores_membership_after_its_log_entry_is_gone() {
         let group = |records: &[Record], applied: Mark| {
             fold(records.to_vec(), applied, &founders()).log.group(applied.index)
         };
@@ -358,27 +363,31 @@ mod tests {
         let change = Entry { mark: mark(2, 1), payload: Payload::Membership(four.clone()) };
         let journal = [epochs(1, 1), entry(1, 1), Record::Entry(change), entry(3, 1)];
         assert_eq!(group(&journal, mark(3, 1)), four);
-        assert_eq!(group(&journal, mark(9, 1)), four, "the applied mark is past the end of the log");
+        assert_eq!(group(&journal, mark(9, 1)), four, "the membership should survive a log reset");
         let installing = Record::Installing { mark: mark(9, 1), membership: nodes(&[4]) };
         let journal = [&journal[..], &[installing]].concat();
         assert_eq!(
             group(&journal, mark(3, 1)),
             four,
-            "the snapshot was not installed, so its membership is ignored"
+            "an unfinished snapshot installation should not change the membership"
         );
         assert_eq!(
             group(&journal, mark(9, 1)),
             nodes(&[4]),
-            "the snapshot was installed, so its membership applies"
+            "a finished snapshot installation should set the membership"
         );
         let purged =
             [entry(7, 1), epochs(1, 1), Record::Compacted { mark: mark(8, 1), membership: four.clone() }];
-        assert_eq!(group(&purged, mark(8, 1)), four, "the compaction record supplies the purged membership");
+        assert_eq!(
+            group(&purged, mark(8, 1)),
+            four,
+            "a purged membership should be recovered from the compaction record"
+        );
     }
 
     #[test]
     #[should_panic(expected = "after the service's applied mark")]
-    fn recovery_panics_if_log_starts_after_applied_mark() {
+    fn recovery_panics_if_log_starts_after_the_last_applied_entry() {
         folded(&[epochs(1, 1), Record::Reset { mark: mark(5, 1), membership: founders() }], mark(4, 1));
     }
 }

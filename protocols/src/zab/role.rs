@@ -8,7 +8,7 @@ use super::election::ElectionState;
 use super::learner::Learner;
 use super::message::Vote;
 use super::read::ReadQueue;
-use super::reconfiguration::PendingChange;
+use super::reconfiguration::PendingGroupChange;
 use super::{Timer, Zab, bugs};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -59,7 +59,7 @@ pub(super) struct LeaderState {
     /// The first index of its epoch: counters count from there.
     pub(super) first: Index,
     pub(super) reads: ReadQueue,
-    pub(super) change: Option<PendingChange>,
+    pub(super) change: Option<PendingGroupChange>,
     /// The servers asked to take over. Any of them may still do so after the handover was abandoned.
     pub(super) successors: BTreeSet<NodeId>,
     /// Ticks since absent members were last invited.
@@ -130,21 +130,21 @@ impl Zab {
     pub(super) fn leading(&self) -> &LeaderState {
         match &self.role {
             RoleState::Leading(leading) => leading,
-            _ => panic!("this server is not the leader"),
+            _ => panic!("leader state accessed on a non-leader"),
         }
     }
 
     pub(super) fn leading_mut(&mut self) -> &mut LeaderState {
         match &mut self.role {
             RoleState::Leading(leading) => leading,
-            _ => panic!("this server is not the leader"),
+            _ => panic!("leader state accessed on a non-leader"),
         }
     }
 
     pub(super) fn following_mut(&mut self) -> &mut FollowerState {
         match &mut self.role {
             RoleState::Following(following) => following,
-            _ => panic!("this server is not following a leader"),
+            _ => panic!("follower state accessed on a server that is not following"),
         }
     }
 
@@ -214,7 +214,8 @@ impl Zab {
             NextRole::Look | NextRole::Pause if !self.group.contains(self.cluster.me) => {
                 self.role = RoleState::Resting;
             }
-            // A vote describes the history, so the election waits while a snapshot replaces it.
+            // A vote includes the server's last zxid, which a snapshot installation is about to change. Join the
+            // election only if no installation is running.
             NextRole::Look if !self.is_installing() => self.look(fx),
             NextRole::Look | NextRole::Pause => self.pause(fx),
             NextRole::Rest => self.role = RoleState::Resting,

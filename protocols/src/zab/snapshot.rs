@@ -59,11 +59,12 @@ impl Zab {
         let Some(learner) = leading.learners.get_mut(&to) else { return };
         let LearnerState::Receiving(transfer) = &mut learner.state else { return };
         if chunk.snapshot.index < start.index {
-            // The host returned an old snapshot whose following entries are compacted. Ask for a new one.
+            // The log has been compacted beyond this snapshot, so the learner could not catch up from it. Ask the host
+            // for a newer snapshot.
             *transfer = SnapshotTransfer { snapshot: None, offset: 0, complete: false };
             return fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }
-        // Drop a chunk that was read for another transfer. A chunk at offset 0 restarts the transfer instead.
+        // Drop a chunk that does not continue the current transfer, unless it is at offset 0 and so starts a new one.
         let continues = transfer.snapshot == Some(chunk.snapshot) && transfer.offset == chunk.offset;
         if !continues && chunk.offset > 0 {
             return;
@@ -131,7 +132,8 @@ impl Zab {
             let last = chunk.last;
             fx.push(Effect::Stage(chunk));
             if last {
-                // Persist the membership first: after a crash, this record may be its only source.
+                // Persist the snapshot's membership before installing the snapshot. After a crash, recovery may find
+                // the membership nowhere else.
                 let membership = incoming.membership.clone();
                 let token = fx.persist(vec![Record::Installing { mark: snapshot, membership }]);
                 incoming.progress = InstallPhase::Recording(token);

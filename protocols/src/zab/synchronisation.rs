@@ -23,7 +23,7 @@ impl Zab {
         };
         let theirs = promise.summary.last;
         let Some(agreed) = self.log.agreement(theirs) else {
-            // The last shared entry is before the start of the log, so a DIFF cannot reach the learner.
+            // The last entry that both logs share has been compacted, so a DIFF is impossible. Send a snapshot instead.
             return self.begin_snapshot(node, promise.staged, fx);
         };
         // The learner's entries after `agreed` are not in the leader's history, so they never committed.
@@ -59,8 +59,7 @@ impl Zab {
     pub(super) fn on_ack_leader(&mut self, from: NodeId, epoch: Epoch, last: Mark, fx: &mut Effects<Self>) {
         let (accepted, commit) = (self.accepted, self.commit);
         let leading = self.leading_mut();
-        let learner =
-            leading.learners.get_mut(&from).expect("on_message checked that the sender is a learner");
+        let learner = leading.learners.get_mut(&from).expect("the sender must be a connected learner");
         if epoch != accepted || learner.state != LearnerState::Synchronising(last) {
             return self.record_violation(Law::Integrity);
         }
@@ -137,10 +136,12 @@ impl Zab {
             return self.record_violation(Law::PrimaryOrder);
         }
         self.incoming = None;
-        // Write `currentEpoch` after the history. Elections rank by it, so it must not outlive a lost history.
+        // Write `currentEpoch` only after the leader's history. Elections prefer the highest `currentEpoch`, so a crash
+        // must not leave the new epoch without its history.
         self.current = epoch.max(self.current);
         let token = self.save_epochs(fx);
-        // The leader commits its history on this ack, so the ack waits until both writes are durable.
+        // The leader may commit its history on this ack, so send it only once both the history and `currentEpoch` are
+        // durable.
         let after = bugs::ack_leader_after(self, Some(token));
         fx.send(from, Message::AckLeader { epoch, last }, after);
     }

@@ -7,7 +7,7 @@ use seedbed_protocols::percolator::{
     LockInfo, Mutation, MutationKind, Op, Prewrite, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, Timestamp,
 };
 
-use super::{Script, ScriptResult};
+use super::{ScriptResult, ScriptRunner};
 
 /// How long a scripted client's locks are respected, in microseconds.
 const TTL: u64 = 1000;
@@ -17,7 +17,7 @@ pub(crate) struct Transaction {
     writes: BTreeMap<Bytes, MutationKind>,
 }
 
-impl Script {
+impl ScriptRunner {
     fn timestamp(&mut self) -> Timestamp {
         match self.ask(SCHEDULER, Op::Scheduler(SchedulerOp::Timestamps { count: 1 })) {
             Ret::Timestamp(timestamp) => timestamp,

@@ -46,13 +46,13 @@ use seedbed_protocols::percolator::{
     Content, Held, Mutation, MutationKind, Op, Prewrite, Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span,
     Timestamp,
 };
-use store::Group;
+use store::TestGroup;
 
 type ScriptResult<T = ()> = Result<T, Box<dyn Error>>;
 
 #[derive(Default)]
-pub(crate) struct Script {
-    groups: BTreeMap<GroupId, Group>,
+pub(crate) struct ScriptRunner {
+    groups: BTreeMap<GroupId, TestGroup>,
     clock: Time,
     /// The content that each freeze returned, by version.
     frozen: BTreeMap<u64, Content>,
@@ -61,12 +61,12 @@ pub(crate) struct Script {
 }
 
 /// A command's arguments.
-struct Arguments {
+struct CommandArguments {
     texts: Vec<String>,
     pairs: Vec<(String, String)>,
 }
 
-impl Arguments {
+impl CommandArguments {
     fn of(command: &goldenscript::Command) -> Self {
         let (mut texts, mut pairs) = (Vec::new(), Vec::new());
         for argument in &command.args {
@@ -120,8 +120,8 @@ impl Arguments {
     }
 }
 
-impl Script {
-    fn start(&mut self, mut arguments: Arguments) -> ScriptResult {
+impl ScriptRunner {
+    fn start(&mut self, mut arguments: CommandArguments) -> ScriptResult {
         let bugs = Bugs(arguments.take("bug").map(|name| name.parse()).transpose()?);
         let groups = u32::try_from(arguments.take_number("groups")?.unwrap_or(1))?;
         let cuts = arguments.take("cuts").unwrap_or_default();
@@ -133,7 +133,7 @@ impl Script {
             founding.push(Region { span, version: 1, group: GroupId(group), moving_from: None });
             start = end.unwrap_or_default();
         }
-        let group = |id| (GroupId(id), Group::new(bugs, GroupId(id), &founding));
+        let group = |id| (GroupId(id), TestGroup::new(bugs, GroupId(id), &founding));
         *self = Self { groups: (0..=groups).map(group).collect(), ..Self::default() };
         Ok(())
     }
@@ -162,8 +162,10 @@ impl Script {
     /// Sends a request to the group that holds a key.
     pub(crate) fn ask_data_group(&mut self, key: &[u8], op: ShardOp) -> Ret {
         let regions = self.regions();
-        let region =
-            regions.iter().find(|region| region.span.contains(key)).expect("the region map covers every key");
+        let region = regions
+            .iter()
+            .find(|region| region.span.contains(key))
+            .expect("the region map must cover every key");
         self.ask(region.group, Op::Shard { version: region.version, op })
     }
 
@@ -183,7 +185,7 @@ impl Script {
         }
     }
 
-    fn shard_op(&mut self, name: &str, arguments: &mut Arguments) -> ScriptResult<(Bytes, ShardOp)> {
+    fn shard_op(&mut self, name: &str, arguments: &mut CommandArguments) -> ScriptResult<(Bytes, ShardOp)> {
         let first = |keys: &[Bytes]| keys.first().cloned().unwrap_or_default();
         Ok(match name {
             "get" => {
@@ -243,7 +245,7 @@ impl Script {
         })
     }
 
-    fn move_step(&mut self, name: &str, arguments: &Arguments) -> ScriptResult {
+    fn move_step(&mut self, name: &str, arguments: &CommandArguments) -> ScriptResult {
         let (group, version) = (GroupId(u32::try_from(arguments.number(0)?)?), arguments.number(1)?);
         let span = arguments.span(2);
         let op = match name {
@@ -261,7 +263,7 @@ impl Script {
     }
 
     /// Reports a group's regions to the scheduler: the given ones, or else the real ones.
-    fn report(&mut self, arguments: &mut Arguments) -> ScriptResult {
+    fn report(&mut self, arguments: &mut CommandArguments) -> ScriptResult {
         let group = GroupId(u32::try_from(arguments.number(0)?)?);
         let version = arguments.take_number("version")?;
         let given = |(span, pairs): (String, String)| -> ScriptResult<Held> {
@@ -288,11 +290,11 @@ impl Script {
         shard.map_or(Ret::NotHere, |shard| shard.ask(&Op::Shard { version: 0, op }, clock))
     }
 
-    fn execute(&mut self, name: &str, mut arguments: Arguments) -> ScriptResult {
+    fn execute(&mut self, name: &str, mut arguments: CommandArguments) -> ScriptResult {
         match name {
             "cluster" => return self.start(arguments),
             "clock" => self.clock = Time(arguments.number(0)? * 1000),
-            "restart" => self.groups.values_mut().for_each(Group::restart),
+            "restart" => self.groups.values_mut().for_each(TestGroup::restart),
             "state" => {
                 for (id, group) in &self.groups {
                     let asked = arguments.texts.is_empty() || arguments.number(0)? == u64::from(id.0);
@@ -381,7 +383,7 @@ impl Script {
                 let region = regions
                     .iter()
                     .find(|region| region.span.contains(&key))
-                    .expect("the region map covers every key");
+                    .expect("the region map must cover every key");
                 let group = group.map_or(Ok(region.group), |group| u32::try_from(group).map(GroupId))?;
                 self.ask(group, Op::Shard { version: version.unwrap_or(region.version), op });
             }
@@ -397,7 +399,7 @@ fn node(number: &str) -> ScriptResult<NodeId> {
     Ok(NodeId::new(number.parse()?))
 }
 
-fn prewrite(arguments: &mut Arguments) -> ScriptResult<Prewrite> {
+fn prewrite(arguments: &mut CommandArguments) -> ScriptResult<Prewrite> {
     let (shards_choose, one_phase) = (arguments.take_flag("async"), arguments.take_flag("one-phase"));
     let primary = arguments.take("primary").map(|key| Bytes::from(key.as_str()));
     let ttl = arguments.take_number("ttl")?.unwrap_or(1000);
@@ -423,11 +425,11 @@ fn prewrite(arguments: &mut Arguments) -> ScriptResult<Prewrite> {
     })
 }
 
-impl goldenscript::Runner for Script {
+impl goldenscript::Runner for ScriptRunner {
     type Command = goldenscript::Command;
 
     fn run(&mut self, command: &Self::Command, _context: &Context) -> Result<String, Box<dyn Error>> {
-        self.execute(&command.name, Arguments::of(command))?;
+        self.execute(&command.name, CommandArguments::of(command))?;
         Ok(std::mem::take(&mut self.output))
     }
 }
@@ -455,7 +457,7 @@ fn percolator_scripts_match_golden_output() {
     assert!(!scripts.is_empty(), "no Percolator scripts found");
     for path in scripts {
         println!("{}", path.display());
-        goldenscript::run(&mut Script::default(), &path).unwrap_or_else(|error| panic!("{error}"));
+        goldenscript::run(&mut ScriptRunner::default(), &path).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
@@ -463,14 +465,14 @@ fn percolator_scripts_match_golden_output() {
 fn planted(text: &str, bug: &str) -> Result<String, String> {
     let with_bug = text.replacen("\ncluster", &format!("\ncluster bug={bug}"), 1);
     assert_ne!(with_bug, text, "the script has no `cluster` command");
-    let shown = goldenscript::generate(&mut Script::default(), &with_bug);
+    let shown = goldenscript::generate(&mut ScriptRunner::default(), &with_bug);
     let shown = shown.map_err(|error| error.to_string())?;
     Ok(shown.replacen(&format!(" bug={bug}"), "", 1))
 }
 
 /// Each Percolator script in `courses.tsv` passes as it is, and gives other output with its bug planted.
 #[test]
-fn planted_bugs_change_course_script_output() {
+fn each_planted_bug_changes_the_output_of_its_test_script() {
     let table =
         std::fs::read_to_string(folder().join("../courses.tsv")).expect("courses.tsv should be readable");
     let mut seen = 0;
@@ -483,8 +485,12 @@ fn planted_bugs_change_course_script_output() {
         let text = text.unwrap_or_else(|error| panic!("{case}: {script}: {error}"));
         seen += 1;
         let bug: Bug = bug.parse().unwrap_or_else(|error| panic!("{case}: {script}: {error}"));
-        assert_ne!(planted(&text, bug.name()).as_ref(), Ok(&text), "{case}: {script} does not show {bug}");
-        let plain = goldenscript::generate(&mut Script::default(), &text)
+        assert_ne!(
+            planted(&text, bug.name()).as_ref(),
+            Ok(&text),
+            "{case}: {script} does not detect the bug {bug}"
+        );
+        let plain = goldenscript::generate(&mut ScriptRunner::default(), &text)
             .expect("the script should run without the bug");
         assert_eq!(plain, text, "{case}: {script}");
     }

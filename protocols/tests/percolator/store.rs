@@ -14,9 +14,9 @@ use seedbed_protocols::percolator::{Op, Region, Ret, Span};
 
 /// An ordered store in memory.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Store(BTreeMap<Family, BTreeMap<Vec<u8>, Vec<u8>>>);
+pub(crate) struct InMemoryStore(BTreeMap<Family, BTreeMap<Vec<u8>, Vec<u8>>>);
 
-impl ReadStore for Store {
+impl ReadStore for InMemoryStore {
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         Ok(self.0.get(&family).and_then(|pairs| pairs.get(key).cloned()))
     }
@@ -35,7 +35,7 @@ impl ReadStore for Store {
     }
 }
 
-impl Store {
+impl InMemoryStore {
     fn write(&mut self, batch: Batch) {
         for change in batch.changes {
             match change {
@@ -59,12 +59,12 @@ impl Store {
 }
 
 /// A group's service, and its store.
-pub(crate) struct Group {
+pub(crate) struct TestGroup {
     id: GroupId,
     bugs: Bugs,
     founding: Vec<Region>,
     service: PercolatorService,
-    store: Store,
+    store: InMemoryStore,
     applied: u64,
 }
 
@@ -72,10 +72,10 @@ fn now<T>(future: impl Future<Output = Result<T, EngineError>>) -> T {
     future.now_or_never().expect("the in-memory store never blocks").expect("the in-memory store never fails")
 }
 
-impl Group {
+impl TestGroup {
     pub(crate) fn new(bugs: Bugs, id: GroupId, founding: &[Region]) -> Self {
         let service = PercolatorService::new(bugs, id, founding.to_vec());
-        Self { id, bugs, founding: founding.to_vec(), service, store: Store::default(), applied: 0 }
+        Self { id, bugs, founding: founding.to_vec(), service, store: InMemoryStore::default(), applied: 0 }
     }
 
     /// Restarts the service, which loses its in-memory state.

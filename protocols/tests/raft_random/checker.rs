@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use contract::{Effect, Entry, Epoch, Index, Mark, NodeId, Payload, Replica, RequestId, Role};
 
-use super::{Fx, Host};
+use super::{Host, RaftEffects};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Violation {
@@ -48,7 +48,7 @@ impl SafetyChecker {
         &mut self,
         host: &Host,
         before: (Epoch, Index),
-        effects: &Fx,
+        effects: &RaftEffects,
     ) -> Result<(), Violation> {
         let view = host.replica().view();
         if view.commit < before.1 || view.epoch < before.0 {

@@ -13,8 +13,8 @@ use contract::{
 use seedbed_protocols::raft::{Message, Timer};
 
 use super::checker::{SafetyChecker, Violation};
-use super::swarm::{self, Action, ActionMix, DriftingClock};
-use super::{Fx, Host};
+use super::swarm::{self, ActionMix, DriftingClock, ScheduleAction};
+use super::{Host, RaftEffects};
 use crate::random::Random;
 
 /// The settings of a run.
@@ -31,7 +31,7 @@ pub(crate) struct RunConfig {
 }
 
 /// When a timer may fire, in true time.
-struct TimerWindow {
+struct TimerFiringWindow {
     from: Duration,
     to: Duration,
 }
@@ -42,7 +42,7 @@ pub(crate) struct TestCluster {
     pub(crate) hosts: Vec<Option<Host>>,
     clocks: Vec<DriftingClock>,
     now: Duration,
-    due: Vec<BTreeMap<Timer, TimerWindow>>,
+    due: Vec<BTreeMap<Timer, TimerFiringWindow>>,
     down: Vec<bool>,
     in_flight: Vec<(NodeId, NodeId, Message)>,
     /// Nodes on one side of a partition, by slot.
@@ -102,15 +102,15 @@ impl TestCluster {
     }
 
     fn host(&self, slot: usize) -> &Host {
-        self.hosts[slot].as_ref().expect("a host may be missing only during its restart")
+        self.hosts[slot].as_ref().expect("a simulated host must exist except while it is being restarted")
     }
 
-    fn note_timers(&mut self, slot: usize, effects: &Fx) {
+    fn note_timers(&mut self, slot: usize, effects: &RaftEffects) {
         for effect in effects {
             match effect {
                 Effect::SetTimer { timer, within } => {
                     let at = |bound: &Duration| self.now + self.clocks[slot].wait(*bound);
-                    let due = TimerWindow { from: at(within.start()), to: at(within.end()) };
+                    let due = TimerFiringWindow { from: at(within.start()), to: at(within.end()) };
                     self.due[slot].insert(*timer, due);
                 }
                 Effect::CancelTimer(timer) => drop(self.due[slot].remove(timer)),
@@ -120,7 +120,7 @@ impl TestCluster {
     }
 
     /// Runs an action on a host, after firing its expired lease timers.
-    fn act(&mut self, slot: usize, action: impl FnOnce(&mut Host) -> Fx) -> Result<(), Violation> {
+    fn act(&mut self, slot: usize, action: impl FnOnce(&mut Host) -> RaftEffects) -> Result<(), Violation> {
         for lease in [Timer::Lease(0), Timer::Lease(1)] {
             if self.due[slot].get(&lease).is_some_and(|due| due.to <= self.now) {
                 self.due[slot].remove(&lease);
@@ -130,8 +130,14 @@ impl TestCluster {
         self.act_now(slot, action)
     }
 
-    fn act_now(&mut self, slot: usize, action: impl FnOnce(&mut Host) -> Fx) -> Result<(), Violation> {
-        let host = self.hosts[slot].as_mut().expect("a host may be missing only during its restart");
+    fn act_now(
+        &mut self,
+        slot: usize,
+        action: impl FnOnce(&mut Host) -> RaftEffects,
+    ) -> Result<(), Violation> {
+        let host = self.hosts[slot]
+            .as_mut()
+            .expect("a simulated host must exist except while it is being restarted");
         let view = host.replica().view();
         let effects = action(host);
         let from = host.cluster.me;
@@ -155,7 +161,9 @@ impl TestCluster {
         if !self.config.checked {
             return Ok(());
         }
-        let host = self.hosts[slot].as_ref().expect("a host may be missing only during its restart");
+        let host = self.hosts[slot]
+            .as_ref()
+            .expect("a simulated host must exist except while it is being restarted");
         if host.replica().broken_law().is_some() && self.config.bug.is_none() && !self.config.lying_disk {
             return Err(Violation::ReportedByReplica);
         }
@@ -227,7 +235,8 @@ impl TestCluster {
 
     /// Restarts a host after a power loss. Some of its writes in flight may survive.
     fn crash(&mut self, slot: usize) -> Result<(), Violation> {
-        let host = self.hosts[slot].take().expect("a host may be missing only during its restart");
+        let host =
+            self.hosts[slot].take().expect("a simulated host must exist except while it is being restarted");
         self.checker.went_down(host.cluster.me);
         let survivors = if host.writes.is_empty() { 0 } else { self.random.below(host.writes.len() + 1) };
         let lost = if self.config.lying_disk { self.random.below(4) } else { 0 };
@@ -248,43 +257,45 @@ impl TestCluster {
         let nodes = self.hosts.len() as u16;
         let someone = NodeId::new(self.random.between(1, 1 + self.hosts.len()) as u16);
         match self.mix.action(&mut self.random) {
-            Action::Deliver if !self.in_flight.is_empty() => {
+            ScheduleAction::Deliver if !self.in_flight.is_empty() => {
                 let in_order = self.random.percent(self.mix.in_order_percent);
                 let position = if in_order { 0 } else { self.random.below(self.in_flight.len()) };
                 self.deliver(position)
             }
-            Action::Lose if !self.in_flight.is_empty() => {
+            ScheduleAction::Lose if !self.in_flight.is_empty() => {
                 let position = self.random.below(self.in_flight.len());
                 self.in_flight.remove(position);
                 Ok(())
             }
-            Action::Deliver | Action::Lose => Ok(()),
-            Action::Write => self.act(slot, |host| host.complete_write().map_or(Vec::new(), |(_, fx)| fx)),
-            Action::Work => self.act(slot, |host| host.complete_work().unwrap_or_default()),
-            Action::Flush => self.act(slot, Host::flush),
-            Action::Propose => self.propose(slot),
-            Action::Read => self.read(slot),
-            Action::Heartbeat => self.fire(slot, Timer::Heartbeat),
-            Action::Election => self.fire(slot, Timer::Election),
-            Action::Handover => self.fire(slot, Timer::Handover),
-            Action::Crash => {
+            ScheduleAction::Deliver | ScheduleAction::Lose => Ok(()),
+            ScheduleAction::Write => {
+                self.act(slot, |host| host.complete_write().map_or(Vec::new(), |(_, fx)| fx))
+            }
+            ScheduleAction::Work => self.act(slot, |host| host.complete_work().unwrap_or_default()),
+            ScheduleAction::Flush => self.act(slot, Host::flush),
+            ScheduleAction::Propose => self.propose(slot),
+            ScheduleAction::Read => self.read(slot),
+            ScheduleAction::Heartbeat => self.fire(slot, Timer::Heartbeat),
+            ScheduleAction::Election => self.fire(slot, Timer::Election),
+            ScheduleAction::Handover => self.fire(slot, Timer::Handover),
+            ScheduleAction::Crash => {
                 self.down[slot] = self.random.percent(50);
                 if self.down[slot] { Ok(()) } else { self.crash(slot) }
             }
-            Action::Partition => {
+            ScheduleAction::Partition => {
                 for side in &mut self.cut {
                     *side = self.random.percent(50);
                 }
                 Ok(())
             }
-            Action::Reconnect => {
+            ScheduleAction::Reconnect => {
                 self.cut.fill(false);
                 Ok(())
             }
-            Action::Campaign => self.control(slot, Control::Campaign),
-            Action::Compact => self.control(slot, Control::Compact),
-            Action::Transfer => self.control(slot, Control::Transfer { to: someone }),
-            Action::Reconfigure => {
+            ScheduleAction::Campaign => self.control(slot, Control::Campaign),
+            ScheduleAction::Compact => self.control(slot, Control::Compact),
+            ScheduleAction::Transfer => self.control(slot, Control::Transfer { to: someone }),
+            ScheduleAction::Reconfigure => {
                 let to = swarm::membership(&mut self.random, nodes);
                 self.control(slot, Control::Reconfigure { to })
             }

@@ -12,7 +12,7 @@ use contract::{Bug, Payload};
 use seedbed_protocols::Raft;
 
 type Host = script::by_hand::Host<Raft>;
-type Fx = script::by_hand::Fx<Raft>;
+type RaftEffects = script::by_hand::Fx<Raft>;
 
 /// Runs one seed, and returns the final cluster or the violation.
 fn run(seed: u64, config: RunConfig) -> Result<TestCluster, Violation> {
@@ -35,7 +35,7 @@ const DEFAULT_RUN: RunConfig =
 const OPERATOR_RUN: RunConfig = RunConfig { with_operator: true, ..DEFAULT_RUN };
 
 #[test]
-fn random_schedules_keep_invariants_and_recover() {
+fn cluster_stays_safe_under_random_schedules_and_recovers_after_faults() {
     let (mut terms, mut committed, mut snapshots) = (0, 0, 0);
     for seed in 0..500 {
         let cluster = run(seed, DEFAULT_RUN).unwrap_or_else(|violation| panic!("seed {seed}: {violation:?}"));
@@ -106,7 +106,7 @@ fn random_schedules_find_planted_bugs() {
 }
 
 #[test]
-fn random_schedules_detect_a_lying_disk() {
+fn random_schedules_detect_a_disk_that_loses_acknowledged_writes() {
     assert!(is_found(RunConfig { lying_disk: true, ..DEFAULT_RUN }, 300));
 }
 
@@ -128,7 +128,9 @@ fn faulty_peers_and_disks_cause_no_panic() {
         for seed in 0..60 {
             let mut cluster = TestCluster::new(seed, 3, config);
             for _ in 0..config.actions {
-                cluster.random_action().expect("a run without checks cannot report a violation");
+                cluster
+                    .random_action()
+                    .expect("a run with invariant checks disabled cannot report a violation");
             }
             noticed +=
                 cluster.hosts.iter().flatten().filter(|host| host.replica().broken_law().is_some()).count();

@@ -9,7 +9,7 @@ use seedbed_protocols::raft::{ChangeMode, Options, ReadMode, TimerRule};
 use crate::random::Random;
 
 #[derive(Clone, Copy)]
-pub(crate) enum Action {
+pub(crate) enum ScheduleAction {
     Deliver,
     Lose,
     Write,
@@ -31,7 +31,7 @@ pub(crate) enum Action {
 
 /// The frequency of each action in one run.
 pub(crate) struct ActionMix {
-    weights: [(Action, usize); 17],
+    weights: [(ScheduleAction, usize); 17],
     pub(crate) in_order_percent: usize,
     pub(crate) duplicate_percent: usize,
     pub(crate) downtime_actions: usize,
@@ -44,23 +44,23 @@ impl ActionMix {
     pub(crate) fn draw(random: &mut Random, with_operator: bool) -> Self {
         let mut between = |low: usize, high: usize| random.between(low, high);
         let mut weights = [
-            (Action::Deliver, between(4000, 7000)),
-            (Action::Lose, between(0, 600)),
-            (Action::Write, between(300, 3000)),
-            (Action::Work, between(500, 3000)),
-            (Action::Flush, between(50, 400)),
-            (Action::Propose, between(500, 2000)),
-            (Action::Read, between(100, 800)),
-            (Action::Heartbeat, between(100, 600)),
-            (Action::Election, between(3, 120)),
-            (Action::Handover, between(3, 30)),
-            (Action::Crash, between(0, 200)),
-            (Action::Partition, between(0, 30)),
-            (Action::Reconnect, between(10, 100)),
-            (Action::Campaign, between(0, 20)),
-            (Action::Transfer, between(0, 40)),
-            (Action::Reconfigure, between(0, 60)),
-            (Action::Compact, between(0, 60)),
+            (ScheduleAction::Deliver, between(4000, 7000)),
+            (ScheduleAction::Lose, between(0, 600)),
+            (ScheduleAction::Write, between(300, 3000)),
+            (ScheduleAction::Work, between(500, 3000)),
+            (ScheduleAction::Flush, between(50, 400)),
+            (ScheduleAction::Propose, between(500, 2000)),
+            (ScheduleAction::Read, between(100, 800)),
+            (ScheduleAction::Heartbeat, between(100, 600)),
+            (ScheduleAction::Election, between(3, 120)),
+            (ScheduleAction::Handover, between(3, 30)),
+            (ScheduleAction::Crash, between(0, 200)),
+            (ScheduleAction::Partition, between(0, 30)),
+            (ScheduleAction::Reconnect, between(10, 100)),
+            (ScheduleAction::Campaign, between(0, 20)),
+            (ScheduleAction::Transfer, between(0, 40)),
+            (ScheduleAction::Reconfigure, between(0, 60)),
+            (ScheduleAction::Compact, between(0, 60)),
         ];
         if !with_operator {
             weights[13..].iter_mut().for_each(|(_, weight)| *weight = 0);
@@ -74,7 +74,7 @@ impl ActionMix {
         }
     }
 
-    pub(crate) fn action(&self, random: &mut Random) -> Action {
+    pub(crate) fn action(&self, random: &mut Random) -> ScheduleAction {
         let total: usize = self.weights.iter().map(|(_, weight)| weight).sum();
         let mut left = random.below(total);
         for (action, weight) in self.weights {

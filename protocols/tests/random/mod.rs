@@ -46,7 +46,7 @@ pub(crate) const DEFAULT_RUN: RunConfig =
     RunConfig { bug: None, lying_disk: false, checked: true, actions: 20_000 };
 
 #[derive(Clone, Copy)]
-enum Action {
+enum ScheduleAction {
     Deliver,
     Lose,
     Write,
@@ -64,7 +64,7 @@ enum Action {
 
 /// The frequency of each action. Each run draws its own mix (swarm testing).
 struct ActionMix {
-    weights: [(Action, usize); 13],
+    weights: [(ScheduleAction, usize); 13],
     in_order_percent: usize,
     duplicate_percent: usize,
     downtime_actions: usize,
@@ -75,19 +75,19 @@ impl ActionMix {
     fn draw(random: &mut Random) -> Self {
         let mut between = |low: usize, high: usize| random.between(low, high);
         let weights = [
-            (Action::Deliver, between(4000, 7000)),
-            (Action::Lose, between(0, 600)),
-            (Action::Write, between(300, 3000)),
-            (Action::Work, between(500, 3000)),
-            (Action::Flush, between(50, 400)),
-            (Action::Propose, between(500, 2000)),
-            (Action::Read, between(100, 800)),
-            (Action::Timer, between(200, 1200)),
-            (Action::Election, between(6, 240)),
-            (Action::Operator, between(0, 300)),
-            (Action::Crash, between(0, 200)),
-            (Action::Partition, between(0, 30)),
-            (Action::Reconnect, between(10, 100)),
+            (ScheduleAction::Deliver, between(4000, 7000)),
+            (ScheduleAction::Lose, between(0, 600)),
+            (ScheduleAction::Write, between(300, 3000)),
+            (ScheduleAction::Work, between(500, 3000)),
+            (ScheduleAction::Flush, between(50, 400)),
+            (ScheduleAction::Propose, between(500, 2000)),
+            (ScheduleAction::Read, between(100, 800)),
+            (ScheduleAction::Timer, between(200, 1200)),
+            (ScheduleAction::Election, between(6, 240)),
+            (ScheduleAction::Operator, between(0, 300)),
+            (ScheduleAction::Crash, between(0, 200)),
+            (ScheduleAction::Partition, between(0, 30)),
+            (ScheduleAction::Reconnect, between(10, 100)),
         ];
         Self {
             weights,
@@ -213,7 +213,9 @@ impl<R: TestedProtocol, J: InvariantChecker<R>> TestCluster<R, J> {
     }
 
     fn act(&mut self, slot: usize, action: impl FnOnce(&mut Host<R>) -> Fx<R>) -> CheckResult {
-        let host = self.hosts[slot].as_mut().expect("a host may be missing only during its restart");
+        let host = self.hosts[slot]
+            .as_mut()
+            .expect("a simulated host must exist except while it is being restarted");
         let before = host.replica().view();
         let effects = action(host);
         let from = host.cluster.me;
@@ -274,7 +276,7 @@ impl<R: TestedProtocol, J: InvariantChecker<R>> TestCluster<R, J> {
             to.clone_from(
                 self.hosts[slot]
                     .as_ref()
-                    .expect("a host may be missing only during its restart")
+                    .expect("a simulated host must exist except while it is being restarted")
                     .replica()
                     .membership(),
             );
@@ -315,7 +317,8 @@ impl<R: TestedProtocol, J: InvariantChecker<R>> TestCluster<R, J> {
 
     /// Restarts a host after a power loss. Some of its writes in flight may survive.
     fn crash(&mut self, slot: usize) -> CheckResult {
-        let host = self.hosts[slot].take().expect("a host may be missing only during its restart");
+        let host =
+            self.hosts[slot].take().expect("a simulated host must exist except while it is being restarted");
         let survivors = if host.writes.is_empty() { 0 } else { self.random.below(host.writes.len() + 1) };
         let lost = if self.config.lying_disk { self.random.below(4) } else { 0 };
         let (host, effects) = host.restart(survivors, lost);
@@ -330,43 +333,45 @@ impl<R: TestedProtocol, J: InvariantChecker<R>> TestCluster<R, J> {
             return if self.random.below(self.mix.downtime_actions) == 0 { self.crash(slot) } else { Ok(()) };
         }
         match self.draw() {
-            Action::Deliver if !self.in_flight.is_empty() => {
+            ScheduleAction::Deliver if !self.in_flight.is_empty() => {
                 let in_order = self.random.percent(self.mix.in_order_percent);
                 let position = if in_order { 0 } else { self.random.below(self.in_flight.len()) };
                 self.deliver(position)
             }
-            Action::Lose if !self.in_flight.is_empty() => {
+            ScheduleAction::Lose if !self.in_flight.is_empty() => {
                 let position = self.random.below(self.in_flight.len());
                 self.in_flight.remove(position);
                 Ok(())
             }
-            Action::Deliver | Action::Lose => Ok(()),
-            Action::Write => self.act(slot, |host| host.complete_write().map_or(Vec::new(), |(_, fx)| fx)),
-            Action::Work => self.act(slot, |host| host.complete_work().unwrap_or_default()),
-            Action::Flush => self.act(slot, Host::flush),
-            Action::Propose => self.propose(slot),
-            Action::Read => self.read(slot),
-            Action::Timer => self.fire(slot, R::OTHERS),
-            Action::Election => self.fire(slot, R::ELECTIONS),
-            Action::Operator => self.operate(slot),
-            Action::Crash => {
+            ScheduleAction::Deliver | ScheduleAction::Lose => Ok(()),
+            ScheduleAction::Write => {
+                self.act(slot, |host| host.complete_write().map_or(Vec::new(), |(_, fx)| fx))
+            }
+            ScheduleAction::Work => self.act(slot, |host| host.complete_work().unwrap_or_default()),
+            ScheduleAction::Flush => self.act(slot, Host::flush),
+            ScheduleAction::Propose => self.propose(slot),
+            ScheduleAction::Read => self.read(slot),
+            ScheduleAction::Timer => self.fire(slot, R::OTHERS),
+            ScheduleAction::Election => self.fire(slot, R::ELECTIONS),
+            ScheduleAction::Operator => self.operate(slot),
+            ScheduleAction::Crash => {
                 self.down[slot] = self.random.percent(50);
                 if self.down[slot] { Ok(()) } else { self.crash(slot) }
             }
-            Action::Partition => {
+            ScheduleAction::Partition => {
                 for side in &mut self.cut {
                     *side = self.random.percent(50);
                 }
                 Ok(())
             }
-            Action::Reconnect => {
+            ScheduleAction::Reconnect => {
                 self.cut.fill(false);
                 Ok(())
             }
         }
     }
 
-    fn draw(&mut self) -> Action {
+    fn draw(&mut self) -> ScheduleAction {
         let total: usize = self.mix.weights.iter().map(|(_, weight)| weight).sum();
         let mut left = self.random.below(total);
         for (action, weight) in self.mix.weights {

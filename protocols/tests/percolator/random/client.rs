@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use contract::Bytes;
 use seedbed_protocols::percolator::{LockInfo, Mutation, MutationKind, Prewrite, Ret, ShardOp, Timestamp};
 
-use super::{TTL, Violation, World};
+use super::{TTL, TestCluster, Violation};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Mode {
+pub(super) enum TransactionMode {
     Plain,
     Pessimistic,
     Async,
@@ -16,7 +16,7 @@ pub(super) enum Mode {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Phase {
+pub(super) enum TransactionPhase {
     Read(usize),
     Prewrite(usize),
     Commit,
@@ -26,8 +26,8 @@ pub(super) enum Phase {
 
 pub(super) struct Transaction {
     number: u64,
-    mode: Mode,
-    phase: Phase,
+    mode: TransactionMode,
+    phase: TransactionPhase,
     pub(super) start: Timestamp,
     for_update: Option<Timestamp>,
     /// The highest minimum commit timestamp that a data group has returned.
@@ -42,7 +42,7 @@ pub(super) struct Transaction {
 pub(super) fn decode(value: Option<&Bytes>) -> Vec<u64> {
     let text = value.map(ToString::to_string).unwrap_or_default();
     text.split_terminator(',')
-        .map(|number| number.parse().expect("a list should hold only numbers"))
+        .map(|number| number.parse().expect("a stored value should be a comma-separated list of numbers"))
         .collect()
 }
 
@@ -50,7 +50,7 @@ fn encode(list: &[u64]) -> Bytes {
     list.iter().map(|number| format!("{number},")).collect::<String>().as_str().into()
 }
 
-impl World {
+impl TestCluster {
     /// Looks up the outcome of a blocking lock's transaction, and resolves the lock accordingly.
     pub(super) fn resolve_lock(&mut self, lock: &LockInfo) -> Option<()> {
         if !lock.expired && !self.faults_off && self.random.percent(80) {
@@ -67,7 +67,7 @@ impl World {
                     commit = match self.ask(&key, check)? {
                         Ret::Prewritten { min_commit } => commit.map(|commit| commit.max(min_commit)),
                         Ret::RolledBack => None,
-                        // Another client has already resolved this secondary, so commit the primary at the same
+                        // Another client has already committed this secondary key, so commit the primary at the same
                         // timestamp.
                         Ret::Committed { commit } => {
                             self.ask(
@@ -98,14 +98,19 @@ impl World {
         for _ in 0..=self.random.below(3) {
             keys.insert(self.key());
         }
-        let mode = [Mode::Plain, Mode::Pessimistic, Mode::Async, Mode::OnePhase][self.random.below(4)];
+        let mode = [
+            TransactionMode::Plain,
+            TransactionMode::Pessimistic,
+            TransactionMode::Async,
+            TransactionMode::OnePhase,
+        ][self.random.below(4)];
         let mut lists: Vec<_> = keys.into_iter().map(|key| (key, Vec::new())).collect();
         if self.random.percent(50) {
             lists.reverse();
         }
         self.wrote.insert(self.begun, lists.iter().map(|(key, _)| key.clone()).collect());
-        let for_update = (mode == Mode::Pessimistic).then_some(start);
-        let (phase, min_commit) = (Phase::Read(0), Timestamp::ZERO);
+        let for_update = (mode == TransactionMode::Pessimistic).then_some(start);
+        let (phase, min_commit) = (TransactionPhase::Read(0), Timestamp::ZERO);
         let (number, one_phase_tried) = (self.begun, false);
         Some(Transaction {
             number,
@@ -126,11 +131,11 @@ impl World {
         let (number, start) = (t.number, t.start);
         let primary = t.lists[0].0.clone();
         Ok(match t.phase {
-            Phase::Read(at) if at == t.lists.len() => {
-                t.phase = Phase::Prewrite(0);
+            TransactionPhase::Read(at) if at == t.lists.len() => {
+                t.phase = TransactionPhase::Prewrite(0);
                 Some(true)
             }
-            Phase::Read(at) => {
+            TransactionPhase::Read(at) => {
                 let key = t.lists[at].0.clone();
                 let op = match t.for_update {
                     Some(for_update) => {
@@ -142,29 +147,29 @@ impl World {
                     Some(Ret::Value(value)) => {
                         t.lists[at].1 = decode(value.as_ref());
                         self.check_read(&key, start, t.lists[at].1.clone())?;
-                        t.phase = Phase::Read(at + 1);
+                        t.phase = TransactionPhase::Read(at + 1);
                     }
                     Some(Ret::Values(values)) => {
                         t.lists[at].1 = decode(values[0].as_ref());
-                        t.phase = Phase::Read(at + 1);
+                        t.phase = TransactionPhase::Read(at + 1);
                     }
                     Some(Ret::Locked(lock)) => {
                         self.resolve_lock(&lock);
                     }
                     Some(Ret::Conflict { .. }) => t.for_update = self.timestamp().or(t.for_update),
-                    Some(Ret::RolledBack) => t.phase = Phase::Rollback(0),
+                    Some(Ret::RolledBack) => t.phase = TransactionPhase::Rollback(0),
                     Some(other) => return Err(format!("{number} reads {key}: {other}")),
                     None => return Ok(None),
                 }
                 Some(true)
             }
-            Phase::Prewrite(at) if at == t.lists.len() => {
-                t.phase = Phase::Commit;
+            TransactionPhase::Prewrite(at) if at == t.lists.len() => {
+                t.phase = TransactionPhase::Commit;
                 Some(true)
             }
-            Phase::Prewrite(at) => self.prewrite(t, at)?,
-            Phase::Commit => {
-                if t.mode == Mode::Async {
+            TransactionPhase::Prewrite(at) => self.prewrite(t, at)?,
+            TransactionPhase::Commit => {
+                if t.mode == TransactionMode::Async {
                     // An async commit is decided once its last lock is written.
                     self.committed.insert(number, t.min_commit);
                     t.commit = Some(t.min_commit);
@@ -174,9 +179,11 @@ impl World {
                 match self.ask(&primary, ShardOp::Commit { keys: vec![primary.clone()], start, commit }) {
                     Some(Ret::Done) => {
                         self.committed.insert(number, commit);
-                        t.phase = Phase::CommitRest(1);
+                        t.phase = TransactionPhase::CommitRest(1);
                     }
-                    Some(Ret::RolledBack) if t.mode != Mode::Async => t.phase = Phase::Rollback(0),
+                    Some(Ret::RolledBack) if t.mode != TransactionMode::Async => {
+                        t.phase = TransactionPhase::Rollback(0)
+                    }
                     Some(Ret::Committed { commit }) if t.one_phase_tried => {
                         self.committed.insert(number, commit);
                         return Ok(Some(false));
@@ -186,24 +193,26 @@ impl World {
                 }
                 Some(true)
             }
-            Phase::CommitRest(at) if at >= t.lists.len() => Some(false),
-            Phase::CommitRest(at) => {
-                let (key, commit) =
-                    (t.lists[at].0.clone(), t.commit.expect("the primary commits before the secondaries"));
+            TransactionPhase::CommitRest(at) if at >= t.lists.len() => Some(false),
+            TransactionPhase::CommitRest(at) => {
+                let (key, commit) = (
+                    t.lists[at].0.clone(),
+                    t.commit.expect("the commit timestamp must be known before the secondary keys commit"),
+                );
                 match self.ask(&key, ShardOp::Commit { keys: vec![key.clone()], start, commit }) {
-                    Some(Ret::Done) => t.phase = Phase::CommitRest(at + 1),
+                    Some(Ret::Done) => t.phase = TransactionPhase::CommitRest(at + 1),
                     Some(other) => return Err(format!("{number} commits {key} at {commit}: {other}")),
                     None => return Ok(None),
                 }
                 Some(true)
             }
-            Phase::Rollback(at) if at == t.lists.len() => Some(false),
-            Phase::Rollback(at) => {
+            TransactionPhase::Rollback(at) if at == t.lists.len() => Some(false),
+            TransactionPhase::Rollback(at) => {
                 let key = t.lists[at].0.clone();
                 match self.ask(&key, ShardOp::Rollback { keys: vec![key.clone()], start }) {
                     Some(Ret::Done) => {
                         self.rolled_back.insert(number);
-                        t.phase = Phase::Rollback(at + 1);
+                        t.phase = TransactionPhase::Rollback(at + 1);
                     }
                     Some(other) => return Err(format!("{number} is given up at {key}: {other}")),
                     None => return Ok(None),
@@ -222,11 +231,11 @@ impl World {
             .map
             .iter()
             .find(|region| region.span.contains(&t.lists[0].0))
-            .expect("the region map covers every key");
-        if t.mode == Mode::OnePhase && !t.lists.iter().all(|(key, _)| region.span.contains(key)) {
-            t.mode = Mode::Plain;
+            .expect("the region map must cover every key");
+        if t.mode == TransactionMode::OnePhase && !t.lists.iter().all(|(key, _)| region.span.contains(key)) {
+            t.mode = TransactionMode::Plain;
         }
-        let one_phase = t.mode == Mode::OnePhase;
+        let one_phase = t.mode == TransactionMode::OnePhase;
         t.one_phase_tried |= one_phase;
         let key = t.lists[at].0.clone();
         let others = t.lists[1..].iter().map(|(key, _)| key.clone()).collect();
@@ -240,8 +249,8 @@ impl World {
             start: t.start,
             ttl: TTL,
             for_update: t.for_update,
-            secondaries: (t.mode == Mode::Async && at == 0).then_some(others),
-            shards_choose: t.mode == Mode::Async,
+            secondaries: (t.mode == TransactionMode::Async && at == 0).then_some(others),
+            shards_choose: t.mode == TransactionMode::Async,
             one_phase,
         };
         match self.ask(&key, ShardOp::Prewrite(prewrite)) {
@@ -251,17 +260,17 @@ impl World {
             }
             Some(Ret::Prewritten { min_commit }) => {
                 t.min_commit = t.min_commit.max(min_commit);
-                t.phase = Phase::Prewrite(at + 1);
+                t.phase = TransactionPhase::Prewrite(at + 1);
             }
             // An earlier attempt committed but its answer was lost, or another client completed the async commit.
-            Some(Ret::Committed { commit }) if t.one_phase_tried || t.mode == Mode::Async => {
+            Some(Ret::Committed { commit }) if t.one_phase_tried || t.mode == TransactionMode::Async => {
                 self.committed.insert(t.number, commit);
                 return Ok(Some(false));
             }
             Some(Ret::Locked(lock)) => {
                 self.resolve_lock(&lock);
             }
-            Some(Ret::Conflict { .. } | Ret::RolledBack) => t.phase = Phase::Rollback(0),
+            Some(Ret::Conflict { .. } | Ret::RolledBack) => t.phase = TransactionPhase::Rollback(0),
             Some(other) => return Err(format!("{} prewrites {key}: {other}", t.number)),
             None => return Ok(None),
         }

@@ -19,7 +19,7 @@ use seedbed_protocols::percolator::{
     Content, Op, Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, Timestamp,
 };
 
-use super::store::Group;
+use super::store::TestGroup;
 use crate::random::splitmix::Random;
 use client::{Transaction, decode};
 
@@ -32,11 +32,11 @@ const TTL: u64 = 300;
 
 /// The description of a broken invariant.
 type Violation = String;
-type Lists = BTreeMap<Bytes, Vec<u64>>;
+type ListsByKey = BTreeMap<Bytes, Vec<u64>>;
 
-struct World {
+struct TestCluster {
     random: Random,
-    groups: BTreeMap<GroupId, Group>,
+    groups: BTreeMap<GroupId, TestGroup>,
     /// The map as clients know it.
     map: Vec<Region>,
     clock: u64,
@@ -52,19 +52,19 @@ struct World {
     committed: BTreeMap<u64, Timestamp>,
     rolled_back: BTreeSet<u64>,
     seen: BTreeMap<(Bytes, Timestamp), Vec<u64>>,
-    audited: Lists,
+    audited: ListsByKey,
     // Activity counters, which show that the run exercised moves, balancing and garbage collection.
     moves: u64,
     balances: u64,
     collections: u64,
 }
 
-impl World {
+impl TestCluster {
     fn new(seed: u64, bug: Option<Bug>) -> Self {
         let span = |start: &str, end: Option<&str>| Span { start: start.into(), end: end.map(Bytes::from) };
         let region = |span, group| Region { span, version: 1, group: GroupId(group), moving_from: None };
         let founding = vec![region(span("", Some("k")), 1), region(span("k", None), 2)];
-        let group = |id| (GroupId(id), Group::new(Bugs(bug), GroupId(id), &founding));
+        let group = |id| (GroupId(id), TestGroup::new(Bugs(bug), GroupId(id), &founding));
         Self {
             random: Random(seed),
             groups: (0..=GROUPS).map(group).collect(),
@@ -124,7 +124,7 @@ impl World {
             .map
             .iter()
             .find(|region| region.span.contains(key))
-            .expect("the region map covers every key");
+            .expect("the region map must cover every key");
         let (group, version) = (region.group, region.version);
         let answer = self.send(group, Op::Shard { version, op })?;
         if answer != Ret::NotHere {
@@ -147,8 +147,12 @@ impl World {
             return Ok(());
         }
         let which = self.random.below(self.seen.len());
-        let (key, at) =
-            self.seen.keys().nth(which).cloned().expect("the random index is below the number of reads");
+        let (key, at) = self
+            .seen
+            .keys()
+            .nth(which)
+            .cloned()
+            .expect("the random index must be below the number of recorded reads");
         match self.ask(&key, ShardOp::Get { key: key.clone(), at, noted: false }) {
             Some(Ret::Value(value)) => self.check_read(&key, at, decode(value.as_ref())),
             _ => Ok(()),
@@ -167,13 +171,14 @@ impl World {
             }
             (1, Some(region)) => {
                 let op = ShardOp::Freeze { span: region.span.clone(), version: region.version };
-                let from = region.moving_from.expect("a moving region has a source group");
+                let from = region.moving_from.expect("a region that is being moved must have a source group");
                 if let Some(Ret::Content(content)) = self.send(from, shard(region.version, op)) {
                     self.frozen.push((region, content));
                 }
             }
             (2, _) if !self.frozen.is_empty() => {
-                // Usually install the latest frozen content, and sometimes an older one as a late request.
+                // Usually install the most recently frozen region. Sometimes install an older one, to simulate a
+                // delayed request.
                 let last = self.random.percent(70);
                 let which = if last { self.frozen.len() - 1 } else { self.random.below(self.frozen.len()) };
                 let (region, content) = self.frozen[which].clone();
@@ -187,7 +192,7 @@ impl World {
             }
             (3, Some(region)) if self.installed.contains(&(region.span.start.clone(), region.version)) => {
                 let (start, version) = (region.span.start.clone(), region.version);
-                let from = region.moving_from.expect("a moving region has a source group");
+                let from = region.moving_from.expect("a region that is being moved must have a source group");
                 if self.send(SCHEDULER, Op::Scheduler(SchedulerOp::Moved { start, version })).is_some() {
                     self.moves += 1;
                     self.send(from, shard(version, ShardOp::Release { span: region.span, version }));
@@ -225,9 +230,17 @@ impl World {
             let Ret::Held(regions) = sizes else { panic!("expected region sizes, got {sizes}") };
             held += regions.len();
             let answer = self.arrive(SCHEDULER, &Op::Scheduler(SchedulerOp::Heartbeat { group, regions }));
-            assert_eq!(answer, Ret::Stale(Vec::new()), "{group} holds a region that does not match the map");
+            assert_eq!(
+                answer,
+                Ret::Stale(Vec::new()),
+                "{group} holds a region that does not match the scheduler's region map"
+            );
         }
-        assert_eq!(held, self.map_now().len(), "each region in the map should be held by one group");
+        assert_eq!(
+            held,
+            self.map_now().len(),
+            "each region in the scheduler's map should be held by exactly one group"
+        );
     }
 
     /// Stops faults and completes all pending moves.
@@ -244,8 +257,8 @@ impl World {
     }
 
     /// Reads all lists as of a timestamp, resolving any locks.
-    fn lists(&mut self, at: Timestamp) -> Result<Lists, Violation> {
-        let mut lists = Lists::new();
+    fn lists(&mut self, at: Timestamp) -> Result<ListsByKey, Violation> {
+        let mut lists = ListsByKey::new();
         for key in KEYS.map(Bytes::from) {
             let list = (0..100).find_map(|_| {
                 self.clock += TTL;
@@ -378,8 +391,8 @@ impl World {
     }
 }
 
-fn run(seed: u64, bug: Option<Bug>) -> Result<World, Violation> {
-    let mut world = World::new(seed, bug);
+fn run(seed: u64, bug: Option<Bug>) -> Result<TestCluster, Violation> {
+    let mut world = TestCluster::new(seed, bug);
     for _ in 0..TURNS {
         world.turn()?;
     }
@@ -404,7 +417,7 @@ fn snapshot_isolation_holds_under_random_schedules() {
     println!("{summary}");
     assert!(
         committed > 5000 && rolled_back > 1000 && moves > 1000 && balances > 100 && collections > 500,
-        "too little activity: {summary}"
+        "the random runs exercised too little of the protocol: {summary}"
     );
 }
 
