@@ -96,9 +96,9 @@ pub enum Ret {
 }
 
 /// Displays a value in quotes, or `nothing`.
-struct OptionalValue<'a>(&'a Option<Bytes>);
+struct OptionalValueDisplay<'a>(&'a Option<Bytes>);
 
-impl fmt::Display for OptionalValue<'_> {
+impl fmt::Display for OptionalValueDisplay<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(value) => write!(f, "\"{value}\""),
@@ -115,7 +115,7 @@ impl fmt::Display for Op {
             Self::Append { key, value } => write!(f, "append({key}, \"{value}\")"),
             Self::Delete { key } => write!(f, "delete({key})"),
             Self::Cas { key, expected, value } => {
-                write!(f, "cas({key}, {}, \"{value}\")", OptionalValue(expected))
+                write!(f, "cas({key}, {}, \"{value}\")", OptionalValueDisplay(expected))
             }
             Self::Scan { from, to } => write!(f, "scan({from}..{to})"),
             Self::Decide { key, value } => write!(f, "decide({key}, \"{value}\")"),
@@ -127,7 +127,7 @@ impl fmt::Display for Ret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Done => f.write_str("done"),
-            Self::Value(value) => OptionalValue(value).fmt(f),
+            Self::Value(value) => OptionalValueDisplay(value).fmt(f),
             Self::Swapped(true) => f.write_str("swapped"),
             Self::Swapped(false) => f.write_str("not swapped"),
             Self::Pairs(pairs) => {

@@ -126,7 +126,7 @@ impl LogBuilder {
         match mark.index.0.checked_sub(self.start.0) {
             _ if clears => self.entries.clear(),
             Some(dropped) => drop(self.entries.drain(..self.entries.len().min(dropped as usize))),
-            // Ignore an outdated start: the entries just after it were purged, and a later start covers them.
+            // This record would move the log's start backwards, to entries that were already purged. Ignore it.
             None => return,
         }
         (self.start, self.epoch) = (mark.index, Some(mark.epoch));
@@ -134,8 +134,9 @@ impl LogBuilder {
 
     fn put(&mut self, entry: &Entry) {
         let before = entry.mark.index.prev();
-        // Restart the log at this entry in two cases: its predecessors were purged, or it overwrites all entries read
-        // so far from a journal whose beginning was purged.
+        // Purging deletes the journal's oldest records, so this entry may not connect to the entries read so far.
+        // Restart the log at this entry if the log is empty and a gap precedes the entry, or if the entry lies before a
+        // log start that no record has confirmed.
         let follows_purged = self.entries.is_empty() && before > self.start;
         if follows_purged || (before < self.start && self.epoch.is_none()) {
             self.entries.clear();
@@ -151,20 +152,21 @@ impl LogBuilder {
         let covered = applied.index.0.checked_sub(self.start.0);
         let covered = covered.unwrap_or_else(|| {
             panic!(
-                "committed entries are lost: the log starts after {}, but only {applied} is applied",
+                "committed entries are lost: the log starts after {}, but the last applied entry is {applied}",
                 self.start
             )
         }) as usize;
         let applied_epoch_in_log = match covered {
-            // If no record gave the start's epoch, use the applied entry's epoch. That is impossible if the first entry
-            // has a lower epoch, because epochs never decrease along the log.
+            // The applied entry is just before the log's first entry. If no record gave the epoch at that index, assume
+            // the applied entry's epoch, unless the first entry's epoch is lower: epochs never decrease along a log.
             0 => self.epoch.or_else(|| {
                 let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
                 follows.then_some(applied.epoch)
             }),
             offset => self.entries.get(offset - 1).map(|entry| entry.mark.epoch),
         };
-        // The log lacks the applied entry only if a snapshot was installed and the record of that was lost.
+        // If the log lacks the applied entry, the node installed a snapshot and crashed before it journaled the new log
+        // start. The old entries are then discarded.
         let was_reset = applied_epoch_in_log != Some(applied.epoch);
         let start = match self.epoch {
             Some(epoch) if !was_reset => Mark { epoch, index: self.start },
@@ -190,13 +192,13 @@ mod tests {
         Entry { mark: mark(index, epoch), payload: Payload::Noop }
     }
 
-    enum Record {
+    enum TestJournalRecord {
         Entry(Entry),
         Start(Mark),
         Cleared(Mark),
     }
 
-    impl JournalRecord for Record {
+    impl JournalRecord for TestJournalRecord {
         fn entry(&self) -> Option<&Entry> {
             if let Self::Entry(entry) = self { Some(entry) } else { None }
         }
@@ -209,78 +211,87 @@ mod tests {
     }
 
     /// Where the log begins, the epochs of its entries, and whether it was reset.
-    fn recovered(records: Vec<Record>, applied: Mark) -> (Mark, Vec<u64>, bool) {
+    fn recovered(records: Vec<TestJournalRecord>, applied: Mark) -> (Mark, Vec<u64>, bool) {
         let RecoveredLog { log, was_reset } = Recovered { records, applied }.log();
         let epochs = log.entries_behind(log.start().index).iter().map(|entry| entry.mark.epoch.0);
         (log.start(), epochs.collect(), was_reset)
     }
 
-    fn entries(entries: &[(u64, u64)]) -> Vec<Record> {
-        entries.iter().map(|(index, epoch)| Record::Entry(entry(*index, *epoch))).collect()
+    fn entries(entries: &[(u64, u64)]) -> Vec<TestJournalRecord> {
+        entries.iter().map(|(index, epoch)| TestJournalRecord::Entry(entry(*index, *epoch))).collect()
     }
 
-    fn with(mut records: Vec<Record>, more: impl IntoIterator<Item = Record>) -> Vec<Record> {
+    fn with(
+        mut records: Vec<TestJournalRecord>,
+        more: impl IntoIterator<Item = TestJournalRecord>,
+    ) -> Vec<TestJournalRecord> {
         records.extend(more);
         records
     }
 
     #[test]
-    fn recovered_entry_truncates_the_log_at_its_index() {
+    fn recovery_replaces_the_log_suffix_when_an_index_is_rewritten() {
         let journal = entries(&[(1, 1), (2, 1), (3, 1), (2, 2)]);
         assert_eq!(recovered(journal, mark(1, 1)), (Mark::ZERO, vec![1, 2], false));
     }
 
     #[test]
-    fn start_record_drops_earlier_entries() {
-        let journal = with(entries(&[(1, 1), (2, 1), (3, 1)]), [Record::Start(mark(2, 1))]);
+    fn recovery_drops_entries_before_the_recorded_log_start() {
+        let journal = with(entries(&[(1, 1), (2, 1), (3, 1)]), [TestJournalRecord::Start(mark(2, 1))]);
         assert_eq!(recovered(journal, mark(2, 1)), (mark(2, 1), vec![1], false));
     }
 
     #[test]
-    fn clearing_start_record_drops_later_entries_too() {
+    fn recovery_drops_all_entries_when_a_record_clears_the_log() {
         let journal = || entries(&[(9, 1), (10, 1)]);
-        let kept = with(journal(), [Record::Start(mark(8, 1))]);
+        let kept = with(journal(), [TestJournalRecord::Start(mark(8, 1))]);
         assert_eq!(recovered(kept, mark(8, 1)), (mark(8, 1), vec![1, 1], false));
-        let cleared = with(journal(), [Record::Cleared(mark(8, 3))]);
+        let cleared = with(journal(), [TestJournalRecord::Cleared(mark(8, 3))]);
         assert_eq!(recovered(cleared, mark(8, 3)), (mark(8, 3), vec![], false));
     }
 
     #[test]
     fn recovery_handles_a_purged_journal_prefix() {
-        // Entries up to 4 are purged. The first remaining record is entry 7, and a new leader then overwrote from 5.
-        let journal = with(entries(&[(7, 1), (5, 2), (6, 2), (7, 2)]), [Record::Start(mark(6, 2))]);
+        // The journal's beginning was purged, and its first remaining record is entry 7. A new leader then overwrote
+        // the log from index 5.
+        let journal =
+            with(entries(&[(7, 1), (5, 2), (6, 2), (7, 2)]), [TestJournalRecord::Start(mark(6, 2))]);
         assert_eq!(recovered(journal, mark(7, 2)), (mark(6, 2), vec![2], false));
-        // A start record is ignored if the entries just after it are purged.
-        let records = [Record::Start(mark(3, 1)), Record::Entry(entry(8, 1)), Record::Start(mark(7, 1))];
+        // The record that starts the log after index 3 is ignored, because entries 4 to 6 are already purged.
+        let records = [
+            TestJournalRecord::Start(mark(3, 1)),
+            TestJournalRecord::Entry(entry(8, 1)),
+            TestJournalRecord::Start(mark(7, 1)),
+        ];
         assert_eq!(recovered(with(entries(&[(7, 1)]), records), mark(8, 1)), (mark(7, 1), vec![1], false));
-        // Without a start record, the log starts at the applied mark.
+        // If no record says where the log starts, it starts after the last applied entry.
         assert_eq!(recovered(entries(&[(5, 1), (6, 1)]), mark(5, 1)), (mark(5, 1), vec![1], false));
         assert_eq!(recovered(entries(&[(5, 1), (6, 1)]), mark(4, 1)), (mark(4, 1), vec![1, 1], false));
     }
 
     #[test]
-    fn applied_mark_missing_from_the_log_resets_it() {
+    fn recovery_resets_a_log_that_lacks_the_last_applied_entry() {
         let journal = || entries(&[(1, 1), (2, 1), (3, 1)]);
         assert_eq!(
             recovered(journal(), mark(9, 1)),
             (mark(9, 1), vec![], true),
-            "an applied mark past the log's end should reset the log"
+            "the log should be reset if the last applied entry is past its end"
         );
         assert_eq!(
             recovered(journal(), mark(2, 2)),
             (mark(2, 2), vec![], true),
-            "an applied mark that conflicts with an entry should reset the log"
+            "the log should be reset if it conflicts with the last applied entry"
         );
     }
 
     #[test]
     #[should_panic(expected = "committed entries are lost")]
-    fn recovery_panics_if_log_starts_after_applied_mark() {
-        recovered(vec![Record::Start(mark(5, 1))], mark(4, 1));
+    fn recovery_panics_if_the_log_starts_after_the_last_applied_entry() {
+        recovered(vec![TestJournalRecord::Start(mark(5, 1))], mark(4, 1));
     }
 
     #[test]
-    fn compaction_keeps_later_entries_only_if_mark_matches() {
+    fn compaction_drops_the_whole_log_if_the_snapshot_conflicts_with_it() {
         let mut log = Log::default();
         (1..=4).for_each(|index| log.put(entry(index, 1)));
         log.put(entry(3, 2));
@@ -292,7 +303,7 @@ mod tests {
         assert_eq!(
             (log.start(), log.last()),
             (mark(3, 1), mark(3, 1)),
-            "a conflicting start mark should drop all entries"
+            "compacting up to an entry that conflicts with the log should drop all entries"
         );
     }
 }

@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn all_lists_each_member_once() {
+    fn listing_all_members_returns_each_node_once() {
         let group =
             Membership { outgoing: nodes(&[1, 2]), learners: nodes(&[7]), ..Membership::of(nodes(&[2, 3])) };
         assert_eq!(group.all().collect::<BTreeSet<_>>(), nodes(&[1, 2, 3, 7]));

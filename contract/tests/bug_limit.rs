@@ -4,10 +4,10 @@ use seedbed_contract::bug::DeclareError;
 use seedbed_contract::{Bug, Bugs};
 
 #[test]
-fn declaration_beyond_the_limit_is_refused() {
+fn declaring_more_bugs_than_the_limit_fails() {
     for number in 0..Bug::DECLARED_MAX {
         let name = format!("bug-{number}").leak();
-        let bug = Bug::declare(name, "a test bug").expect("the table should have room");
+        let bug = Bug::declare(name, "a test bug").expect("declaring a bug below the limit should succeed");
         assert!(!bug.was_consulted() && Bugs(Some(bug)).has(bug) && bug.was_consulted());
     }
     assert_eq!(Bug::declare("extra", "a test bug"), Err(DeclareError::TooMany("extra")));

@@ -28,7 +28,8 @@ fn built_in_bugs_keep_their_names_order_and_hashes() {
 #[test]
 fn declared_bug_is_found_by_its_name() {
     assert_eq!("lost-vote".parse::<Bug>(), Err(UnknownBug("lost-vote".to_owned())));
-    let bug = Bug::declare("lost-vote", "a restart forgets the vote").expect("the name should be free");
+    let bug = Bug::declare("lost-vote", "a restart forgets the vote")
+        .expect("declaring a bug with an unused name should succeed");
     assert_eq!("lost-vote".parse(), Ok(bug));
     assert_eq!((bug.to_string().as_str(), bug.about()), ("lost-vote", "a restart forgets the vote"));
 }
@@ -46,7 +47,7 @@ fn bugs_serialize_as_their_plain_names() {
 }
 
 #[test]
-fn has_marks_only_the_planted_bug_as_consulted() {
+fn checking_for_a_bug_is_recorded_only_if_that_bug_is_enabled() {
     let (planted, other) = (declare("planted"), declare("not-planted"));
     let bugs = Bugs(Some(planted));
     assert!(!bugs.has(other) && !bugs.has(Bug::AckBeforeFsync) && !Bugs::NONE.has(planted));
@@ -56,7 +57,7 @@ fn has_marks_only_the_planted_bug_as_consulted() {
 }
 
 #[test]
-fn declaration_order_affects_no_order_hash_or_text() {
+fn bugs_sort_hash_and_print_the_same_in_any_declaration_order() {
     let [z, a] = ["order-z", "order-a"].map(declare);
     assert!(a < z);
     let all = Vec::from_iter(Bug::all());
@@ -70,16 +71,17 @@ fn declaration_order_affects_no_order_hash_or_text() {
 fn repeated_declaration_returns_the_same_bug() {
     let bugs = std::thread::scope(|scope| {
         let threads = [(); 4].map(|()| scope.spawn(|| declare("repeated")));
-        threads.map(|thread| thread.join().expect("declaring should not panic"))
+        threads.map(|thread| thread.join().expect("the thread that declares the bug should not panic"))
     });
     assert_eq!(bugs, [declare("repeated"); 4]);
 }
 
 #[test]
-fn taken_name_is_refused() {
+fn declaring_a_different_bug_under_a_used_name_fails() {
     assert_eq!(Bug::declare("hole-skipped", "another bug"), Err(DeclareError::NameTaken(Bug::HoleSkipped)));
     let first = declare("taken");
-    let error = Bug::declare("taken", "another bug").expect_err("the name should be taken");
+    let error = Bug::declare("taken", "another bug")
+        .expect_err("declaring another bug with the same name should fail");
     assert_eq!(error, DeclareError::NameTaken(first));
     assert_eq!(error.to_string(), r#"the bug name `taken` is taken by "a test bug""#);
 }

@@ -9,15 +9,15 @@ use contract::{
 };
 use host::{Outgoing, Work};
 
-use crate::group::{Caller, Group, PacketOf, RunningState};
-use crate::server::Leaders;
+use crate::group::{Group, PacketOf, RunningGroupState, WaitingCaller};
+use crate::server::PresumedLeaders;
 use crate::setup::HostError;
 use crate::snapshot;
 
 /// A job for the apply task. Jobs run in order.
-pub(crate) enum Task {
+pub(crate) enum ApplyJob {
     Work(Work),
-    Report(Rc<Leaders>),
+    Report(Rc<PresumedLeaders>),
 }
 
 impl<R, S, E, V> Group<R, S, E, V>
@@ -31,13 +31,13 @@ where
         let mut outgoing = Outgoing::default();
         loop {
             let done = match self.inner.tasks.pop().await {
-                Task::Report(leaders) => self.report(&service, &leaders).await,
-                Task::Work(Work::Apply(entries)) => self.apply(&mut service, entries).await,
-                Task::Work(Work::Query(request)) => self.query(&service, request).await,
-                Task::Work(Work::ReadChunk { to, snapshot, offset }) => {
+                ApplyJob::Report(leaders) => self.report(&service, &leaders).await,
+                ApplyJob::Work(Work::Apply(entries)) => self.apply(&mut service, entries).await,
+                ApplyJob::Work(Work::Query(request)) => self.query(&service, request).await,
+                ApplyJob::Work(Work::ReadChunk { to, snapshot, offset }) => {
                     self.read_chunk(&mut outgoing, service.families(), to, snapshot, offset).await
                 }
-                Task::Work(Work::Install { token, snapshot, state }) => {
+                ApplyJob::Work(Work::Install { token, snapshot, state }) => {
                     self.install(token, snapshot, &state).await
                 }
             };
@@ -82,7 +82,7 @@ where
         }
     }
 
-    fn is_flush_due(&self, core: &RunningState<R, S, E>) -> bool {
+    fn is_flush_due(&self, core: &RunningGroupState<R, S, E>) -> bool {
         let (applied, durable) = core.host.marks();
         applied.index.0 - durable.index.0 >= self.inner.setup.options.flush_every
     }
@@ -93,8 +93,8 @@ where
             let Some(core) = core.as_mut() else { return Ok(()) };
             (core.store.clone(), core.host.marks().0.index, core.host.answered(request))
         };
-        let Caller::Client { from, seq, read: Some(op) } = asked else {
-            panic!("a query was released for a request that is not a client's read");
+        let WaitingCaller::Client { from, seq, read: Some(op) } = asked else {
+            panic!("only a client's read request may be run as a query");
         };
         self.inner.setup.observer.queried(self.inner.setup.cluster.me, from, seq, applied);
         let answer = service.query(&op, &store).await?;
@@ -106,7 +106,7 @@ where
 
     /// Sends the service's reports to the groups whose leader this server knows. The next report makes up for a lost
     /// one.
-    async fn report(&self, service: &S, leaders: &Leaders) -> Result<(), HostError> {
+    async fn report(&self, service: &S, leaders: &PresumedLeaders) -> Result<(), HostError> {
         let setup = &self.inner.setup;
         let (store, standing) = {
             let core = self.inner.core.borrow();
@@ -155,7 +155,8 @@ where
             Ok(())
         };
         match work.await {
-            // Ignore the error: a snapshot installation replaced this store and deleted its files.
+            // A snapshot was installed meanwhile, which replaced this store and deleted its files. The error is
+            // expected, so ignore it.
             Err(_) if self.generation() != Some(generation) => Ok(()),
             done => done,
         }

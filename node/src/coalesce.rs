@@ -16,9 +16,9 @@ use contract::{Env, GroupId, NodeId, TimerId};
 type Outbox<M> = BTreeMap<NodeId, Vec<(GroupId, M)>>;
 
 /// A handle shared by a server and its groups. Clones share the same state.
-pub(crate) struct Coalescer<M>(Rc<CoalescerState<M>>);
+pub(crate) struct HeartbeatCoalescer<M>(Rc<CoalescerState<M>>);
 
-impl<M> Clone for Coalescer<M> {
+impl<M> Clone for HeartbeatCoalescer<M> {
     fn clone(&self) -> Self {
         Self(Rc::clone(&self.0))
     }
@@ -27,20 +27,20 @@ impl<M> Clone for Coalescer<M> {
 struct CoalescerState<M> {
     groups: u32,
     /// The server's own timers, in order of first use.
-    timers: RefCell<Vec<Timer>>,
+    timers: RefCell<Vec<ServerTimer>>,
     /// `Some` while messages are being collected.
     outbox: RefCell<Option<Outbox<M>>>,
 }
 
 /// A timer of the server.
-enum Timer {
+enum ServerTimer {
     /// Fires for all groups that wait for it. There is one for each heartbeat interval.
-    Heartbeat(Heartbeat),
+    Heartbeat(HeartbeatTimer),
     /// It is time to report.
     Report,
 }
 
-struct Heartbeat {
+struct HeartbeatTimer {
     within: RangeInclusive<Duration>,
     waiting: BTreeSet<GroupId>,
     armed: bool,
@@ -56,7 +56,7 @@ pub(crate) enum TimerOwner {
     Report,
 }
 
-impl<M> Coalescer<M> {
+impl<M> HeartbeatCoalescer<M> {
     /// A coalescer for a server with `groups` groups.
     pub(crate) fn new(groups: u32) -> Self {
         assert!(groups > 0, "a server needs at least one group");
@@ -90,8 +90,8 @@ impl<M> Coalescer<M> {
             return TimerOwner::Group(GroupId(owner), index);
         }
         match &mut self.0.timers.borrow_mut()[index as usize] {
-            Timer::Report => TimerOwner::Report,
-            Timer::Heartbeat(heartbeat) => {
+            ServerTimer::Report => TimerOwner::Report,
+            ServerTimer::Heartbeat(heartbeat) => {
                 assert!(heartbeat.armed, "a heartbeat timer fired without being armed");
                 heartbeat.armed = false;
                 TimerOwner::Heartbeat(std::mem::take(&mut heartbeat.waiting))
@@ -102,10 +102,11 @@ impl<M> Coalescer<M> {
     /// Arms the report timer.
     pub(crate) fn await_report<P>(&self, after: Duration, env: &impl Env<P>) {
         let timers = &mut *self.0.timers.borrow_mut();
-        let index = timers.iter().position(|timer| matches!(timer, Timer::Report)).unwrap_or_else(|| {
-            timers.push(Timer::Report);
-            timers.len() - 1
-        });
+        let index =
+            timers.iter().position(|timer| matches!(timer, ServerTimer::Report)).unwrap_or_else(|| {
+                timers.push(ServerTimer::Report);
+                timers.len() - 1
+            });
         env.set_timer(self.timer_id(self.0.groups, index), after..=after);
     }
 
@@ -119,14 +120,14 @@ impl<M> Coalescer<M> {
     ) {
         let timers = &mut *self.0.timers.borrow_mut();
         let is_heartbeat =
-            |timer: &Timer| matches!(timer, Timer::Heartbeat(heartbeat) if heartbeat.within == within);
+            |timer: &ServerTimer| matches!(timer, ServerTimer::Heartbeat(beat) if beat.within == within);
         let index = timers.iter().position(is_heartbeat).unwrap_or_else(|| {
             let (waiting, armed) = (BTreeSet::new(), false);
-            timers.push(Timer::Heartbeat(Heartbeat { within: within.clone(), waiting, armed }));
+            timers.push(ServerTimer::Heartbeat(HeartbeatTimer { within: within.clone(), waiting, armed }));
             timers.len() - 1
         });
-        let Timer::Heartbeat(heartbeat) = &mut timers[index] else {
-            unreachable!("this index holds a heartbeat timer")
+        let ServerTimer::Heartbeat(heartbeat) = &mut timers[index] else {
+            unreachable!("the timer that was just found or added must be a heartbeat timer")
         };
         heartbeat.waiting.insert(group);
         if !heartbeat.armed {
@@ -138,7 +139,7 @@ impl<M> Coalescer<M> {
     /// Removes a group from all heartbeats. The server's timer may then fire with no group waiting.
     pub(crate) fn leave_heartbeats(&self, group: GroupId) {
         for timer in self.0.timers.borrow_mut().iter_mut() {
-            if let Timer::Heartbeat(heartbeat) = timer {
+            if let ServerTimer::Heartbeat(heartbeat) = timer {
                 heartbeat.waiting.remove(&group);
             }
         }
@@ -147,9 +148,14 @@ impl<M> Coalescer<M> {
     /// Runs `act` and returns the messages that the groups sent during it, by peer.
     pub(crate) fn gather(&self, act: impl FnOnce()) -> impl Iterator<Item = (NodeId, Vec<(GroupId, M)>)> {
         let before = self.0.outbox.borrow_mut().replace(Outbox::new());
-        assert!(before.is_none(), "gather must not be nested");
+        assert!(before.is_none(), "calls to HeartbeatCoalescer::gather must not be nested");
         act();
-        self.0.outbox.borrow_mut().take().expect("the outbox was set at the start of gather").into_iter()
+        self.0
+            .outbox
+            .borrow_mut()
+            .take()
+            .expect("the outbox must exist until HeartbeatCoalescer::gather returns")
+            .into_iter()
     }
 
     /// Adds a message to the packet being collected. Returns the message if there is no such packet.

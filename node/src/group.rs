@@ -9,8 +9,8 @@ use contract::{
 };
 use host::{Action, Answer, Driver, Host, Write};
 
-use crate::apply::Task;
-use crate::coalesce::Coalescer;
+use crate::apply::ApplyJob;
+use crate::coalesce::HeartbeatCoalescer;
 use crate::persist::SegmentIndex;
 use crate::queue::Queue;
 use crate::setup::{HostError, HostStats, Setup};
@@ -38,14 +38,14 @@ pub(crate) struct GroupState<R: Replica, S: Service, E: Engine, V> {
     /// The protocol's profile.
     profile: Profile<R::Timer>,
     pub(crate) journal: SharedJournal<E::Fs>,
-    coalescer: Coalescer<R::Message>,
+    coalescer: HeartbeatCoalescer<R::Message>,
     /// Empty while the group recovers, and again once it has failed.
-    pub(crate) core: RefCell<Option<RunningState<R, S, E>>>,
+    pub(crate) core: RefCell<Option<RunningGroupState<R, S, E>>>,
     /// Stream events that arrived during recovery, buffered as a listening socket would buffer them.
     early: RefCell<Option<BufferedEvents<R::Message>>>,
     failure: RefCell<Option<HostError>>,
     pub(crate) writes: Queue<Write<R>>,
-    pub(crate) tasks: Queue<Task>,
+    pub(crate) tasks: Queue<ApplyJob>,
     pub(crate) chores: Queue<()>,
     /// The engine is to be flushed, however few entries were applied.
     pub(crate) flush_wanted: Cell<bool>,
@@ -53,8 +53,8 @@ pub(crate) struct GroupState<R: Replica, S: Service, E: Engine, V> {
 }
 
 /// The state that exists between recovery and failure.
-pub(crate) struct RunningState<R: Replica, S: Service, E> {
-    pub(crate) host: Host<R, Caller<S::Op>>,
+pub(crate) struct RunningGroupState<R: Replica, S: Service, E> {
+    pub(crate) host: Host<R, WaitingCaller<S::Op>>,
     pub(crate) store: E,
     /// Which directory holds `store`.
     pub(crate) generation: u64,
@@ -69,7 +69,7 @@ enum PeerEvent<M> {
 }
 
 /// A caller that waits for an answer.
-pub(crate) enum Caller<Q> {
+pub(crate) enum WaitingCaller<Q> {
     Client {
         from: Address,
         seq: u64,
@@ -86,7 +86,7 @@ pub(crate) struct GroupDriver<'a, R: Replica, S: Service, E: Engine, V> {
     timers: &'a mut Vec<R::Timer>,
 }
 
-impl<R, S, E, V> Driver<R, Caller<S::Op>> for GroupDriver<'_, R, S, E, V>
+impl<R, S, E, V> Driver<R, WaitingCaller<S::Op>> for GroupDriver<'_, R, S, E, V>
 where
     R: Replica,
     S: Service,
@@ -94,7 +94,7 @@ where
     V: Env<PacketOf<R, S>>,
 {
     #[inline]
-    fn act(&mut self, action: Action<R, Caller<S::Op>>) {
+    fn act(&mut self, action: Action<R, WaitingCaller<S::Op>>) {
         let GroupState { setup, profile, coalescer, .. } = self.inner;
         let (env, group) = (&setup.env, setup.cluster.group);
         let is_coalesced = |timer| profile.beat == Some(timer) && coalescer.is_shared();
@@ -108,7 +108,7 @@ where
             Action::CancelTimer(timer) if is_coalesced(timer) => coalescer.leave_heartbeats(group),
             Action::CancelTimer(timer) => env.cancel_timer(self.timer_id(timer)),
             Action::Write(write) => self.inner.writes.push(write),
-            Action::Work(work) => self.inner.tasks.push(Task::Work(work)),
+            Action::Work(work) => self.inner.tasks.push(ApplyJob::Work(work)),
             Action::Answer { asked, answer, .. } => self.inner.answer(asked, answer),
         }
     }
@@ -149,17 +149,19 @@ where
         }
     }
 
-    fn answer(&self, asked: Caller<S::Op>, answer: Answer) {
+    fn answer(&self, asked: WaitingCaller<S::Op>, answer: Answer) {
         match asked {
-            Caller::Client { from, seq, .. } => {
+            WaitingCaller::Client { from, seq, .. } => {
                 let result = match answer {
                     Answer::Reply(answer) => Ok(S::decode_answer(&answer)),
                     Answer::Refused(reason) => Err(reason),
-                    Answer::Done => panic!("request {seq} of client {from} got an operator's answer"),
+                    Answer::Done => panic!(
+                        "request {seq} of client {from} got Answer::Done, which is only for admin requests"
+                    ),
                 };
                 self.respond(from, seq, result);
             }
-            Caller::Operator(control) => {
+            WaitingCaller::Operator(control) => {
                 let result = if let Answer::Refused(reason) = answer { Err(reason) } else { Ok(()) };
                 self.controlled(&control, result);
             }
@@ -189,7 +191,7 @@ where
         setup: Setup<R, E, V>,
         service: S,
         journal: SharedJournal<E::Fs>,
-        coalescer: Coalescer<R::Message>,
+        coalescer: HeartbeatCoalescer<R::Message>,
     ) -> Self {
         let env = setup.env.clone();
         let profile = R::profile(&setup.cluster.options);
@@ -238,7 +240,8 @@ where
         let host = Host::recover(cluster, Recovered { records, applied });
         observer.started(cluster.me, &host.view(), &seen, applied);
         let (timers, last_request) = (Vec::new(), RequestId(0));
-        *self.inner.core.borrow_mut() = Some(RunningState { host, store, generation, timers, last_request });
+        *self.inner.core.borrow_mut() =
+            Some(RunningGroupState { host, store, generation, timers, last_request });
         let (persisting, applying, tidying) = (self.clone(), self.clone(), self.clone());
         env.spawn(async move { persisting.persist_loop(journal, segments).await });
         env.spawn(async move { applying.apply_loop(service).await });
@@ -257,10 +260,10 @@ where
     /// Passes an event to the host. Returns `None` during recovery and after a failure.
     pub(crate) fn with_host<T>(
         &self,
-        event: impl FnOnce(&mut Host<R, Caller<S::Op>>, &mut GroupDriver<'_, R, S, E, V>) -> T,
+        event: impl FnOnce(&mut Host<R, WaitingCaller<S::Op>>, &mut GroupDriver<'_, R, S, E, V>) -> T,
     ) -> Option<T> {
         let mut core = self.inner.core.borrow_mut();
-        let RunningState { host, timers, .. } = core.as_mut()?;
+        let RunningGroupState { host, timers, .. } = core.as_mut()?;
         Some(event(host, &mut GroupDriver { inner: &self.inner, timers }))
     }
 
@@ -303,7 +306,7 @@ where
             (core.next_request(), S::is_read(&request.op) && core.host.serves_reads())
         };
         let (seq, read) = (request.seq, is_read.then(|| request.op.clone()));
-        let asked = Caller::Client { from, seq, read };
+        let asked = WaitingCaller::Client { from, seq, read };
         if is_read {
             self.with_host(|host, driver| host.read(id, asked, driver));
         } else {
@@ -318,7 +321,7 @@ where
             Some(core) => core.next_request(),
             None => return,
         };
-        let asked = Caller::Operator(control.clone());
+        let asked = WaitingCaller::Operator(control.clone());
         self.with_host(|host, driver| host.control(id, asked, control, driver));
     }
 
@@ -336,8 +339,10 @@ where
     /// The service has applied an entry, with the result `answer`.
     pub(crate) fn applied(&self, mark: Mark, answer: Result<S::Ret, Rejection>) {
         match self.with_host(|host, driver| host.applied(mark, answer, driver)).flatten() {
-            Some((_, Caller::Client { from, seq, .. }, answer)) => self.inner.respond(from, seq, answer),
-            Some((_, Caller::Operator(control), answer)) => {
+            Some((_, WaitingCaller::Client { from, seq, .. }, answer)) => {
+                self.inner.respond(from, seq, answer)
+            }
+            Some((_, WaitingCaller::Operator(control), answer)) => {
                 self.inner.controlled(&control, answer.map(|_| ()))
             }
             None => {}
@@ -349,7 +354,7 @@ where
     pub(crate) fn fail(&self, error: HostError) {
         if let Some(core) = self.inner.core.borrow_mut().take() {
             for asked in core.host.waiting().values() {
-                if let Caller::Client { from, seq, .. } = asked {
+                if let WaitingCaller::Client { from, seq, .. } = asked {
                     self.inner.respond(*from, *seq, Err(Rejection::Stopped));
                 }
             }
@@ -383,7 +388,7 @@ where
     }
 }
 
-impl<R: Replica, S: Service, E> RunningState<R, S, E> {
+impl<R: Replica, S: Service, E> RunningGroupState<R, S, E> {
     fn next_request(&mut self) -> RequestId {
         self.last_request.0 += 1;
         self.last_request

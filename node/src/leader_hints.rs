@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reports_rotate_among_voters_until_one_answers() {
+    fn leader_lookup_tries_each_voter_until_one_answers() {
         let (group, [one, two, three]) = (GroupId(0), [1, 2, 3].map(NodeId::new));
         let members = Membership::of([one, two, three]);
         let leader_hints = LeaderHints::default();
@@ -63,7 +63,7 @@ mod tests {
         assert_eq!(
             next(Some(one)),
             Some(three),
-            "the last answer should override the local replica's leader"
+            "the leader named in the last reply should be preferred over the local replica's leader"
         );
         assert_eq!(next(Some(one)), Some(one), "a leader hint should be used only once");
         leader_hints.answered(group, three, None);
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn each_group_rotates_through_all_other_voters() {
+    fn leader_lookup_cycles_through_the_other_voters_separately_for_each_group() {
         let [one, two, three] = [1, 2, 3].map(NodeId::new);
         let (members, leader_hints) = (Membership::of([one, two, three]), LeaderHints::default());
         for voter in [two, three, two] {

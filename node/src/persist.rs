@@ -82,7 +82,7 @@ where
             for token in tokens.drain(..) {
                 self.durable(token);
             }
-            // Purge only after the flush: this batch holds the records that replace the purged ones.
+            // Purge old journal segments only after the append above is durable, because its records supersede theirs.
             if let Some(keep) = purge.and_then(|below| segments.purge(below)) {
                 let keep = self.inner.journal.needs_from(group, keep);
                 if let Err(error) = journal.purge(keep).await {

@@ -12,8 +12,8 @@ use contract::{
     StreamId, TimerId, View,
 };
 
-use crate::apply::Task;
-use crate::coalesce::{Coalescer, TimerOwner};
+use crate::apply::ApplyJob;
+use crate::coalesce::{HeartbeatCoalescer, TimerOwner};
 use crate::group::{Group, PacketOf};
 use crate::leader_hints::LeaderHints;
 use crate::setup::{HostError, HostStats, Setup};
@@ -23,13 +23,13 @@ use crate::shared::SharedJournal;
 pub struct Server<R: Replica, S: Service, E: Engine, V> {
     groups: Vec<Group<R, S, E, V>>,
     journal: SharedJournal<E::Fs>,
-    coalescer: Coalescer<R::Message>,
+    coalescer: HeartbeatCoalescer<R::Message>,
     report_every: Option<Duration>,
     leader_hints: LeaderHints,
 }
 
 /// The presumed leader of each group, to which reports are sent.
-pub(crate) type Leaders = Vec<Option<NodeId>>;
+pub(crate) type PresumedLeaders = Vec<Option<NodeId>>;
 
 impl<R, S, E, V> Server<R, S, E, V>
 where
@@ -49,7 +49,7 @@ where
     ) -> Self {
         let journal = SharedJournal::new();
         let count = u32::try_from(groups.len()).expect("the number of groups fits in u32");
-        let coalescer = Coalescer::new(count);
+        let coalescer = HeartbeatCoalescer::new(count);
         let groups = (0..).map(GroupId).zip(groups).map(|(group, (setup, service))| {
             assert_eq!(setup.cluster.group, group, "groups must be numbered consecutively from 0");
             Group::start(setup, service, journal.clone(), coalescer.clone())
@@ -76,8 +76,8 @@ where
             let followed = if leads { Some(cluster.me) } else { view.and_then(|view| view.leader) };
             self.leader_hints.of(cluster.me, cluster.group, followed, &cluster.founders)
         };
-        let leaders: Rc<Leaders> = Rc::new(self.groups.iter().map(leader).collect());
-        self.groups.iter().for_each(|group| group.inner.tasks.push(Task::Report(Rc::clone(&leaders))));
+        let leaders: Rc<PresumedLeaders> = Rc::new(self.groups.iter().map(leader).collect());
+        self.groups.iter().for_each(|group| group.inner.tasks.push(ApplyJob::Report(Rc::clone(&leaders))));
     }
 
     /// A packet arrived.

@@ -47,9 +47,13 @@ impl RetainedSegments {
         let before = self.0.insert(group, segment);
         assert!(
             before.is_some_and(|before| before <= segment),
-            "a group must write before it purges, and its first needed segment must not decrease"
+            "a group must write to the journal before it purges, and its first needed segment must not decrease"
         );
-        *self.0.values().min().expect("the map holds at least this group")
+        *self
+            .0
+            .values()
+            .min()
+            .expect("at least one group must have a retained segment, since one was just inserted")
     }
 }
 
@@ -96,7 +100,7 @@ impl<F: Fs> SharedJournal<F> {
                 *self.0.journal.borrow_mut() = Some(journal.clone());
             }
         }
-        match opened.as_mut().expect("the journal was opened above") {
+        match opened.as_mut().expect("an attempt to open the journal must have been made by now") {
             Ok(OpenJournal { journal, found }) => {
                 Ok((journal.clone(), found.remove(&group).unwrap_or_default()))
             }
@@ -133,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn segment_is_kept_while_any_group_needs_it() {
+    fn journal_segment_is_kept_while_any_replica_group_needs_it() {
         let mut needed = RetainedSegments::default();
         let (one, two) = (GroupId(0), GroupId(1));
         needed.writes(one, SegmentId(1));
@@ -150,7 +154,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "its first needed segment must not decrease")]
-    fn lowering_first_needed_segment_panics() {
+    fn requesting_an_already_released_journal_segment_panics() {
         let mut needed = RetainedSegments::default();
         needed.writes(GroupId(0), SegmentId(5));
         needed.release_before(GroupId(0), SegmentId(4));

@@ -11,7 +11,7 @@ use contract::{
 };
 use host::{Outgoing, Work};
 
-use crate::apply::Task;
+use crate::apply::ApplyJob;
 use crate::bugs;
 use crate::group::{Group, PacketOf};
 use crate::setup::HostError;
@@ -88,12 +88,12 @@ pub(crate) async fn applied_mark(store: &impl ReadStore) -> Result<Mark, HostErr
 }
 
 pub(crate) fn put_applied_mark(batch: &mut Batch, mark: Mark) {
-    // A mark is two varints of at most 10 bytes each, so the buffer never grows.
+    // `mark` encodes as two varints of at most 10 bytes each, so 20 bytes are enough.
     let bytes = postcard::to_extend(&mark, Vec::with_capacity(20)).expect("encoding to a Vec cannot fail");
     batch.put(APPLIED, bytes);
 }
 
-pub(crate) type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
+pub(crate) type KeyValuePairs = Vec<(Vec<u8>, Vec<u8>)>;
 
 impl<R, S, E, V> Group<R, S, E, V>
 where
@@ -114,7 +114,8 @@ where
         let Some((store, applied)) = self.store() else { return Ok(()) };
         let (offset, is_due) = outgoing.plan(wanted, offset, applied);
         if is_due {
-            let (setup, snapshot, mut state) = (&self.inner.setup, store.snapshot(), Vec::<Pairs>::new());
+            let (setup, snapshot, mut state) =
+                (&self.inner.setup, store.snapshot(), Vec::<KeyValuePairs>::new());
             for family in (0..families).map(Family) {
                 state.push(snapshot.scan(Range::all().of(family), usize::MAX).await?);
             }
@@ -137,7 +138,7 @@ where
     /// than they wait, no transfer would get past its first chunk.
     fn answer_queued_with(&self, taken: Mark) {
         self.inner.tasks.change_each(|task| {
-            if let Task::Work(Work::ReadChunk { snapshot, offset, .. }) = task {
+            if let ApplyJob::Work(Work::ReadChunk { snapshot, offset, .. }) = task {
                 (*snapshot, *offset) = (Some(taken), 0);
             }
         });
@@ -156,9 +157,10 @@ where
         assert_eq!(
             applied_mark(&store).await?,
             snapshot,
-            "the snapshot's stored applied mark differs from its announced mark"
+            "the last applied entry stored in the snapshot differs from the one that its sender announced"
         );
-        // The new store is complete and durable, so a crash after the switch recovers all of it.
+        // Switch to the new store only after it is complete and durable, so that a crash cannot expose a partial
+        // snapshot.
         switch_generation(&setup.fs, group, generation).await?;
         match self.inner.core.borrow_mut().as_mut() {
             Some(core) => (core.store, core.generation) = (store, generation),
@@ -180,7 +182,7 @@ async fn recreate_dir<F: Fs>(fs: &F, dir: &str) -> Result<(), FsError> {
 }
 
 /// Encodes the pairs of each family as postcard would. It goes pair by pair, because a state may be large.
-async fn encode_families<P>(families: Vec<Pairs>, env: &impl Env<P>) -> Vec<u8> {
+async fn encode_families<P>(families: Vec<KeyValuePairs>, env: &impl Env<P>) -> Vec<u8> {
     /// The longest varint of a length below 4 GiB.
     const LENGTH_BYTES: usize = 5;
     let size = |(key, value): &(Vec<u8>, Vec<u8>)| key.len() + value.len() + 2 * LENGTH_BYTES;
@@ -202,7 +204,7 @@ async fn encode_families<P>(families: Vec<Pairs>, env: &impl Env<P>) -> Vec<u8> 
 }
 
 /// Decodes the pairs of each family, starting at family 0.
-fn decode_families(mut state: &[u8]) -> Option<Vec<Pairs>> {
+fn decode_families(mut state: &[u8]) -> Option<Vec<KeyValuePairs>> {
     let mut families = Vec::new();
     while !state.is_empty() {
         let (pairs, rest) = postcard::take_from_bytes(state).ok()?;
@@ -212,7 +214,7 @@ fn decode_families(mut state: &[u8]) -> Option<Vec<Pairs>> {
     Some(families)
 }
 
-async fn fill(store: &impl Engine, families: Vec<Pairs>) -> Result<(), EngineError> {
+async fn fill(store: &impl Engine, families: Vec<KeyValuePairs>) -> Result<(), EngineError> {
     let mut batch = Batch::default();
     let families = (0..).map(Family).zip(families);
     for (family, (key, value)) in

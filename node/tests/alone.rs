@@ -32,7 +32,7 @@ fn start(world: &World<Packet>) -> Server {
 
 /// A starting server removes unfinished state folders. It must not remove those of a server that is still running.
 #[test]
-fn second_server_fails_without_touching_the_folder() {
+fn second_server_on_the_same_folder_fails_without_changing_it() {
     let world = World::new(&WorldConfig { seed: Seed(1), nodes: 1, ..WorldConfig::default() });
     // The test needs no election, so timer events are discarded.
     let run = || {

@@ -105,7 +105,11 @@ fn heartbeats_of_all_groups_share_one_packet() {
     let idle = |groups: u32| {
         let cluster = TestCluster::start(ClusterConfig { groups, report_every: None, bugs: Bugs::NONE });
         let (led, after) = cluster.hand_over();
-        assert_eq!(after, [groups as usize, 0, 0], "all groups should have moved to node 1");
+        assert_eq!(
+            after,
+            [groups as usize, 0, 0],
+            "node 1 should lead all groups after the leadership transfers"
+        );
         (led, cluster.messages_in(2 * SECOND))
     };
     let (_, of_one) = idle(1);
@@ -115,7 +119,7 @@ fn heartbeats_of_all_groups_share_one_packet() {
         "the groups should start with leaders on several servers: {led:?}"
     );
     assert!(of_one > 0);
-    assert_eq!(of_many, of_one, "eight groups should send as many packets as one");
+    assert_eq!(of_many, of_one, "eight idle groups should send the same number of packets as a single group");
 }
 
 #[test]

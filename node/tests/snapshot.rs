@@ -17,13 +17,13 @@ use storage::{Lsm, LsmOptions};
 
 use crate::common;
 
-type Message = PacketOf<Raft, KvService>;
-type Server = node::Server<Raft, KvService, Lsm<SimFs>, SimEnv<Message>>;
+type KvPacket = PacketOf<Raft, KvService>;
+type Server = node::Server<Raft, KvService, Lsm<SimFs>, SimEnv<KvPacket>>;
 
 const MS: Duration = Duration::from_millis(1);
 const CLIENT: ClientId = ClientId(1);
 
-fn start(world: &World<Message>, me: NodeId) -> Server {
+fn start(world: &World<KvPacket>, me: NodeId) -> Server {
     let setup = Setup {
         cluster: Cluster::new(me, 3, Options { snapshot_entries: 100_000, ..Options::default() }),
         env: world.env(me),
@@ -36,7 +36,7 @@ fn start(world: &World<Message>, me: NodeId) -> Server {
 }
 
 /// Sends `count` writes to the leader, one every 10 ms.
-fn write(world: &World<Message>, servers: &[Server], count: u64, op: fn(u64) -> kv::Op) {
+fn write(world: &World<KvPacket>, servers: &[Server], count: u64, op: fn(u64) -> kv::Op) {
     for _ in 0..count {
         let (seq, group) = (1 + world.now().0 / 10_000_000, GroupId(0));
         let leads = |server: &Server| server.view(group).is_some_and(|view| view.role == Role::Leader);

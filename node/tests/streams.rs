@@ -61,9 +61,9 @@ impl JournalRecord for TestRecord {
 
 /// Whether node 1 closes its stream before its held message is released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct CloseOption(bool);
+struct CloseStreamOption(bool);
 
-impl ProtocolOptions for CloseOption {
+impl ProtocolOptions for CloseStreamOption {
     fn check(&self) -> Result<(), String> {
         Ok(())
     }
@@ -80,12 +80,12 @@ impl Replica for TestReplica {
     const NAME: &'static str = "talker";
     const CHANNEL: Channel = Channel::Stream;
     const FAILURES: FailureModel = FailureModel { stable_storage: true, tolerated_percent: 50 };
-    type Options = CloseOption;
+    type Options = CloseStreamOption;
     type Message = TestMessage;
     type Timer = ();
     type Record = TestRecord;
 
-    fn start(cluster: &Cluster<CloseOption>, _: Recovered<TestRecord>, fx: &mut Effects<Self>) -> Self {
+    fn start(cluster: &Cluster<CloseStreamOption>, _: Recovered<TestRecord>, fx: &mut Effects<Self>) -> Self {
         if cluster.me == ONE {
             let token = fx.persist(vec![TestRecord]);
             fx.send(TWO, TestMessage::Held, Some(token));
@@ -137,7 +137,7 @@ fn world(latency: Duration) -> World<Packet> {
 
 fn start(world: &World<Packet>, me: NodeId, breaks: bool) -> Server {
     let setup = Setup {
-        cluster: Cluster::new(me, 2, CloseOption(breaks)),
+        cluster: Cluster::new(me, 2, CloseStreamOption(breaks)),
         env: world.env(me),
         fs: world.fs(me),
         engine: LsmOptions::default(),
@@ -172,7 +172,7 @@ fn heard(server: &Server) -> u64 {
 }
 
 #[test]
-fn held_message_is_dropped_when_its_stream_closes() {
+fn message_waiting_for_a_disk_write_is_dropped_when_its_connection_closes() {
     for breaks in [false, true] {
         let world = world(Duration::from_millis(1));
         let (one, two) = (start(&world, ONE, breaks), start(&world, TWO, breaks));
@@ -187,7 +187,7 @@ fn held_message_is_dropped_when_its_stream_closes() {
 }
 
 #[test]
-fn message_during_recovery_is_delivered_afterwards() {
+fn message_received_during_recovery_is_delivered_after_recovery() {
     let world = world(Duration::from_micros(100));
     let one = start(&world, ONE, true);
     let mut until = Time::ZERO;
@@ -195,7 +195,8 @@ fn message_during_recovery_is_delivered_afterwards() {
         until = until + Duration::from_micros(10);
         assert!(world.next(until).is_none(), "no event should occur while node 1 recovers");
     }
-    // Node 1's message arrives after 0.3 ms, while node 2's recovery still waits for flushes of 1 ms.
+    // Start node 2 now. Node 1's message arrives after 0.3 ms, when node 2 is still recovering, because each of its
+    // disk flushes takes 1 ms.
     let two = start(&world, TWO, true);
     assert!(
         run(&world, &[&one, &two], Time(5_000_000_000)),

@@ -4,14 +4,14 @@
 //! manual all follow it. To add an engine, write its module and add one entry. The module provides:
 //!
 //! - the engine, a cloneable [`Engine`] that is generic over its [`Fs`];
-//! - its options, which implement `Tune`;
+//! - its options, which implement `TunableOptions`;
 //! - a constant `FORMAT`, which describes its files.
 
 use contract::{
     Batch, Bugs, Durability, Engine, EngineError, EngineStats, Family, Fs, Range, ReadStore, TornTail,
 };
 
-use crate::format::Format;
+use crate::format::StoreFormat;
 use crate::lsm::Compaction;
 use crate::{BTreeOptions, LsmOptions, Mode, journal};
 
@@ -34,7 +34,7 @@ pub struct Tuning {
 }
 
 /// Maps a [`Tuning`] to one engine's options.
-pub(crate) trait Tune {
+pub(crate) trait TunableOptions {
     fn tuned(self, tuning: &Tuning) -> Self;
 }
 
@@ -85,7 +85,7 @@ macro_rules! engines {
             /// All kinds, in the order of the table.
             pub(crate) const ALL: &[Self] = &[$(Self::$store,)* Self::Journal];
 
-            pub(crate) fn format(self) -> &'static Format {
+            pub(crate) fn format(self) -> &'static StoreFormat {
                 match self {
                     $(Self::$store => &crate::$module::FORMAT,)*
                     Self::Journal => &journal::FORMAT,
@@ -114,7 +114,7 @@ macro_rules! engines {
             #[must_use]
             pub fn tuned(self, tuning: &Tuning) -> Self {
                 match self {
-                    $(Self::$store(options) => Self::$store(Tune::tuned(options, tuning)),)*
+                    $(Self::$store(options) => Self::$store(TunableOptions::tuned(options, tuning)),)*
                 }
             }
 
@@ -199,8 +199,8 @@ macro_rules! engines {
     };
 }
 
-// An entry names an engine's module, type and options. Each line in it gives a name for users, a description and the
-// default options of that name. The first name is the default engine.
+// The list of storage engines. Each block starts with an engine's module, type and options type. Each line in a block
+// defines one user-visible engine name, with its description and default options. The first name is the default engine.
 engines! {
     lsm::Lsm(LsmOptions) {
         "lsm": "log-structured merge tree with leveled compaction", Default::default();
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn tuning_sets_sizes_and_bugs_of_each_engine() {
+    fn tuning_passes_sizes_and_planted_bugs_to_every_engine() {
         let tuning = Tuning {
             memtable_bytes: Some(10_000),
             page_bytes: Some(512),
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn tuning_keeps_tables_and_btree_logs_above_a_minimum() {
+    fn tuning_enforces_minimum_sizes_for_sstables_and_btree_wals() {
         let tuning = Tuning { memtable_bytes: Some(1000), level_bytes: Some(2000), ..Tuning::default() };
         let lsm = LsmOptions {
             memtable_bytes: 1000,

@@ -79,14 +79,14 @@ pub(crate) fn inner_range(family: Family, from: &[u8], to: Option<&[u8]>) -> (Ve
         (None, LAST) => vec![LAST, 1],
         (None, family) => vec![family + 1],
     };
-    assert!(end[0] >= family.0, "a range must not end before its family begins");
+    assert!(end[0] >= family.0, "a key range's end must not lie in an earlier column family than its start");
     (inner(family, from), end)
 }
 
 /// The key without its family prefix.
 pub(crate) fn outer(family: Family, key: &[u8]) -> &[u8] {
     let (prefix, key) = key.split_at(if family.0 == LAST { 2 } else { 1 });
-    assert_eq!(prefix[0], family.0, "the key must start with its family's prefix");
+    assert_eq!(prefix[0], family.0, "the key must start with its column family's prefix");
     key
 }
 
@@ -153,6 +153,10 @@ pub(crate) fn decode(
             }
         });
     }
-    assert_eq!(batch.len(), changes as usize, "the decoded change count must equal the record's tag");
+    assert_eq!(
+        batch.len(),
+        changes as usize,
+        "the number of decoded changes must equal the count in the record's header"
+    );
     input.is_empty().then_some((seq, batch))
 }

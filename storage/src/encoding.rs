@@ -49,7 +49,7 @@ impl<'a> Decoder<'a> {
 
     #[inline]
     pub(crate) fn varint(&mut self) -> Option<u64> {
-        // Nearly every length fits into one byte.
+        // Fast path: nearly every varint is a single byte.
         let first = *self.bytes.get(self.at)?;
         self.at += 1;
         if first < 0x80 {

@@ -4,7 +4,7 @@ use crate::inspect::Dump;
 use crate::log::LogIdentity;
 
 /// How to recognise and print the files of one kind of store, without opening it.
-pub(crate) struct Format {
+pub(crate) struct StoreFormat {
     /// The name that users see.
     pub(crate) name: &'static str,
     /// The name of the lock file; see [`crate::std_fs::lock_file`].

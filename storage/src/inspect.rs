@@ -37,7 +37,7 @@ pub fn dump(name: &str, bytes: &[u8]) -> Result<Dump, NotOurs> {
     }
     let formats = || Kind::ALL.iter().map(|kind| kind.format());
     let mut logs = formats().flat_map(|format| format.logs);
-    // Logs go first: a log's last payload could look like a table's footer.
+    // Try the log formats first: the last bytes of a log could be mistaken for an SSTable footer.
     match logs.find(|log| bytes.starts_with(&(log.identity)(0).magic)) {
         Some(log) => Ok(dump_log(log, bytes)),
         None => formats().find_map(|format| (format.dump_other)(name, bytes)).ok_or(NotOurs),

@@ -72,7 +72,7 @@ impl LogIdentity {
 
 /// What is wrong with a log, and where.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Flaw {
+pub(crate) struct LogDamage {
     pub(crate) offset: u64,
     pub(crate) what: &'static str,
 }
@@ -87,7 +87,7 @@ fn u32_at(bytes: &[u8], at: usize) -> u32 {
 
 /// The write buffer of a log: bytes that are encoded but not yet written.
 #[derive(Debug)]
-pub(crate) struct LogTail {
+pub(crate) struct LogWriteBuffer {
     salt: u32,
     /// Where in the file `buffer` belongs.
     offset: u64,
@@ -97,12 +97,12 @@ pub(crate) struct LogTail {
     durable: u64,
 }
 
-impl LogTail {
+impl LogWriteBuffer {
     /// The tail of a log that has no bytes yet. Its header is the first thing to write.
     pub(crate) fn new(identity: LogIdentity, previous_end: u32) -> Self {
         assert!(
             previous_end == 0 || previous_end as usize >= HEADER_BYTES,
-            "a log must not end inside its header"
+            "the previous log's end offset must be 0 or lie past its header"
         );
         Self {
             salt: identity.salt(),
@@ -133,7 +133,10 @@ impl LogTail {
 
     /// The tail of a log that ends at `offset` and gets no more records.
     pub(crate) fn ended(identity: LogIdentity, offset: u64) -> Self {
-        assert!(offset >= HEADER_BYTES as u64, "a log must not end inside its header");
+        assert!(
+            offset >= HEADER_BYTES as u64,
+            "the previous log's end offset must be 0 or lie past its header"
+        );
         Self { offset, buffer: Vec::new(), ..Self::new(identity, 0) }
     }
 
@@ -175,7 +178,7 @@ impl LogTail {
     pub(crate) fn recycle(&mut self, mut buffer: Vec<u8>) {
         assert!(
             buffer.len() as u64 <= self.offset,
-            "the recycled buffer is longer than all bytes taken so far"
+            "a recycled write buffer must not be longer than the log written so far"
         );
         buffer.clear();
         if buffer.capacity() > self.spare.capacity() {
@@ -216,8 +219,8 @@ impl<'a> LogReader<'a> {
     }
 
     /// Checks the header and returns its `previous_end`.
-    pub(crate) fn header(identity: LogIdentity, bytes: &[u8]) -> Result<u32, Flaw> {
-        let bad = |what| Err(Flaw { offset: 0, what });
+    pub(crate) fn header(identity: LogIdentity, bytes: &[u8]) -> Result<u32, LogDamage> {
+        let bad = |what| Err(LogDamage { offset: 0, what });
         let Some(header) = bytes.get(..HEADER_BYTES) else { return bad("header is cut short") };
         let previous_end = u32_at(header, 12);
         if header != identity.header(previous_end) {
@@ -292,22 +295,27 @@ impl<'a> LogReader<'a> {
 
     /// Classifies the bytes after the intact records: `Ok(None)` for zeros, `Ok(Some)` for a torn tail, and `Err` if a
     /// later record proves that they were durable.
-    pub(crate) fn end(&self) -> Result<Option<Flaw>, Flaw> {
+    pub(crate) fn end(&self) -> Result<Option<LogDamage>, LogDamage> {
         let rest = self.bytes.get(self.at..).unwrap_or_default();
         let used = rest.len() - trailing_zeros(rest);
-        assert!(used == 0 || rest[used - 1] != 0, "the last used byte must not be zero");
+        assert!(
+            used == 0 || rest[used - 1] != 0,
+            "after trailing zeros are trimmed, the log's last byte must not be zero"
+        );
         if used == 0 {
             return Ok(None);
         }
         let strict = Self { ignores_checksums: false, ..*self };
-        let what =
-            strict.record_at(self.at).expect_err("end must only be called after the last intact record");
-        let flaw = Flaw { offset: self.at as u64, what };
+        let what = strict
+            .record_at(self.at)
+            .expect_err("LogReader::end must only be called after all intact records were read");
+        let flaw = LogDamage { offset: self.at as u64, what };
         assert!(
             self.ignores_checksums || self.durable <= self.at as u64,
-            "an intact record claims a durable offset beyond the intact records"
+            "a record's durable offset lies beyond the end of the log's intact records"
         );
-        // Search every later offset for an intact record which says that the bad position was durable.
+        // Each record stores how much of the log was durable when it was written. Search for a later intact record
+        // which shows that the bad record had been durable: then this is corruption, not a torn tail.
         let was_durable = (self.at + 1..self.at + used).any(|at| {
             let claim = self.bytes.get(at + 8..at + 12).map_or(0, |field| u32_at(field, 0));
             claim as usize > self.at && claim as usize <= at && strict.record_at(at).is_ok()
@@ -354,7 +362,7 @@ mod tests {
 
     /// Three records; all before the third is known to be durable when it is written.
     fn sample() -> (Vec<u8>, Vec<usize>) {
-        let mut tail = LogTail::new(IDENTITY, 0);
+        let mut tail = LogWriteBuffer::new(IDENTITY, 0);
         let mut starts = Vec::new();
         let mut bytes = Vec::new();
         for (tag, payload) in [(1, &b"one"[..]), (2, b""), (3, b"three")] {
@@ -370,7 +378,7 @@ mod tests {
         (bytes, starts)
     }
 
-    fn tags(bytes: &[u8]) -> (Vec<u32>, Result<Option<Flaw>, Flaw>) {
+    fn tags(bytes: &[u8]) -> (Vec<u32>, Result<Option<LogDamage>, LogDamage>) {
         let mut reader = LogReader::new(IDENTITY, bytes);
         let tags = reader.by_ref().map(|record| record.tag).collect();
         (tags, reader.end())
@@ -403,18 +411,23 @@ mod tests {
                 assert_eq!(
                     (tags.len(), end.is_ok_and(|e| e.is_some())),
                     (3, true),
-                    "flipped bit {bit} should be a torn tail"
+                    "flipping bit {bit}, after the last record, should be reported as a torn tail"
                 );
                 continue;
             }
             assert_eq!(tags.len(), hit, "reading should stop at the record with flipped bit {bit}");
-            // The third record confirms that the first two were durable. No record confirms the third.
-            assert_eq!(end.is_err(), hit < 2, "flipped bit {bit} was misclassified: {end:?}");
+            // The third record shows that the first two were durable, so damage to them is an error. Damage to the
+            // third record looks like a torn tail.
+            assert_eq!(
+                end.is_err(),
+                hit < 2,
+                "flipping bit {bit} should be an error only in the first two records, got {end:?}"
+            );
         }
     }
 
     #[test]
-    fn record_is_invalid_in_another_log_or_offset() {
+    fn record_copied_to_another_log_or_offset_is_invalid() {
         let (bytes, starts) = sample();
         let other = LogIdentity { number: 8, ..IDENTITY };
         assert_eq!(LogReader::new(other, &bytes).count(), 0);
@@ -425,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn lost_record_below_durable_offset_is_corruption() {
+    fn losing_a_record_known_to_be_durable_is_reported_as_corruption() {
         let (mut bytes, starts) = sample();
         bytes[starts[1]..starts[2]].fill(0);
         let (tags, end) = tags(&bytes);

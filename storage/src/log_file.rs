@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use contract::{Durability, EngineError, File, Fs, FsError, OpenMode};
 
-use crate::log::{HEADER_BYTES, LogIdentity, LogReader, LogTail};
+use crate::log::{HEADER_BYTES, LogIdentity, LogReader, LogWriteBuffer};
 use crate::read::read_at;
 
 /// Space is reserved in steps of this size, or of a block for logs that stay small.
@@ -21,11 +21,11 @@ pub(crate) struct LogFile<F: Fs> {
     dir: Rc<str>,
     path: Rc<str>,
     extent: u64,
-    state: RefCell<State<F>>,
+    state: RefCell<LogFileState<F>>,
 }
 
-struct State<F: Fs> {
-    tail: LogTail,
+struct LogFileState<F: Fs> {
+    tail: LogWriteBuffer,
     /// `None` until the first batches are written out.
     file: Option<F::File>,
     named: bool,
@@ -37,8 +37,8 @@ struct State<F: Fs> {
 impl<F: Fs> LogFile<F> {
     /// A log of this name in `dir`, which has no bytes yet.
     pub(crate) fn new(identity: LogIdentity, dir: &str, name: &str) -> Self {
-        let tail = LogTail::new(identity, 0);
-        let state = State { tail, file: None, named: false, reserved: 0, written: 0, flushed: 0 };
+        let tail = LogWriteBuffer::new(identity, 0);
+        let state = LogFileState { tail, file: None, named: false, reserved: 0, written: 0, flushed: 0 };
         Self {
             identity,
             dir: dir.into(),
@@ -57,8 +57,8 @@ impl<F: Fs> LogFile<F> {
 
     /// A log that ends at `end` and gets no more records; all of it is in `file`, and durable.
     pub(crate) fn ended(identity: LogIdentity, dir: &str, name: &str, file: F::File, end: u64) -> Self {
-        let state = State {
-            tail: LogTail::ended(identity, end),
+        let state = LogFileState {
+            tail: LogWriteBuffer::ended(identity, end),
             file: Some(file),
             named: true,
             reserved: end,

@@ -8,13 +8,13 @@ use std::ops::Bound;
 
 /// A key with an inline prefix. Prefixes sort like their keys, and the full keys break ties.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct PrefixedKey<'a> {
+struct KeyWithInlinePrefix<'a> {
     /// The first 16 bytes, filled with zeros.
     head: [u64; 2],
     key: Cow<'a, [u8]>,
 }
 
-impl<'a> PrefixedKey<'a> {
+impl<'a> KeyWithInlinePrefix<'a> {
     fn new(key: Cow<'a, [u8]>) -> Self {
         let mut head = [0; 16];
         let len = key.len().min(16);
@@ -31,7 +31,7 @@ impl<'a> PrefixedKey<'a> {
 
 /// The map.
 #[derive(Clone, Debug)]
-pub(crate) struct OrderedMap<V>(BTreeMap<PrefixedKey<'static>, V>);
+pub(crate) struct OrderedMap<V>(BTreeMap<KeyWithInlinePrefix<'static>, V>);
 
 impl<V> Default for OrderedMap<V> {
     fn default() -> Self {
@@ -41,12 +41,12 @@ impl<V> Default for OrderedMap<V> {
 
 impl<V> OrderedMap<V> {
     pub(crate) fn get<'a>(&'a self, key: &'a [u8]) -> Option<&'a V> {
-        self.0.get(&PrefixedKey::new(key.into()))
+        self.0.get(&KeyWithInlinePrefix::new(key.into()))
     }
 
     /// Changes the value of a key, or puts one in.
     pub(crate) fn upsert(&mut self, key: Vec<u8>, value: V, change: impl FnOnce(&mut V, V)) {
-        match self.0.entry(PrefixedKey::new(key.into())) {
+        match self.0.entry(KeyWithInlinePrefix::new(key.into())) {
             Entry::Occupied(mut occupied) => change(occupied.get_mut(), value),
             Entry::Vacant(vacant) => {
                 vacant.insert(value);
@@ -56,11 +56,11 @@ impl<V> OrderedMap<V> {
 
     /// Inserts a value and returns the previous one.
     pub(crate) fn insert(&mut self, key: Vec<u8>, value: V) -> Option<V> {
-        self.0.insert(PrefixedKey::new(key.into()), value)
+        self.0.insert(KeyWithInlinePrefix::new(key.into()), value)
     }
 
     pub(crate) fn remove(&mut self, key: &[u8]) -> Option<V> {
-        self.0.remove(&PrefixedKey::new(key.to_vec().into()))
+        self.0.remove(&KeyWithInlinePrefix::new(key.to_vec().into()))
     }
 
     /// All entries, in order.
@@ -74,13 +74,13 @@ impl<V> OrderedMap<V> {
         from: Bound<&'a [u8]>,
         to: Bound<&'a [u8]>,
     ) -> impl DoubleEndedIterator<Item = (&'a [u8], &'a V)> {
-        let entries = self.0.range((PrefixedKey::bound(from), PrefixedKey::bound(to)));
+        let entries = self.0.range((KeyWithInlinePrefix::bound(from), KeyWithInlinePrefix::bound(to)));
         entries.map(|(key, value)| (&*key.key, value))
     }
 
     /// The values of the keys in `from..to`.
     pub(crate) fn values_between(&mut self, from: &[u8], to: &[u8]) -> impl Iterator<Item = &mut V> {
-        let owned = |key: &[u8]| PrefixedKey::new(key.to_vec().into());
+        let owned = |key: &[u8]| KeyWithInlinePrefix::new(key.to_vec().into());
         self.0.range_mut(owned(from)..owned(to)).map(|(_, value)| value)
     }
 }

@@ -51,10 +51,11 @@ pub(crate) async fn open_folder<F: Fs>(
 ) -> Result<(DirLock, Vec<String>), EngineError> {
     assert!(
         is_ours(lock),
-        "the lock file must be named like a store file, or versions without locking refuse the store"
+        "the lock file's name must match the engine's file names, so that older releases still open the store"
     );
     create_dir_durably(fs, dir).await?;
-    // Check before locking: another engine would refuse its own store if it found this engine's lock file there.
+    // Check that the folder belongs to this engine before creating the lock file. A stray lock file in another engine's
+    // store would make that engine refuse to open it.
     refuse_others(dir, &fs.list(dir).await?, &is_ours)?;
     let (held, names) = self::lock(fs, dir, lock, bugs).await?;
     refuse_others(dir, &names, is_ours)?;
@@ -83,7 +84,7 @@ pub(crate) async fn lock<F: Fs>(
 pub(crate) async fn rewrite<F: Fs>(fs: &F, path: &str, content: &[u8]) -> Result<F::File, FsError> {
     assert!(
         !content.is_empty() && !path.ends_with(NEW),
-        "a rewrite needs content, and a target that is not a temporary file"
+        "a file rewrite must have non-empty content and must not target a temporary file"
     );
     let fresh = format!("{path}{NEW}");
     let file = fs.open(&fresh, OpenMode::Truncate).await?;
@@ -98,7 +99,7 @@ pub(crate) async fn rewrite<F: Fs>(fs: &F, path: &str, content: &[u8]) -> Result
 /// durable.
 pub(crate) async fn link_or_copy<F: Fs>(fs: &F, from: &str, to: &str) -> Result<(), FsError> {
     match fs.link(from, to).await {
-        // Copying to an existing name would overwrite that file.
+        // If hard-linking failed, fall back to a copy, unless the target exists: the copy would overwrite it.
         Err(FsError::Io { .. }) if !fs.exists(to).await? => {
             let source = fs.open(from, OpenMode::Existing).await?;
             copy(fs, &source, to).await

@@ -148,7 +148,8 @@ impl BatchReplay {
             }
             let here = at(offset, "batches before this one are missing");
             let gap = self.gap.get_or_insert_with(|| here.clone());
-            // Logs are flushed in order. Later data was durable, so the gap is corruption and not a torn tail.
+            // Logs are flushed in order, and data after the gap is known to have been flushed. The missing batches were
+            // therefore durable too: this is corruption, not a torn tail.
             if record.durable > 0 || previous_end > 0 {
                 return Err(corrupt(gap));
             }
@@ -162,7 +163,10 @@ impl BatchReplay {
             cut.get_or_insert_with(|| flaw.clone());
         }
         self.torn.extend(cut);
-        assert!(self.torn.is_empty() || self.gap.is_some(), "a torn tail must be recorded as a gap");
+        assert!(
+            self.torn.is_empty() || self.gap.is_some(),
+            "if replay found a torn tail, it must also have recorded where batches are missing"
+        );
         if previous_end > 0 || reader.durable() > 0 {
             self.unconfirmed.clear();
         }
@@ -180,7 +184,8 @@ impl BatchReplay {
             let what = before.torn.as_ref().map_or("records are missing at the log's end", |torn| torn.what);
             return Err(corrupt(&TornTail { file: Rc::clone(&before.path), offset: before.offset, what }));
         }
-        // A gap is harmless only if it is the previous log's torn tail, which an earlier recovery cut off.
+        // The previous log may end in a torn record that an earlier recovery already discarded. Any other gap is
+        // corruption.
         match &self.gap {
             Some(gap) if before.torn.as_ref() != Some(gap) => Err(corrupt(gap)),
             _ => {

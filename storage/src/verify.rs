@@ -39,7 +39,8 @@ pub struct Sound {
 ///
 /// # Errors
 /// If the store is damaged.
-// Inlined so that only programs that call it compile the engines for `StdFs`.
+// `#[inline]` defers code generation to the caller, so programs that never call this function do not compile the
+// engines for `StdFs`.
 #[inline]
 pub fn verify(root: &Path, folder: &str, kind: Kind) -> Result<Sound, Box<dyn Error>> {
     ready(verify_on(&StdFs::new(root), folder, kind))

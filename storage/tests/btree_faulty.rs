@@ -29,8 +29,8 @@ fn cold_store(world: &World<()>) -> BTree<Disk> {
         }
         store.sync().await.expect("the sync should succeed");
     });
-    // Crash and reopen twice. The first open copies the logs into the data file, and the second crash empties the
-    // cache.
+    // Crash and reopen twice, so that every later read has to go to the data file. The first recovery copies the
+    // write-ahead logs into that file, and the second starts with an empty cache.
     for _ in 0..2 {
         world.crash(NODE);
         world.restart(NODE);
@@ -60,7 +60,7 @@ async fn assert_unchanged_and_writable(store: BTree<Disk>) {
 
 /// A batch that is dropped while it waits for a page leaves nothing, and the engine goes on.
 #[test]
-fn batch_dropped_during_a_read_changes_nothing() {
+fn write_cancelled_while_it_loads_a_page_changes_nothing() {
     let world = world(1, "nvme");
     let store = cold_store(&world);
     let env = world.env(NODE);
@@ -80,7 +80,7 @@ fn batch_dropped_during_a_read_changes_nothing() {
 
 /// A batch whose page read fails is not applied, but a later batch is.
 #[test]
-fn failed_read_rejects_only_its_own_batch() {
+fn page_read_error_fails_the_write_but_leaves_the_store_usable() {
     let world = world(1, "ideal");
     let store = cold_store(&world);
     let fault = world.inject(&Fault::IoError(IoError { node: NODE, read_ppm: 1_000_000, write_ppm: 0 }));
@@ -103,7 +103,7 @@ fn concurrent_btree_writers_share_flushes() {
         let world = world(1, "nvme");
         let (fs, env) = (disk(&world), world.env(NODE));
         let store = run(&world, async move {
-            // With the default pool, all dirty pages fit into memory, so only syncs write groups.
+            // The default buffer pool holds all dirty pages, so only a sync triggers a commit.
             let options = BTreeOptions { mode, ..BTreeOptions::default() };
             let store = BTree::open(&fs, "store", &options).await.expect("the store should open");
             let writer = |writer: u32| {
@@ -120,10 +120,16 @@ fn concurrent_btree_writers_share_flushes() {
             let begin = Env::<()>::now(&env);
             futures::future::join_all((0..32).map(writer)).await;
             let took = Env::<()>::now(&env) - begin;
-            assert!(took.as_millis() < 500, "{mode:?}: 320 synced writes took {took:?}");
+            assert!(
+                took.as_millis() < 500,
+                "{mode:?}: 320 synced writes should take under 500 ms, took {took:?}"
+            );
             store
         });
         let groups = store.stats().flushes;
-        assert!((10..=40).contains(&groups), "{mode:?}: 320 synced writes took {groups} commit groups");
+        assert!(
+            (10..=40).contains(&groups),
+            "{mode:?}: 320 synced writes should share 10 to 40 commits, got {groups}"
+        );
     }
 }

@@ -13,7 +13,7 @@ use storage::{BTree, BTreeOptions, Mode};
 use crate::engines::{self, SOUND};
 use crate::faulty::disk;
 use crate::harness::{NODE, run, world};
-use crate::model::{FAMILIES, Model};
+use crate::model::{FAMILIES, StoreModel};
 
 const MODES: [Mode; 2] = [Mode::Wal, Mode::Rollback];
 
@@ -41,7 +41,7 @@ fn vacuum_shrinks_the_data_file() {
         run(&world, async move {
             let options = BTreeOptions { wal_bytes: 4 << 10, ..engines::btree(mode, SOUND) };
             let store = BTree::open(&fs, "store", &options).await.expect("the store should open");
-            let mut model = Model::default();
+            let mut model = StoreModel::default();
             for i in 0..1500u32 {
                 let mut batch = one((i * 7919 % 1500).to_be_bytes(), vec![i as u8; 60]);
                 if i.is_multiple_of(50) {
@@ -77,7 +77,8 @@ fn vacuum_shrinks_the_data_file() {
             }
             assert!(steps >= 5, "{mode:?}: the vacuum should take at least 5 steps, took {steps}");
             assert!(store.stats().compactions >= 3, "too few vacuum steps: {:?}", store.stats());
-            // Write more groups, so that the vacuum's log is copied and the data file is truncated.
+            // Commit more batches, so that the write-ahead log with the vacuum's changes fills up and is copied into
+            // the data file. Only then is the data file truncated.
             for i in 0..40u32 {
                 let batch = one("again", i.to_be_bytes());
                 model.apply(&batch);
@@ -104,13 +105,13 @@ fn vacuum_shrinks_the_data_file() {
 /// A large batch is sorted by key before it is applied. The last change to a key must still win, and a range deletion
 /// must not affect later changes.
 #[test]
-fn sorting_a_large_batch_preserves_its_effect() {
+fn large_batch_gives_the_same_result_as_applying_its_changes_in_order() {
     let world = world(1, "ideal");
     let fs = disk(&world);
     run(&world, async move {
         let options = engines::btree(Mode::Wal, SOUND);
         let store = BTree::open(&fs, "store", &options).await.expect("the store should open");
-        let mut model = Model::default();
+        let mut model = StoreModel::default();
         for round in 0..3u32 {
             let mut batch = Batch::default();
             for i in 0..4000u32 {
@@ -134,7 +135,7 @@ fn sorting_a_large_batch_preserves_its_effect() {
 
 /// Lazy batches do not flush in mode `Wal`, and not before memory is half full in the other.
 #[test]
-fn lazy_batches_do_not_flush() {
+fn unsynced_writes_do_not_flush_the_disk() {
     for (mode, batches) in [(Mode::Wal, 3000u32), (Mode::Rollback, 60)] {
         let world = world(1, "ideal");
         let fs = disk(&world);
@@ -156,7 +157,7 @@ fn lazy_batches_do_not_flush() {
         assert_eq!(
             store.stats().flushes > 10,
             mode == Mode::Wal,
-            "{mode:?}: only WAL mode should write many groups: {:?}",
+            "{mode:?}: lazy writes should cause more than 10 commits in WAL mode only: {:?}",
             store.stats()
         );
     }
@@ -250,7 +251,7 @@ fn inserts_keep_pages_well_filled() {
             let share = data_bytes(&fs).await as f64 / (20_000.0 * 104.0);
             assert!(
                 share < most_pages * 1.07,
-                "key stride {step}: the file has {share:.2} bytes per byte written"
+                "key stride {step}: the data file is too large, at {share:.2} bytes per byte written"
             );
         });
     }
@@ -259,7 +260,7 @@ fn inserts_keep_pages_well_filled() {
 /// A page is changed, written and evicted while a read of its old content is in flight. That read must not put the old
 /// content back. In mode `Wal`, its log may even be gone by then.
 #[test]
-fn slow_read_does_not_restore_a_stale_page() {
+fn slow_read_does_not_put_a_stale_page_into_the_cache() {
     for mode in MODES {
         let world = world(1, "ideal");
         let fs = disk(&world);
@@ -308,11 +309,11 @@ fn slow_read_does_not_restore_a_stale_page() {
 
 /// A checkpoint ignores concurrent writes, and can be opened as a separate store.
 #[test]
-fn checkpoint_ignores_concurrent_writes() {
+fn checkpoint_excludes_writes_made_after_it_started() {
     for mode in MODES {
         let world = world(1, "nvme");
         let (fs, env) = (disk(&world), world.env(NODE));
-        let model = Rc::new(RefCell::new(Model::default()));
+        let model = Rc::new(RefCell::new(StoreModel::default()));
         let written = Rc::clone(&model);
         run(&world, async move {
             let store =

@@ -15,11 +15,11 @@ use storage::any::{AnyOptions, AnySnapshot};
 
 use crate::engines::{Store, on_every_engine};
 use crate::faulty::{Disk, disk};
-use crate::harness::{Folder, NODE, block_on, run, world};
-use crate::model::{FAMILIES, Model, OwnedRange, settle};
+use crate::harness::{NODE, TempFolder, block_on, run, world};
+use crate::model::{FAMILIES, OwnedRange, StoreModel, settle};
 
 #[derive(Clone, Debug)]
-pub(crate) enum Operation {
+pub(crate) enum StoreOperation {
     Write(Batch, bool),
     Get(Family, Vec<u8>),
     Scan(OwnedRange, usize),
@@ -90,19 +90,19 @@ fn batch() -> impl Strategy<Value = Batch> {
     changes.prop_map(|changes| Batch { changes })
 }
 
-fn operation() -> impl Strategy<Value = Operation> {
+fn operation() -> impl Strategy<Value = StoreOperation> {
     prop_oneof![
-        24 => (batch(), prop::bool::weighted(0.1)).prop_map(|(batch, synced)| Operation::Write(batch, synced)),
-        8 => (family(), key()).prop_map(|(family, key)| Operation::Get(family, key)),
-        6 => (range(), 0usize..50).prop_map(|(range, limit)| Operation::Scan(range, limit)),
-        2 => Just(Operation::Snapshot),
-        4 => (range(), 0usize..20).prop_map(|(range, limit)| Operation::ReadSnapshots(range, limit)),
-        2 => Just(Operation::Sync),
-        8 => Just(Operation::Maintain),
-        2 => prop::bool::weighted(0.3).prop_map(Operation::Reopen),
-        2 => Just(Operation::Verify),
-        1 => Just(Operation::Checkpoint),
-        1 => batch().prop_map(Operation::WriteCheckpoints),
+        24 => (batch(), prop::bool::weighted(0.1)).prop_map(|(batch, synced)| StoreOperation::Write(batch, synced)),
+        8 => (family(), key()).prop_map(|(family, key)| StoreOperation::Get(family, key)),
+        6 => (range(), 0usize..50).prop_map(|(range, limit)| StoreOperation::Scan(range, limit)),
+        2 => Just(StoreOperation::Snapshot),
+        4 => (range(), 0usize..20).prop_map(|(range, limit)| StoreOperation::ReadSnapshots(range, limit)),
+        2 => Just(StoreOperation::Sync),
+        8 => Just(StoreOperation::Maintain),
+        2 => prop::bool::weighted(0.3).prop_map(StoreOperation::Reopen),
+        2 => Just(StoreOperation::Verify),
+        1 => Just(StoreOperation::Checkpoint),
+        1 => batch().prop_map(StoreOperation::WriteCheckpoints),
     ]
 }
 
@@ -113,46 +113,46 @@ struct StoreUnderTest {
     options: [AnyOptions; 2],
     /// `None` only during a reopen.
     engine: Option<Store>,
-    model: Model,
-    snapshots: Vec<(AnySnapshot<Disk>, Model)>,
-    checkpoints: Vec<(String, Model)>,
+    model: StoreModel,
+    snapshots: Vec<(AnySnapshot<Disk>, StoreModel)>,
+    checkpoints: Vec<(String, StoreModel)>,
     checkpoints_taken: u32,
 }
 
 impl StoreUnderTest {
     async fn new(fs: Disk, options: [AnyOptions; 2]) -> Self {
         let engine = Store::open(&fs, "a/store", &options[0]).await.expect("the store should open");
-        let (engine, model) = (Some(engine), Model::default());
+        let (engine, model) = (Some(engine), StoreModel::default());
         let (snapshots, checkpoints) = (Vec::new(), Vec::new());
         Self { fs, options, engine, model, snapshots, checkpoints, checkpoints_taken: 0 }
     }
 
     fn engine(&self) -> &Store {
-        self.engine.as_ref().expect("the store is only closed during a reopen")
+        self.engine.as_ref().expect("the store should be open, except in the middle of a reopen")
     }
 
-    async fn apply(&mut self, operation: Operation) -> Result<(), TestCaseError> {
+    async fn apply(&mut self, operation: StoreOperation) -> Result<(), TestCaseError> {
         match operation {
-            Operation::Write(batch, synced) => {
+            StoreOperation::Write(batch, synced) => {
                 self.model.apply(&batch);
                 let durability = if synced { Durability::Synced } else { Durability::Lazy };
                 self.engine().write(batch, durability).await.expect("the write should succeed");
             }
-            Operation::Get(family, key) => {
+            StoreOperation::Get(family, key) => {
                 let found = self.engine().get_in(family, &key).await.expect("the read should succeed");
                 prop_assert_eq!(found, self.model.get(family, &key));
             }
-            Operation::Scan(range, limit) => {
+            StoreOperation::Scan(range, limit) => {
                 let found = self.engine().scan(range.range(), limit).await.expect("the read should succeed");
                 prop_assert_eq!(found, self.model.scan(range.range(), limit));
             }
-            Operation::Snapshot => {
+            StoreOperation::Snapshot => {
                 if self.snapshots.len() == 3 {
                     self.snapshots.remove(0);
                 }
                 self.snapshots.push((self.engine().snapshot(), self.model.clone()));
             }
-            Operation::ReadSnapshots(range, limit) => {
+            StoreOperation::ReadSnapshots(range, limit) => {
                 for (snapshot, then) in &self.snapshots {
                     let found =
                         snapshot.get_in(range.family, &range.from).await.expect("the read should succeed");
@@ -161,12 +161,12 @@ impl StoreUnderTest {
                     prop_assert_eq!(found, then.scan(range.range(), limit));
                 }
             }
-            Operation::Sync => self.engine().sync().await.expect("the sync should succeed"),
-            Operation::Maintain => {
+            StoreOperation::Sync => self.engine().sync().await.expect("the sync should succeed"),
+            StoreOperation::Maintain => {
                 let more = self.engine().maintain().await.expect("maintenance should succeed");
                 prop_assert_eq!(more, self.engine().needs_maintenance());
             }
-            Operation::Reopen(switches) => {
+            StoreOperation::Reopen(switches) => {
                 if switches {
                     self.options.reverse();
                 }
@@ -174,9 +174,11 @@ impl StoreUnderTest {
                 self.snapshots.clear();
                 self.open().await?;
             }
-            Operation::Verify => self.engine().verify().await.expect("the store should pass verification"),
-            Operation::Checkpoint => self.checkpoint().await,
-            Operation::WriteCheckpoints(batch) => self.write_checkpoints(&batch).await?,
+            StoreOperation::Verify => {
+                self.engine().verify().await.expect("the store should pass verification")
+            }
+            StoreOperation::Checkpoint => self.checkpoint().await,
+            StoreOperation::WriteCheckpoints(batch) => self.write_checkpoints(&batch).await?,
         }
         Ok(())
     }
@@ -248,7 +250,7 @@ impl StoreUnderTest {
 async fn conforms(
     fs: Disk,
     options: [AnyOptions; 2],
-    operations: Vec<Operation>,
+    operations: Vec<StoreOperation>,
 ) -> Result<(), TestCaseError> {
     let mut run = StoreUnderTest::new(fs, options).await;
     for operation in operations {
@@ -284,7 +286,7 @@ fn engine_matches_model_in_real_folder(options: AnyOptions, other: AnyOptions) {
     // Real flushes are slow, so run fewer sequences.
     let mut runner = TestRunner::new(config(32));
     let tried = runner.run(&vec(operation(), 1..300), |operations| {
-        let folder = Folder::new();
+        let folder = TempFolder::new();
         block_on(conforms(folder.fs(), [options, other], operations))
     });
     tried.unwrap_or_else(|failure| panic!("{failure}"));
@@ -303,7 +305,7 @@ fn snapshots_are_stable_under_concurrent_work(options: AnyOptions, _: AnyOptions
     let (fs, env) = (disk(&world), world.env(NODE));
     let stats = run(&world, async move {
         let engine = Store::open(&fs, "a/store", &options).await.expect("the store should open");
-        let model = RefCell::new(Model::default());
+        let model = RefCell::new(StoreModel::default());
         let (writing, done) = (Cell::new(false), Cell::new(false));
         let write = async {
             for i in 0..3000u32 {

@@ -19,7 +19,7 @@ use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, disk};
 use crate::harness::{NODE, run, world};
 use crate::model::{FAMILIES, settle};
-use crate::script::{FailureMessage, Script, batch};
+use crate::script::{BatchScript, FailureMessage, batch};
 
 /// The short keys of the script. They are formatted once, since each flipped bit reads all of them.
 static KEYS: LazyLock<Vec<String>> = LazyLock::new(|| (0..90).map(|i| format!("key{i:03}")).collect());
@@ -29,7 +29,7 @@ pub(crate) type FileContents = BTreeMap<String, Vec<u8>>;
 
 /// The effect of one flipped bit on a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum FlipOutcome {
+pub(crate) enum BitFlipOutcome {
     /// The store reported corruption.
     Reported,
     /// The store's content is complete and correct.
@@ -41,7 +41,7 @@ pub(crate) enum FlipOutcome {
 }
 
 /// How many flips had each outcome, by file suffix. A file's trailing zeros are counted separately.
-pub(crate) type OutcomeCounts = BTreeMap<(String, FlipOutcome), u32>;
+pub(crate) type OutcomeCounts = BTreeMap<(String, BitFlipOutcome), u32>;
 
 pub(crate) async fn read_files(fs: &Disk, dir: &str) -> FileContents {
     let mut files = FileContents::new();
@@ -72,7 +72,7 @@ fn check_location(error: &EngineError, files: &FileContents) -> Result<(), Failu
     let name =
         file.strip_prefix("store/").ok_or_else(|| format!("{error}: the file is not part of the store"))?;
     let len = files.get(name).ok_or_else(|| format!("{error}: there was no such file"))?.len();
-    // The offset may equal the length: that reports data missing at the end of the file.
+    // An offset equal to the file's length is valid: it means that data is missing at the end of the file.
     if *offset <= len as u64 {
         Ok(())
     } else {
@@ -89,19 +89,19 @@ fn check_torn_tail_location(torn: &TornTail, files: &FileContents) -> Result<(),
 async fn outcome(
     fs: &Disk,
     options: AnyOptions,
-    script: &Script,
+    script: &BatchScript,
     written: usize,
     files: &FileContents,
-) -> Result<FlipOutcome, FailureMessage> {
+) -> Result<BitFlipOutcome, FailureMessage> {
     let store = match Store::open(fs, "store", &options).await {
         Ok(store) => store,
-        Err(error) => return check_location(&error, files).map(|()| FlipOutcome::Reported),
+        Err(error) => return check_location(&error, files).map(|()| BitFlipOutcome::Reported),
     };
     store.torn_tails().iter().try_for_each(|torn| check_torn_tail_location(torn, files))?;
     let cut = !store.torn_tails().is_empty();
     let number = match store.get(b"number").await {
         Ok(number) => number,
-        Err(error) => return check_location(&error, files).map(|()| FlipOutcome::Reported),
+        Err(error) => return check_location(&error, files).map(|()| BitFlipOutcome::Reported),
     };
     let held = number.map_or(0, |n| {
         u64::from_le_bytes(n.try_into().expect("the stored number should have 8 bytes")) as usize + 1
@@ -135,9 +135,9 @@ async fn outcome(
     }
     match store.verify().await {
         Ok(()) if reported => Err("verify passed although a read reported corruption".to_owned()),
-        Ok(()) if held != written => Ok(FlipOutcome::LastBatchLost),
-        Ok(()) => Ok(if cut { FlipOutcome::CorrectWithTornTail } else { FlipOutcome::Correct }),
-        Err(error) => check_location(&error, files).map(|()| FlipOutcome::Reported),
+        Ok(()) if held != written => Ok(BitFlipOutcome::LastBatchLost),
+        Ok(()) => Ok(if cut { BitFlipOutcome::CorrectWithTornTail } else { BitFlipOutcome::Correct }),
+        Err(error) => check_location(&error, files).map(|()| BitFlipOutcome::Reported),
     }
 }
 
@@ -162,7 +162,7 @@ pub(crate) fn flip_all(
     options: AnyOptions,
     written: usize,
 ) -> Result<OutcomeCounts, FailureMessage> {
-    let script = Rc::new(Script::new(written));
+    let script = Rc::new(BatchScript::new(written));
     let fs = disk(origin);
     let files = Rc::new(run(origin, async move { read_files(&fs, "store").await }));
     let mut outcomes = OutcomeCounts::new();
@@ -203,7 +203,7 @@ pub(crate) fn build(options: AnyOptions, batches: usize, settled: bool) -> World
 }
 
 /// The outcomes of flips in the used bytes of files with this suffix.
-fn of(outcomes: &OutcomeCounts, suffix: &str) -> Vec<FlipOutcome> {
+fn of(outcomes: &OutcomeCounts, suffix: &str) -> Vec<BitFlipOutcome> {
     outcomes.keys().filter(|(of, _)| of == suffix).map(|(_, outcome)| *outcome).collect()
 }
 
@@ -227,38 +227,39 @@ fn small_lsm(options: LsmOptions) -> LsmOptions {
 
 #[test]
 fn lsm_bit_flips_are_reported_or_harmless() {
-    // Cover both compacted tables and level 0 tables, which still hold range tombstones.
+    // The stores are tested before and after compaction, because only uncompacted level 0 tables still hold range
+    // tombstones.
     let leveled = small_lsm(engines::lsm(SOUND));
     let mut outcomes = flip_busy_and_settled("lsm", AnyOptions::Lsm(leveled), 34);
     let tiered = small_lsm(engines::lsm_tiered(SOUND));
     outcomes.extend(flip_busy_and_settled("lsm-tiered", AnyOptions::Lsm(tiered), 34));
     let flat = LsmOptions { l0_tables: 100, ..tiered };
     outcomes.extend(flip_busy_and_settled("lsm of level 0", AnyOptions::Lsm(flat), 34));
-    assert_eq!(of(&outcomes, ".table"), [FlipOutcome::Reported]);
-    assert_eq!(of(&outcomes, "CURRENT"), [FlipOutcome::Reported]);
+    assert_eq!(of(&outcomes, ".table"), [BitFlipOutcome::Reported]);
+    assert_eq!(of(&outcomes, "CURRENT"), [BitFlipOutcome::Reported]);
     assert!(
-        !of(&outcomes, ".manifest").contains(&FlipOutcome::LastBatchLost),
+        !of(&outcomes, ".manifest").contains(&BitFlipOutcome::LastBatchLost),
         "damage to the manifest must not lose a batch"
     );
-    assert!(of(&outcomes, ".wal").contains(&FlipOutcome::Reported));
-    assert!(of(&outcomes, ".wal").contains(&FlipOutcome::LastBatchLost));
+    assert!(of(&outcomes, ".wal").contains(&BitFlipOutcome::Reported));
+    assert!(of(&outcomes, ".wal").contains(&BitFlipOutcome::LastBatchLost));
 }
 
 #[test]
 fn log_store_bit_flips_are_reported_or_harmless() {
     let options = LogStoreOptions { segment_bytes: 400, step_bytes: 300, ..engines::logstore(SOUND) };
     let mut outcomes = flip_busy_and_settled("log", AnyOptions::LogStore(options), 105);
-    // Batch 159 deletes nearly everything, so that a merge is due long before the end.
+    // Repeat with 165 batches: batch 159 deletes nearly all keys, which triggers a merge.
     outcomes.extend(flip_busy_and_settled("log", AnyOptions::LogStore(options), 165));
-    // A store works without its hint, but `verify` must still report damage to it.
-    assert_eq!(of(&outcomes, ".hint"), [FlipOutcome::Reported]);
+    // A store works without its hint file, but `verify` must still report damage to that file.
+    assert_eq!(of(&outcomes, ".hint"), [BitFlipOutcome::Reported]);
     assert!(
-        !of(&outcomes, ".merged").contains(&FlipOutcome::LastBatchLost),
-        "damage to a merged segment must not pass as a torn tail"
+        !of(&outcomes, ".merged").contains(&BitFlipOutcome::LastBatchLost),
+        "damage to a merged segment must not be mistaken for a torn tail"
     );
-    assert!(of(&outcomes, ".merged").contains(&FlipOutcome::Reported));
-    assert!(of(&outcomes, ".segment").contains(&FlipOutcome::Reported));
-    assert!(of(&outcomes, ".segment").contains(&FlipOutcome::LastBatchLost));
+    assert!(of(&outcomes, ".merged").contains(&BitFlipOutcome::Reported));
+    assert!(of(&outcomes, ".segment").contains(&BitFlipOutcome::Reported));
+    assert!(of(&outcomes, ".segment").contains(&BitFlipOutcome::LastBatchLost));
 }
 
 #[test]
@@ -266,22 +267,22 @@ fn wal_btree_bit_flips_are_reported_or_harmless() {
     let options = BTreeOptions { wal_bytes: 12 << 10, ..engines::btree(Mode::Wal, SOUND) };
     let outcomes = flip_busy_and_settled("btree", AnyOptions::BTree(options), 16);
     assert!(
-        of(&outcomes, "data").contains(&FlipOutcome::Correct),
+        of(&outcomes, "data").contains(&BitFlipOutcome::Correct),
         "damage to a page that the log restores should be harmless"
     );
-    assert!(of(&outcomes, ".wal").contains(&FlipOutcome::Reported));
-    assert!(of(&outcomes, ".wal").contains(&FlipOutcome::LastBatchLost));
+    assert!(of(&outcomes, ".wal").contains(&BitFlipOutcome::Reported));
+    assert!(of(&outcomes, ".wal").contains(&BitFlipOutcome::LastBatchLost));
 }
 
 /// Once a mark says that all was durable, damage of the last group is no torn tail any more.
 #[test]
-fn bit_flip_in_marked_wal_loses_no_batch() {
+fn bit_flip_in_a_wal_known_to_be_durable_loses_no_batch() {
     let options = BTreeOptions { wal_bytes: 1 << 20, ..engines::btree(Mode::Wal, SOUND) };
     let origin = build(AnyOptions::BTree(options), 12, true);
     let outcomes = flip_all(&origin, AnyOptions::BTree(options), 12).unwrap_or_else(|loss| panic!("{loss}"));
     assert!(
-        !of(&outcomes, ".wal").contains(&FlipOutcome::LastBatchLost),
-        "unexpected outcomes of the bit flips: {outcomes:?}"
+        !of(&outcomes, ".wal").contains(&BitFlipOutcome::LastBatchLost),
+        "no bit flip in the write-ahead log should lose a batch: {outcomes:?}"
     );
 }
 
@@ -289,9 +290,9 @@ fn bit_flip_in_marked_wal_loses_no_batch() {
 fn rollback_btree_bit_flips_are_reported_or_harmless() {
     let outcomes =
         flip_busy_and_settled("btree-rollback", AnyOptions::BTree(engines::btree(Mode::Rollback, SOUND)), 24);
-    assert!(of(&outcomes, "data").contains(&FlipOutcome::Reported));
-    assert!(!of(&outcomes, "data").contains(&FlipOutcome::LastBatchLost));
-    assert!(!of(&outcomes, "journal").contains(&FlipOutcome::LastBatchLost));
+    assert!(of(&outcomes, "data").contains(&BitFlipOutcome::Reported));
+    assert!(!of(&outcomes, "data").contains(&BitFlipOutcome::LastBatchLost));
+    assert!(!of(&outcomes, "journal").contains(&BitFlipOutcome::LastBatchLost));
 }
 
 /// A store whose last commit flushed its journal and then failed to flush its pages.
@@ -318,15 +319,15 @@ fn bit_flips_in_unfinished_commit_are_reported_or_harmless() {
     let outcomes = flip_all(&origin, AnyOptions::BTree(options), 24).unwrap_or_else(|loss| panic!("{loss}"));
     println!("{outcomes:?}");
     assert!(
-        of(&outcomes, "journal").contains(&FlipOutcome::Reported),
-        "unexpected outcomes of the bit flips: {outcomes:?}"
+        of(&outcomes, "journal").contains(&BitFlipOutcome::Reported),
+        "some bit flip in the rollback journal should be reported: {outcomes:?}"
     );
 }
 
 /// A journal that was flushed and is damaged must not pass for one that never was complete: the data file
 /// has pages of a group that was not committed, and the next group would have its number.
 #[test]
-fn damaged_rollback_journal_is_not_treated_as_torn() {
+fn corrupt_rollback_journal_is_not_mistaken_for_an_incomplete_one() {
     let options = engines::btree(Mode::Rollback, SOUND);
     // The new value has the old value's length, so only one leaf changes.
     let mut last = Batch::default();
@@ -339,7 +340,7 @@ fn damaged_rollback_journal_is_not_treated_as_torn() {
     let end = 32
         + u32::from_le_bytes(journal[36..40].try_into().expect("a 4-byte slice should convert to an array"))
             as usize;
-    let script = Rc::new(Script::new(25));
+    let script = Rc::new(BatchScript::new(25));
     for at in (0..journal.len()).step_by(7) {
         let machine = damaged(&origin, "store/journal", at, &[journal[at] ^ 1]);
         let (fs, script, files) = (disk(&machine), Rc::clone(&script), files.clone());
@@ -347,7 +348,10 @@ fn damaged_rollback_journal_is_not_treated_as_torn() {
             match Store::open(&fs, "store", &AnyOptions::BTree(options)).await {
                 Err(error) => {
                     check_location(&error, &files).unwrap_or_else(|loss| panic!("byte {at}: {loss}"));
-                    assert!(at < end, "damage at byte {at} was reported, but the journal ends at {end}");
+                    assert!(
+                        at < end,
+                        "damage at byte {at} should be harmless, because the journal ends at byte {end}"
+                    );
                 }
                 Ok(store) => {
                     store.write(batch(24), Durability::Synced).await.expect("the write should succeed");
@@ -380,10 +384,10 @@ fn damaged_unsynced_tail_is_truncated() {
             }
         }
         settle(&store).await;
-        assert!(store.stats().flushes > 2, "the lazy writes should have produced several groups");
+        assert!(store.stats().flushes > 2, "the lazy writes should have produced several commit groups");
         read_files(&fs, "store").await
     });
-    let script = Rc::new(Script::new(60));
+    let script = Rc::new(BatchScript::new(60));
     let (mut reported, mut cut) = (0, 0);
     let (name, bytes) =
         files.iter().find(|(name, _)| name.ends_with(".wal")).expect("the store should have a log file");
@@ -405,7 +409,10 @@ fn damaged_unsynced_tail_is_truncated() {
             }
         }
     }
-    assert!(reported > 10 && cut > 100, "too few cases: {reported} reported as corrupt, {cut} as torn");
+    assert!(
+        reported > 10 && cut > 100,
+        "too few damaged bytes were detected: {reported} as corruption, {cut} as a torn tail"
+    );
 }
 
 /// A store reports a missing file, unless that file is the last log or is not needed.
@@ -415,11 +422,12 @@ fn missing_file_is_reported_as_corruption() {
         let origin = build(options, batches, false);
         let fs = disk(&origin);
         let files = run(&origin, async move { read_files(&fs, "store").await });
-        // Keep the last log that has a record: no later log refers to it, so its loss cannot be detected.
+        // Do not delete the newest non-empty log in this test. No later log refers to it, so the store could not detect
+        // its loss.
         let is_log = |name: &&String| name.ends_with(".wal") || name.ends_with(".segment");
         let has_record = |name: &&String| files[*name][32..].iter().any(|byte| *byte != 0);
         let last = files.keys().filter(is_log).rfind(has_record).cloned();
-        let script = Rc::new(Script::new(batches));
+        let script = Rc::new(BatchScript::new(batches));
         let mut missing = 0;
         for name in files.keys().filter(|name| !is_log(name) || Some(*name) < last.as_ref()) {
             let machine = world(1, "ideal");
@@ -432,11 +440,13 @@ fn missing_file_is_reported_as_corruption() {
                 Ok::<_, EngineError>(script.held(&store).await)
             });
             match held {
-                Ok(held) => assert_eq!(held, Ok(batches), "batches were silently lost without {name}"),
+                Ok(held) => {
+                    assert_eq!(held, Ok(batches), "batches were silently lost after deleting the file {name}")
+                }
                 Err(error) => {
                     assert!(
                         matches!(error, EngineError::Corrupt { .. }),
-                        "expected corruption without {name}, got: {error}"
+                        "expected a corruption error after deleting the file {name}, got: {error}"
                     );
                     missing += 1;
                 }
@@ -454,14 +464,14 @@ fn missing_file_is_reported_as_corruption() {
 
 /// A misdirected page has a checksum that is valid only for its own page number.
 #[test]
-fn misdirected_page_is_reported_as_corruption() {
+fn page_written_to_the_wrong_offset_is_reported_as_corruption() {
     let options = engines::btree(Mode::Rollback, SOUND);
     let origin = build(AnyOptions::BTree(options), 24, true);
     let fs = disk(&origin);
     let files = Rc::new(run(&origin, async move { read_files(&fs, "store").await }));
     let data = &files["data"];
     let pages = data.len() / 512;
-    let script = Rc::new(Script::new(24));
+    let script = Rc::new(BatchScript::new(24));
     let mut reported = 0;
     for (from, to) in (0..pages).flat_map(|from| [(from, from ^ 1), (from, pages - 1 - from)]) {
         let machine = damaged(&origin, "store/data", to * 512, &data[from * 512..(from + 1) * 512]);
@@ -470,10 +480,10 @@ fn misdirected_page_is_reported_as_corruption() {
             run(&machine, async move { outcome(&fs, AnyOptions::BTree(options), &script, 24, &files).await });
         let outcome = outcome.unwrap_or_else(|loss| panic!("page {from} written over page {to}: {loss}"));
         assert!(
-            matches!(outcome, FlipOutcome::Reported | FlipOutcome::Correct),
-            "page {from} written over page {to} gave {outcome:?}"
+            matches!(outcome, BitFlipOutcome::Reported | BitFlipOutcome::Correct),
+            "writing page {from} over page {to} should be reported or harmless, got {outcome:?}"
         );
-        reported += usize::from(outcome == FlipOutcome::Reported);
+        reported += usize::from(outcome == BitFlipOutcome::Reported);
     }
     assert!(reported > pages / 2, "only {reported} misdirected pages were reported");
 }

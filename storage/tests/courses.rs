@@ -12,7 +12,7 @@ use crate::harness::{run, world};
 use crate::model::settle;
 
 /// A store on a simulated disk. Each course case is a method.
-struct Fixture {
+struct StoreFixture {
     fs: Disk,
     options: AnyOptions,
     /// `None` only during a reopen.
@@ -22,9 +22,9 @@ struct Fixture {
 const CF: Family = Family::DEFAULT;
 const OTHER_CF: Family = Family(2);
 
-impl Fixture {
+impl StoreFixture {
     fn store(&self) -> &Store {
-        self.store.as_ref().expect("the store is only closed during a reopen")
+        self.store.as_ref().expect("the store should be open, except in the middle of a reopen")
     }
 
     async fn put(&self, family: Family, key: &str, value: &str) {
@@ -142,15 +142,27 @@ impl Fixture {
     // The cases of the TinyKV course, project 1.
 
     async fn raw_get_and_put(&mut self) {
-        assert_eq!(self.get(CF, "99").await, None, "TinyKV case RawGetNotFound1 failed");
+        assert_eq!(
+            self.get(CF, "99").await,
+            None,
+            "a key that was never written should be absent (TinyKV RawGetNotFound1)"
+        );
         self.put(CF, "99", "42").await;
-        assert_eq!(self.get(CF, "99").await.as_deref(), Some("42"), "TinyKV case RawGet1 or RawPut1 failed");
+        assert_eq!(
+            self.get(CF, "99").await.as_deref(),
+            Some("42"),
+            "a get should return the value just put (TinyKV RawGet1, RawPut1)"
+        );
         self.put(OTHER_CF, "99", "44").await;
-        assert_eq!(self.get(CF, "99").await.as_deref(), Some("42"), "TinyKV case RawGetAfterRawPut1 failed");
+        assert_eq!(
+            self.get(CF, "99").await.as_deref(),
+            Some("42"),
+            "each column family should keep its own value (TinyKV RawGetAfterRawPut1)"
+        );
         assert_eq!(
             self.get(OTHER_CF, "99").await.as_deref(),
             Some("44"),
-            "TinyKV case RawGetAfterRawPut1 failed"
+            "each column family should keep its own value (TinyKV RawGetAfterRawPut1)"
         );
     }
 
@@ -158,11 +170,15 @@ impl Fixture {
         self.put(CF, "99", "42").await;
         self.put(OTHER_CF, "99", "44").await;
         self.delete(CF, "99").await;
-        assert_eq!(self.get(CF, "99").await, None, "TinyKV case RawDelete1 or RawGetAfterRawDelete1 failed");
+        assert_eq!(
+            self.get(CF, "99").await,
+            None,
+            "a deleted key should be absent (TinyKV RawDelete1, RawGetAfterRawDelete1)"
+        );
         assert_eq!(
             self.get(OTHER_CF, "99").await.as_deref(),
             Some("44"),
-            "TinyKV case RawGetAfterRawDelete1 failed"
+            "a delete should not affect another column family (TinyKV RawGetAfterRawDelete1)"
         );
         self.delete(CF, "nothing").await;
     }
@@ -171,16 +187,28 @@ impl Fixture {
         for i in 1..=5 {
             self.put(CF, &i.to_string(), &format!("233{i}")).await;
         }
-        assert_eq!(self.keys(CF, "1", 3).await, ["1", "2", "3"], "TinyKV case RawScan1 failed");
+        assert_eq!(
+            self.keys(CF, "1", 3).await,
+            ["1", "2", "3"],
+            "a scan should return keys in order, up to its limit (TinyKV RawScan1)"
+        );
         self.put(OTHER_CF, "1", "x").await;
         self.put(CF, "0", "x").await;
-        assert_eq!(self.keys(CF, "", 3).await, ["0", "1", "2"], "TinyKV case RawScanAfterRawPut1 failed");
-        assert_eq!(self.keys(OTHER_CF, "", 9).await, ["1"], "TinyKV case RawScanAfterRawPut1 failed");
+        assert_eq!(
+            self.keys(CF, "", 3).await,
+            ["0", "1", "2"],
+            "a scan should see new keys of its column family only (TinyKV RawScanAfterRawPut1)"
+        );
+        assert_eq!(
+            self.keys(OTHER_CF, "", 9).await,
+            ["1"],
+            "a scan should see new keys of its column family only (TinyKV RawScanAfterRawPut1)"
+        );
         self.delete(CF, "3").await;
         assert_eq!(
             self.keys(CF, "1", 9).await,
             ["1", "2", "4", "5"],
-            "TinyKV case RawScanAfterRawDelete1 failed"
+            "a scan should skip a deleted key (TinyKV RawScanAfterRawDelete1)"
         );
     }
 
@@ -206,7 +234,7 @@ macro_rules! cases {
                 let fs = disk(&world);
                 run(&world, async move {
                     let store = Some(Store::open(&fs, "store", &options).await.expect("the store should open"));
-                    Fixture { fs, options, store }.$case().await;
+                    StoreFixture { fs, options, store }.$case().await;
                 });
             })*
         }
@@ -237,7 +265,8 @@ fn engine_refuses_another_engines_store() {
         batch.put("key", "value");
         store.write(batch, Durability::Synced).await.expect("the write should succeed");
         drop(store);
-        // Reopen once, so that an LSM must be recognised without its write-ahead log.
+        // Reopen once, which makes an LSM remove its write-ahead log. The second engine must then recognise the foreign
+        // store from its other files.
         drop(Store::open(&fs, "store", &a).await.expect("the store should reopen"));
         let opened = Store::open(&fs, "store", &b).await.map(|_| ());
         assert!(

@@ -61,7 +61,7 @@ pub(crate) fn enumerate(
 
 /// The records that were appended, and which of them were acknowledged.
 #[derive(Default)]
-struct AppendLedger {
+struct AppendHistory {
     /// In the order of the calls.
     payloads: Vec<Vec<u8>>,
     acknowledged: BTreeMap<usize, SegmentId>,
@@ -72,7 +72,7 @@ struct AppendLedger {
 const WRITERS: usize = 5;
 const APPENDS: usize = 500;
 
-async fn journal_writer(journal: Journal<Disk>, purges: bool, ledger: Rc<RefCell<AppendLedger>>) {
+async fn journal_writer(journal: Journal<Disk>, purges: bool, ledger: Rc<RefCell<AppendHistory>>) {
     loop {
         let (first, payloads) = {
             let ledger = &mut *ledger.borrow_mut();
@@ -104,7 +104,7 @@ async fn journal_writer(journal: Journal<Disk>, purges: bool, ledger: Rc<RefCell
 }
 
 /// The recovered records must be consecutive appends, and include every acknowledged record that was not purged.
-fn check_journal(entries: &[JournalEntry], ledger: &AppendLedger) -> Result<(), FailureMessage> {
+fn check_journal(entries: &[JournalEntry], ledger: &AppendHistory) -> Result<(), FailureMessage> {
     let number = |entry: &JournalEntry| {
         let bytes = entry.payload.get(..8).and_then(|bytes| bytes.try_into().ok());
         bytes.map_or(usize::MAX, usize::from_le_bytes)
@@ -131,7 +131,7 @@ fn check_journal(entries: &[JournalEntry], ledger: &AppendLedger) -> Result<(), 
 
 fn crash_journal(seed: u64, n: Option<u64>, options: JournalOptions) -> Result<u64, FailureMessage> {
     let world = world(seed, "nvme");
-    let ledger = Rc::new(RefCell::new(AppendLedger::default()));
+    let ledger = Rc::new(RefCell::new(AppendHistory::default()));
     let (fs, env, log) = (disk(&world), world.env(NODE), Rc::clone(&ledger));
     run_until(&world, n, seed % 2 == 1, async move {
         let (journal, _) =
@@ -175,7 +175,7 @@ fn journal_keeps_acknowledged_records_across_power_loss() {
 }
 
 #[test]
-fn crash_suite_catches_ack_before_fsync() {
+fn crash_test_detects_a_journal_that_acknowledges_before_fsync() {
     let options = JournalOptions { segment_bytes: 4096, bugs: Bugs(Some(Bug::AckBeforeFsync)) };
     let loss = enumerate(2, |seed, n| crash_journal(seed, n, options))
         .expect_err("the planted bug should lose records");

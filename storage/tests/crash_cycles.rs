@@ -23,7 +23,7 @@ use storage::{BTreeOptions, LogStoreOptions, LsmOptions, Mode};
 
 use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, Faults, disk};
-use crate::script::{FailureMessage, Script, batch, describe};
+use crate::script::{BatchScript, FailureMessage, batch, describe};
 
 const NODE: NodeId = NodeId(1);
 
@@ -55,7 +55,7 @@ pub(crate) struct CrashTrial {
 
 /// How many batches a run has begun, and how many of them must survive a crash.
 #[derive(Clone, Default)]
-struct WriteLedger {
+struct WriteProgress {
     begun: usize,
     promised: usize,
     /// The number of writes that have returned.
@@ -67,7 +67,7 @@ struct WriteLedger {
 
 /// Counts the crashes that were tried.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct TrialStats {
+pub(crate) struct CrashTrialStats {
     pub(crate) operations: u64,
     pub(crate) crashes: u64,
     pub(crate) stats: EngineStats,
@@ -76,14 +76,14 @@ pub(crate) struct TrialStats {
 }
 
 /// Syncs the store, and records in the ledger which batches are then durable.
-async fn sync(store: &Store, ledger: &RefCell<WriteLedger>) {
+async fn sync(store: &Store, ledger: &RefCell<WriteProgress>) {
     let returned = ledger.borrow().returned;
     store.sync().await.expect("I/O should succeed on a disk without faults");
     let mut ledger = ledger.borrow_mut();
     ledger.promised = ledger.promised.max(returned);
 }
 
-async fn writer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<WriteLedger>>) {
+async fn writer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<WriteProgress>>) {
     for number in 0..batches {
         ledger.borrow_mut().begun = number + 1;
         // Leave long stretches without a synced write, so that unflushed data reaches the files.
@@ -107,7 +107,7 @@ async fn writer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCel
 }
 
 /// Flushes beside the writer, and holds snapshots meanwhile.
-async fn syncer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<WriteLedger>>) {
+async fn syncer(store: Store, env: SimEnv<()>, batches: usize, ledger: Rc<RefCell<WriteProgress>>) {
     while ledger.borrow().returned < batches {
         let snapshot = store.snapshot();
         sync(&store, &ledger).await;
@@ -120,7 +120,7 @@ async fn maintainer(
     store: Store,
     (fs, env): (Disk, SimEnv<()>),
     batches: usize,
-    ledger: Rc<RefCell<WriteLedger>>,
+    ledger: Rc<RefCell<WriteProgress>>,
 ) {
     let (mut copies, mut next) = (0, batches / 20);
     loop {
@@ -172,7 +172,7 @@ impl CrashTrial {
     }
 
     /// A world in which the run has begun.
-    fn begin(&self, ledger: &Rc<RefCell<WriteLedger>>) -> World<()> {
+    fn begin(&self, ledger: &Rc<RefCell<WriteProgress>>) -> World<()> {
         let world = self.world("nvme");
         let (fs, env) = (self.fs(&world), world.env(NODE));
         let (ledger, options, batches) = (Rc::clone(ledger), self.options, self.batches);
@@ -203,17 +203,22 @@ impl CrashTrial {
     }
 
     /// Spreads about `crashes` crashes over the disk operations of a run. Returns the first failure.
-    pub(crate) fn tries(&self, crashes: u64) -> Result<TrialStats, FailureMessage> {
-        let script = Rc::new(Script::new(self.batches + 8));
-        let ledger = Rc::new(RefCell::new(WriteLedger::default()));
+    pub(crate) fn tries(&self, crashes: u64) -> Result<CrashTrialStats, FailureMessage> {
+        let script = Rc::new(BatchScript::new(self.batches + 8));
+        let ledger = Rc::new(RefCell::new(WriteProgress::default()));
         let whole = self.begin(&ledger);
-        assert_eq!(whole.next(Time::FAR), None, "the run should finish without an event");
-        // This count is only an estimate for the second run, whose breakpoints change how the tasks interleave.
+        assert_eq!(
+            whole.next(Time::FAR),
+            None,
+            "the run without crashes should finish without a simulator event"
+        );
+        // The crash run below pauses at each disk operation, which changes how the tasks interleave. Its number of disk
+        // operations may therefore differ from this count.
         let operations = whole.disk_ops(NODE);
         let whole = ledger.take();
         assert_eq!(whole.returned, self.batches, "the run should write every batch");
         let (stats, checkpoints) = (whole.stats, whole.checkpoints.len());
-        let mut tried = TrialStats { operations, stats, checkpoints, ..TrialStats::default() };
+        let mut tried = CrashTrialStats { operations, stats, checkpoints, ..CrashTrialStats::default() };
         let world = self.begin(&ledger);
         let moments = operations * 2;
         let mut moment = 0;
@@ -254,8 +259,8 @@ impl CrashTrial {
     fn cycle(
         &self,
         image: Image,
-        script: &Rc<Script>,
-        ledger: WriteLedger,
+        script: &Rc<BatchScript>,
+        ledger: WriteProgress,
         number: u64,
     ) -> Result<bool, FailureMessage> {
         let mut machine = self.boot(image);
@@ -294,14 +299,14 @@ impl CrashTrial {
 async fn recover(
     fs: &Disk,
     options: AnyOptions,
-    script: &Script,
-    ledger: &WriteLedger,
+    script: &BatchScript,
+    ledger: &WriteProgress,
     copies: bool,
 ) -> Result<(usize, bool), FailureMessage> {
     let store = Store::open(fs, "store", &options).await.map_err(describe)?;
     let mut count = script.held(&store).await?;
     if count < ledger.promised || count > ledger.begun {
-        let WriteLedger { begun, promised, .. } = ledger;
+        let WriteProgress { begun, promised, .. } = ledger;
         return Err(format!("{count} batches are there, of {begun} begun and {promised} promised"));
     }
     if copies {
@@ -357,7 +362,7 @@ fn survives(name: &str, options: AnyOptions) {
         let trial = CrashTrial { options, end, batches: BATCHES, set: no_faults };
         let tried = trial.tries(crashes()).unwrap_or_else(|loss| panic!("{name}: {loss}"));
         println!("{name}, {end:?}: {tried:?}");
-        let TrialStats { stats, checkpoints, .. } = tried;
+        let CrashTrialStats { stats, checkpoints, .. } = tried;
         assert!(
             stats.flushes > 20 && stats.compactions > 3,
             "{name}: too few flushes or compactions: {stats:?}"

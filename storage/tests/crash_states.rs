@@ -33,7 +33,7 @@ type FailureMessage = String;
 
 /// A workload that writes to a store, and checks the store after a crash.
 ///
-/// To put another engine to this test, implement it, or call [`EngineRun`] with its options.
+/// To put another engine to this test, implement it, or call [`EngineWorkload`] with its options.
 trait Workload: Clone + 'static {
     /// The writes that were begun and acknowledged so far.
     type Ledger: Clone + Default + 'static;
@@ -48,7 +48,7 @@ trait Workload: Clone + 'static {
 
 /// Counts the crashes that were tried.
 #[derive(Clone, Copy, Debug, Default)]
-struct EnumerationStats {
+struct CrashEnumerationStats {
     moments: u64,
     images: u64,
     spoiled: u64,
@@ -107,13 +107,13 @@ fn run<T: 'static>(machine: &World<()>, future: impl Future<Output = T> + 'stati
 }
 
 /// Tries all images of all moments of a run; the first loss, if there is one.
-fn enumerate<S: Workload>(workload: &S, set: fn(&Faults)) -> Result<EnumerationStats, FailureMessage> {
+fn enumerate<S: Workload>(workload: &S, set: fn(&Faults)) -> Result<CrashEnumerationStats, FailureMessage> {
     let world = world(slow_disk());
     let ledger = Rc::new(RefCell::new(S::Ledger::default()));
     let env = world.env(NODE);
     let fs = with_faults(disk(&world), set);
     env.spawn(workload.clone().work(fs, env.clone(), Rc::clone(&ledger)));
-    let mut tried = EnumerationStats::default();
+    let mut tried = CrashEnumerationStats::default();
     for n in 1.. {
         world.break_at_disk_op(NODE, n);
         let event = world.next(Time::FAR);
@@ -135,7 +135,7 @@ fn enumerate<S: Workload>(workload: &S, set: fn(&Faults)) -> Result<EnumerationS
     Ok(tried)
 }
 
-impl EnumerationStats {
+impl CrashEnumerationStats {
     /// Tries all images of this moment.
     fn moment<S: Workload>(
         &mut self,
@@ -166,7 +166,7 @@ impl EnumerationStats {
 
 /// A journal with small segments, written by several tasks, one of which purges.
 #[derive(Clone, Copy)]
-struct JournalRun {
+struct JournalWorkload {
     writers: usize,
     appends: usize,
     /// The largest payload, in bytes.
@@ -176,14 +176,14 @@ struct JournalRun {
 
 /// Payloads in the order of the calls, and which were acknowledged.
 #[derive(Clone, Default)]
-struct AppendLedger {
+struct AppendHistory {
     payloads: Vec<Vec<u8>>,
     acknowledged: BTreeMap<usize, storage::SegmentId>,
     purged: usize,
 }
 
-impl JournalRun {
-    async fn writer(self, journal: Journal<Disk>, purges: bool, records: Rc<RefCell<AppendLedger>>) {
+impl JournalWorkload {
+    async fn writer(self, journal: Journal<Disk>, purges: bool, records: Rc<RefCell<AppendHistory>>) {
         for _ in 0..self.appends {
             let number = {
                 let records = &mut *records.borrow_mut();
@@ -196,7 +196,8 @@ impl JournalRun {
                 journal.append(1, vec![payload]).await.expect("I/O should succeed on a disk without faults");
             records.borrow_mut().acknowledged.insert(number, segment);
             if purges && number % 4 == 3 {
-                // Update the ledger before the purge, since a crash may leave the purge half done.
+                // Record the purged range before calling `purge`, because a crash in the middle of the purge may
+                // already have removed those records.
                 let first =
                     records.borrow().acknowledged.iter().find(|(_, s)| **s == segment).map(|(n, _)| *n);
                 let first = first.expect("the segment should hold the record just acknowledged");
@@ -208,10 +209,10 @@ impl JournalRun {
     }
 }
 
-impl Workload for JournalRun {
-    type Ledger = AppendLedger;
+impl Workload for JournalWorkload {
+    type Ledger = AppendHistory;
 
-    async fn work(self, fs: Disk, env: SimEnv<()>, records: Rc<RefCell<AppendLedger>>) {
+    async fn work(self, fs: Disk, env: SimEnv<()>, records: Rc<RefCell<AppendHistory>>) {
         let (journal, _) =
             Journal::open(fs, "j", self.options).await.expect("I/O should succeed on a disk without faults");
         for writer in 0..self.writers {
@@ -219,7 +220,7 @@ impl Workload for JournalRun {
         }
     }
 
-    async fn recover(self, fs: Disk, records: AppendLedger) -> Result<Vec<u8>, FailureMessage> {
+    async fn recover(self, fs: Disk, records: AppendHistory) -> Result<Vec<u8>, FailureMessage> {
         let opened = Journal::open(fs, "j", self.options).await.map_err(|error| error.to_string())?;
         let entries = opened.1.entries;
         let is = |entry: &storage::JournalEntry, number: usize| {
@@ -247,7 +248,7 @@ impl Workload for JournalRun {
 
 /// A run of batches on any engine.
 #[derive(Clone, Copy)]
-struct EngineRun {
+struct EngineWorkload {
     options: AnyOptions,
     batches: usize,
     /// The interval between synced batches.
@@ -290,7 +291,7 @@ fn content(batches: usize) -> Vec<(Vec<u8>, Vec<u8>)> {
     content.into_iter().collect()
 }
 
-impl Workload for EngineRun {
+impl Workload for EngineWorkload {
     type Ledger = BatchCounts;
 
     async fn work(self, fs: Disk, _: SimEnv<()>, batches: Rc<RefCell<BatchCounts>>) {
@@ -337,11 +338,11 @@ impl Workload for EngineRun {
 
 fn healthy(_: &Faults) {}
 
-fn journals() -> impl Iterator<Item = JournalRun> {
+fn journals() -> impl Iterator<Item = JournalWorkload> {
     let options = |segment_bytes| JournalOptions { segment_bytes, ..JournalOptions::default() };
     let runs =
         [(1, 12, 300, 512), (1, 9, 300, 2048), (2, 5, 300, 1024), (3, 4, 300, 4096), (6, 3, 1500, 16384)];
-    runs.into_iter().map(move |(writers, appends, payload, bytes)| JournalRun {
+    runs.into_iter().map(move |(writers, appends, payload, bytes)| JournalWorkload {
         writers,
         appends,
         payload,
@@ -349,7 +350,7 @@ fn journals() -> impl Iterator<Item = JournalRun> {
     })
 }
 
-fn lsms() -> impl Iterator<Item = EngineRun> {
+fn lsms() -> impl Iterator<Item = EngineWorkload> {
     let options = |memtable_bytes| LsmOptions {
         memtable_bytes,
         block_bytes: 128,
@@ -360,7 +361,7 @@ fn lsms() -> impl Iterator<Item = EngineRun> {
         ..LsmOptions::default()
     };
     let runs = [(12, 128, 3, 2), (14, 256, 3, 3), (9, 4096, 3, 4), (150, 16384, 75, 150)];
-    runs.into_iter().map(move |(batches, bytes, syncs_every, maintains_every)| EngineRun {
+    runs.into_iter().map(move |(batches, bytes, syncs_every, maintains_every)| EngineWorkload {
         options: AnyOptions::Lsm(options(bytes)),
         batches,
         syncs_every,
@@ -368,9 +369,9 @@ fn lsms() -> impl Iterator<Item = EngineRun> {
     })
 }
 
-fn logstores() -> impl Iterator<Item = EngineRun> {
+fn logstores() -> impl Iterator<Item = EngineWorkload> {
     let runs = [(12, 256, 3, 2), (14, 512, 3, 3), (9, 4096, 3, 4)];
-    runs.into_iter().map(|(batches, segment_bytes, syncs_every, maintains_every)| EngineRun {
+    runs.into_iter().map(|(batches, segment_bytes, syncs_every, maintains_every)| EngineWorkload {
         options: AnyOptions::LogStore(LogStoreOptions {
             segment_bytes,
             step_bytes: 128,
@@ -382,9 +383,9 @@ fn logstores() -> impl Iterator<Item = EngineRun> {
     })
 }
 
-fn btrees(mode: Mode) -> impl Iterator<Item = EngineRun> {
+fn btrees(mode: Mode) -> impl Iterator<Item = EngineWorkload> {
     let runs = [(12, 4096, 2, 3), (9, 16384, 3, 4)];
-    runs.into_iter().map(move |(batches, wal_bytes, syncs_every, maintains_every)| EngineRun {
+    runs.into_iter().map(move |(batches, wal_bytes, syncs_every, maintains_every)| EngineWorkload {
         options: AnyOptions::BTree(BTreeOptions { wal_bytes, ..engines::btree(mode, SOUND) }),
         batches,
         syncs_every,
@@ -405,7 +406,7 @@ fn survives<S: Workload>(runs: impl Iterator<Item = S>, images_least: u64) {
         );
         images += tried.images + tried.spoiled;
     }
-    assert!(images >= images_least, "only {images} images were tried");
+    assert!(images >= images_least, "only {images} crash images were tried");
 }
 
 #[test]

@@ -18,15 +18,15 @@ use storage::any::AnyOptions;
 use storage::{Journal, JournalOptions, Mode};
 
 use crate::engines::{self, SOUND, Store, on_every_engine, with};
-use crate::faulty::{Disk, FailureKind, FailureWindow, disk};
+use crate::faulty::{Disk, FailureWindow, IoFailureKind, disk};
 use crate::harness::{NODE, run, world};
-use crate::script::{FailureMessage, Script, batch};
+use crate::script::{BatchScript, FailureMessage, batch};
 
 const BATCHES: usize = 130;
 
 /// The acknowledgements and errors that a run received.
 #[derive(Clone, Default)]
-struct RunLedger {
+struct RunProgress {
     begun: usize,
     promised: usize,
     /// A checkpoint that was completed, and the number of batches it holds.
@@ -34,11 +34,11 @@ struct RunLedger {
     errors: Vec<EngineError>,
 }
 
-type LedgerHandle = Rc<RefCell<RunLedger>>;
+type SharedRunProgress = Rc<RefCell<RunProgress>>;
 
 /// Writes, flushes, reads, maintains, takes a checkpoint and reopens the store. A failed write or open is retried once.
 /// A second failure ends the run.
-async fn work(fs: Disk, options: AnyOptions, script: Rc<Script>, ledger: LedgerHandle) {
+async fn work(fs: Disk, options: AnyOptions, script: Rc<BatchScript>, ledger: SharedRunProgress) {
     let failed = |error: EngineError| ledger.borrow_mut().errors.push(error);
     let open = async || match Store::open(&fs, "store", &options).await {
         Ok(store) => Some(store),
@@ -98,7 +98,7 @@ async fn work(fs: Disk, options: AnyOptions, script: Rc<Script>, ledger: LedgerH
 }
 
 /// Checks that a store whose sync has failed acknowledges nothing more, and keeps returning the same error.
-async fn assert_stays_poisoned(store: &Store, ledger: &LedgerHandle) {
+async fn assert_stays_poisoned(store: &Store, ledger: &SharedRunProgress) {
     let mut refused: Option<EngineError> = None;
     for _ in 0..3 {
         match (store.sync().await, &refused) {
@@ -131,8 +131,8 @@ async fn open(fs: &Disk, dir: &str, options: AnyOptions) -> Result<Store, Engine
 fn holds(
     image: Image,
     options: AnyOptions,
-    script: &Rc<Script>,
-    ledger: &RunLedger,
+    script: &Rc<BatchScript>,
+    ledger: &RunProgress,
 ) -> Result<(), FailureMessage> {
     let machine = world(1, "ideal");
     machine.put_disk(NODE, image);
@@ -140,7 +140,7 @@ fn holds(
     let count = run(&machine, async move {
         let store = open(&fs, "store", options).await.map_err(|error| error.to_string())?;
         let mut count = known.held(&store).await?;
-        let RunLedger { begun, promised, .. } = ledger;
+        let RunProgress { begun, promised, .. } = ledger;
         if count < promised || count > begun {
             return Err(format!("{count} batches are there, of {begun} begun and {promised} promised"));
         }
@@ -175,12 +175,12 @@ fn stride(default: u64) -> usize {
 }
 
 fn failed_call_is_reported_and_loses_nothing(options: AnyOptions, _: AnyOptions) {
-    let script = Rc::new(Script::new(BATCHES + 4));
+    let script = Rc::new(BatchScript::new(BATCHES + 4));
     let tries = |failing: Option<FailureWindow>| {
         let here = world(1, "ideal");
         let fs = disk(&here);
         fs.faults.failing.set(failing);
-        let (faults, ledger) = (Rc::clone(&fs.faults), LedgerHandle::default());
+        let (faults, ledger) = (Rc::clone(&fs.faults), SharedRunProgress::default());
         run(&here, work(fs, options, Rc::clone(&script), Rc::clone(&ledger)));
         (here, faults, ledger.take())
     };
@@ -194,10 +194,10 @@ fn failed_call_is_reported_and_loses_nothing(options: AnyOptions, _: AnyOptions)
     );
     let (mut failures, mut opened) = (0, 0);
     let kinds = [
-        (FailureKind::Io, 1),
-        (FailureKind::Io, u64::MAX),
-        (FailureKind::Full, 1),
-        (FailureKind::Full, u64::MAX),
+        (IoFailureKind::Io, 1),
+        (IoFailureKind::Io, u64::MAX),
+        (IoFailureKind::Full, 1),
+        (IoFailureKind::Full, u64::MAX),
     ];
     for (kind, (failure, lasts)) in kinds.into_iter().enumerate() {
         for from in (1 + kind as u64..=calls).step_by(stride(11)) {
@@ -205,7 +205,7 @@ fn failed_call_is_reported_and_loses_nothing(options: AnyOptions, _: AnyOptions)
             let (here, faults, ledger) = tries(Some(failing));
             let Some(action) = faults.failed.get() else { continue };
             failures += 1;
-            // A failed link needs no error: the engine copies the file instead.
+            // A failed hard link is not reported as an error, because the engine falls back to copying the file.
             assert!(
                 !ledger.errors.is_empty() || action == "link",
                 "{failing:?}: the failed {action} was not reported"
@@ -232,21 +232,21 @@ fn failed_call_is_reported_and_loses_nothing(options: AnyOptions, _: AnyOptions)
         }
     }
     println!("{failures} failures in {calls} calls, {opened} checked");
-    assert!(failures > 100, "only {failures} calls failed");
+    assert!(failures > 100, "too few injected failures: only {failures} file system calls failed");
 }
 
 fn recovers(
     machine: &World<()>,
     fs: Disk,
     options: AnyOptions,
-    script: &Rc<Script>,
-    ledger: &RunLedger,
+    script: &Rc<BatchScript>,
+    ledger: &RunProgress,
 ) -> Result<(), FailureMessage> {
     let (script, ledger) = (Rc::clone(script), ledger.clone());
     run(machine, async move {
         let store = Store::open(&fs, "store", &options).await.map_err(|error| error.to_string())?;
         let count = script.held(&store).await?;
-        let RunLedger { begun, promised, .. } = ledger;
+        let RunProgress { begun, promised, .. } = ledger;
         if count < promised || count > begun {
             return Err(format!("{count} batches are there, of {begun} begun and {promised} promised"));
         }
@@ -288,15 +288,15 @@ fn flush_fails<W: Future<Output = ()> + 'static>(
 const MANNERS: [SyncFailure; 3] = [SyncFailure::Ext4Ordered, SyncFailure::Ext4Data, SyncFailure::Btrfs];
 
 fn failed_flush_is_reported_and_store_recovers(options: AnyOptions, _: AnyOptions) {
-    let script = Rc::new(Script::new(BATCHES + 4));
+    let script = Rc::new(BatchScript::new(BATCHES + 4));
     let whole = world(1, "ideal");
-    let ledger = LedgerHandle::default();
+    let ledger = SharedRunProgress::default();
     run(&whole, work(disk(&whole), options, Rc::clone(&script), Rc::clone(&ledger)));
     assert!(ledger.borrow().errors.is_empty());
     let (mut failed, mut bad) = (0, 0);
     for manner in MANNERS {
         for n in (1..=whole.disk_ops(NODE)).step_by(stride(3)) {
-            let ledger = LedgerHandle::default();
+            let ledger = SharedRunProgress::default();
             let (known, log) = (Rc::clone(&script), Rc::clone(&ledger));
             let run = flush_fails(|fs| work(fs, options, known, log), n, manner);
             let Some(here) = run else { continue };
@@ -316,8 +316,8 @@ fn failed_flush_is_reported_and_store_recovers(options: AnyOptions, _: AnyOption
                 let context = format!("{manner:?}, operation {n}, {end}");
                 match holds(image, options, &script, &ledger) {
                     Ok(()) => {}
-                    // The failed flush reported success. So batches may be lost or reported as corrupt, but never read
-                    // wrongly.
+                    // In this mode the file system reported success for the failed flush. Lost batches and corruption
+                    // errors are then acceptable, but wrong data is not.
                     Err(loss) if late => {
                         bad += 1;
                         let is_reported = loss.contains("corrupt at byte");
@@ -331,7 +331,7 @@ fn failed_flush_is_reported_and_store_recovers(options: AnyOptions, _: AnyOption
         }
     }
     println!("{failed} flushes failed; {bad} times a late failure cost something");
-    assert!(failed > 50, "only {failed} flushes failed");
+    assert!(failed > 50, "too few injected failures: only {failed} flushes failed");
 }
 
 on_every_engine!(failed_flush_is_reported_and_store_recovers);
@@ -339,15 +339,15 @@ on_every_engine!(failed_flush_is_reported_and_store_recovers);
 /// A completed checkpoint must survive a power loss, even if the file system reports a failed flush only on the next
 /// flush. No log backs a checkpoint.
 #[test]
-fn btree_checkpoint_survives_late_flush_errors() {
+fn btree_checkpoint_survives_a_flush_error_that_is_reported_late() {
     for mode in [Mode::Wal, Mode::Rollback] {
         let options = AnyOptions::BTree(engines::btree(mode, SOUND));
-        let script = Rc::new(Script::new(BATCHES + 4));
+        let script = Rc::new(BatchScript::new(BATCHES + 4));
         let whole = world(1, "ideal");
-        run(&whole, work(disk(&whole), options, Rc::clone(&script), LedgerHandle::default()));
+        run(&whole, work(disk(&whole), options, Rc::clone(&script), SharedRunProgress::default()));
         let mut survived = 0;
         for n in 1..=whole.disk_ops(NODE) {
-            let ledger = LedgerHandle::default();
+            let ledger = SharedRunProgress::default();
             let (known, log) = (Rc::clone(&script), Rc::clone(&ledger));
             let work = |fs| work(fs, options, known, log);
             let Some(here) = flush_fails(work, n, SyncFailure::Ext4Data) else { continue };
@@ -358,7 +358,7 @@ fn btree_checkpoint_survives_late_flush_errors() {
                 Ok(()) => survived += u32::from(is_copied),
             }
         }
-        assert!(survived > 5, "{mode:?}: only {survived} failures left a checkpoint");
+        assert!(survived > 5, "{mode:?}: only {survived} runs with a failed flush completed a checkpoint");
     }
 }
 
@@ -486,7 +486,7 @@ fn journal_survives_failed_syncs(bugs: Bugs) -> Result<u32, FailureMessage> {
 #[test]
 fn journal_recovers_after_any_failed_flush() {
     let failed = journal_survives_failed_syncs(SOUND).unwrap_or_else(|loss| panic!("{loss}"));
-    assert!(failed > 100, "only {failed} flushes failed");
+    assert!(failed > 100, "too few injected failures: only {failed} flushes failed");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::harness::NODE;
 
 /// How a call fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FailureKind {
+pub(crate) enum IoFailureKind {
     /// With EIO. Every second such write stores the first half of its data.
     Io,
     /// With ENOSPC, if it needs space.
@@ -28,7 +28,7 @@ pub(crate) struct FailureWindow {
     pub(crate) from: u64,
     /// How many from there on.
     pub(crate) calls: u64,
-    pub(crate) failure: FailureKind,
+    pub(crate) failure: IoFailureKind,
 }
 
 /// The faults of a file system, and its call counter.
@@ -55,20 +55,20 @@ impl Faults {
         self.calls.set(self.calls.get() + 1);
         let Some(FailureWindow { from, calls, failure }) = self.failing.get() else { return Ok(()) };
         let hit = self.calls.get() >= from && self.calls.get() - from < calls;
-        if !hit || failure == FailureKind::Full && !needs_space {
+        if !hit || failure == IoFailureKind::Full && !needs_space {
             return Ok(());
         }
         self.failed.set(self.failed.get().or(Some(action)));
         Err(match failure {
-            FailureKind::Io => FsError::Io { path: "faulty".into(), action, cause: "EIO".into() },
-            FailureKind::Full => FsError::NoSpace { path: "faulty".into() },
+            IoFailureKind::Io => FsError::Io { path: "faulty".into(), action, cause: "EIO".into() },
+            IoFailureKind::Full => FsError::NoSpace { path: "faulty".into() },
         })
     }
 }
 
 /// The simulated or real implementation of a file system or file.
 #[derive(Clone)]
-pub(crate) enum Backend<S, F> {
+pub(crate) enum SimOrRealBackend<S, F> {
     Simulated(S),
     Folder(F),
 }
@@ -77,8 +77,8 @@ pub(crate) enum Backend<S, F> {
 macro_rules! forward {
     ($backend:expr, $name:ident($($argument:expr),*)) => {
         match &$backend {
-            Backend::Simulated(inner) => inner.$name($($argument),*).await,
-            Backend::Folder(inner) => inner.$name($($argument),*).await,
+            SimOrRealBackend::Simulated(inner) => inner.$name($($argument),*).await,
+            SimOrRealBackend::Folder(inner) => inner.$name($($argument),*).await,
         }
     };
 }
@@ -91,20 +91,20 @@ pub(crate) struct FaultInjector<P> {
 }
 
 /// The file system that the tests open stores on.
-pub(crate) type Disk = FaultInjector<Backend<SimFs, StdFs>>;
+pub(crate) type Disk = FaultInjector<SimOrRealBackend<SimFs, StdFs>>;
 
-type DiskFile = FaultInjector<Backend<<SimFs as Fs>::File, <StdFs as Fs>::File>>;
+type DiskFile = FaultInjector<SimOrRealBackend<<SimFs as Fs>::File, <StdFs as Fs>::File>>;
 
 impl Disk {
     /// A folder of the real machine. Nothing is wrong with it yet.
     pub(crate) fn folder(fs: StdFs) -> Self {
-        Self { backend: Backend::Folder(fs), faults: Rc::default() }
+        Self { backend: SimOrRealBackend::Folder(fs), faults: Rc::default() }
     }
 }
 
 /// The disk of the only node. Nothing is wrong with it yet.
 pub(crate) fn disk(world: &World<()>) -> Disk {
-    FaultInjector { backend: Backend::Simulated(world.fs(NODE)), faults: Rc::default() }
+    FaultInjector { backend: SimOrRealBackend::Simulated(world.fs(NODE)), faults: Rc::default() }
 }
 
 async fn yield_once() {
@@ -131,8 +131,8 @@ impl Fs for Disk {
     async fn open(&self, path: &str, mode: OpenMode) -> Result<Self::File, FsError> {
         self.faults.call("open", mode != OpenMode::Existing)?;
         let backend = match &self.backend {
-            Backend::Simulated(fs) => Backend::Simulated(fs.open(path, mode).await?),
-            Backend::Folder(fs) => Backend::Folder(fs.open(path, mode).await?),
+            SimOrRealBackend::Simulated(fs) => SimOrRealBackend::Simulated(fs.open(path, mode).await?),
+            SimOrRealBackend::Folder(fs) => SimOrRealBackend::Folder(fs.open(path, mode).await?),
         };
         Ok(FaultInjector { backend, faults: Rc::clone(&self.faults) })
     }

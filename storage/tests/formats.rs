@@ -5,7 +5,7 @@ use std::path::Path;
 
 /// Every table in the crate's module comments must appear in `docs/formats.md`.
 #[test]
-fn formats_doc_contains_every_source_table() {
+fn formats_document_contains_every_table_from_the_module_docs() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let page =
         fs::read_to_string(source.join("../../docs/formats.md")).expect("docs/formats.md should be readable");
@@ -22,7 +22,7 @@ fn formats_doc_contains_every_source_table() {
         }
         let text = fs::read_to_string(&path).expect("the source file should be readable");
         for line in text.lines().filter_map(|line| line.strip_prefix("//! |")) {
-            // Skip lines that refer to modules: the page links to its own sections instead.
+            // Skip table lines that refer to a Rust module: docs/formats.md words those lines differently.
             if line.contains("`log` module")
                 || line.contains("module;")
                 || line.contains("see `")

@@ -10,7 +10,7 @@ use storage::{Journal, JournalEntry, JournalError, JournalOptions, SegmentId};
 
 use crate::engines::with;
 use crate::faulty::disk;
-use crate::harness::{Folder, NODE, block_on, run, world, world_with};
+use crate::harness::{NODE, TempFolder, block_on, run, world, world_with};
 
 fn small() -> JournalOptions {
     JournalOptions { segment_bytes: 256, ..JournalOptions::default() }
@@ -42,8 +42,8 @@ fn numbers(entries: &[JournalEntry]) -> Vec<u32> {
 
 /// On a file system that is always ready a group can only form because its leader yields.
 #[test]
-fn writers_share_flushes_on_a_real_folder() {
-    let folder = Folder::new();
+fn concurrent_appends_share_flushes_on_the_real_file_system() {
+    let folder = TempFolder::new();
     let (stats, order) = block_on(async {
         let (journal, _) = Journal::open(folder.fs(), "journal", JournalOptions::default())
             .await
@@ -69,12 +69,16 @@ fn writers_share_flushes_on_a_real_folder() {
     });
     assert_eq!((stats.appends, order), (640, 640));
     assert_eq!(stats.largest_group, 64);
-    assert!(stats.flushes <= 20, "640 appends of 64 writers took {} flushes", stats.flushes);
+    assert!(
+        stats.flushes <= 20,
+        "640 appends by 64 writers should share at most 20 flushes, took {}",
+        stats.flushes
+    );
 }
 
 /// N closed-loop writers commit between N/(2f) and N/f times a second.
 #[test]
-fn group_commit_throughput_matches_its_formula() {
+fn group_commit_throughput_is_close_to_writers_divided_by_flush_time() {
     let flush = Duration::from_micros(1643);
     let nvme = DiskConfig {
         flush: Latency::Constant(flush),
@@ -96,13 +100,17 @@ fn group_commit_throughput_matches_its_formula() {
     });
     let rate = 6400.0 / elapsed.as_secs_f64();
     let most = 64.0 / flush.as_secs_f64();
-    assert!(rate >= most / 2.0 && rate <= most, "{rate:.0} commits/s, not in {:.0} to {most:.0}", most / 2.0);
+    assert!(
+        rate >= most / 2.0 && rate <= most,
+        "got {rate:.0} commits/s, expected {:.0} to {most:.0}",
+        most / 2.0
+    );
 }
 
 /// Records are ordered by call, even if their futures are polled in reverse.
 #[test]
 fn records_are_stored_in_call_order() {
-    let folder = Folder::new();
+    let folder = TempFolder::new();
     block_on(async {
         let (journal, _) =
             Journal::open(folder.fs(), "journal", small()).await.expect("the journal should open");
@@ -158,8 +166,8 @@ fn purge_removes_whole_segments_oldest_first() {
 }
 
 #[test]
-fn oversized_commit_group_gets_a_larger_segment() {
-    let folder = Folder::new();
+fn append_larger_than_the_segment_size_gets_a_larger_segment() {
+    let folder = TempFolder::new();
     block_on(async {
         let (journal, _) =
             Journal::open(folder.fs(), "journal", small()).await.expect("the journal should open");
@@ -183,7 +191,7 @@ fn damaged_byte_is_reported_or_truncates_the_tail() {
 
 #[test]
 #[should_panic(expected = "more than the last record is gone")]
-fn damage_suite_catches_truncation_at_interior_corruption() {
+fn corruption_test_detects_a_journal_that_truncates_at_mid_log_damage() {
     damage_every_byte(JournalOptions { bugs: with(Bug::CorruptInteriorCut), ..small() });
 }
 
@@ -238,7 +246,7 @@ fn damage_every_byte(options: JournalOptions) {
                 file.write_at(at as u64, vec![*byte]).await.0.expect("the write should succeed");
             }
         }
-        assert!(torn > 0, "damage to the unconfirmed last record should look like a torn tail");
+        assert!(torn > 0, "damage to the journal's last record should be treated as a torn tail");
         fs.remove(&format!("journal/{}", names[1])).await.expect("the removal should succeed");
         let opened = Journal::open(fs.clone(), "journal", options).await.map(|_| ());
         assert!(
@@ -250,7 +258,7 @@ fn damage_every_byte(options: JournalOptions) {
 
 #[test]
 fn journal_rejects_appends_after_a_failed_flush() {
-    let folder = Folder::new();
+    let folder = TempFolder::new();
     let fs = folder.fs();
     let faults = Rc::clone(&fs.faults);
     block_on(async {
@@ -273,7 +281,7 @@ fn journal_rejects_appends_after_a_failed_flush() {
 }
 
 #[test]
-fn dropped_append_stops_the_journal_only_mid_commit() {
+fn cancelling_an_append_stops_the_journal_only_during_its_commit() {
     let world = world(1, "nvme");
     let (fs, env) = (disk(&world), world.env(NODE));
     run(&world, async move {

@@ -12,7 +12,7 @@ use storage::{Journal, JournalOptions, Lsm, Mode, StdFs, verify};
 
 use crate::engines::{self, SOUND, Store, on_every_engine, with};
 use crate::faulty::{Disk, disk};
-use crate::harness::{Folder, NODE, block_on, run, world};
+use crate::harness::{NODE, TempFolder, block_on, run, world};
 
 /// Tells the other process in which folder to open which store.
 const FOLDER: &str = "SEEDBED_TEST_LOCKED_FOLDER";
@@ -38,7 +38,7 @@ pub(crate) fn opened_twice(options: AnyOptions) -> Result<(), String> {
         let first = Store::open(&fs, "store", &options).await.expect("an unlocked store should open");
         let second = match Store::open(&fs, "store", &options).await {
             Err(refused) if refused.is_locked() => None,
-            second => Some(second.expect("a second open that is not locked out should succeed")),
+            second => Some(second.expect("the second open should either succeed or fail with a lock error")),
         };
         let writers = [Some(first), second];
         let mut promised = 0;
@@ -73,7 +73,8 @@ fn crash_releases_the_store_lock() {
             world.kill(NODE);
         }
         world.restart(NODE);
-        let after = run(&world, open(disk(&world))).expect("the store should open after its holder died");
+        let after = run(&world, open(disk(&world)))
+            .expect("the store should open after the process that locked it died");
         drop(before);
         assert!(
             run(&world, open(disk(&world))).is_err_and(|refused| refused.is_locked()),
@@ -94,7 +95,7 @@ fn with_store(folder: &Path, name: &str, bug: Option<Bug>, then: fn()) -> Result
         let before = store.get(&[1, 0]).await?;
         assert!(
             before.is_none_or(|value| value == [0; 40]),
-            "an existing value must be the one that this test writes"
+            "if the key already exists, it must hold the value that this test writes"
         );
         write(&store, 1).await.expect("the write should succeed");
         then();
@@ -127,7 +128,8 @@ fn with_store(folder: &Path, name: &str, bug: Option<Bug>, then: fn()) -> Result
 #[test]
 fn child_process_holds_a_store_until_killed() {
     let Some(folder) = std::env::var_os(FOLDER) else { return };
-    let store = std::env::var(STORE).expect("the parent process should set both variables");
+    let store =
+        std::env::var(STORE).expect("the parent process should pass the store's name in the environment");
     let opened = with_store(&PathBuf::from(folder), &store, None, || {
         println!("\nopen");
         let _ = std::io::stdin().read(&mut [0]);
@@ -136,9 +138,9 @@ fn child_process_holds_a_store_until_killed() {
 }
 
 /// Another process that has a store open.
-struct HolderProcess(Child);
+struct LockHolderProcess(Child);
 
-impl HolderProcess {
+impl LockHolderProcess {
     fn open(folder: &Path, store: &str) -> Self {
         let mut child =
             Command::new(std::env::current_exe().expect("the test binary's path should be known"))
@@ -167,9 +169,9 @@ impl HolderProcess {
 #[test]
 fn store_stays_locked_until_its_process_dies() {
     for store in STORES {
-        let folder = Folder::new();
+        let folder = TempFolder::new();
         let path = folder.path();
-        let other = HolderProcess::open(path, store);
+        let other = LockHolderProcess::open(path, store);
         let number = other.0.id();
         let refused = with_store(path, store, None, || ())
             .expect_err("a store that another process has open should be refused");
@@ -186,15 +188,16 @@ fn store_stays_locked_until_its_process_dies() {
         );
         other.kill();
         assert_eq!(verify::holder(&store_path), None, "{store}: a killed process must not hold the lock");
-        with_store(path, store, None, || ()).expect("the store should open after its holder died");
+        with_store(path, store, None, || ())
+            .expect("the store should open after the process that locked it died");
     }
 }
 
 /// The planted bug `StoreNotLocked` stands in for an older version without locking.
 #[test]
-fn version_without_locking_tolerates_the_lock_file() {
+fn older_release_without_file_locking_opens_a_store_that_has_a_lock_file() {
     for store in STORES {
-        let folder = Folder::new();
+        let folder = TempFolder::new();
         let path = folder.path();
         let lock_files = || {
             let names = std::fs::read_dir(path.join("store")).expect("the store's folder should be readable");
@@ -211,8 +214,12 @@ fn version_without_locking_tolerates_the_lock_file() {
             with_store(path, store, None, || ()).expect("a store without a lock file should open");
             assert_eq!(lock_files(), 1, "{store}: opening should create one lock file");
             with_store(path, store, Some(Bug::StoreNotLocked), || ())
-                .expect("a version without locking should open a store with a lock file");
-            assert_eq!(lock_files(), 0, "{store}: a version without locking should remove the lock file");
+                .expect("a release without file locking should open a store that has a lock file");
+            assert_eq!(
+                lock_files(),
+                0,
+                "{store}: a release without file locking should remove the lock file"
+            );
         }
     }
 }
@@ -220,7 +227,7 @@ fn version_without_locking_tolerates_the_lock_file() {
 /// Opening a store with the wrong engine must leave no file that the right engine would refuse.
 #[test]
 fn opening_with_wrong_engine_leaves_no_lock_file() {
-    let folder = Folder::new();
+    let folder = TempFolder::new();
     with_store(folder.path(), "lsm", None, || ()).expect("a new store should open in an empty folder");
     let mistaken = with_store(folder.path(), "btree", None, || ())
         .expect_err("the B-tree should refuse an LSM's folder");

@@ -9,7 +9,7 @@ use crate::engines::{self, SOUND, Store};
 use crate::faulty::{Disk, disk};
 use crate::harness::{run, world};
 use crate::model::settle;
-use crate::script::{Script, batch};
+use crate::script::{BatchScript, batch};
 
 async fn names(fs: &Disk, suffix: &str) -> Vec<String> {
     let mut names = fs.list("store").await.expect("listing the folder should succeed");
@@ -19,13 +19,13 @@ async fn names(fs: &Disk, suffix: &str) -> Vec<String> {
 
 /// A merge may drop an overwritten value only once the overwriting batch is durable.
 #[test]
-fn merge_flushes_batches_that_overwrote_its_inputs() {
+fn segment_merge_makes_newer_writes_durable_before_dropping_old_values() {
     for seed in 0..20 {
         let world = world(seed, "nvme");
         let fs = disk(&world);
         let batches: Vec<_> = (0..149).map(batch).collect();
         let (count, written) = (batches.len(), batches.clone());
-        let script = Script::new(count);
+        let script = BatchScript::new(count);
         run(&world, async move {
             let store =
                 LogStore::open(&fs, "store", &engines::logstore(SOUND)).await.expect("the store should open");
@@ -34,7 +34,8 @@ fn merge_flushes_batches_that_overwrote_its_inputs() {
                 store.write(batch.clone(), Durability::Lazy).await.expect("the write should succeed");
             }
             store.sync().await.expect("the sync should succeed");
-            // The last batch is small enough to stay buffered. It overwrites the key `number` of a sealed segment.
+            // The last batch is small enough to stay in the write buffer. It overwrites the key "number", whose old
+            // value is in a sealed segment.
             store.write(last.clone(), Durability::Lazy).await.expect("the write should succeed");
             settle(&store).await;
             assert!(store.stats().compactions > 0, "maintenance should have run a merge");
@@ -48,7 +49,7 @@ fn merge_flushes_batches_that_overwrote_its_inputs() {
             assert_eq!(
                 held,
                 Ok(count),
-                "seed {seed}: a merge must flush the batches that made its inputs stale"
+                "seed {seed}: a merge must flush the batches that overwrote values in its input segments"
             );
         });
     }
@@ -56,7 +57,7 @@ fn merge_flushes_batches_that_overwrote_its_inputs() {
 
 /// Opening reads the hint, not the values; without it, the values.
 #[test]
-fn hint_file_lets_recovery_skip_the_values() {
+fn recovery_does_not_read_values_when_a_hint_file_exists() {
     let world = world(1, "ideal");
     let fs = disk(&world);
     run(&world, async move {
@@ -86,7 +87,7 @@ fn hint_file_lets_recovery_skip_the_values() {
         let values: usize = all.iter().map(|(_, value)| value.len()).sum();
         assert!(
             read[0] + values as u64 / 2 < read[1],
-            "the hint should save reads; bytes read with and without it: {read:?}"
+            "the hint file should reduce the bytes read on open; with and without it: {read:?}"
         );
     });
 }
@@ -119,7 +120,10 @@ fn hint_file_from_another_merge_is_ignored() {
     let (here, there) = (world(1, "ideal"), world(1, "ideal"));
     let (all, hint, ours) = run(&here, build(disk(&here), 0));
     let (_, same, theirs) = run(&there, build(disk(&there), 1000));
-    assert!(hint == same && ours != theirs, "the two hints should have the same name and different content");
+    assert!(
+        hint == same && ours != theirs,
+        "the two hint files should have the same name and different content"
+    );
     let fs = disk(&here);
     run(&here, async move {
         let file = fs.open(&hint, OpenMode::Truncate).await.expect("the file should exist");
@@ -156,10 +160,10 @@ async fn snapshot_keeps(fs: Disk, options: AnyOptions, suffix: &'static str) {
     drop(snapshot);
     settle(&store).await;
     let after = names(&fs, suffix).await;
-    // A table that no compaction has touched since may still be part of the store.
+    // Require only that some of the snapshot's files are deleted: the store may still be using the others.
     assert!(
         !before.iter().all(|name| after.contains(name)),
-        "a dropped snapshot's files {before:?} all remain in {after:?}"
+        "dropping the snapshot should delete some of its files: had {before:?}, still has {after:?}"
     );
 }
 

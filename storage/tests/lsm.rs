@@ -30,10 +30,11 @@ fn maintenance_removes_all_obsolete_files() {
                 }
             }
             settle(&engine).await;
-            // A flushed memtable's log stays until a later manifest edit confirms the flush, so two logs may remain.
+            // Up to two write-ahead logs may remain: the active one, and that of the last flushed memtable, which is
+            // only deleted after the next manifest edit.
             assert!(count(&fs, ".manifest").await == 1 && count(&fs, ".wal").await <= 2);
-            // Reopening removes orphan tables and may add one from the log. So the count drops only if there were
-            // orphans.
+            // Check that maintenance left no orphan tables. Reopening would delete them, so the table count must not
+            // drop. It may rise by one, because recovery writes the log's content to a new table.
             let tables = count(&fs, ".table").await;
             engine.sync().await.expect("the sync should succeed");
             drop(engine);
@@ -41,7 +42,7 @@ fn maintenance_removes_all_obsolete_files() {
             let named = count(&fs, ".table").await;
             assert!(
                 tables <= named && named <= tables + 1,
-                "{tables} table files before reopening, but {named} after"
+                "reopening should add at most one table file and remove none: {tables} before, {named} after"
             );
         });
     }
@@ -49,7 +50,7 @@ fn maintenance_removes_all_obsolete_files() {
 
 /// The options of the other suites do reach every level of the machinery.
 #[test]
-fn tiny_test_options_cause_many_compactions() {
+fn lsm_with_tiny_size_limits_compacts_many_times() {
     let world = world(1, "ideal");
     let fs = disk(&world);
     let stats = run(&world, async move {

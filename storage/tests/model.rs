@@ -24,13 +24,13 @@ impl OwnedRange {
 
 /// A store as sorted maps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Model(BTreeMap<(Family, Vec<u8>), Vec<u8>>);
+pub(crate) struct StoreModel(BTreeMap<(Family, Vec<u8>), Vec<u8>>);
 
 fn holds(range: &Range<'_>, family: Family, key: &[u8]) -> bool {
     family == range.family && range.from <= key && range.to.is_none_or(|to| key < to)
 }
 
-impl Model {
+impl StoreModel {
     pub(crate) fn apply(&mut self, batch: &Batch) {
         for change in batch.changes.iter().cloned() {
             match change {

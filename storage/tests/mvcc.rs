@@ -27,7 +27,7 @@ enum VersionContent {
 type VersionMap = BTreeMap<(Vec<u8>, std::cmp::Reverse<u64>), VersionContent>;
 
 #[derive(Clone, Debug)]
-enum Operation {
+enum MvccOperation {
     Write(Vec<u8>, u64, VersionContent),
     Get(Vec<u8>, u64),
     Scan(Vec<u8>, Option<Vec<u8>>, bool, u64, usize),
@@ -43,18 +43,18 @@ fn key() -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-fn operation() -> impl Strategy<Value = Operation> {
+fn operation() -> impl Strategy<Value = MvccOperation> {
     let value = prop_oneof![
         7 => vec(any::<u8>(), 0..4).prop_map(|value| VersionContent::Value(Some(value))),
         2 => Just(VersionContent::Value(None)),
         1 => Just(VersionContent::Mark),
     ];
     prop_oneof![
-        40 => (key(), 0u64..60, value).prop_map(|(key, at, value)| Operation::Write(key, at, value)),
-        6 => (key(), 0u64..70).prop_map(|(key, at)| Operation::Get(key, at)),
+        40 => (key(), 0u64..60, value).prop_map(|(key, at, value)| MvccOperation::Write(key, at, value)),
+        6 => (key(), 0u64..70).prop_map(|(key, at)| MvccOperation::Get(key, at)),
         6 => (key(), prop::option::of(key()), any::<bool>(), 0u64..70, 0usize..9)
-            .prop_map(|(from, to, down, at, limit)| Operation::Scan(from, to, down, at, limit)),
-        1 => (0u64..40).prop_map(Operation::Collect),
+            .prop_map(|(from, to, down, at, limit)| MvccOperation::Scan(from, to, down, at, limit)),
+        1 => (0u64..40).prop_map(MvccOperation::Collect),
     ]
 }
 
@@ -99,14 +99,14 @@ async fn remove(store: &Store, gone: Vec<contract::Pair>) {
 async fn versions_agree(
     fs: Disk,
     options: AnyOptions,
-    operations: Vec<Operation>,
+    operations: Vec<MvccOperation>,
 ) -> Result<(), TestCaseError> {
     let store = Store::open(&fs, "store", &options).await.expect("the store should open");
     let versions = Versions::new(&store, FAMILY);
     let (mut history, mut safepoint) = (VersionMap::new(), 0);
     for operation in operations {
         match operation {
-            Operation::Write(key, at, value) => {
+            MvccOperation::Write(key, at, value) => {
                 let at = at.max(safepoint + 1);
                 let mut batch = Batch::default();
                 match &value {
@@ -121,14 +121,14 @@ async fn versions_agree(
                 store.write(batch, Durability::Lazy).await.expect("the write should succeed");
                 history.insert((key, std::cmp::Reverse(at)), value);
             }
-            Operation::Get(key, at) => {
+            MvccOperation::Get(key, at) => {
                 let at = at.max(safepoint);
                 let found = versions.newest(&key, Timestamp(at)).await.expect("the read should succeed");
                 let expected = newest(&history, &key, at)
                     .map(|(at, value)| Version { at: Timestamp(at), value: value.clone() });
                 prop_assert_eq!(found, expected);
             }
-            Operation::Scan(from, to, down, at, limit) => {
+            MvccOperation::Scan(from, to, down, at, limit) => {
                 let at = at.max(safepoint);
                 let order = if down { Order::Descending } else { Order::Ascending };
                 let range = Range { from: &from, to: to.as_deref(), order, ..Range::all() };
@@ -136,7 +136,7 @@ async fn versions_agree(
                     versions.scan(range, Timestamp(at), limit).await.expect("the read should succeed");
                 prop_assert_eq!(found, pairs_at(&history, range, at, limit));
             }
-            Operation::Collect(at) => {
+            MvccOperation::Collect(at) => {
                 safepoint = safepoint.max(at);
                 let mut collection = GarbageCollection::new(Timestamp(safepoint));
                 let (mut more, mut removed) = (true, 0);
@@ -146,7 +146,8 @@ async fn versions_agree(
                         collection.step(&store, FAMILY).await.expect("garbage collection should succeed");
                     removed += gone.len();
                     remove(&store, gone).await;
-                    // Reads at or above the safepoint must not change, even between collection steps.
+                    // Reads at or after the safepoint timestamp must return the same results after every garbage
+                    // collection step.
                     for at in [safepoint, safepoint + 5, u64::MAX] {
                         let found = versions
                             .scan(Range::all(), Timestamp(at), usize::MAX)

@@ -229,7 +229,7 @@ impl Runner for AllEnginesRunner {
 }
 
 #[test]
-fn percolator_layout_matches_the_golden_scripts() {
+fn percolator_storage_on_every_engine_matches_the_golden_scripts() {
     let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/testscripts/mvcc");
     let mut names: Vec<_> = std::fs::read_dir(dir)
         .expect("the folder of test scripts should be readable")

@@ -12,10 +12,10 @@ use crate::engines::{self, SOUND};
 use crate::faulty::disk;
 use crate::harness::{run, world};
 use crate::model::FAMILIES;
-use crate::script::Script;
+use crate::script::BatchScript;
 
 /// Values by family and key.
-type Content = BTreeMap<(u8, Vec<u8>), Vec<u8>>;
+type StoreContent = BTreeMap<(u8, Vec<u8>), Vec<u8>>;
 
 /// Bytes that are read from front to back.
 #[derive(Clone)]
@@ -59,14 +59,14 @@ fn crc(parts: &[&[u8]]) -> u64 {
     u64::from(parts.iter().fold(0, |sum, part| crc32c::crc32c_append(sum, part)))
 }
 
-struct Record<'a> {
+struct LogRecord<'a> {
     offset: u64,
     tag: u64,
     payload: &'a [u8],
 }
 
 /// The records of a log. It must end with them.
-fn log<'a>(bytes: &'a [u8], magic: &[u8; 8], number: u64) -> Vec<Record<'a>> {
+fn log<'a>(bytes: &'a [u8], magic: &[u8; 8], number: u64) -> Vec<LogRecord<'a>> {
     assert_eq!(&bytes[..8], magic);
     assert_eq!((field(bytes, 8, 4), field(bytes, 16, 8), field(bytes, 24, 4)), (1, number, 0));
     assert_eq!(field(bytes, 28, 4), crc(&[&bytes[..28]]));
@@ -81,7 +81,7 @@ fn log<'a>(bytes: &'a [u8], magic: &[u8; 8], number: u64) -> Vec<Record<'a>> {
             "wrong checksum of the record at offset {at}"
         );
         assert!(field(record, 8, 4) <= at as u64, "a record's durable offset must not exceed its own offset");
-        records.push(Record { offset: at as u64, tag: field(record, 12, 4), payload: &record[16..] });
+        records.push(LogRecord { offset: at as u64, tag: field(record, 12, 4), payload: &record[16..] });
         at += record.len();
     }
     assert!(bytes[at..].iter().all(|byte| *byte == 0), "only zeros may follow a log's last record");
@@ -104,7 +104,7 @@ fn whole(family: u8, key: &[u8]) -> Vec<u8> {
     if family == 255 { [&[255, 0], key].concat() } else { [&[family], key].concat() }
 }
 
-fn delete_range(content: &mut Content, from: &[u8], to: &[u8]) {
+fn delete_range(content: &mut StoreContent, from: &[u8], to: &[u8]) {
     content.retain(|(family, key), _| {
         let key = whole(*family, key);
         key.as_slice() < from || key.as_slice() >= to
@@ -112,7 +112,7 @@ fn delete_range(content: &mut Content, from: &[u8], to: &[u8]) {
 }
 
 /// Applies a batch; its sequence number.
-fn batch(content: &mut Content, record: &Record<'_>) -> u64 {
+fn batch(content: &mut StoreContent, record: &LogRecord<'_>) -> u64 {
     let mut payload = ByteReader(record.payload);
     let seq = payload.fixed(8);
     for _ in 0..record.tag {
@@ -128,7 +128,13 @@ fn batch(content: &mut Content, record: &Record<'_>) -> u64 {
 }
 
 /// Applies the batches of logs that follow each other.
-fn batches(content: &mut Content, logs: &BTreeMap<u64, &[u8]>, magic: &[u8; 8], from: u64, mut seq: u64) {
+fn batches(
+    content: &mut StoreContent,
+    logs: &BTreeMap<u64, &[u8]>,
+    magic: &[u8; 8],
+    from: u64,
+    mut seq: u64,
+) {
     for (number, bytes) in logs.range(from..) {
         for record in log(bytes, magic, *number) {
             seq += 1;
@@ -158,7 +164,7 @@ fn filter_says_perhaps(filter: &[u8], key: &[u8]) -> bool {
 }
 
 /// Applies a table over what is older.
-fn table(content: &mut Content, number: u64, bytes: &[u8]) {
+fn table(content: &mut StoreContent, number: u64, bytes: &[u8]) {
     let footer_at = bytes.len() - 64;
     let position = |offset: usize| [number.to_le_bytes(), (offset as u64).to_le_bytes()].concat();
     let checked = |from: usize, to: usize| {
@@ -216,7 +222,7 @@ fn table(content: &mut Content, number: u64, bytes: &[u8]) {
     assert_eq!((entries, tombstones), (at(24), at(32)));
 }
 
-fn lsm(files: &FileContents) -> Content {
+fn lsm(files: &FileContents) -> StoreContent {
     let current = &files["CURRENT"];
     assert_eq!((&current[..8], current.len()), (&b"SBlsmcur"[..], 20));
     assert_eq!(field(current, 16, 4), crc(&[&current[..16]]));
@@ -242,7 +248,7 @@ fn lsm(files: &FileContents) -> Content {
         }
         assert!(edit.0.is_empty());
     }
-    let mut content = Content::new();
+    let mut content = StoreContent::new();
     let bytes = numbered(files, ".table");
     // Deeper levels are older. Within level 0, lower numbers are older.
     let mut oldest_first: Vec<_> = tables.into_iter().collect();
@@ -255,8 +261,8 @@ fn lsm(files: &FileContents) -> Content {
     content
 }
 
-fn log_store(files: &FileContents) -> Content {
-    let (mut content, mut seq, mut from) = (Content::new(), 0, 0);
+fn log_store(files: &FileContents) -> StoreContent {
+    let (mut content, mut seq, mut from) = (StoreContent::new(), 0, 0);
     if let Some((number, bytes)) = numbered(files, ".merged").pop_last() {
         let records = log(bytes, b"SBlogmg2", number);
         let (last, values) = records.split_last().expect("a merged segment should end with a trailer");
@@ -266,11 +272,11 @@ fn log_store(files: &FileContents) -> Content {
         values.iter().for_each(|record| assert_eq!(batch(&mut content, record), seq));
         assert_eq!(trailer.fixed(8), content.len() as u64);
         let hints = log(numbered(files, ".hint")[&number], b"SBloghin", number);
-        let (end, hints) = hints.split_last().expect("a hint should have an end record");
+        let (end, hints) = hints.split_last().expect("a hint file should have an end record");
         assert_eq!((end.tag, field(end.payload, 0, 8)), (u64::from(u32::MAX), last.offset));
         let parts: Vec<&[u8]> = hints.iter().map(|hint| hint.payload).collect();
         assert_eq!(trailer.fixed(4), crc(&parts));
-        let mut hinted = Content::new();
+        let mut hinted = StoreContent::new();
         for hint in hints {
             let mut entries = ByteReader(hint.payload);
             for _ in 0..hint.tag {
@@ -280,7 +286,7 @@ fn log_store(files: &FileContents) -> Content {
                 hinted.insert(key, bytes[at..at + len].to_vec());
             }
         }
-        assert_eq!(hinted, content, "the hint must list every value of its segment");
+        assert_eq!(hinted, content, "the hint file must list every value of its segment");
         from = number + 1;
     }
     batches(&mut content, &numbered(files, ".segment"), b"SBlogseg", from, seq);
@@ -320,7 +326,7 @@ impl<'a> DataFile<'a> {
         bytes
     }
 
-    fn tree(&self, content: &mut Content, family: u8, no: u64, level: Option<u8>) {
+    fn tree(&self, content: &mut StoreContent, family: u8, no: u64, level: Option<u8>) {
         let (kind, page) = self.page(no);
         assert_eq!((page[18], level.unwrap_or(page[17])), (family, page[17]));
         assert_eq!(kind == 4, page[17] == 0);
@@ -342,7 +348,7 @@ impl<'a> DataFile<'a> {
             }
             used += before - cell.0.len();
         }
-        assert_eq!(start + used, self.1, "cells and holes must add up to the page's cell area");
+        assert_eq!(start + used, self.1, "a page's cells and unused gaps must add up to its cell area");
     }
 }
 
@@ -352,7 +358,7 @@ fn images(payload: &[u8], count: u64) -> BTreeMap<u64, &[u8]> {
     payload.chunks(size).take(count as usize).map(|page| (field(page, 4, 4), page)).collect()
 }
 
-fn btree(files: &FileContents) -> Content {
+fn btree(files: &FileContents) -> StoreContent {
     let data = &files["data"];
     let size = field(data, 28 + 8, 4) as usize;
     let mut pages = DataFile((0..).zip(data.chunks_exact(size)).collect(), size);
@@ -360,7 +366,7 @@ fn btree(files: &FileContents) -> Content {
     for (number, bytes) in numbered(files, ".wal") {
         assert!(
             *group.get_or_insert(number - 1) < number,
-            "a log's number must exceed all groups of earlier logs"
+            "a log's number must exceed the number of every commit group in earlier logs"
         );
         for record in log(bytes, b"SBbtrwal", number) {
             assert_eq!((record.offset as usize + 16 + record.payload.len()) % 512, 0);
@@ -381,7 +387,7 @@ fn btree(files: &FileContents) -> Content {
     let (kind, meta) = pages.page(0);
     assert_eq!((kind, &meta[28..36], field(meta, 36, 4)), (1, &b"SBbtree1"[..], size as u64));
     let per_page = (size - 28) / 4;
-    let mut content = Content::new();
+    let mut content = StoreContent::new();
     for family in 0..=255u8 {
         let at = usize::from(family);
         let (kind, roots) = pages.page(1 + (at / per_page) as u64);
@@ -403,8 +409,8 @@ fn btree(files: &FileContents) -> Content {
     content
 }
 
-fn expected(batches: usize) -> Content {
-    let script = Script::new(batches);
+fn expected(batches: usize) -> StoreContent {
+    let script = BatchScript::new(batches);
     let model = script.after(batches);
     let of = |family: contract::Family| {
         model.scan(Range::all().of(family), usize::MAX).into_iter().map(move |(k, v)| ((family.0, k), v))
@@ -412,7 +418,7 @@ fn expected(batches: usize) -> Content {
     FAMILIES.into_iter().flat_map(of).collect()
 }
 
-fn reads(options: AnyOptions, read: fn(&FileContents) -> Content) {
+fn reads(options: AnyOptions, read: fn(&FileContents) -> StoreContent) {
     for batches in [1, 7, 60, 150, 333] {
         for settled in [false, true] {
             let origin = build(options, batches, settled);
@@ -420,7 +426,7 @@ fn reads(options: AnyOptions, read: fn(&FileContents) -> Content) {
             let files = run(&origin, async move { read_files(&fs, "store").await });
             assert!(
                 read(&files) == expected(batches),
-                "the files differ from the model after {batches} batches (settled: {settled})"
+                "the files differ from the model after {batches} batches (maintenance finished: {settled})"
             );
         }
     }

@@ -27,11 +27,11 @@ const NUMBER: u64 = u64::MAX;
 /// Describes a failed check.
 type FailureMessage = String;
 /// Keys with their values.
-type Content = BTreeMap<u64, Vec<u8>>;
+type TableContent = BTreeMap<u64, Vec<u8>>;
 
 /// A disk that loses power after `operations_left` operations.
 #[derive(Debug)]
-struct Machine {
+struct CrashableDisk {
     platter: Platter,
     operations_left: u64,
     syncs: u64,
@@ -41,31 +41,32 @@ struct Machine {
 
 /// One start of the machine: redb's handle on it.
 #[derive(Clone, Debug)]
-struct Backend(Arc<Mutex<Machine>>);
+struct RedbBackend(Arc<Mutex<CrashableDisk>>);
 
 fn no_power() -> io::Error {
     io::Error::other("the power is gone")
 }
 
-impl Backend {
+impl RedbBackend {
     /// Whether there is still power for an operation that changes something.
-    fn operate(&self, change: impl FnOnce(&mut Machine)) -> io::Result<()> {
-        let machine = &mut *self.0.lock().expect("the machine's mutex should not be poisoned");
+    fn operate(&self, change: impl FnOnce(&mut CrashableDisk)) -> io::Result<()> {
+        let machine = &mut *self.0.lock().expect("the disk's mutex should not be poisoned");
         machine.operations_left = machine.operations_left.checked_sub(1).ok_or_else(no_power)?;
         change(machine);
-        // The power fails during the last operation: it takes effect, but the caller gets an error.
+        // The power fails during the operation that brings `operations_left` to 0. That operation takes effect, but its
+        // caller gets an error.
         if machine.operations_left == 0 { Err(no_power()) } else { Ok(()) }
     }
 }
 
-impl StorageBackend for Backend {
+impl StorageBackend for RedbBackend {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.lock().expect("the machine's mutex should not be poisoned").platter.len())
+        Ok(self.0.lock().expect("the disk's mutex should not be poisoned").platter.len())
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         let read =
-            self.0.lock().expect("the machine's mutex should not be poisoned").platter.read_at(offset, out);
+            self.0.lock().expect("the disk's mutex should not be poisoned").platter.read_at(offset, out);
         if read == out.len() { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 
@@ -77,7 +78,7 @@ impl StorageBackend for Backend {
         self.operate(|machine| {
             machine.syncs += 1;
             let lies = machine.lies.is_some_and(|every| machine.syncs.is_multiple_of(every));
-            // A sync that is under way when the power fails may have done nothing.
+            // Skip the sync if the disk is set to ignore it, or if the power fails during this very call.
             if !lies && machine.operations_left > 0 {
                 machine.platter.sync();
             }
@@ -91,9 +92,9 @@ impl StorageBackend for Backend {
 
 /// The content after each commit, and how many commits must survive a crash.
 #[derive(Default)]
-struct CommitLedger {
+struct CommitHistory {
     /// After each number of commits.
-    contents: Vec<Content>,
+    contents: Vec<TableContent>,
     promised: usize,
 }
 
@@ -102,8 +103,12 @@ fn text(error: impl std::fmt::Display) -> FailureMessage {
 }
 
 /// One transaction. Whether it was promised to survive.
-fn commit(db: &Database, commits: &mut CommitLedger, rng: &mut ChaCha8Rng) -> Result<bool, FailureMessage> {
-    let mut content = commits.contents.last().expect("the ledger always holds the initial content").clone();
+fn commit(db: &Database, commits: &mut CommitHistory, rng: &mut ChaCha8Rng) -> Result<bool, FailureMessage> {
+    let mut content = commits
+        .contents
+        .last()
+        .expect("the list of committed states should hold at least the initial state")
+        .clone();
     let number = commits.contents.len() as u64;
     let mut transaction = db.begin_write().map_err(text)?;
     let lazy = rng.random_ratio(1, 5);
@@ -131,10 +136,10 @@ fn commit(db: &Database, commits: &mut CommitLedger, rng: &mut ChaCha8Rng) -> Re
     Ok(!lazy)
 }
 
-fn content(db: &Database) -> Result<Content, FailureMessage> {
+fn content(db: &Database) -> Result<TableContent, FailureMessage> {
     let transaction = db.begin_read().map_err(text)?;
     let table = match transaction.open_table(TABLE) {
-        Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Content::new()),
+        Err(redb::TableError::TableDoesNotExist(_)) => return Ok(TableContent::new()),
         table => table.map_err(text)?,
     };
     let pair = |pair: Result<_, redb::StorageError>| {
@@ -145,7 +150,7 @@ fn content(db: &Database) -> Result<Content, FailureMessage> {
 }
 
 /// Compares with the model, which forgets what the power loss took.
-fn check(db: &mut Database, commits: &mut CommitLedger) -> Result<(), FailureMessage> {
+fn check(db: &mut Database, commits: &mut CommitHistory) -> Result<(), FailureMessage> {
     if !db.check_integrity().map_err(text)? {
         return Err("redb's own check of its integrity fails".to_owned());
     }
@@ -169,16 +174,21 @@ fn check(db: &mut Database, commits: &mut CommitLedger) -> Result<(), FailureMes
 fn cycles(cycles: u64, disk: DiskConfig, lies: Option<u64>) -> Result<usize, FailureMessage> {
     let mut rng = ChaCha8Rng::seed_from_u64(disk.torn_unit.into());
     let start = |platter, lies| {
-        Backend(Arc::new(Mutex::new(Machine { platter, operations_left: u64::MAX, syncs: 0, lies })))
+        RedbBackend(Arc::new(Mutex::new(CrashableDisk {
+            platter,
+            operations_left: u64::MAX,
+            syncs: 0,
+            lies,
+        })))
     };
     let backend = start(Platter::new(&disk), lies);
-    let mut commits = CommitLedger { contents: vec![Content::new()], promised: 0 };
+    let mut commits = CommitHistory { contents: vec![TableContent::new()], promised: 0 };
     for cycle in 0..cycles {
         let at = |loss: FailureMessage| format!("cycle {cycle}: {loss}");
         // The first cycle creates the database without a power loss. Later cycles may lose power even during recovery.
         let most = 1 << rng.random_range(0..10);
         let power = rng.random_range(1..=most);
-        backend.0.lock().expect("the machine's mutex should not be poisoned").operations_left =
+        backend.0.lock().expect("the disk's mutex should not be poisoned").operations_left =
             if cycle == 0 { u64::MAX } else { power };
         if let Ok(db) = Database::builder().create_with_backend(backend.clone()) {
             for _ in 0..if cycle == 0 { 1 } else { 40 } {
@@ -189,18 +199,17 @@ fn cycles(cycles: u64, disk: DiskConfig, lies: Option<u64>) -> Result<usize, Fai
                 }
             }
             // Cut the power before `db` is dropped, so that it cannot shut down cleanly.
-            backend.0.lock().expect("the machine's mutex should not be poisoned").operations_left = 0;
+            backend.0.lock().expect("the disk's mutex should not be poisoned").operations_left = 0;
         }
         {
-            let machine = &mut *backend.0.lock().expect("the machine's mutex should not be poisoned");
+            let machine = &mut *backend.0.lock().expect("the disk's mutex should not be poisoned");
             machine.platter.power_loss(Seed(cycle));
             machine.operations_left = u64::MAX;
         }
-        // Check a copy of the disk, so that the next cycle still has to recover by itself.
-        let copy = start(
-            backend.0.lock().expect("the machine's mutex should not be poisoned").platter.clone(),
-            None,
-        );
+        // Run the check on a copy of the disk. Opening the database repairs it, and the next cycle should start from
+        // the unrepaired disk.
+        let copy =
+            start(backend.0.lock().expect("the disk's mutex should not be poisoned").platter.clone(), None);
         let mut db = Database::builder().create_with_backend(copy).map_err(text).map_err(at)?;
         check(&mut db, &mut commits).map_err(at)?;
     }

@@ -6,7 +6,7 @@ use std::cell::OnceCell;
 use contract::{Batch, Engine, EngineError, ReadStore};
 
 use crate::engines::Store;
-use crate::model::{FAMILIES, Model};
+use crate::model::{FAMILIES, StoreModel};
 
 /// Describes a failed check.
 pub(crate) type FailureMessage = String;
@@ -19,10 +19,10 @@ pub(crate) fn describe(error: EngineError) -> FailureMessage {
 const STRIDE: usize = 32;
 
 /// The batches, and the contents that they lead to.
-pub(crate) struct Script {
-    contents: Vec<Model>,
+pub(crate) struct BatchScript {
+    contents: Vec<StoreModel>,
     /// The content after each number of batches, computed on first use. Suites ask for the same ones many times.
-    cache: Vec<OnceCell<Model>>,
+    cache: Vec<OnceCell<StoreModel>>,
     batches: usize,
 }
 
@@ -57,11 +57,11 @@ pub(crate) fn batch(number: usize) -> Batch {
     batch
 }
 
-impl Script {
+impl BatchScript {
     /// A script of `batches` batches.
     pub(crate) fn new(batches: usize) -> Self {
-        let mut contents = vec![Model::default()];
-        let mut content = Model::default();
+        let mut contents = vec![StoreModel::default()];
+        let mut content = StoreModel::default();
         for number in 0..batches {
             content.apply(&batch(number));
             if (number + 1).is_multiple_of(STRIDE) {
@@ -72,8 +72,8 @@ impl Script {
     }
 
     /// The content after the first `batches` batches.
-    pub(crate) fn after(&self, batches: usize) -> &Model {
-        assert!(batches <= self.batches, "the script ends before batch {batches}");
+    pub(crate) fn after(&self, batches: usize) -> &StoreModel {
+        assert!(batches <= self.batches, "the test script has fewer than {batches} batches");
         self.cache[batches].get_or_init(|| {
             let mut content = self.contents[batches / STRIDE].clone();
             (batches / STRIDE * STRIDE..batches).for_each(|number| content.apply(&batch(number)));

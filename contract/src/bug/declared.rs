@@ -7,13 +7,13 @@ use std::sync::OnceLock;
 
 use super::Bug;
 
-struct Declaration {
+struct BugDeclaration {
     name: &'static str,
     about: &'static str,
 }
 
 /// Slots are filled in order and never change, so readers need no lock.
-static SLOTS: [OnceLock<Declaration>; Bug::DECLARED_MAX] = [const { OnceLock::new() }; _];
+static SLOTS: [OnceLock<BugDeclaration>; Bug::DECLARED_MAX] = [const { OnceLock::new() }; _];
 
 /// Why [`Bug::declare`] refused a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -70,9 +70,10 @@ impl Bug {
         if let Some((built_in, ..)) = Self::ALL.iter().find(|(_, taken, _)| *taken == name) {
             return Err(DeclareError::NameTaken(*built_in));
         }
-        // Threads that race to declare one name meet at the same slot, because all of them scan from the start.
+        // All threads scan the slots from the start. If two threads race to declare the same name, both stop at the
+        // same slot and get the same bug.
         for (slot, cell) in (0..=u8::MAX).zip(&SLOTS) {
-            let declaration = cell.get_or_init(|| Declaration { name, about });
+            let declaration = cell.get_or_init(|| BugDeclaration { name, about });
             if declaration.name == name {
                 let bug = Self::Declared(DeclaredBug { slot });
                 return if declaration.about == about { Ok(bug) } else { Err(DeclareError::NameTaken(bug)) };
@@ -117,8 +118,8 @@ impl DeclaredBug {
         self.declaration().about
     }
 
-    fn declaration(self) -> &'static Declaration {
-        SLOTS[self.slot()].get().expect("a declared bug refers to a filled slot")
+    fn declaration(self) -> &'static BugDeclaration {
+        SLOTS[self.slot()].get().expect("a declared bug must have an entry in the declaration table")
     }
 }
 

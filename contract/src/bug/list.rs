@@ -24,11 +24,11 @@ macro_rules! bugs {
 
             /// A number that no other bug has. A built-in bug has its index in [`Bug::ALL`], and declared bugs follow.
             pub(super) fn index(self) -> usize {
-                enum Index {
+                enum BuiltInBugIndex {
                     $($bug,)+
                 }
                 match self {
-                    $(Self::$bug => Index::$bug as usize,)+
+                    $(Self::$bug => BuiltInBugIndex::$bug as usize,)+
                     Self::Declared(declared) => Self::ALL.len() + declared.slot(),
                 }
             }

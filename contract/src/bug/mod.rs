@@ -45,7 +45,8 @@ impl Bug {
 
     #[cold]
     fn mark_consulted(self) {
-        // All threads of a sweep share the flag. Storing it each time would make them contend for its cache line.
+        // All simulation threads share this flag. Write it only if it is unset, so that they do not contend for its
+        // cache line.
         if !self.was_consulted() {
             CONSULTED[self.index()].store(true, Ordering::Relaxed);
         }

@@ -39,7 +39,7 @@ pub struct Host<R: Replica, W> {
     /// Writes and installations in flight.
     pending: BTreeSet<Token>,
     /// Messages and answers that wait for a write to be durable.
-    held: BTreeMap<Token, Vec<HeldOutput<R::Message>>>,
+    held: BTreeMap<Token, Vec<OutputAwaitingFlush<R::Message>>>,
     waiting: BTreeMap<RequestId, W>,
     proposals: BTreeMap<Index, (Mark, RequestId)>,
     /// Reads that wait for an index to be applied.
@@ -52,7 +52,7 @@ pub struct Host<R: Replica, W> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum HeldOutput<M> {
+enum OutputAwaitingFlush<M> {
     Message(NodeId, M),
     Answer(RequestId, Bytes),
 }
@@ -145,11 +145,16 @@ impl<R: Replica, W> Host<R, W> {
     /// A write or an installation is durable. Releases the messages and answers that waited for it, and notifies the
     /// replica.
     pub fn durable(&mut self, token: Token, driver: &mut impl Driver<R, W>) {
-        assert!(self.pending.remove(&token), "{token} became durable twice, or was never written");
+        assert!(
+            self.pending.remove(&token),
+            "write {token} was reported durable twice, or was never started"
+        );
         for held in self.held.remove(&token).unwrap_or_default() {
             match held {
-                HeldOutput::Message(to, message) => driver.act(Action::Send { to, message }),
-                HeldOutput::Answer(request, answer) => self.answer(request, Answer::Reply(answer), driver),
+                OutputAwaitingFlush::Message(to, message) => driver.act(Action::Send { to, message }),
+                OutputAwaitingFlush::Answer(request, answer) => {
+                    self.answer(request, Answer::Reply(answer), driver)
+                }
             }
         }
         self.handle_event(driver, |replica, fx| replica.on_durable(token, fx));
@@ -194,7 +199,7 @@ impl<R: Replica, W> Host<R, W> {
 
     /// Reports the service's applied and durable positions to the replica.
     pub fn tell_applied(&mut self, driver: &mut impl Driver<R, W>) {
-        // The replica trims its log up to the durable mark, so that mark must survive a power loss.
+        // The replica compacts its log up to `durable`, so report only a position that survives a power loss.
         let durable = bugs::durable_mark(self.bugs, self.durable, self.applied);
         let applied = self.applied.index;
         self.handle_event(driver, |replica, fx| replica.on_applied(applied, durable, fx));
@@ -220,7 +225,8 @@ impl<R: Replica, W> Host<R, W> {
     pub fn replaced(&mut self, snapshot: Mark, driver: &mut impl Driver<R, W>) {
         assert!(snapshot.index > self.applied.index, "an installed snapshot must be past the applied index");
         (self.applied, self.durable) = (snapshot, snapshot);
-        // The snapshot covers these proposals' indices but holds no answers, so their outcomes are unknown.
+        // Fail the pending proposals that the snapshot covers. A snapshot holds no replies, so their outcomes are
+        // unknown.
         let later = self.proposals.split_off(&snapshot.index.next());
         for (_, request) in std::mem::replace(&mut self.proposals, later).into_values() {
             self.answer(request, Answer::Refused(Rejection::Lost), driver);
@@ -247,7 +253,8 @@ impl<R: Replica, W> Host<R, W> {
         for effect in fx.drain() {
             self.carry_out(effect, driver);
         }
-        // Put the buffer back for reuse. The placeholder is empty and owns no memory, so skip its destructor.
+        // Put the effect buffer back for reuse. The empty buffer that stood in for it owns no memory, so skip that
+        // buffer's destructor.
         std::mem::forget(std::mem::replace(&mut self.fx, fx));
     }
 
@@ -256,7 +263,7 @@ impl<R: Replica, W> Host<R, W> {
             Effect::Send { to, message, after } => match self.pending_write(after) {
                 // Hold the message until the write that it depends on is durable.
                 Some(token) if !bugs::sends_before_write(self.bugs) => {
-                    self.held.entry(token).or_default().push(HeldOutput::Message(to, message));
+                    self.held.entry(token).or_default().push(OutputAwaitingFlush::Message(to, message));
                 }
                 _ => driver.act(Action::Send { to, message }),
             },
@@ -279,7 +286,9 @@ impl<R: Replica, W> Host<R, W> {
                 }
             }
             Effect::Reply { request, answer, after } => match self.pending_write(after) {
-                Some(token) => self.held.entry(token).or_default().push(HeldOutput::Answer(request, answer)),
+                Some(token) => {
+                    self.held.entry(token).or_default().push(OutputAwaitingFlush::Answer(request, answer))
+                }
                 None => self.answer(request, Answer::Reply(answer), driver),
             },
             Effect::Controlled { request } => self.answer(request, Answer::Done, driver),
@@ -309,7 +318,7 @@ impl<R: Replica, W> Host<R, W> {
     /// Drops the messages held for a peer, because their stream is gone.
     fn forget_held(&mut self, peer: NodeId) {
         for held in self.held.values_mut() {
-            held.retain(|held| !matches!(held, HeldOutput::Message(to, _) if *to == peer));
+            held.retain(|held| !matches!(held, OutputAwaitingFlush::Message(to, _) if *to == peer));
         }
     }
 

@@ -25,7 +25,8 @@ pub(super) const OVERFLOW_HEADER: usize = HEADER_BYTES + 4;
 
 /// The most bytes of key and value that a cell holds inline.
 pub(super) fn max_local(page_bytes: usize) -> usize {
-    // Take a quarter of the body. Subtract the slot (2 bytes), two lengths (10) and the overflow page's number (4).
+    // A cell may fill a quarter of the page body. Subtract its overhead: the slot (2 bytes), the key and value lengths
+    // (10) and the overflow page number (4).
     (page_bytes - HEADER_BYTES) / 4 - 2 - 10 - 4
 }
 

@@ -76,7 +76,7 @@ impl<F: Fs> BTree<F> {
         durability: Durability,
     ) -> Result<(), EngineError> {
         let (seq, group) = {
-            // Take the write lock, so that the group holds only whole batches.
+            // Take the write lock, so that no half-applied batch ends up in the commit group.
             let _writing = self.0.writing.lock().await;
             self.take_group()?
         };

@@ -7,7 +7,7 @@ use contract::{EngineError, File, Fs};
 
 use super::BTree;
 use super::page::{Page, PageNo};
-use super::recovery::NewStore;
+use super::recovery::StoreBuilder;
 use super::search::PageSource;
 use super::snapshot::BTreeSnapshot;
 use crate::paths::create_dir_durably;
@@ -29,9 +29,9 @@ pub(super) async fn copy<F: Fs>(
     let (fs, header) = (&engine.0.fs, snapshot.header());
     assert!(dir != &*engine.0.dir, "a store cannot be copied into its own folder");
     create_dir_durably(fs, dir).await?;
-    let new = NewStore::begin(fs, dir, header).await?;
+    let new = StoreBuilder::begin(fs, dir, header).await?;
     let mut bytes = new.file.write(&header.encode(None).into_iter().map(sealed).collect::<Vec<_>>()).await?;
-    assert!(header.free() < header.pages(), "at least the fixed pages must be in use");
+    assert!(header.free() < header.pages(), "a store must have at least one page in use");
     let used: Vec<_> = (0..header.pages()).map(PageNo).filter(|no| header.is_used(*no)).collect();
     for chunk in used.chunks(PAGES_AT_ONCE) {
         let mut pages = Vec::with_capacity(chunk.len());
@@ -41,8 +41,8 @@ pub(super) async fn copy<F: Fs>(
         bytes += new.file.write(&pages).await?;
     }
     engine.count(|stats| stats.bytes_written_to_files += bytes);
-    // No log backs the copy. A flush failure that is reported late (see `sync_twice`) would only surface when the
-    // copy is opened. So flush twice: here and in `finish`.
+    // Some file systems report a failed flush only on the next flush, and the copy has no write-ahead log to repair
+    // lost pages from. So flush twice: here and in `finish`.
     new.file.file.sync_data().await?;
     new.finish(fs, dir, engine.0.options.bugs).await
 }

@@ -86,7 +86,8 @@ impl<F: Fs> Txn<'_, F> {
         let mut cells: Vec<&[u8]> = (0..full.cells()).map(|i| full.cell_bytes(i)).collect();
         cells.insert(step.index, cell);
         let leaf = full.is_leaf();
-        // At the tree's right edge, move as few cells as possible: one for a leaf, two for a branch.
+        // When appending at the end of the tree, keep the left page full: move only one cell of a leaf, or two cells of
+        // a branch, to the new page.
         let middle = if at_the_end { cells.len() - if leaf { 1 } else { 2 } } else { halve(&cells) };
         let separator = self.distribute(family, &full, None, &cells, middle).await?;
         Ok((full.level(), separator))
@@ -113,7 +114,8 @@ impl<F: Fs> Txn<'_, F> {
         if left.is_leaf() {
             high.push(first);
         } else {
-            // The first cell's key moves up to the parent, so the right page keeps only its child pointer.
+            // In a branch split, the key of the right page's first cell moves up to the parent. That cell keeps only
+            // its child pointer.
             keyless = cell::first(PageNo(u32::from_le_bytes(
                 first[..4].try_into().expect("a 4-byte slice should convert to an array"),
             )));
@@ -164,8 +166,11 @@ pub(super) fn halve(cells: &[&[u8]]) -> usize {
         before * 2 >= bytes
     };
     assert!(cells.len() > 1, "a split needs at least two cells");
-    let middle =
-        cells.iter().position(enough).expect("the running total must reach half of the cells' bytes") + 1;
+    let middle = cells
+        .iter()
+        .position(enough)
+        .expect("a split point must exist that puts half of the cells' bytes on the left")
+        + 1;
     assert!(middle < cells.len(), "the split point must leave a cell for the right half");
     middle
 }

@@ -22,12 +22,12 @@ const MAGIC: [u8; 8] = *b"SBbtree1";
 const FAMILIES: usize = 256;
 
 #[derive(Clone, Debug)]
-pub(super) struct Header {
+pub(super) struct StoreHeader {
     page_bytes: usize,
     /// How many pages the store has, free ones included.
     pages: u32,
     roots: Rc<[PageNo; FAMILIES]>,
-    map: Vec<Rc<Bitmap>>,
+    map: Vec<Rc<AllocationBitmap>>,
     /// No page before this one is free.
     lowest: u32,
     free: u32,
@@ -35,7 +35,7 @@ pub(super) struct Header {
 
 /// One map page: a bit for each page, set if it is in use.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Bitmap(Box<[u8]>);
+struct AllocationBitmap(Box<[u8]>);
 
 /// The page size in the bytes of a meta page, if they look like one.
 pub(super) fn page_size_in(meta: &[u8]) -> Option<usize> {
@@ -45,7 +45,7 @@ pub(super) fn page_size_in(meta: &[u8]) -> Option<usize> {
     (meta[HEADER_BYTES..HEADER_BYTES + 8] == MAGIC && is_page_size(bytes)).then_some(bytes)
 }
 
-impl Header {
+impl StoreHeader {
     /// The header of an empty store.
     pub(super) fn new(page_bytes: usize) -> Self {
         assert!(is_page_size(page_bytes), "page_bytes must be a power of two from 512 to 32768");
@@ -53,7 +53,7 @@ impl Header {
             page_bytes,
             pages: 0,
             roots: Rc::new([PageNo::NONE; FAMILIES]),
-            map: vec![Rc::new(Bitmap(vec![0; page_bytes - HEADER_BYTES].into()))],
+            map: vec![Rc::new(AllocationBitmap(vec![0; page_bytes - HEADER_BYTES].into()))],
             lowest: 0,
             free: 0,
         };
@@ -139,18 +139,21 @@ impl Header {
     /// Takes the lowest free page, or one at the end.
     pub(super) fn allocate(&mut self) -> PageNo {
         if let Some(no) = self.lowest_free() {
-            assert!(!self.is_fixed(no), "a fixed page must never be free");
+            assert!(!self.is_fixed(no), "a meta, root-table or bitmap page must never be free");
             self.set(no, true);
             self.free -= 1;
             self.lowest = no.0 + 1;
             return no;
         }
         if self.pages.is_multiple_of(self.bits()) {
-            self.map.push(Rc::new(Bitmap(vec![0; self.page_bytes - HEADER_BYTES].into())));
+            self.map.push(Rc::new(AllocationBitmap(vec![0; self.page_bytes - HEADER_BYTES].into())));
             self.append();
         }
         let no = self.append();
-        assert!(!self.is_fixed(no), "an appended page must not take a map page's position");
+        assert!(
+            !self.is_fixed(no),
+            "a newly appended page must not take a position reserved for a bitmap page"
+        );
         no
     }
 
@@ -163,7 +166,7 @@ impl Header {
     }
 
     pub(super) fn release(&mut self, no: PageNo) {
-        assert!(!self.is_fixed(no), "a fixed page must never be freed");
+        assert!(!self.is_fixed(no), "a meta, root-table or bitmap page must never be freed");
         self.set(no, false);
         self.free += 1;
         self.lowest = self.lowest.min(no.0);
@@ -190,7 +193,7 @@ impl Header {
         self.lowest = self.lowest.min(self.pages);
         assert!(
             self.pages > self.first_map().0,
-            "truncation must keep the fixed pages at the start of the file"
+            "truncation must keep the meta, root-table and first bitmap pages"
         );
     }
 
@@ -219,11 +222,14 @@ impl Header {
             }
         }
         assert_eq!(pages[0].no(), PageNo(0), "the encoded header must start with the meta page");
-        assert!(pages.iter().all(|page| self.is_fixed(page.no())), "the header must occupy only fixed pages");
+        assert!(
+            pages.iter().all(|page| self.is_fixed(page.no())),
+            "the store's header must occupy only meta, root-table and bitmap pages"
+        );
         pages
     }
 
-    /// Starts a header from its meta page. Add the other pages with [`Header::add`].
+    /// Starts a header from its meta page. Add the other pages with [`StoreHeader::add`].
     pub(super) fn begin(meta: &Page) -> Option<Self> {
         let page_bytes = page_size_in(meta.bytes()).filter(|bytes| *bytes == meta.size())?;
         let mut header = Self::new(page_bytes);
@@ -236,13 +242,13 @@ impl Header {
         Some(header)
     }
 
-    /// The pages that [`Header::add`] wants, in this order.
+    /// The pages that [`StoreHeader::add`] wants, in this order.
     pub(super) fn parts(&self) -> Vec<PageNo> {
         let maps = self.pages.div_ceil(self.bits()) as usize;
         (1..self.first_map().0).map(PageNo).chain((0..maps).map(|number| self.map_page(number))).collect()
     }
 
-    /// Adds one of the [`Header::parts`].
+    /// Adds one of the [`StoreHeader::parts`].
     pub(super) fn add(&mut self, page: &Page) -> Result<(), &'static str> {
         let body = &page.bytes()[HEADER_BYTES..];
         if page.no() < self.first_map() {
@@ -259,8 +265,12 @@ impl Header {
         if page.kind() != Some(PageKind::Map) {
             return Err("page is not a map");
         }
-        assert_eq!(page.no(), self.map_page(self.map.len()), "map pages must be added in order");
-        self.map.push(Rc::new(Bitmap(body.into())));
+        assert_eq!(
+            page.no(),
+            self.map_page(self.map.len()),
+            "allocation bitmap pages must be added in order"
+        );
+        self.map.push(Rc::new(AllocationBitmap(body.into())));
         Ok(())
     }
 

@@ -31,7 +31,7 @@ impl PageHistory {
 
     pub(super) fn unpin(&mut self, seq: u64) {
         let index = self.snapshots.binary_search_by_key(&seq, |(of, _)| *of);
-        let index = index.expect("the released snapshot must be pinned");
+        let index = index.expect("a snapshot that is being released must be registered as open");
         let (_, count) = &mut self.snapshots[index];
         *count -= 1;
         if *count > 0 {

@@ -4,13 +4,13 @@ use super::header::page_size_in;
 use super::page::{Page, PageKind, PageNo, SMALLEST};
 use super::rollback::{self, SECTOR};
 use super::wal;
-use crate::format::{Format, LogFormat};
+use crate::format::{LogFormat, StoreFormat};
 use crate::inspect::Dump;
 
 const ROLLBACK_JOURNAL: &str = "rollback journal of a B-tree";
 
 /// The files of a B-tree.
-pub(crate) const FORMAT: Format = Format {
+pub(crate) const FORMAT: StoreFormat = StoreFormat {
     name: "B-tree",
     lock_file: "0000000000.wal.new",
     is_marker: |name| name == "data",
@@ -49,7 +49,8 @@ fn dump_pages(bytes: &[u8]) -> Option<Dump> {
                 page.group(),
                 describe_page(&page)
             )),
-            // Keep going after a bad page: a free page may hold garbage, and this dump does not read the map.
+            // Keep going after an invalid page. It may be a free page that holds garbage: this dump does not check
+            // which pages are in use.
             Err(what) => {
                 dump.lines.push(format!("{offset}: page {}: {what}", no.0));
                 dump.flaw.get_or_insert((offset, what));

@@ -24,12 +24,12 @@ const RUN_BYTES: usize = 256 << 10;
 
 /// Loads in flight: the page, and whether it has changed since the load began.
 #[derive(Default)]
-pub(super) struct PendingLoads {
+pub(super) struct PendingPageLoads {
     next: u64,
     in_flight: BTreeMap<u64, (PageNo, bool)>,
 }
 
-impl PendingLoads {
+impl PendingPageLoads {
     fn begin(&mut self, no: PageNo) -> u64 {
         self.next += 1;
         self.in_flight.insert(self.next, (no, false));
@@ -47,18 +47,18 @@ impl PendingLoads {
     }
 }
 
-struct LoadGuard<'a, F: Fs> {
+struct PageLoadGuard<'a, F: Fs> {
     engine: &'a BTree<F>,
     ticket: u64,
 }
 
-impl<F: Fs> LoadGuard<'_, F> {
+impl<F: Fs> PageLoadGuard<'_, F> {
     fn is_stale(&self) -> bool {
         self.engine.0.state.borrow().loads.in_flight[&self.ticket].1
     }
 }
 
-impl<F: Fs> Drop for LoadGuard<'_, F> {
+impl<F: Fs> Drop for PageLoadGuard<'_, F> {
     fn drop(&mut self) {
         self.engine.0.state.borrow_mut().loads.in_flight.remove(&self.ticket);
     }
@@ -101,7 +101,7 @@ impl<F: Fs> DataFile<F> {
         if end > self.reserved.get() {
             let extent = EXTENT_PAGES.max(end / page_bytes / 8) * page_bytes;
             let reserved = end.next_multiple_of(extent);
-            // No preallocation: that would write everything twice, and no caller waits for this file's flush.
+            // Grow the file without preallocating it. Preallocation writes zeros, so it would write every page twice.
             self.file.set_len(reserved).await?;
             self.reserved.set(reserved);
         }
@@ -206,7 +206,7 @@ impl<F: Fs> BTree<F> {
                         .expect("the page was just found in the buffer pool")
                         .clone());
                 }
-                let load = LoadGuard { engine: self, ticket: state.loads.begin(no) };
+                let load = PageLoadGuard { engine: self, ticket: state.loads.begin(no) };
                 let page_bytes = state.header.page_bytes();
                 let (file, offset) = state
                     .wals
@@ -215,7 +215,7 @@ impl<F: Fs> BTree<F> {
                 (load, file, offset, page_bytes)
             };
             let read = read_at(&file, offset, page_bytes).await;
-            // The page changed or moved during the read, so both its bytes and any error are outdated.
+            // If the page was changed or moved while it was being read, discard the result, even an error, and retry.
             if load.is_stale() {
                 continue;
             }

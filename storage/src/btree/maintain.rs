@@ -98,7 +98,7 @@ impl<F: Fs> BTree<F> {
             .logs
             .front()
             .cloned()
-            .expect("copying is only due when a full log exists");
+            .expect("a write-ahead log must exist when its pages are to be copied into the data file");
         // Make the log durable first: recovery needs it to repair a page that a crash tears during the copy.
         if !log.is_flushed() || log.lacks_mark() {
             let _committing = self.committing().await;

@@ -92,14 +92,14 @@ use contract::{
 use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::any::{Tune, Tuning};
+use crate::any::{TunableOptions, Tuning};
 use crate::poison::PoisonFlag;
 use crate::turn::yield_once;
 use commit::FlushWaiters;
-use header::Header;
+use header::StoreHeader;
 use history::PageHistory;
 pub(crate) use inspect::FORMAT;
-use load::{DataFile, PendingLoads};
+use load::{DataFile, PendingPageLoads};
 use page::{Page, PageNo};
 use pool::BufferPool;
 use rollback::RollbackJournal;
@@ -149,7 +149,7 @@ impl Default for BTreeOptions {
     }
 }
 
-impl Tune for BTreeOptions {
+impl TunableOptions for BTreeOptions {
     fn tuned(self, tuning: &Tuning) -> Self {
         /// A tuned write-ahead log holds at least this many pages, which is a few batches.
         const WAL_PAGES_MIN: usize = 16;
@@ -179,7 +179,7 @@ struct BTreeInner<F: Fs> {
     dir: Rc<str>,
     options: BTreeOptions,
     data: DataFile<F>,
-    state: RefCell<State<F>>,
+    state: RefCell<BTreeState<F>>,
     poison: PoisonFlag,
     /// The tails that recovery cut off.
     torn_tails: Vec<TornTail>,
@@ -195,27 +195,27 @@ struct BTreeInner<F: Fs> {
     _lock: DirLock,
 }
 
-struct State<F: Fs> {
+struct BTreeState<F: Fs> {
     /// The last batch that was applied.
     seq: u64,
     /// All batches up to here survive a power loss.
     durable: u64,
     /// The last group that was taken.
     group: u64,
-    header: Rc<Header>,
+    header: Rc<StoreHeader>,
     /// The header as of the last group.
-    grouped: Rc<Header>,
+    grouped: Rc<StoreHeader>,
     pool: BufferPool,
     /// Pages that were changed since the last group.
     dirty: BTreeSet<PageNo>,
     /// In mode `Rollback`, the data file's content of each dirty page.
     originals: Option<BTreeMap<PageNo, Page>>,
     history: PageHistory,
-    loads: PendingLoads,
+    loads: PendingPageLoads,
     wals: WalSet<F>,
 }
 
-impl<F: Fs> State<F> {
+impl<F: Fs> BTreeState<F> {
     /// Whether the dirty pages must be written before more are changed.
     fn is_full(&self) -> bool {
         self.dirty.len() >= self.pool.capacity() / 4 * 3
@@ -299,7 +299,8 @@ impl<F: Fs> ReadStore for BTree<F> {
                 state.pool.get(no)
             };
             let found = search::get_cached(state.header.root(family), key, cached);
-            // Count cache hits only on success: after a miss, the slow path below counts them again.
+            // Count the cache hits only if the whole lookup was served from the cache. Otherwise the slow path below
+            // repeats the lookup and would count them twice.
             found.inspect(|_| self.count(|stats| stats.cache_hits += hits.get()))
         };
         match cached_result {

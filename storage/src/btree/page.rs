@@ -235,7 +235,10 @@ impl Page {
     /// Sets the group number and the checksum before a write.
     pub(super) fn seal(&mut self, group: u64) {
         assert!(group > 0, "commit group numbers start at 1");
-        assert!(self.group() < group, "a page's group number must increase with each seal");
+        assert!(
+            self.group() < group,
+            "each commit of a page must have a higher group number than its previous commit"
+        );
         let no = self.no();
         let bytes = self.bytes_mut();
         bytes[8..16].copy_from_slice(&group.to_le_bytes());
@@ -263,13 +266,13 @@ impl Page {
         assert!(i < self.cells(), "cell index out of range");
         let slot = self.slot(i);
         Cell::decode(self.is_leaf(), &self.0[slot..], self.size())
-            .expect("cells are validated when their page is loaded")
+            .expect("a cell must decode, because its page was validated when it was loaded")
     }
 
     /// Prefetches cells by touching each of their cache lines, so that the CPU stalls once instead of per cell. The
     /// hardware cannot predict the pattern: each cell is read forwards, but cells are laid out backwards.
     pub(super) fn fetch(&self, cells: Range<usize>) {
-        // Cells fill the page backwards, so the first wanted cell usually ends where its predecessor begins.
+        // Cells are stored from the end of the page backwards, so cell `i` usually ends where cell `i - 1` begins.
         let end = cells.start.checked_sub(1).map_or(self.size(), |before| self.slot(before));
         let slots = cells.map(|i| self.slot(i));
         let (low, high) = slots.fold((end, end), |(low, high), slot| (low.min(slot), high.max(slot)));
@@ -293,7 +296,8 @@ impl Page {
         if !key.starts_with(local) {
             return Some(local.cmp(key));
         }
-        // If `key` equals the inline part, the cell's key is longer and so sorts after it.
+        // Only a prefix of the cell's key is stored in this page. If `key` equals that prefix, the cell's key is longer
+        // and sorts after `key`.
         if key.len() == local.len() { Some(Ordering::Greater) } else { None }
     }
 
@@ -301,7 +305,7 @@ impl Page {
     #[inline]
     fn key_part(&self, i: usize) -> (usize, &[u8]) {
         let slot = self.slot(i);
-        // Nearly every length fits into one byte.
+        // Fast path: the key and value lengths are varints, and nearly always take one byte each.
         let (lengths, key) = if self.is_leaf() { (slot, slot + 2) } else { (slot + 4, slot + 5) };
         let short = self.0[lengths] < 0x80 && self.0[key - 1] < 0x80;
         let key_len = usize::from(self.0[lengths]);

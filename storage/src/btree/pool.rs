@@ -20,7 +20,7 @@ pub(super) enum FrameState {
     Writing,
 }
 
-struct Frame {
+struct BufferFrame {
     no: PageNo,
     page: Page,
     frame_state: FrameState,
@@ -28,7 +28,7 @@ struct Frame {
 }
 
 pub(super) struct BufferPool {
-    frames: Vec<Frame>,
+    frames: Vec<BufferFrame>,
     /// The frame of each page, plus one; 0 if it has none. Four bytes per page of the file.
     table: Vec<u32>,
     /// The low bits of the group that last wrote each page, or 0 if none has since the store was opened. Four more bytes
@@ -67,7 +67,7 @@ impl BufferPool {
                 copy = spare;
                 copy.bytes_mut().copy_from_slice(page.bytes());
             }
-            // The clone still shares its bytes. `bytes_mut` forces the copy.
+            // `copy` still shares its buffer with `page`. Calling `bytes_mut` gives it a buffer of its own.
             None => {
                 copy.bytes_mut();
             }
@@ -122,7 +122,7 @@ impl BufferPool {
         if self.table.len() <= no.index() {
             self.table.resize(no.index() + 1, 0);
         }
-        self.frames.push(Frame { no, page, frame_state: FrameState::Clean, used: Cell::new(true) });
+        self.frames.push(BufferFrame { no, page, frame_state: FrameState::Clean, used: Cell::new(true) });
         self.table[no.index()] =
             u32::try_from(self.frames.len()).expect("the frame count must fit into 32 bits");
         self.set_state(self.frames.len() - 1, frame_state);

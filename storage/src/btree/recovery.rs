@@ -14,15 +14,15 @@ use contract::{Bug, Bugs, EngineError, EngineStats, File, Fs, OpenMode, TornTail
 use futures::lock::Mutex;
 
 use super::commit::FlushWaiters;
-use super::header::{Header, page_size_in};
+use super::header::{StoreHeader, page_size_in};
 use super::history::PageHistory;
-use super::load::{DataFile, PendingLoads, data_path};
+use super::load::{DataFile, PendingPageLoads, data_path};
 use super::page::{Page, PageNo, SMALLEST};
 use super::pool::BufferPool;
-use super::rollback::{self, JournalContent, PreviousGroup, RollbackJournal};
+use super::rollback::{self, JournalContent, PreviousCommitLocation, RollbackJournal};
 use super::vacuum::VacuumCursor;
 use super::wal::{self, WalRecord, WalSet};
-use super::{BTree, BTreeInner, BTreeOptions, FORMAT, Mode, State, bugs};
+use super::{BTree, BTreeInner, BTreeOptions, BTreeState, FORMAT, Mode, bugs};
 use crate::log::{LogReader, read_whole};
 use crate::paths::{self, NEW, numbered};
 use crate::poison::PoisonFlag;
@@ -51,10 +51,10 @@ pub(super) async fn open<F: Fs>(
             let file = data_path(dir).into();
             return Err(EngineError::Corrupt { file, offset: 0, what: "data file is missing" });
         }
-        let header = Header::new(options.page_bytes);
+        let header = StoreHeader::new(options.page_bytes);
         let mut pages = header.encode(None);
         pages.iter_mut().for_each(|page| page.seal(1));
-        let new = NewStore::begin(fs, dir, &header).await?;
+        let new = StoreBuilder::begin(fs, dir, &header).await?;
         new.file.write(&pages).await?;
         new.finish(fs, dir, options.bugs).await?;
     }
@@ -62,7 +62,8 @@ pub(super) async fn open<F: Fs>(
     let file = fs.open(&path, OpenMode::Existing).await?;
     let len = file.len().await?;
     let data = DataFile::<F>::new(path, file, len);
-    // Report a pending flush failure now, rather than to the first writer.
+    // Some file systems report a failed flush only on the next flush. Flush now, so that such an error fails the open
+    // and not the first write.
     data.file.sync_data().await?;
     let torn_tails =
         if logs.is_empty() { Vec::new() } else { replay(fs, dir, &data, &logs, options.bugs).await? };
@@ -74,7 +75,7 @@ pub(super) async fn open<F: Fs>(
     let group = fixed[0].group();
     assert!(group > 0, "commit group numbers start at 1");
     let header = Rc::new(header);
-    let state = State {
+    let state = BTreeState {
         seq: 0,
         durable: 0,
         group,
@@ -84,7 +85,7 @@ pub(super) async fn open<F: Fs>(
         dirty: BTreeSet::new(),
         originals: (options.mode == Mode::Rollback).then(BTreeMap::new),
         history: PageHistory::default(),
-        loads: PendingLoads::default(),
+        loads: PendingPageLoads::default(),
         wals: WalSet::default(),
     };
     Ok(BTree(Rc::new(BTreeInner {
@@ -105,12 +106,12 @@ pub(super) async fn open<F: Fs>(
 }
 
 /// A store being written under a temporary name.
-pub(super) struct NewStore<F: Fs> {
+pub(super) struct StoreBuilder<F: Fs> {
     pub(super) file: DataFile<F>,
 }
 
-impl<F: Fs> NewStore<F> {
-    pub(super) async fn begin(fs: &F, dir: &str, header: &Header) -> Result<Self, EngineError> {
+impl<F: Fs> StoreBuilder<F> {
+    pub(super) async fn begin(fs: &F, dir: &str, header: &StoreHeader) -> Result<Self, EngineError> {
         let path = format!("{dir}/data.new");
         let file = fs.open(&path, OpenMode::Truncate).await?;
         let len = u64::from(header.pages()) * header.page_bytes() as u64;
@@ -147,10 +148,10 @@ async fn read_meta<F: Fs>(data: &DataFile<F>) -> Result<Result<Page, &'static st
 }
 
 /// The header, and the pages it is in, the meta page first.
-async fn read_header<F: Fs>(data: &DataFile<F>) -> Result<(Header, Vec<Page>), EngineError> {
+async fn read_header<F: Fs>(data: &DataFile<F>) -> Result<(StoreHeader, Vec<Page>), EngineError> {
     let meta = read_meta(data).await?.map_err(|what| data.corrupt(PageNo(0), SMALLEST, what))?;
     let corrupt = |no, what| data.corrupt(no, meta.size(), what);
-    let begun = Header::begin(&meta);
+    let begun = StoreHeader::begin(&meta);
     let mut header = begun.ok_or_else(|| corrupt(PageNo(0), "not the meta page of a store"))?;
     let mut pages = vec![meta.clone()];
     for no in header.parts() {
@@ -178,19 +179,21 @@ async fn roll_back<F: Fs>(fs: &F, dir: &str, data: &DataFile<F>) -> Result<(), E
     let meta = read_meta(data).await?;
     match (rollback::read(&bytes).map_err(|(offset, what)| corrupt(offset, what))?, meta) {
         (JournalContent::Nothing, _) => {}
-        // An incomplete journal means that the data file is untouched. Check that the journal is not damaged instead.
+        // If a crash interrupted the journal write, the data file is still untouched. If the data file has uncommitted
+        // pages, the journal was damaged later, which is an error.
         (JournalContent::Torn, Ok(meta)) => refuse_later_groups(data, &meta).await?,
         (JournalContent::Torn, Err(what)) => return Err(data.corrupt(PageNo(0), SMALLEST, what)),
-        // The group reached the meta page, but its last flush may have failed.
+        // The journaled commit updated the meta page, but its final flush may have failed. Write its pages again.
         (JournalContent::Pages(group, before, _), Ok(meta)) if meta.group() == group => {
             commit_again(fs, &path, data, &before).await?;
         }
-        // A later group has committed, so the journal is stale.
+        // The data file holds a newer commit than the journaled one, so the journal is stale.
         (JournalContent::Pages(group, ..), Ok(meta)) if meta.group() > group => {}
-        // The group did not commit, so restore the old pages.
+        // The journaled commit did not finish, so restore the old pages from the journal.
         (JournalContent::Pages(group, before, group_before), meta) => {
-            let is_lost =
-                |meta: &Page| group_before == PreviousGroup::InJournal && meta.group() < before[0].group();
+            let is_lost = |meta: &Page| {
+                group_before == PreviousCommitLocation::InJournal && meta.group() < before[0].group()
+            };
             let fits = meta.map_or(true, |meta| meta == before[0] || is_lost(&meta));
             if before[0].group() + 1 != group || !fits {
                 return Err(corrupt(0, "journal is of another time than the data file"));
@@ -237,7 +240,12 @@ async fn commit_again<F: Fs>(
         pages.push(page);
     }
     assert!(pages.is_sorted_by(|a, b| a.no() < b.no()), "pages must be read in ascending order");
-    paths::rewrite(fs, journal, &rollback::encode(group + 1, pages.iter(), PreviousGroup::InJournal)).await?;
+    paths::rewrite(
+        fs,
+        journal,
+        &rollback::encode(group + 1, pages.iter(), PreviousCommitLocation::InJournal),
+    )
+    .await?;
     pages.iter_mut().for_each(|page| page.seal(group + 1));
     let (meta, others) = pages.split_first().expect("every commit group must contain the meta page");
     data.write(others).await?;
@@ -247,8 +255,8 @@ async fn commit_again<F: Fs>(
 }
 
 /// The header before a group. `before` holds the pages it replaced, and `fixed` the current fixed pages.
-fn header_before(before: &[Page], fixed: &[Page]) -> Result<Header, &'static str> {
-    let mut header = Header::begin(&before[0]).ok_or("not the meta page of a store")?;
+fn header_before(before: &[Page], fixed: &[Page]) -> Result<StoreHeader, &'static str> {
+    let mut header = StoreHeader::begin(&before[0]).ok_or("not the meta page of a store")?;
     for no in header.parts() {
         let is_it = |page: &&Page| page.no() == no;
         let page = before.iter().find(is_it).or_else(|| fixed.iter().find(is_it));
@@ -322,8 +330,8 @@ async fn replay<F: Fs>(
 ) -> Result<Vec<TornTail>, EngineError> {
     let oldest = *logs.first().expect("replay needs at least one log");
     let meta = read_meta(data).await?;
-    // An older, unflushed log may have vanished with its name. Groups are then missing between the data file and the
-    // oldest log.
+    // A crash may have lost a whole log file whose directory entry was not yet durable. To detect that gap, expect the
+    // first commit group no later than right after the data file's last one.
     let before = oldest.saturating_sub(1);
     let before = meta.as_ref().map_or(before, |meta| before.min(meta.group()));
     let mut replay = WalReplay::new(before);
@@ -351,7 +359,7 @@ async fn replay<F: Fs>(
         }
     }
     let mut images: Vec<Page> = images.into_values().collect();
-    if let Some(header) = images.first().and_then(Header::begin) {
+    if let Some(header) = images.first().and_then(StoreHeader::begin) {
         images.retain(|page| page.no().0 < header.pages());
         if bugs.has(Bug::TornPageBelieved) {
             bugs::skip_pages_that_look_copied(data, &mut images).await?;
@@ -361,7 +369,8 @@ async fn replay<F: Fs>(
         data.sync_twice().await?;
         data.trim(header.pages(), header.page_bytes()).await?;
     }
-    // Remove the logs durably, oldest first. If a crash kept an old log but not the next, recovery would see a gap.
+    // Remove the logs oldest first, and make each removal durable. Otherwise a crash could keep an old log but lose its
+    // successor, and recovery would see a gap.
     for number in logs {
         fs.remove(&wal::path(dir, *number)).await?;
         fs.sync_dir(dir).await?;
@@ -408,7 +417,8 @@ impl WalReplay {
                     self.images.extend(pages.into_iter().map(|page| (page.no(), page)));
                     self.last = group;
                     end = reader.position();
-                    // No group is missing, so any earlier bad record was only a durability mark.
+                    // This commit group directly follows the previous one. Any unreadable record between them therefore
+                    // held no data, and is not reported as a torn tail.
                     self.torn.clear();
                 } else {
                     let what = "groups before this one are missing";
@@ -416,7 +426,8 @@ impl WalReplay {
                 }
             }
             if let Some(gap) = self.gap.filter(|_| record.durable > 0 || previous_end > 0) {
-                // Logs are flushed in order. Later data was durable, so the gap is corruption and not a torn tail.
+                // Logs are flushed in order, and data after the gap is known to have been flushed. The missing records
+                // were therefore durable too: this is corruption, not a torn tail.
                 return Err(gap.corrupt(dir));
             }
         }

@@ -20,7 +20,7 @@ use super::BTree;
 use super::commit::CommitGroup;
 use super::header::page_size_in;
 use super::page::{Page, PageNo};
-use crate::log::{LogIdentity, LogReader, LogTail, RECORD_HEADER_BYTES};
+use crate::log::{LogIdentity, LogReader, LogWriteBuffer, RECORD_HEADER_BYTES};
 
 /// The tag of a mark: a record of no pages.
 const MARK: u32 = 0;
@@ -90,7 +90,8 @@ impl<F: Fs> BTree<F> {
         data.file.sync_data().await?;
         self.count(|stats| stats.bytes_written_to_files += written);
 
-        // Invalidate the journal. This needs no flush: it only helps recovery to detect later damage.
+        // Invalidate the journal by zeroing its first sector. No flush is needed: the commit is already durable, and
+        // recovery recognises a stale journal.
         journal.write_at(0, vec![0; SECTOR]).await.0?;
         self.count(|stats| stats.bytes_written_to_files += SECTOR as u64);
         let header = Rc::clone(&self.0.state.borrow().grouped);
@@ -106,7 +107,7 @@ impl<F: Fs> BTree<F> {
         group: u64,
         originals: &BTreeMap<PageNo, Page>,
     ) -> Result<F::File, EngineError> {
-        let content = encode(group, originals.values(), PreviousGroup::InDataFile);
+        let content = encode(group, originals.values(), PreviousCommitLocation::InDataFile);
         let end = content.len() as u64;
         let (file, is_new) = match &rollback.file {
             Some(file) => (file.clone(), false),
@@ -119,7 +120,8 @@ impl<F: Fs> BTree<F> {
         file.write_at(0, content).await.0?;
         self.count(|stats| stats.bytes_written_to_files += end);
         if is_new {
-            // The journal's name must be durable before the data file is touched. The caller flushes its content.
+            // Sync the directory, so that the new journal file survives a crash once the data file is modified. The
+            // caller flushes the journal's content.
             self.0.fs.sync_dir(&self.0.dir).await?;
             rollback.file = Some(file.clone());
         }
@@ -129,7 +131,7 @@ impl<F: Fs> BTree<F> {
 
 /// The state of the group that precedes the journal's group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PreviousGroup {
+pub(super) enum PreviousCommitLocation {
     /// The data file has it.
     InDataFile,
     /// The journal has all of its pages: the data file may lose any of them.
@@ -140,18 +142,18 @@ pub(super) enum PreviousGroup {
 pub(super) fn encode<'a>(
     group: u64,
     before: impl ExactSizeIterator<Item = &'a Page> + Clone,
-    group_before: PreviousGroup,
+    group_before: PreviousCommitLocation,
 ) -> Vec<u8> {
     assert!(
         before.clone().all(|page| (1..group).contains(&page.group())),
-        "journaled pages must come from earlier commit groups"
+        "pages saved in the rollback journal must come from earlier commit groups"
     );
     assert_eq!(
         before.clone().next().map(Page::no),
         Some(PageNo(0)),
         "the rollback journal must start with the meta page"
     );
-    let mut tail = LogTail::new(identity(group), 0);
+    let mut tail = LogWriteBuffer::new(identity(group), 0);
     let position = tail.position();
     let count = u32::try_from(before.len()).expect("the page count must fit into 32 bits");
     tail.push(count, |buffer| {
@@ -159,10 +161,10 @@ pub(super) fn encode<'a>(
         before.clone().for_each(|page| buffer.extend_from_slice(page.bytes()));
         fill_sector(position, from, buffer);
     });
-    if group_before == PreviousGroup::InJournal {
+    if group_before == PreviousCommitLocation::InJournal {
         assert!(
             before.clone().all(|page| page.group() + 1 == group),
-            "every rewritten page must belong to the previous commit group"
+            "every page that recovery writes again must belong to the previous commit group"
         );
         let position = tail.position();
         tail.push(MARK, |buffer| fill_sector(position, buffer.len(), buffer));
@@ -181,7 +183,7 @@ pub(super) enum JournalContent {
     /// The journal is empty or invalidated.
     Nothing,
     /// The pages before a group.
-    Pages(u64, Vec<Page>, PreviousGroup),
+    Pages(u64, Vec<Page>, PreviousCommitLocation),
     /// Some bytes but no intact record: the journal is incomplete or damaged.
     Torn,
 }
@@ -206,7 +208,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<JournalContent, (u64, &'static str)> 
     Ok(JournalContent::Pages(
         number,
         pages,
-        if is_marked { PreviousGroup::InJournal } else { PreviousGroup::InDataFile },
+        if is_marked { PreviousCommitLocation::InJournal } else { PreviousCommitLocation::InDataFile },
     ))
 }
 

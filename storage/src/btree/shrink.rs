@@ -131,7 +131,8 @@ impl<F: Fs> Txn<'_, F> {
             cells.extend((1..right_page.cells()).map(|i| right_page.cell_bytes(i)));
         }
         if leaf {
-            // Leaves hold their own keys, so the separator is dropped.
+            // The pages are leaves, which hold all their keys themselves. The parent's separator key is discarded, so
+            // free its overflow pages.
             self.free_chain(parent, right).await?;
         }
         let bytes: usize = cells.iter().map(|cell| cell.len() + 2).sum();
@@ -140,7 +141,7 @@ impl<F: Fs> Txn<'_, F> {
             cells.iter().for_each(|cell| joined.push(cell));
             assert!(
                 joined.used() == bytes && joined.level() == level,
-                "merging two pages must keep their bytes and level"
+                "the merged page must have the same level and total cell bytes as its two source pages"
             );
             self.set(joined, &left_page);
             self.free(&right_page);

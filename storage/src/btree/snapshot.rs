@@ -10,7 +10,7 @@ use contract::{EngineError, Family, Fs, Order, Pair, Range, ReadStore};
 
 use super::BTree;
 use super::cell::Cell;
-use super::header::Header;
+use super::header::StoreHeader;
 use super::page::{Page, PageNo};
 use super::search::{PageSource, child_for, lower_bound, node, payload};
 
@@ -18,7 +18,7 @@ use super::search::{PageSource, child_for, lower_bound, node, payload};
 pub struct BTreeSnapshot<F: Fs> {
     engine: BTree<F>,
     seq: u64,
-    header: Rc<Header>,
+    header: Rc<StoreHeader>,
 }
 
 impl<F: Fs> Drop for BTreeSnapshot<F> {
@@ -34,7 +34,7 @@ impl<F: Fs> BTreeSnapshot<F> {
         Self { engine: engine.clone(), seq: state.seq, header: Rc::clone(&state.header) }
     }
 
-    pub(super) fn header(&self) -> &Header {
+    pub(super) fn header(&self) -> &StoreHeader {
         &self.header
     }
 
@@ -72,7 +72,8 @@ impl<F: Fs> PageSource for BTreeSnapshot<F> {
             return Ok(page);
         }
         let now = self.engine.load(no).await?;
-        // Check the history again: a batch may have changed the page during the read.
+        // A batch may have changed the page during the read. In that case, use the old version that was saved for this
+        // snapshot.
         Ok(self.earlier(no).unwrap_or(now))
     }
 
@@ -112,8 +113,8 @@ impl<F: Fs> ReadStore for BTreeSnapshot<F> {
         if limit == 0 || range.to.is_some_and(|to| to <= range.from) {
             return Ok(0);
         }
-        let mut visit = RangeVisit { range, left: limit, pair };
-        let mut cursor = Cursor { snapshot: self, family: range.family, path: Vec::new() };
+        let mut visit = RangeScanState { range, left: limit, pair };
+        let mut cursor = TreeCursor { snapshot: self, family: range.family, path: Vec::new() };
         let begin = match range.order {
             Order::Ascending => SeekTarget::Key(range.from),
             Order::Descending => range.to.map_or(SeekTarget::Last, SeekTarget::Key),
@@ -130,14 +131,14 @@ impl<F: Fs> ReadStore for BTreeSnapshot<F> {
 }
 
 /// A visit in progress.
-struct RangeVisit<'a> {
+struct RangeScanState<'a> {
     range: Range<'a>,
     /// How many more pairs may be visited.
     left: usize,
     pair: &'a mut dyn FnMut(&[u8], &[u8]),
 }
 
-impl RangeVisit<'_> {
+impl RangeScanState<'_> {
     /// Visits a pair if it is in range. Returns whether to continue.
     fn offer(&mut self, key: &[u8], value: &[u8]) -> bool {
         let inside = match self.range.order {
@@ -158,7 +159,7 @@ impl<F: Fs> BTreeSnapshot<F> {
         &self,
         leaf: &Page,
         index: usize,
-        visit: &mut RangeVisit<'_>,
+        visit: &mut RangeScanState<'_>,
     ) -> Result<bool, EngineError> {
         let (ascending, count) = match visit.range.order {
             Order::Ascending => (true, leaf.cells() - index),
@@ -191,7 +192,7 @@ impl<F: Fs> BTreeSnapshot<F> {
 }
 
 /// A position in a leaf, with the path from the root. The path is empty at the end of the scan.
-struct Cursor<'a, F: Fs> {
+struct TreeCursor<'a, F: Fs> {
     snapshot: &'a BTreeSnapshot<F>,
     family: Family,
     path: Vec<(Page, usize)>,
@@ -205,7 +206,7 @@ enum SeekTarget<'a> {
     Last,
 }
 
-impl<F: Fs> Cursor<'_, F> {
+impl<F: Fs> TreeCursor<'_, F> {
     /// A leaf, and how many of its cells come before the place.
     fn current(&self) -> Option<(&Page, usize)> {
         self.path.last().map(|(page, i)| (page, *i))

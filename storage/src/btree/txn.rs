@@ -9,15 +9,15 @@ use std::rc::Rc;
 use contract::{Bug, EngineError, Family, Fs};
 
 use super::cell::OVERFLOW_HEADER;
-use super::header::Header;
+use super::header::StoreHeader;
 use super::page::{Page, PageKind, PageNo};
 use super::pool::FrameState;
 use super::search::{PageSource, child_for, lower_bound, node, read_overflow_page};
-use super::{BTree, State};
+use super::{BTree, BTreeState};
 
 pub(super) struct Txn<'a, F: Fs> {
     engine: &'a BTree<F>,
-    pub(super) header: Rc<Header>,
+    pub(super) header: Rc<StoreHeader>,
     touched: BTreeMap<PageNo, PageChange>,
 }
 
@@ -74,7 +74,7 @@ impl<'a, F: Fs> Txn<'a, F> {
         self.header.page_bytes()
     }
 
-    pub(super) fn header_mut(&mut self) -> &mut Header {
+    pub(super) fn header_mut(&mut self) -> &mut StoreHeader {
         Rc::make_mut(&mut self.header)
     }
 
@@ -85,13 +85,18 @@ impl<'a, F: Fs> Txn<'a, F> {
             let copy = self.engine.0.state.borrow_mut().pool.copy_of(&page);
             self.touched.insert(no, PageChange { before: Some(page), after: Some(copy) });
         }
-        let touched = self.touched.get_mut(&no).expect("the entry was just inserted");
+        let touched =
+            self.touched.get_mut(&no).expect("the page must be among the transaction's changed pages");
         Ok(touched.after.as_mut().expect("a freed page must not be changed"))
     }
 
     /// Replaces a page that was read.
     pub(super) fn set(&mut self, page: Page, before: &Page) {
-        assert_eq!(page.no(), before.no(), "a replacement must keep the page number");
+        assert_eq!(
+            page.no(),
+            before.no(),
+            "a page's new content must have the same page number as its old content"
+        );
         let touched = self.touched.entry(page.no());
         touched.or_insert_with(|| PageChange { before: Some(before.clone()), after: None }).after =
             Some(page);
@@ -204,16 +209,19 @@ impl<'a, F: Fs> Txn<'a, F> {
     }
 }
 
-impl<F: Fs> State<F> {
+impl<F: Fs> BTreeState<F> {
     fn put_dirty(&mut self, no: PageNo, page: Page) {
-        assert!(page.group() <= self.group, "the page carries a future commit group's number");
+        assert!(
+            page.group() <= self.group,
+            "the page's commit group number is higher than the store's latest"
+        );
         self.pool.insert(no, page, FrameState::Dirty);
         self.dirty.insert(no);
     }
 
     /// Saves the data file's content of a page for the rollback journal, before a group overwrites it.
     fn remember_original(&mut self, no: PageNo, before: &Page) {
-        // A page that no group has written was free before this group, and may be overwritten.
+        // Group number 0 marks a newly allocated page, which has no old content to save.
         if let (Some(originals), true) = (&mut self.originals, before.group() > 0) {
             originals.entry(no).or_insert_with(|| before.clone());
         }

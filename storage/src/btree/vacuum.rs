@@ -7,7 +7,7 @@
 use contract::{EngineError, Family, Fs};
 
 use super::BTree;
-use super::header::Header;
+use super::header::StoreHeader;
 use super::page::{Page, PageNo};
 use super::search::{PageSource, read_overflow_page};
 use super::txn::{PathEntry, Txn};
@@ -28,7 +28,7 @@ pub(super) enum VacuumAction {
 
 /// The vacuum step that is due: a cut if an eighth of the pages is free at the end, a move if a quarter is free
 /// anywhere.
-pub(super) fn due(header: &Header) -> Option<VacuumAction> {
+pub(super) fn due(header: &StoreHeader) -> Option<VacuumAction> {
     if header.free() < FREE_MIN {
         return None;
     }
@@ -120,7 +120,8 @@ impl<F: Fs> Txn<'_, F> {
                     None => self.header_mut().set_root(family, moved),
                 }
             }
-            // Move a page's overflow chains only once: when the path leads to its leftmost leaf.
+            // A branch page lies on the paths to many leaves. Move its overflow chains only once, while visiting the
+            // leftmost leaf below it.
             let branches = &path[at..path.len() - 1];
             if branches.iter().all(|step| step.index == 0) {
                 self.move_chains(path[at].no).await?;

@@ -8,12 +8,12 @@ use super::search::{PageSource, key_of, node, read_overflow_page};
 use super::snapshot::BTreeSnapshot;
 
 /// A snapshot whose pages are read from their files even where memory has them.
-struct UncachedPages<'a, F: Fs> {
+struct UncachedPageSource<'a, F: Fs> {
     engine: &'a BTree<F>,
     snapshot: &'a BTreeSnapshot<F>,
 }
 
-impl<F: Fs> PageSource for UncachedPages<'_, F> {
+impl<F: Fs> PageSource for UncachedPageSource<'_, F> {
     async fn page(&self, no: PageNo) -> Result<Page, EngineError> {
         if no.0 >= self.snapshot.header().pages() {
             return Err(self.corrupt(no, "a page behind the end is referred to"));
@@ -31,7 +31,7 @@ impl<F: Fs> PageSource for UncachedPages<'_, F> {
 }
 
 /// The pages that the check has reached from a root.
-struct PageMarks(Vec<bool>);
+struct ReachablePages(Vec<bool>);
 
 /// A subtree that is still to be checked, with the bounds of its keys.
 struct Subtree {
@@ -44,8 +44,8 @@ struct Subtree {
     to: Option<Vec<u8>>,
 }
 
-impl<F: Fs> UncachedPages<'_, F> {
-    fn mark_reached(&self, seen: &mut PageMarks, no: PageNo) -> Result<(), EngineError> {
+impl<F: Fs> UncachedPageSource<'_, F> {
+    fn mark_reached(&self, seen: &mut ReachablePages, no: PageNo) -> Result<(), EngineError> {
         let header = self.snapshot.header();
         if no.0 >= header.pages() || header.is_fixed(no) {
             return Err(self.corrupt(no, "page cannot be one of a tree"));
@@ -63,7 +63,7 @@ impl<F: Fs> UncachedPages<'_, F> {
         &self,
         family: Family,
         root: PageNo,
-        seen: &mut PageMarks,
+        seen: &mut ReachablePages,
     ) -> Result<(), EngineError> {
         let mut subtrees = vec![Subtree { no: root, level: None, from: Vec::new(), to: None }];
         while let Some(subtree) = subtrees.pop() {
@@ -82,7 +82,7 @@ impl<F: Fs> UncachedPages<'_, F> {
         &self,
         page: &Page,
         subtree: &Subtree,
-        seen: &mut PageMarks,
+        seen: &mut ReachablePages,
     ) -> Result<(), EngineError> {
         let mut before: Option<Vec<u8>> = None;
         for i in 0..page.cells() {
@@ -103,7 +103,7 @@ impl<F: Fs> UncachedPages<'_, F> {
         &self,
         page: &Page,
         subtree: Subtree,
-        seen: &mut PageMarks,
+        seen: &mut ReachablePages,
     ) -> Result<Vec<Subtree>, EngineError> {
         if page.cells() < 2 {
             return Err(self.corrupt(subtree.no, "a branch has fewer than two children"));
@@ -134,7 +134,7 @@ impl<F: Fs> UncachedPages<'_, F> {
         Ok(children)
     }
 
-    async fn check_chain(&self, page: &Page, i: usize, seen: &mut PageMarks) -> Result<(), EngineError> {
+    async fn check_chain(&self, page: &Page, i: usize, seen: &mut ReachablePages) -> Result<(), EngineError> {
         let cell = page.cell(i);
         let (mut next, mut left) = (cell.overflow.unwrap_or(PageNo::NONE), cell.overflow_bytes());
         if next.exists() != (left > 0) {
@@ -150,10 +150,10 @@ impl<F: Fs> UncachedPages<'_, F> {
 }
 
 pub(super) async fn verify<F: Fs>(engine: &BTree<F>, snapshot: &BTreeSnapshot<F>) -> Result<(), EngineError> {
-    let uncached = UncachedPages { engine, snapshot };
+    let uncached = UncachedPageSource { engine, snapshot };
     let header = snapshot.header();
     {
-        // Block commits during this check, because they overwrite the fixed pages in place.
+        // Block commits during this check, because they overwrite the meta, root-table and bitmap pages in place.
         let _committing = engine.committing().await;
         let grouped = engine.0.state.borrow().grouped.clone();
         for no in (0..grouped.pages()).map(PageNo).filter(|no| grouped.is_fixed(*no)) {
@@ -165,7 +165,7 @@ pub(super) async fn verify<F: Fs>(engine: &BTree<F>, snapshot: &BTreeSnapshot<F>
             engine.count(|stats| stats.bytes_read_from_files += read);
         }
     }
-    let mut seen = PageMarks(vec![false; header.pages() as usize]);
+    let mut seen = ReachablePages(vec![false; header.pages() as usize]);
     for family in (0..=u8::MAX).map(Family) {
         let root = header.root(family);
         if root.exists() {

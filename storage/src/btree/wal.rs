@@ -21,7 +21,7 @@ use super::BTree;
 use super::commit::CommitGroup;
 use super::page::{Page, PageNo};
 use super::rollback::{SECTOR, decode as decode_pages, fill_sector};
-use crate::log::{LogIdentity, LogReader, LogTail, RECORD_HEADER_BYTES};
+use crate::log::{LogIdentity, LogReader, LogWriteBuffer, RECORD_HEADER_BYTES};
 use crate::read::read_at;
 
 /// Space is reserved in steps of this many pages, so that most flushes are of data alone.
@@ -81,7 +81,7 @@ pub(super) struct Wal<F: Fs> {
 }
 
 pub(super) struct WalState {
-    tail: LogTail,
+    tail: LogWriteBuffer,
     named: bool,
     reserved: u64,
     written: u64,
@@ -105,7 +105,7 @@ impl<F: Fs> Wal<F> {
         let durable = before.filter(|log| log.is_flushed()).map_or(0, |log| log.state.borrow().flushed);
         let durable = u32::try_from(durable).expect("a log must be smaller than 4 GiB");
         let state = WalState {
-            tail: LogTail::new(identity(number), durable),
+            tail: LogWriteBuffer::new(identity(number), durable),
             named: false,
             reserved: 0,
             written: 0,
@@ -163,7 +163,8 @@ impl<F: Fs> Wal<F> {
         let (written, buffer) = self.file.write_at(offset, buffer).await;
         written?;
         if end > reserved {
-            // Preallocate after the write, so that the same bytes are not written twice.
+            // Preallocation fills the file with zeros from its current end. Do it after the write, so that the bytes
+            // just written are not zeroed first.
             let reserved = end.next_multiple_of(extent);
             self.file.allocate(reserved).await?;
             self.state.borrow_mut().reserved = reserved;
@@ -230,7 +231,10 @@ impl<F: Fs> BTree<F> {
             }
         };
         let page_bytes = group.pages[0].size() as u64;
-        assert!(log.number <= group.number, "a log must not hold a group older than its own number");
+        assert!(
+            log.number <= group.number,
+            "a write-ahead log's number must not exceed the number of any commit group in it"
+        );
         let payload = log.push(group.number, &group.pages);
         let written = log.write_out(EXTENT_PAGES * page_bytes).await?;
         self.count(|stats| stats.bytes_written_to_files += written);
@@ -268,7 +272,7 @@ impl<F: Fs> BTree<F> {
         let mut state = log.state.borrow_mut();
         assert!(
             state.groups_end <= state.flushed,
-            "all groups must be flushed when the log is marked as durable"
+            "all commit groups in a log must be flushed when the log is marked as durable"
         );
         state.marked = state.flushed;
         Ok(())

@@ -11,8 +11,8 @@ use std::task::Poll;
 
 use contract::{Bug, File, Fs, FsError, OpenMode};
 
-use super::{Journal, JournalError, SegmentId, State};
-use crate::log::{HEADER_BYTES, LogTail, RECORD_HEADER_BYTES};
+use super::{Journal, JournalError, JournalState, SegmentId};
+use crate::log::{HEADER_BYTES, LogWriteBuffer, RECORD_HEADER_BYTES};
 use crate::turn::yield_once;
 
 /// Records of one call that wait for their group.
@@ -23,7 +23,7 @@ pub(super) struct AppendRequest {
 
 /// Where a caller finds the outcome of its group.
 #[derive(Default)]
-pub(super) struct OutcomeSlot {
+pub(super) struct AppendResultSlot {
     outcome: Cell<Option<Result<SegmentId, JournalError>>>,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct ActiveSegment<F: Fs> {
     pub(super) id: SegmentId,
     file: F::File,
     capacity: u64,
-    tail: LogTail,
+    tail: LogWriteBuffer,
     /// How much of it a flush has covered.
     flushed: u64,
 }
@@ -50,7 +50,7 @@ impl<F: Fs> ActiveSegment<F> {
         assert!(capacity >= HEADER_BYTES as u64, "a segment must be large enough for its header");
         let file = fs.open(&id.path(dir), OpenMode::Truncate).await?;
         file.allocate(capacity).await?;
-        let mut tail = LogTail::new(id.identity(), previous_end);
+        let mut tail = LogWriteBuffer::new(id.identity(), previous_end);
         let (offset, header) = tail.take();
         assert_eq!(offset, 0, "a log must begin with its header");
         let (written, header) = file.write_at(offset, header).await;
@@ -66,13 +66,13 @@ impl<F: Fs> ActiveSegment<F> {
 
 /// Handles a leader whose future is dropped. Before its group is closed, another caller takes over. After that, the
 /// commit is in flight and the journal stops.
-struct LeaderGuard<'a, F: Fs> {
+struct CommitLeaderGuard<'a, F: Fs> {
     journal: &'a Journal<F>,
-    slots: Vec<Rc<OutcomeSlot>>,
+    slots: Vec<Rc<AppendResultSlot>>,
     ended: bool,
 }
 
-impl<F: Fs> Drop for LeaderGuard<'_, F> {
+impl<F: Fs> Drop for CommitLeaderGuard<'_, F> {
     fn drop(&mut self) {
         if self.ended {
             return;
@@ -87,8 +87,8 @@ impl<F: Fs> Drop for LeaderGuard<'_, F> {
 
 impl<F: Fs> Journal<F> {
     /// Queues the records, which fixes their order.
-    pub(super) fn enqueue(&self, stream: u32, payloads: Vec<Vec<u8>>) -> Rc<OutcomeSlot> {
-        let slot = Rc::new(OutcomeSlot::default());
+    pub(super) fn enqueue(&self, stream: u32, payloads: Vec<Vec<u8>>) -> Rc<AppendResultSlot> {
+        let slot = Rc::new(AppendResultSlot::default());
         let mut state = self.0.state.borrow_mut();
         if let Some(cause) = &state.stopped {
             slot.outcome.set(Some(Err(cause.clone())));
@@ -100,7 +100,7 @@ impl<F: Fs> Journal<F> {
     }
 
     /// Waits for the outcome, and leads a commit if no other caller does.
-    pub(super) async fn committed(&self, slot: Rc<OutcomeSlot>) -> Result<SegmentId, JournalError> {
+    pub(super) async fn committed(&self, slot: Rc<AppendResultSlot>) -> Result<SegmentId, JournalError> {
         loop {
             if let Some(outcome) = slot.outcome.take() {
                 return outcome;
@@ -127,12 +127,15 @@ impl<F: Fs> Journal<F> {
     }
 
     async fn lead(&self) {
-        let mut lead = LeaderGuard { journal: self, slots: Vec::new(), ended: false };
+        let mut lead = CommitLeaderGuard { journal: self, slots: Vec::new(), ended: false };
         yield_once().await;
         let mut requests = {
             let mut state = self.0.state.borrow_mut();
-            assert!(state.has_leader, "the commit leader must hold the leader flag");
-            assert!(!state.slots.is_empty(), "the commit leader's own append must be queued");
+            assert!(state.has_leader, "`has_leader` must be set while a task leads a group commit");
+            assert!(
+                !state.slots.is_empty(),
+                "the task that leads a group commit must have its own append in the queue"
+            );
             std::mem::swap(&mut lead.slots, &mut state.slots);
             std::mem::take(&mut state.requests)
         };
@@ -156,7 +159,7 @@ impl<F: Fs> Journal<F> {
     }
 
     /// Reports the outcome to the group's callers, and stops the journal on failure.
-    fn end(&self, slots: &mut Vec<Rc<OutcomeSlot>>, outcome: Result<SegmentId, JournalError>) {
+    fn end(&self, slots: &mut Vec<Rc<AppendResultSlot>>, outcome: Result<SegmentId, JournalError>) {
         let mut state = self.0.state.borrow_mut();
         assert!(state.stopped.is_none(), "a stopped journal must not commit");
         if let Err(error) = &outcome {
@@ -164,7 +167,7 @@ impl<F: Fs> Journal<F> {
                 JournalError::Fs(cause) => JournalError::Stopped { cause: cause.clone() },
                 other => other.clone(),
             });
-            // Callers queued for the next group fail too.
+            // The journal has stopped, so also fail the appends that are queued for the next commit.
             state.requests.clear();
             slots.append(&mut state.slots);
         }
@@ -177,7 +180,8 @@ impl<F: Fs> Journal<F> {
 
     /// Writes a group into one segment and makes it durable.
     async fn commit(&self, requests: &mut [AppendRequest]) -> Result<SegmentId, JournalError> {
-        // The planted bug acknowledges each group unflushed, and flushes it at the start of the next commit.
+        // With this planted bug, a commit is acknowledged before it is flushed. The flush happens at the start of the
+        // next commit.
         let flushes_late = self.0.options.bugs.has(Bug::AckBeforeFsync);
         if flushes_late {
             self.flush().await?;
@@ -202,7 +206,7 @@ impl<F: Fs> Journal<F> {
             (active.id, active.file.clone(), active.tail.take())
         };
         let bytes = buffer.len() as u64;
-        assert_eq!(bytes, size, "the encoded group must have its computed size");
+        assert_eq!(bytes, size, "the encoded commit group's size must equal the size computed beforehand");
         let (written, buffer) = file.write_at(offset, buffer).await;
         written?;
         {
@@ -210,7 +214,7 @@ impl<F: Fs> Journal<F> {
             assert_eq!(
                 active.tail.position(),
                 offset + bytes,
-                "the segment grew during the commit leader's write"
+                "records were added to the segment while a commit was writing to it"
             );
             active.tail.recycle(buffer);
         }
@@ -277,7 +281,7 @@ impl<F: Fs> Journal<F> {
     }
 }
 
-impl<F: Fs> State<F> {
+impl<F: Fs> JournalState<F> {
     fn release_lead(&mut self) {
         assert!(self.has_leader, "release_lead called while no commit is in progress");
         self.has_leader = false;
@@ -287,7 +291,7 @@ impl<F: Fs> State<F> {
     }
 
     /// Keeps the emptied vectors of a group for the next one, unless one is forming already.
-    fn recycle(&mut self, requests: Vec<AppendRequest>, slots: Vec<Rc<OutcomeSlot>>) {
+    fn recycle(&mut self, requests: Vec<AppendRequest>, slots: Vec<Rc<AppendResultSlot>>) {
         if self.requests.is_empty() && self.requests.capacity() < requests.capacity() {
             self.requests = requests;
         }

@@ -36,13 +36,13 @@ use contract::{Bugs, DirLock, Fs, FsError, TornTail};
 use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::format::{Format, LogFormat};
+use crate::format::{LogFormat, StoreFormat};
 use crate::log::{HEADER_BYTES, LogIdentity};
 use crate::paths;
-use commit::{ActiveSegment, AppendRequest, OutcomeSlot};
+use commit::{ActiveSegment, AppendRequest, AppendResultSlot};
 
 /// The files of a journal.
-pub(crate) const FORMAT: Format = Format {
+pub(crate) const FORMAT: StoreFormat = StoreFormat {
     name: "journal",
     lock_file: "0000000000.journal.new",
     is_marker: |name| name.ends_with(".journal"),
@@ -198,7 +198,7 @@ struct JournalInner<F: Fs> {
     fs: F,
     dir: Rc<str>,
     options: JournalOptions,
-    state: RefCell<State<F>>,
+    state: RefCell<JournalState<F>>,
     stats: Cell<JournalStats>,
     /// The oldest existing segment. Locked during a purge.
     oldest: Mutex<SegmentId>,
@@ -206,11 +206,11 @@ struct JournalInner<F: Fs> {
     _lock: DirLock,
 }
 
-struct State<F: Fs> {
+struct JournalState<F: Fs> {
     active: ActiveSegment<F>,
     /// The next group's requests, in call order.
     requests: Vec<AppendRequest>,
-    slots: Vec<Rc<OutcomeSlot>>,
+    slots: Vec<Rc<AppendResultSlot>>,
     /// Whether a caller leads a commit now.
     has_leader: bool,
     /// Callers that wait for a commit to end.
@@ -246,7 +246,7 @@ impl<F: Fs> Journal<F> {
             fs,
             dir: dir.into(),
             options,
-            state: RefCell::new(State {
+            state: RefCell::new(JournalState {
                 active,
                 requests: Vec::new(),
                 slots: Vec::new(),

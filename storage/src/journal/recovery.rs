@@ -5,7 +5,7 @@ use std::rc::Rc;
 use contract::{Bug, Bugs, File, Fs, FsError, OpenMode, TornTail};
 
 use super::{JournalEntry, JournalError, JournalRecovery, SegmentId, bugs};
-use crate::log::{Flaw, LogReader, read_whole};
+use crate::log::{LogDamage, LogReader, read_whole};
 use crate::paths;
 
 /// The recovered records, and where to continue.
@@ -24,10 +24,10 @@ struct SegmentEnd {
     file: Rc<str>,
     id: SegmentId,
     offset: u64,
-    torn: Option<Flaw>,
+    torn: Option<LogDamage>,
 }
 
-fn corrupt(file: &Rc<str>, flaw: Flaw) -> JournalError {
+fn corrupt(file: &Rc<str>, flaw: LogDamage) -> JournalError {
     JournalError::Corrupt { file: Rc::clone(file), offset: flaw.offset, what: flaw.what }
 }
 
@@ -58,8 +58,8 @@ pub(super) async fn recover<F: Fs>(
                     check_seal(previous, id, previous_end)?;
                 }
             }
-            // No record is written before the header is durable. So a bad header without records is an interrupted
-            // creation, and one with records is damage.
+            // Records are only written after the segment's header is durable. If the last segment has a bad header and
+            // no records, a crash interrupted its creation. Any other bad header is corruption.
             Err(_) if last && !LogReader::any_record(id.identity(), &bytes) => break,
             Err(flaw) => return Err(corrupt(&path, flaw)),
         }
@@ -77,8 +77,8 @@ pub(super) async fn recover<F: Fs>(
             end => end.map_err(|flaw| corrupt(&path, flaw))?,
         };
         if last && reader.position() > reader.durable() {
-            // Unconfirmed bytes, even just the header, may be only in the page cache. Earlier segments were durable
-            // when the last one began.
+            // The end of the last segment is not known to be durable, and may exist only in the page cache. Rewrite the
+            // segment to make it durable. Earlier segments were flushed before this one was created.
             paths::rewrite(fs, &path, reader.used()).await?;
         }
         end = Some(SegmentEnd { file: path, id, offset: reader.position(), torn });
@@ -118,5 +118,5 @@ fn check_seal(previous: &SegmentEnd, id: SegmentId, sealed_at: u32) -> Result<()
     } else {
         return Ok(());
     };
-    Err(corrupt(&previous.file, Flaw { offset: previous.offset, what }))
+    Err(corrupt(&previous.file, LogDamage { offset: previous.offset, what }))
 }

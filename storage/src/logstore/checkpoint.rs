@@ -31,7 +31,7 @@ impl<F: Fs> LogStore<F> {
                 let hint = hint_name(segment.number());
                 let (from, to) = (format!("{}/{hint}", self.0.dir), format!("{dir}/{hint}"));
                 match paths::link_or_copy(fs, &from, &to).await {
-                    // The hint was damaged or removed. A store works without it.
+                    // The segment's hint file is missing. Hint files only speed up recovery, so skip it.
                     Err(FsError::NotFound { .. }) => {}
                     linked => linked?,
                 }

@@ -108,7 +108,7 @@ pub(super) async fn read_together<F: Fs>(
     };
     for run in order.chunk_by(close) {
         let (first, last) = (locations[run[0]], locations[run[run.len() - 1]]);
-        assert!(first.at <= last.at, "a run of values must be sorted by offset");
+        assert!(first.at <= last.at, "values that are read together must be sorted by offset");
         let file = first
             .segment
             .log()
@@ -125,21 +125,21 @@ pub(super) async fn read_together<F: Fs>(
     Ok(values)
 }
 
-pub(super) struct Index<F: Fs>(OrderedMap<ValueLocation<F>>);
+pub(super) struct KeyIndex<F: Fs>(OrderedMap<ValueLocation<F>>);
 
-impl<F: Fs> Clone for Index<F> {
+impl<F: Fs> Clone for KeyIndex<F> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
     }
 }
 
-impl<F: Fs> Default for Index<F> {
+impl<F: Fs> Default for KeyIndex<F> {
     fn default() -> Self {
         Self(OrderedMap::default())
     }
 }
 
-impl<F: Fs> Index<F> {
+impl<F: Fs> KeyIndex<F> {
     /// An entry's contribution to its segment's live bytes.
     pub(super) fn weight(key: &[u8], len: usize) -> u64 {
         (key.len() + len) as u64 + ENTRY_BYTES

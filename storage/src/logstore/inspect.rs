@@ -2,11 +2,11 @@
 
 use super::merged::{TRAILER, hint_identity};
 use super::segment::SegmentKind;
-use crate::format::{Format, LogFormat};
+use crate::format::{LogFormat, StoreFormat};
 use crate::inspect::describe_batch;
 
 /// The files of a log-structured store.
-pub(crate) const FORMAT: Format = Format {
+pub(crate) const FORMAT: StoreFormat = StoreFormat {
     name: "log-structured store",
     lock_file: "0000000000.merging",
     is_marker: |name| {

@@ -10,7 +10,7 @@ use contract::{Bug, Durability, EngineError, Fs, FsError};
 
 use super::LogStore;
 use super::index::{ValueLocation, read_together};
-use super::merged::{self, TRAILER, Trailer, encode_entry, hint_identity, hint_name};
+use super::merged::{self, SegmentTrailer, TRAILER, encode_entry, hint_identity, hint_name};
 use super::segment::{Segment, SegmentKind};
 use crate::batch::Mutation;
 use crate::log_file::LogFile;
@@ -22,7 +22,7 @@ const STEP_KEYS: usize = 4096;
 pub(super) struct RunningMerge<F: Fs> {
     output: Rc<Segment<F>>,
     hint: LogFile<F>,
-    trailer: Trailer,
+    trailer: SegmentTrailer,
     /// All keys up to this one are done.
     done_to: Option<Vec<u8>>,
 }
@@ -48,7 +48,8 @@ impl<F: Fs> LogStore<F> {
             *merging = None;
             return self.remove_obsolete().await;
         };
-        // A read error does not poison the store: the step can be retried.
+        // The reads below are outside the poison guard: after a read error the store stays usable, and this merge step
+        // can be retried.
         self.write_out_sealed().await?;
         let locations: Vec<_> = chunk.entries.iter().map(|(_, location)| location).collect();
         let values = read_together(&locations, &self.0.dir).await?;
@@ -92,7 +93,7 @@ impl<F: Fs> LogStore<F> {
             output: Rc::new(Segment::merging(&self.0.dir, number, last_seq, self.0.options.segment_bytes)),
             hint: LogFile::new(hint_identity(number), &self.0.dir, &hint_name(number))
                 .with_extent(self.0.options.segment_bytes),
-            trailer: Trailer { last_seq, ..Trailer::default() },
+            trailer: SegmentTrailer { last_seq, ..SegmentTrailer::default() },
             done_to: None,
         })
     }
@@ -104,7 +105,7 @@ impl<F: Fs> LogStore<F> {
         for (key, location) in state.index.after(running.done_to.as_deref()).take(STEP_KEYS) {
             assert!(
                 !Rc::ptr_eq(location.segment(), &running.output),
-                "a key after the merge's cursor was already copied"
+                "a key that the merge has not reached yet already points into the merge's output"
             );
             chunk.last_key = Some(key.to_vec());
             if location.segment().number() <= running.output.number() {
@@ -168,7 +169,8 @@ impl<F: Fs> LogStore<F> {
     async fn complete(&self, running: &mut RunningMerge<F>) -> Result<(), EngineError> {
         tracing::debug!(target: "logstore", "completes a merge");
         let (fs, dir, number) = (&self.0.fs, &self.0.dir, running.output.number());
-        // Batches that overwrote input values must be durable before the inputs are removed.
+        // The merge dropped values that later batches overwrote. Make those batches durable before the input segments
+        // are removed, or a crash could lose both the old and the new value.
         let seq = self.0.state.borrow().seq;
         if !self.0.options.bugs.has(Bug::MergeOutlivesBatch) {
             self.sync_up_to(seq).await?;
@@ -190,7 +192,7 @@ impl<F: Fs> LogStore<F> {
         assert!(!inputs.is_empty(), "a merge must replace at least one segment");
         assert!(
             inputs.iter().all(|segment| segment.live() == 0),
-            "a merged input segment still has live values"
+            "an input segment still has live values after the merge"
         );
         state.obsolete.extend(inputs);
         state.sealed.push(Rc::clone(&running.output));

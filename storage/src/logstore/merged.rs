@@ -45,14 +45,14 @@ pub(super) fn hint_name(number: u64) -> String {
 
 /// The last record of a merged segment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Trailer {
+pub(super) struct SegmentTrailer {
     pub(super) last_seq: u64,
     pub(super) entries: u64,
     pub(super) hint_checksum: u32,
     pub(super) durable: u64,
 }
 
-impl Trailer {
+impl SegmentTrailer {
     pub(super) fn encode(&self, buffer: &mut Vec<u8>) {
         buffer.extend_from_slice(&self.last_seq.to_le_bytes());
         buffer.extend_from_slice(&self.entries.to_le_bytes());
@@ -122,7 +122,7 @@ pub(super) async fn read_hint<F: Fs>(
     dir: &str,
     number: u64,
     merged: &F::File,
-) -> Result<Option<(Vec<HintEntry>, Trailer, u64)>, FsError> {
+) -> Result<Option<(Vec<HintEntry>, SegmentTrailer, u64)>, FsError> {
     let file = match fs.open(&format!("{dir}/{}", hint_name(number)), OpenMode::Existing).await {
         Err(FsError::NotFound { .. }) => return Ok(None),
         file => file?,
@@ -136,9 +136,10 @@ pub(super) async fn read_hint<F: Fs>(
     }
     let trailer = LogReader::single(SegmentKind::Merged.identity(number), trailer_at, &record)
         .filter(|record| record.tag == TRAILER)
-        .and_then(|record| Trailer::decode(record.payload));
-    let bound =
-        |trailer: &Trailer| trailer.hint_checksum == checksum && trailer.entries == entries.len() as u64;
+        .and_then(|record| SegmentTrailer::decode(record.payload));
+    let bound = |trailer: &SegmentTrailer| {
+        trailer.hint_checksum == checksum && trailer.entries == entries.len() as u64
+    };
     Ok(trailer.filter(bound).map(|trailer| (entries, trailer, end)))
 }
 

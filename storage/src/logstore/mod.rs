@@ -48,12 +48,12 @@ use contract::{
 use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::any::{Tune, Tuning};
+use crate::any::{TunableOptions, Tuning};
 use crate::batch::{self, Mutations};
 use crate::log_file;
 use crate::poison::PoisonFlag;
 use crate::turn::yield_once;
-use index::{Index, ValueLocation};
+use index::{KeyIndex, ValueLocation};
 pub(crate) use inspect::FORMAT;
 use merge::RunningMerge;
 use segment::{Segment, SegmentKind};
@@ -79,7 +79,7 @@ impl Default for LogStoreOptions {
     }
 }
 
-impl Tune for LogStoreOptions {
+impl TunableOptions for LogStoreOptions {
     fn tuned(self, tuning: &Tuning) -> Self {
         let segment_bytes = tuning.memtable_bytes.map_or(self.segment_bytes, |bytes| bytes as u64);
         Self { segment_bytes, bugs: tuning.bugs, ..self }
@@ -99,7 +99,7 @@ struct LogStoreInner<F: Fs> {
     fs: F,
     dir: Rc<str>,
     options: LogStoreOptions,
-    state: RefCell<State<F>>,
+    state: RefCell<LogStoreState<F>>,
     poison: PoisonFlag,
     /// The tails that recovery cut off.
     torn_tails: Vec<TornTail>,
@@ -114,13 +114,13 @@ struct LogStoreInner<F: Fs> {
 
 type Segments<F> = Vec<Rc<Segment<F>>>;
 
-struct State<F: Fs> {
+struct LogStoreState<F: Fs> {
     /// The last batch that was applied.
     seq: u64,
     /// All batches up to here survive a power loss.
     durable: u64,
     /// Copied when it changes while a snapshot shares it.
-    index: Rc<Index<F>>,
+    index: Rc<KeyIndex<F>>,
     active: Rc<Segment<F>>,
     /// Segments that get no more batches, oldest first. The first one may be merged.
     sealed: Segments<F>,
@@ -132,7 +132,7 @@ struct State<F: Fs> {
     merging: bool,
 }
 
-impl<F: Fs> State<F> {
+impl<F: Fs> LogStoreState<F> {
     /// Appends a batch, and seals the segment if it is full.
     fn apply(&mut self, batch: Mutations, dir: &str, segment_bytes: u64) -> (u64, bool) {
         assert!(!batch.is_empty(), "an empty batch must not get a sequence number");
@@ -238,14 +238,15 @@ impl<F: Fs> LogStore<F> {
             return Ok(value);
         }
         if !location.is_in_file() {
-            // The value's write is in flight. Its writer holds the logging lock, so wait for that lock.
+            // The value is being written to the file right now. The writer holds the logging lock until it is done, so
+            // wait for that lock.
             let _logging = self.0.logging.lock().await;
             if !location.is_in_file() {
                 return Err(self
                     .0
                     .poison
                     .check()
-                    .expect_err("an unwritten value implies that a write failed"));
+                    .expect_err("a value can only be missing from its file after a write error"));
             }
         }
         self.count(|stats| stats.bytes_read_from_files += location.len() as u64);
@@ -355,7 +356,7 @@ impl<F: Fs> Engine for LogStore<F> {
     }
 
     async fn verify(&self) -> Result<(), EngineError> {
-        // Buffered values cannot be damaged. Written ones are checked through the index.
+        // Read every value in the index, which verifies the checksums of those that are on disk.
         let locations = self.0.state.borrow().index.all();
         for location in locations {
             self.read(&location).await?;

@@ -7,10 +7,10 @@ use std::rc::Rc;
 use contract::{EngineError, EngineStats, Fs, OpenMode};
 use futures::lock::Mutex;
 
-use super::index::{Index, ValueLocation};
-use super::merged::{HintEntry, TRAILER, Trailer, hint_name, read_hint};
+use super::index::{KeyIndex, ValueLocation};
+use super::merged::{HintEntry, SegmentTrailer, TRAILER, hint_name, read_hint};
 use super::segment::{Segment, SegmentKind, name};
-use super::{FORMAT, LogStore, LogStoreInner, LogStoreOptions, State};
+use super::{FORMAT, LogStore, LogStoreInner, LogStoreOptions, LogStoreState};
 use crate::batch::{self, Mutation};
 use crate::log::{LogReader, RECORD_HEADER_BYTES, read_whole};
 use crate::paths;
@@ -43,7 +43,7 @@ impl FileNumbers {
 
 /// The index and the segments that recovery has loaded so far.
 struct RecoveryState<F: Fs> {
-    index: Index<F>,
+    index: KeyIndex<F>,
     /// The last batch that a merged segment says had been durable.
     durable: u64,
     sealed: Vec<Rc<Segment<F>>>,
@@ -61,12 +61,12 @@ pub(super) async fn open<F: Fs>(
     })
     .await?;
     let files = FileNumbers::of(&names);
-    // Remove the temporary files of interrupted rewrites. Recovery repeats a rewrite if needed.
+    // Remove the temporary files that an earlier, interrupted recovery left while it was rewriting segments.
     for &number in &files.rewritten {
         fs.remove(&format!("{dir}/{}", name(number, ".segment.new"))).await?;
     }
     let mut found = RecoveryState {
-        index: Index::default(),
+        index: KeyIndex::default(),
         durable: 0,
         sealed: Vec::new(),
         stats: EngineStats::default(),
@@ -89,7 +89,8 @@ pub(super) async fn open<F: Fs>(
         let segment = found.sealed.iter().find(|segment| segment.path(dir) == path);
         segment.expect("a rewritten log must belong to a recovered segment").log().set_file(file);
     }
-    // A killed process may not have synced the folder. Make new names durable before removing the files they replace.
+    // The previous process may have died before it synced the directory. Sync it now, so that newer files are durable
+    // before the files that they supersede are removed.
     fs.sync_dir(dir).await?;
     remove_orphans(fs, dir, &files, merged, &kept).await?;
     found.stats.bytes_read_from_files += replay.bytes_read();
@@ -102,7 +103,7 @@ pub(super) async fn open<F: Fs>(
     if let Some(before) = found.sealed.last().filter(|segment| segment.kind() == SegmentKind::Plain) {
         active.log().follows(before.bytes());
     }
-    let state = State {
+    let state = LogStoreState {
         seq,
         durable: seq,
         index: Rc::new(found.index),
@@ -151,7 +152,7 @@ impl<F: Fs> RecoveryState<F> {
         dir: &str,
         number: u64,
         file: &F::File,
-    ) -> Result<(Vec<HintEntry>, Trailer, u64), EngineError> {
+    ) -> Result<(Vec<HintEntry>, SegmentTrailer, u64), EngineError> {
         let path: Rc<str> = SegmentKind::Merged.path(dir, number).into();
         let corrupt = |offset, what| EngineError::Corrupt { file: Rc::clone(&path), offset, what };
         let bytes = read_whole(file).await?;
@@ -164,7 +165,7 @@ impl<F: Fs> RecoveryState<F> {
             let offset = reader.position();
             let record = reader.next().ok_or_else(|| corrupt(offset, "merged segment is not whole"))?;
             if record.tag == TRAILER {
-                let trailer = Trailer::decode(record.payload)
+                let trailer = SegmentTrailer::decode(record.payload)
                     .filter(|trailer| trailer.entries == entries.len() as u64)
                     .ok_or_else(|| corrupt(offset, "trailer is not this segment's"))?;
                 return Ok((entries, trailer, reader.position()));
@@ -196,7 +197,10 @@ impl<F: Fs> RecoveryState<F> {
         let mut batches = Vec::new();
         let read = replay.read(fs, &log, |found| batches.push(found)).await?;
         let Some(end) = read.end else {
-            assert!(batches.is_empty(), "a log with accepted batches must report their end");
+            assert!(
+                batches.is_empty(),
+                "a log that yielded batches must also report the offset where they end"
+            );
             return Ok(false);
         };
         let file = read.file;

@@ -145,7 +145,7 @@ impl<F: Fs> Segment<F> {
     /// Rereads the file and checks every record. No write may be in flight. Returns the number of bytes read.
     pub(super) async fn verify(&self, dir: &str) -> Result<u64, EngineError> {
         let is_sound = |tag, payload: &[u8]| match (self.kind, tag) {
-            (SegmentKind::Merged, merged::TRAILER) => merged::Trailer::decode(payload).is_some(),
+            (SegmentKind::Merged, merged::TRAILER) => merged::SegmentTrailer::decode(payload).is_some(),
             (_, changes) => batch::decode(changes, payload, |_| {}).is_some(),
         };
         self.log.verify(&self.path(dir), is_sound).await

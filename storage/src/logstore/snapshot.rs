@@ -5,17 +5,17 @@ use std::rc::Rc;
 use contract::{EngineError, Family, Fs, Range, ReadStore};
 
 use super::LogStore;
-use super::index::Index;
+use super::index::KeyIndex;
 use crate::batch;
 
 /// The content of a [`LogStore`] at one moment. While one lives, the next write copies the index.
 pub struct LogStoreSnapshot<F: Fs> {
     store: LogStore<F>,
-    index: Rc<Index<F>>,
+    index: Rc<KeyIndex<F>>,
 }
 
 impl<F: Fs> LogStoreSnapshot<F> {
-    pub(super) fn new(store: LogStore<F>, index: Rc<Index<F>>) -> Self {
+    pub(super) fn new(store: LogStore<F>, index: Rc<KeyIndex<F>>) -> Self {
         Self { store, index }
     }
 }

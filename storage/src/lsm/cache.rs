@@ -6,13 +6,13 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use super::counters::Counters;
+use super::counters::StatsCounters;
 use super::table::Block;
 
 /// The cached blocks of one table.
-pub(super) struct BlockSlots(Rc<[Cell<Option<Rc<Block>>>]>);
+pub(super) struct TableCacheSlots(Rc<[Cell<Option<Rc<Block>>>]>);
 
-impl BlockSlots {
+impl TableCacheSlots {
     /// Empty slots for a table of `blocks` blocks.
     pub(super) fn new(blocks: usize) -> Self {
         Self((0..blocks).map(|_| Cell::new(None)).collect())
@@ -28,30 +28,30 @@ impl BlockSlots {
 
 pub(super) struct BlockCache {
     capacity: usize,
-    state: RefCell<State>,
-    counters: Rc<Counters>,
+    state: RefCell<BlockCacheState>,
+    counters: Rc<StatsCounters>,
 }
 
 #[derive(Default)]
-struct State {
+struct BlockCacheState {
     /// The occupied slots.
-    filled: Vec<SlotRef>,
+    filled: Vec<CachedBlockRef>,
     hand: usize,
     bytes: usize,
 }
 
 /// The slot of one cached block. The blocks of a removed table are not read again, so they age out.
-struct SlotRef {
+struct CachedBlockRef {
     slots: Rc<[Cell<Option<Rc<Block>>>]>,
     block: usize,
 }
 
 impl BlockCache {
-    pub(super) fn new(capacity: usize, counters: &Rc<Counters>) -> Self {
+    pub(super) fn new(capacity: usize, counters: &Rc<StatsCounters>) -> Self {
         Self { capacity, state: RefCell::default(), counters: Rc::clone(counters) }
     }
 
-    pub(super) fn get(&self, slots: &BlockSlots, block: usize) -> Option<Rc<Block>> {
+    pub(super) fn get(&self, slots: &TableCacheSlots, block: usize) -> Option<Rc<Block>> {
         let found = slots.get(block);
         self.counters.count(|stats| match &found {
             Some(content) => {
@@ -63,7 +63,7 @@ impl BlockCache {
         found
     }
 
-    pub(super) fn insert(&self, slots: &BlockSlots, block: usize, content: &Rc<Block>) {
+    pub(super) fn insert(&self, slots: &TableCacheSlots, block: usize, content: &Rc<Block>) {
         // Skip a block that is too large, or that a concurrent reader has already cached.
         if content.size() > self.capacity || slots.get(block).is_some() {
             return;
@@ -75,11 +75,11 @@ impl BlockCache {
         }
         content.used.set(true);
         slots.0[block].set(Some(Rc::clone(content)));
-        state.filled.push(SlotRef { slots: Rc::clone(&slots.0), block });
+        state.filled.push(CachedBlockRef { slots: Rc::clone(&slots.0), block });
     }
 }
 
-impl State {
+impl BlockCacheState {
     /// Evicts one block.
     fn evict(&mut self) {
         loop {

@@ -7,7 +7,7 @@ use contract::{EngineError, Fs, Order};
 
 use super::manifest::{Manifest, ManifestEdit};
 use super::merge::MergeCursor;
-use super::source::Source;
+use super::source::MergeSource;
 use super::table::{self, TableBuilder};
 use super::{Lsm, LsmSnapshot};
 use crate::paths;
@@ -15,7 +15,7 @@ use crate::paths;
 impl<F: Fs> Lsm<F> {
     pub(super) async fn checkpoint_into(&self, dir: &str) -> Result<(), EngineError> {
         let fs = &self.0.fs;
-        // The snapshot keeps the tables' files while they are linked.
+        // Hold a snapshot, so that no compaction deletes a table file before it is hard-linked into the checkpoint.
         let snapshot = self.snapshot_now();
         let mut builder = self.builder();
         let (flushed, number, next_file) = {
@@ -25,7 +25,7 @@ impl<F: Fs> Lsm<F> {
         };
         assert!(
             number < next_file && dir != &*self.0.dir,
-            "a checkpoint needs its own folder and an unused file number"
+            "a checkpoint must be written to a separate folder and use an unused file number"
         );
         paths::create_dir_durably(fs, dir).await?;
         let mut edit = ManifestEdit { log_floor: number, flushed, next_file, ..ManifestEdit::default() };
@@ -51,7 +51,7 @@ impl<F: Fs> Lsm<F> {
 /// Adds a snapshot's memtables, including the tombstones that hide keys in older tables.
 async fn add_memory<F: Fs>(builder: &mut TableBuilder, snapshot: &LsmSnapshot<F>) -> Result<(), EngineError> {
     let memory = snapshot.memory().iter();
-    let sources = memory.map(|view| Source::memory(view.clone(), Order::Ascending)).collect();
+    let sources = memory.map(|view| MergeSource::memory(view.clone(), Order::Ascending)).collect();
     let mut merge: MergeCursor<F> = MergeCursor::new(sources, b"", Order::Ascending).await?;
     builder.add_ranges(&merge.ranges());
     while let Some((key, value)) = merge.current() {

@@ -5,9 +5,9 @@ use std::cell::Cell;
 use contract::EngineStats;
 
 #[derive(Debug, Default)]
-pub(super) struct Counters(Cell<EngineStats>);
+pub(super) struct StatsCounters(Cell<EngineStats>);
 
-impl Counters {
+impl StatsCounters {
     pub(super) fn count(&self, change: impl FnOnce(&mut EngineStats)) {
         let mut stats = self.0.get();
         change(&mut stats);

@@ -1,11 +1,11 @@
 //! Text dumps of an LSM's files.
 
 use super::{manifest, table, wal};
-use crate::format::{Format, LogFormat};
+use crate::format::{LogFormat, StoreFormat};
 use crate::inspect::{Dump, describe_batch, display_key};
 
 /// The files of an LSM.
-pub(crate) const FORMAT: Format = Format {
+pub(crate) const FORMAT: StoreFormat = StoreFormat {
     name: "LSM",
     lock_file: "0000000000.manifest",
     is_marker: |name| name == "CURRENT",

@@ -12,9 +12,9 @@ use super::compaction::{CompactionChoice, pick};
 use super::manifest::{self, Manifest, ManifestEdit};
 use super::merge::MergeCursor;
 use super::ranges::RangeSet;
-use super::source::{BlockReadMode, Source};
+use super::source::{BlockReadMode, MergeSource};
 use super::table::{self, Table, TableBuilder, WrittenTable};
-use super::version::{LEVELS, SortedRun, Version, VersionChange};
+use super::version::{LEVELS, SortedRun, TableSetChange, TableSetVersion};
 use super::wal::Wal;
 use super::{Lsm, MemtableWithLog};
 
@@ -97,7 +97,7 @@ impl<F: Fs> Lsm<F> {
             self.remove_logs(std::slice::from_ref(&oldest.wal)).await?;
             self.0.fs.sync_dir(&self.0.dir).await?;
         }
-        self.install(maintenance, VersionChange { removed: Vec::new(), added }, Some(&oldest)).await?;
+        self.install(maintenance, TableSetChange { removed: Vec::new(), added }, Some(&oldest)).await?;
         self.count(|stats| stats.flushes += 1);
         Ok(())
     }
@@ -136,7 +136,7 @@ impl<F: Fs> Lsm<F> {
     ) -> Result<(), EngineError> {
         tracing::debug!(target: "lsm", "completes a compaction");
         let removed = choice.inputs().collect();
-        self.install(maintenance, VersionChange { removed, added }, None).await?;
+        self.install(maintenance, TableSetChange { removed, added }, None).await?;
         self.count(|stats| stats.compactions += 1);
         Ok(())
     }
@@ -210,21 +210,23 @@ impl<F: Fs> Lsm<F> {
     async fn install(
         &self,
         maintenance: &mut MaintenanceState<F>,
-        change: VersionChange<F>,
+        change: TableSetChange<F>,
         flushed: Option<&MemtableWithLog<F>>,
     ) -> Result<(), EngineError> {
         let (version, edit) = self.prepare(&change, flushed);
         let manifest = &mut maintenance.manifest;
         let before = manifest.bytes();
-        // This edit's record confirms the earlier edits, so the logs they replaced can go.
+        // Appending this edit shows recovery that all earlier manifest edits were durable. The write-ahead logs that
+        // those edits made obsolete can then be deleted.
         let mut unneeded = std::mem::take(&mut maintenance.replaced_logs);
         let mut replaced = flushed.map(|flushed| Rc::clone(&flushed.wal));
-        // With this planted bug, `flush` has already removed the log.
+        // With the planted bug `LogRemovedBeforeManifest`, `flush` has already removed the log.
         replaced.take_if(|_| self.0.options.bugs.has(Bug::LogRemovedBeforeManifest));
         if manifest.is_full(&edit) {
             self.0.poison.guard(self.replace_manifest(manifest, &version, edit)).await?;
             self.count(|stats| stats.bytes_written_to_files += manifest.bytes());
-            // A new manifest is invalid without its first record, so this edit cannot be mistaken for a torn tail.
+            // The edit is part of the new manifest's first record, which recovery never drops as a torn tail. The
+            // flushed memtable's log can therefore be deleted at once.
             unneeded.extend(replaced);
         } else {
             self.0.poison.guard(manifest.append(&edit)).await?;
@@ -239,7 +241,12 @@ impl<F: Fs> Lsm<F> {
     }
 
     /// Publishes a durable change to readers.
-    fn publish(&self, version: Version<F>, change: &VersionChange<F>, flushed: Option<&MemtableWithLog<F>>) {
+    fn publish(
+        &self,
+        version: TableSetVersion<F>,
+        change: &TableSetChange<F>,
+        flushed: Option<&MemtableWithLog<F>>,
+    ) {
         let state = &mut *self.0.state.borrow_mut();
         let removed = state.version.find(&change.removed);
         let moved = |table: &Rc<Table<F>>| change.added.iter().any(|(_, added)| Rc::ptr_eq(added, table));
@@ -274,9 +281,9 @@ impl<F: Fs> Lsm<F> {
     /// The version after a change, and the edit that leads to it.
     fn prepare(
         &self,
-        change: &VersionChange<F>,
+        change: &TableSetChange<F>,
         flushed: Option<&MemtableWithLog<F>>,
-    ) -> (Version<F>, ManifestEdit) {
+    ) -> (TableSetVersion<F>, ManifestEdit) {
         let state = self.0.state.borrow();
         let mut kept = state.full.iter().chain([&state.active]).skip(usize::from(flushed.is_some()));
         let edit = ManifestEdit {
@@ -293,7 +300,7 @@ impl<F: Fs> Lsm<F> {
     async fn replace_manifest(
         &self,
         manifest: &mut Manifest<F>,
-        version: &Version<F>,
+        version: &TableSetVersion<F>,
         edit: ManifestEdit,
     ) -> Result<(), EngineError> {
         let (fs, dir) = (&self.0.fs, &self.0.dir);
@@ -324,16 +331,16 @@ impl<F: Fs> Lsm<F> {
 impl<F: Fs> RunningCompaction<F> {
     async fn begin(
         choice: CompactionChoice,
-        version: &Version<F>,
+        version: &TableSetVersion<F>,
         readahead_bytes: usize,
     ) -> Result<Self, EngineError> {
         assert!(
             0 < choice.output && choice.output < LEVELS,
-            "a compaction's output level must exist and be below level 0"
+            "a compaction's output level must exist and must not be level 0"
         );
         let ahead = BlockReadMode::Ahead(readahead_bytes);
         let run = |run: &Vec<u64>| Rc::new(SortedRun::new(version.find(run)));
-        let source = |numbers| Source::tables(run(numbers), ahead.clone(), Order::Ascending);
+        let source = |numbers| MergeSource::tables(run(numbers), ahead.clone(), Order::Ascending);
         let sources = choice.runs.iter().map(source).collect();
         let merge = MergeCursor::new(sources, b"", Order::Ascending).await?;
         let ranges = if choice.keep_tombstones { merge.ranges() } else { RangeSet::default() };

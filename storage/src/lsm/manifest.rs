@@ -31,7 +31,7 @@ use contract::{Bug, Bugs, EngineError, File, Fs, FsError, OpenMode, TornTail};
 
 use super::table::TableMeta;
 use crate::encoding::{Decoder, put_bytes, put_varint};
-use crate::log::{Flaw, LogIdentity, LogReader, LogTail, RECORD_HEADER_BYTES, read_whole};
+use crate::log::{LogDamage, LogIdentity, LogReader, LogWriteBuffer, RECORD_HEADER_BYTES, read_whole};
 use crate::read::read_at;
 
 /// A fresh manifest begins once this many bytes are used, or four times its first record.
@@ -114,7 +114,7 @@ fn current_path(dir: &str) -> String {
 pub(super) struct Manifest<F: Fs> {
     pub(super) number: u64,
     file: F::File,
-    tail: LogTail,
+    tail: LogWriteBuffer,
     capacity: u64,
     /// All records up to here are durable.
     end: u64,
@@ -132,7 +132,7 @@ impl<F: Fs> Manifest<F> {
         assert!(state.removed.is_empty(), "a manifest's first edit must not remove tables");
         assert!(number < state.next_file, "the manifest's number must be below the next file number");
         let file = fs.open(&path(dir, number), OpenMode::Truncate).await?;
-        let mut tail = LogTail::new(identity(number), 0);
+        let mut tail = LogWriteBuffer::new(identity(number), 0);
         tail.push(0, |buffer| state.encode(buffer));
         let capacity = CAPACITY_BYTES.max(tail.position() * 4);
         file.allocate(capacity).await?;
@@ -257,7 +257,7 @@ fn parse(
     path: &Rc<str>,
     number: u64,
     bytes: &[u8],
-) -> Result<(ManifestEdit, u64, Option<Flaw>), EngineError> {
+) -> Result<(ManifestEdit, u64, Option<LogDamage>), EngineError> {
     let corrupt = |offset, what| EngineError::Corrupt { file: Rc::clone(path), offset, what };
     LogReader::header(identity(number), bytes).map_err(|flaw| corrupt(flaw.offset, flaw.what))?;
     let mut reader = LogReader::new(identity(number), bytes);
@@ -272,7 +272,8 @@ fn parse(
             None => state = Some(edit),
         }
     }
-    // A torn last edit can be dropped: its new tables become orphans, and the files they replace still exist.
+    // It is safe to drop a torn last edit: the files that it would have replaced still exist, and the tables that it
+    // would have added are removed as orphans.
     let torn = reader.end().map_err(|flaw| corrupt(flaw.offset, flaw.what))?;
     let state = state.ok_or_else(|| corrupt(reader.position(), "manifest has no state"))?;
     Ok((state, reader.position(), torn))

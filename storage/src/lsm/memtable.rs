@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn old_version_is_kept_while_a_view_reads_it() {
+    fn overwritten_value_is_kept_while_a_snapshot_can_read_it() {
         let table = Rc::new(Memtable::default());
         let older = || table.entries.borrow().get(b"k").map_or(0, |versions| versions.older.len());
         put(&table, 1, "one");
@@ -228,7 +228,7 @@ mod tests {
         assert_eq!(first.get(b"k"), Some(Some(b"one".to_vec())));
         assert_eq!(third.get(b"k"), Some(Some(b"three".to_vec())));
         assert_eq!(table.get(b"k"), Some(Some(b"four".to_vec())));
-        assert_eq!(older(), 2, "version 2 must be dropped, since no view reads it");
+        assert_eq!(older(), 2, "the key's second version must be dropped, since no open view can read it");
         drop((first, third));
         put(&table, 5, "five");
         assert_eq!(older(), 0);

@@ -4,12 +4,12 @@
 use contract::{EngineError, Fs, Order};
 
 use super::ranges::RangeSet;
-use super::source::Source;
+use super::source::MergeSource;
 
 /// A merging cursor over the sources, tombstones included.
 pub(super) struct MergeCursor<F: Fs> {
     /// Newest first.
-    sources: Vec<Source<F>>,
+    sources: Vec<MergeSource<F>>,
     /// The sources with range tombstones.
     with_ranges: Vec<usize>,
     order: Order,
@@ -21,7 +21,7 @@ impl<F: Fs> MergeCursor<F> {
     /// Begins at the first key at or after `bound` or, descending, at the last one before it.
     /// `sources` are newest first, and all read in this order.
     pub(super) async fn new(
-        mut sources: Vec<Source<F>>,
+        mut sources: Vec<MergeSource<F>>,
         bound: &[u8],
         order: Order,
     ) -> Result<Self, EngineError> {

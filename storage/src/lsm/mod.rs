@@ -52,20 +52,20 @@ use contract::{
 use futures::lock::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::any::{Tune, Tuning};
+use crate::any::{TunableOptions, Tuning};
 use crate::batch::{self, Mutations};
 use crate::log_file;
 use crate::poison::PoisonFlag;
 use crate::turn::yield_once;
 use cache::BlockCache;
 use compaction::CompactionChoice;
-use counters::Counters;
+use counters::StatsCounters;
 pub(crate) use inspect::FORMAT;
 use maintain::MaintenanceState;
 use memtable::{Memtable, MemtableView};
 pub use snapshot::LsmSnapshot;
 use table::Table;
-use version::Version;
+use version::TableSetVersion;
 use wal::Wal;
 
 /// Bytes of lazy batches buffered before a write: one page, or a quarter of a memtable if that is less.
@@ -146,14 +146,15 @@ impl Default for LsmOptions {
     }
 }
 
-impl Tune for LsmOptions {
+impl TunableOptions for LsmOptions {
     fn tuned(self, tuning: &Tuning) -> Self {
         let memtable_bytes = tuning.memtable_bytes.unwrap_or(self.memtable_bytes);
         Self {
             memtable_bytes,
             block_bytes: tuning.page_bytes.unwrap_or(self.block_bytes),
             level_bytes: tuning.level_bytes.map_or(self.level_bytes, |bytes| bytes as u64),
-            // The level holds four tables, as it does by default. Tiny tables would stall writes: each costs a flush.
+            // Size the tables so that four fill a level, as in the defaults. Never make them smaller than a memtable:
+            // each table costs a disk flush, so tiny tables would stall writes.
             table_bytes: tuning.level_bytes.map_or(self.table_bytes, |bytes| (bytes / 4).max(memtable_bytes)),
             block_cache_bytes: tuning.cache_bytes.unwrap_or(self.block_cache_bytes),
             bugs: tuning.bugs,
@@ -176,7 +177,7 @@ struct LsmInner<F: Fs> {
     dir: Rc<str>,
     options: LsmOptions,
     cache: Rc<BlockCache>,
-    state: RefCell<State<F>>,
+    state: RefCell<LsmState<F>>,
     poison: PoisonFlag,
     /// The tails that recovery cut off.
     torn_tails: Vec<TornTail>,
@@ -184,12 +185,12 @@ struct LsmInner<F: Fs> {
     logging: Mutex<()>,
     /// Held while changing the version. Taken before `logging` if both are needed.
     maintenance: Mutex<MaintenanceState<F>>,
-    counters: Rc<Counters>,
+    counters: Rc<StatsCounters>,
     /// Prevents a second open of the store.
     _lock: DirLock,
 }
 
-struct State<F: Fs> {
+struct LsmState<F: Fs> {
     /// The last batch that was applied.
     seq: u64,
     /// All batches up to here survive a power loss.
@@ -199,7 +200,7 @@ struct State<F: Fs> {
     active: MemtableWithLog<F>,
     /// Oldest first.
     full: Vec<MemtableWithLog<F>>,
-    version: Rc<Version<F>>,
+    version: Rc<TableSetVersion<F>>,
     /// The compaction that the version makes due.
     choice: Option<CompactionChoice>,
     /// Tables that the current version does not list. They are removed once they have no readers.
@@ -225,7 +226,7 @@ impl<F: Fs> MemtableWithLog<F> {
     }
 }
 
-impl<F: Fs> State<F> {
+impl<F: Fs> LsmState<F> {
     fn take_file_number(&mut self) -> u64 {
         self.next_file += 1;
         self.next_file - 1
@@ -237,7 +238,8 @@ impl<F: Fs> State<F> {
         self.seq += 1;
         wal::push(&self.active.wal, self.seq, &batch);
         self.active.memtable.apply(self.seq, batch);
-        // Measure the log, not the memtable: overwriting one key grows only the log.
+        // Use the write-ahead log's size to decide when the memtable is full. Overwrites of one key grow the log
+        // without growing the memtable.
         if self.active.wal.bytes() >= memtable_bytes as u64 {
             let fresh = MemtableWithLog::new(dir, self.take_file_number());
             assert_eq!(

@@ -70,7 +70,7 @@ impl RangeSet {
                 clipped.insert(start, end);
             }
         }
-        assert!(clipped.len() <= self.len(), "clipping must not add ranges");
+        assert!(clipped.len() <= self.len(), "clipping a range set must not increase its number of ranges");
         clipped
     }
 }
@@ -81,7 +81,7 @@ mod tests {
 
     /// Compares random insertions over the keys 0 to 15 with a bit mask.
     #[test]
-    fn range_set_covers_insertions_and_joins_adjacent_ranges() {
+    fn range_set_contains_inserted_ranges_and_merges_adjacent_ones() {
         let mut state = 1u64;
         for _ in 0..2000 {
             let (mut set, mut mask) = (RangeSet::default(), 0u16);

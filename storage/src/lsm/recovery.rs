@@ -9,13 +9,13 @@ use futures::lock::Mutex;
 
 use super::cache::BlockCache;
 use super::compaction::pick;
-use super::counters::Counters;
+use super::counters::StatsCounters;
 use super::maintain::MaintenanceState;
 use super::manifest::{self, Manifest, ManifestEdit};
 use super::memtable::Memtable;
 use super::table::{self, Table, TableBuilder};
-use super::version::{LEVELS, Version, VersionChange};
-use super::{FORMAT, Lsm, LsmInner, LsmOptions, MemtableWithLog, State, wal};
+use super::version::{LEVELS, TableSetChange, TableSetVersion};
+use super::{FORMAT, Lsm, LsmInner, LsmOptions, LsmState, MemtableWithLog, wal};
 use crate::paths;
 use crate::poison::PoisonFlag;
 use crate::replay::{BatchReplay, LogLocation};
@@ -53,7 +53,7 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
     let files = FileNumbers::of(&names);
     let found = manifest::read(fs, dir).await?;
     if found.is_none() && !(files.tables.is_empty() && files.logs.is_empty()) {
-        // A new store writes `CURRENT` before any table or log, so the file was lost.
+        // The folder has tables or logs but no `CURRENT`. A new store writes `CURRENT` first, so that file was lost.
         let file = format!("{dir}/CURRENT").into();
         return Err(EngineError::Corrupt { file, offset: 0, what: "is missing, though the store is not" });
     }
@@ -67,17 +67,21 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
     if let (Some(torn), true) =
         (&torn_manifest, edit.added.iter().any(|(_, meta)| !files.tables.contains(&meta.number)))
     {
-        // Tables are removed only after the edit that drops them is durable. So this edit is damaged, not torn.
+        // The manifest's last edit is unreadable, and a table that the earlier edits list is missing. Tables are
+        // deleted only after an edit is durable, so that last edit is corrupt, not torn.
         let TornTail { file, offset, what } = torn.clone();
         return Err(EngineError::Corrupt { file, offset, what });
     }
-    let (memtable, counters) = (Memtable::default(), Rc::new(Counters::default()));
+    let (memtable, counters) = (Memtable::default(), Rc::new(StatsCounters::default()));
     let mut replay = BatchReplay::new(edit.flushed);
     for &number in files.logs.range(edit.log_floor..) {
         let log = LogLocation { identity: wal::identity(number), path: wal::path(dir, number).into() };
         replay.read(fs, &log, |found| memtable.apply(found.seq, found.batch)).await?;
     }
-    assert!(replay.last() >= edit.flushed, "replay must not end before the batches in the tables");
+    assert!(
+        replay.last() >= edit.flushed,
+        "log replay must not end before the last batch that was flushed to a table"
+    );
     edit.flushed = replay.last();
     assert!(
         memtable.is_empty() || memtable.last_seq() == edit.flushed,
@@ -88,7 +92,8 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
     if !memtable.is_empty() {
         let mut builder = TableBuilder::new(take_number(), &options);
         builder.add_memtable(&memtable);
-        // `Manifest::create` syncs the folder below, which makes this table's name durable too.
+        // The call to `Manifest::create` below syncs the directory, which also makes this table's directory entry
+        // durable.
         let meta = table::write(fs, dir, builder.finish()).await?.meta;
         counters.count(|stats| stats.bytes_written_to_files += meta.bytes);
         edit.added.push((0, meta));
@@ -100,7 +105,7 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
     let manifest = Manifest::create(fs, dir, manifest_number, &edit, options.bugs).await?;
     remove_orphans(fs, dir, &files, &edit).await?;
     assert!(manifest_number < log_number && log_number < next_file, "file numbers must increase");
-    let state = State {
+    let state = LsmState {
         seq: edit.flushed,
         durable: edit.flushed,
         flushed: edit.flushed,
@@ -130,14 +135,14 @@ async fn open_version<F: Fs>(
     fs: &F,
     dir: &str,
     edit: &ManifestEdit,
-    counters: &Rc<Counters>,
-) -> Result<Version<F>, EngineError> {
+    counters: &Rc<StatsCounters>,
+) -> Result<TableSetVersion<F>, EngineError> {
     let mut added = Vec::new();
     for (level, meta) in &edit.added {
         assert!(*level < LEVELS, "the manifest names a level that does not exist");
         added.push((*level, Rc::new(Table::open(fs, dir, meta.clone(), counters).await?)));
     }
-    Ok(Version::empty().with(&VersionChange { removed: Vec::new(), added }))
+    Ok(TableSetVersion::empty().with(&TableSetChange { removed: Vec::new(), added }))
 }
 
 /// Removes the files that the new manifest does not list. All batches of the logs are in tables by this point.

@@ -8,21 +8,25 @@ use contract::{EngineError, Family, Fs, Order, Range, ReadStore};
 use super::cache::BlockCache;
 use super::memtable::MemtableView;
 use super::merge::MergeCursor;
-use super::source::{BlockReadMode, Source};
-use super::version::Version;
+use super::source::{BlockReadMode, MergeSource};
+use super::version::TableSetVersion;
 use crate::batch;
 
 /// The content of an [`super::Lsm`] at one moment.
 pub struct LsmSnapshot<F: Fs> {
     /// Newest first.
     memory: Vec<Rc<MemtableView>>,
-    version: Rc<Version<F>>,
+    version: Rc<TableSetVersion<F>>,
     cache: Rc<BlockCache>,
 }
 
 impl<F: Fs> LsmSnapshot<F> {
     /// A snapshot of memtables, newest first, and of the older tables.
-    pub(super) fn new(memory: Vec<Rc<MemtableView>>, version: Rc<Version<F>>, cache: Rc<BlockCache>) -> Self {
+    pub(super) fn new(
+        memory: Vec<Rc<MemtableView>>,
+        version: Rc<TableSetVersion<F>>,
+        cache: Rc<BlockCache>,
+    ) -> Self {
         assert!(
             memory.iter().all(|view| view.seq() == memory[0].seq()),
             "all views of a snapshot must share one sequence number"
@@ -34,16 +38,16 @@ impl<F: Fs> LsmSnapshot<F> {
         &self.memory
     }
 
-    pub(super) fn version(&self) -> &Version<F> {
+    pub(super) fn version(&self) -> &TableSetVersion<F> {
         &self.version
     }
 
-    fn sources(&self, order: Order) -> Vec<Source<F>> {
+    fn sources(&self, order: Order) -> Vec<MergeSource<F>> {
         let memory = self.memory.iter();
-        let mut sources: Vec<_> = memory.map(|view| Source::memory(Rc::clone(view), order)).collect();
+        let mut sources: Vec<_> = memory.map(|view| MergeSource::memory(Rc::clone(view), order)).collect();
         let cached = || BlockReadMode::Cached(Rc::clone(&self.cache));
         let runs = self.version.runs().iter();
-        sources.extend(runs.map(|run| Source::tables(Rc::clone(run), cached(), order)));
+        sources.extend(runs.map(|run| MergeSource::tables(Rc::clone(run), cached(), order)));
         sources
     }
 }

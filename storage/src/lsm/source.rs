@@ -33,13 +33,13 @@ pub(super) enum BlockReadMode {
     Ahead(usize),
 }
 
-pub(super) enum Source<F: Fs> {
-    Memory(MemorySource),
+pub(super) enum MergeSource<F: Fs> {
+    Memory(MemtableSource),
     Tables(TableSource<F>),
 }
 
 /// A memtable as of a sequence number.
-pub(super) struct MemorySource {
+pub(super) struct MemtableSource {
     view: Rc<MemtableView>,
     order: Order,
     chunk: VecDeque<KeyChange>,
@@ -47,7 +47,7 @@ pub(super) struct MemorySource {
     next_chunk: usize,
 }
 
-impl MemorySource {
+impl MemtableSource {
     fn seek(&mut self, bound: &[u8]) {
         self.next_chunk = FIRST_CHUNK;
         self.take(Bound::Included(bound));
@@ -77,14 +77,14 @@ impl MemorySource {
 }
 
 /// A position in a block, for either direction.
-enum Cursor {
+enum DirectedBlockCursor {
     Forward(BlockCursor),
     Backward(ReverseCursor),
 }
 
 type DecodeError = &'static str;
 
-impl Cursor {
+impl DirectedBlockCursor {
     fn at_end(&self) -> bool {
         match self {
             Self::Forward(cursor) => cursor.at_end(),
@@ -135,7 +135,7 @@ pub(super) struct TableSource<F: Fs> {
     block: usize,
     /// Blocks that were fetched one at a time.
     singles: usize,
-    cursor: Cursor,
+    cursor: DirectedBlockCursor,
 }
 
 impl<F: Fs> TableSource<F> {
@@ -168,7 +168,8 @@ impl<F: Fs> TableSource<F> {
             Order::Ascending => {
                 let table = self.run.tables.partition_point(|table| table.meta.end.as_slice() <= bound);
                 let block = self.run.tables.get(table)?.block_of(bound);
-                // A table's range tombstone may extend past its last key.
+                // A range tombstone can extend a table's key range past its last key. If no block of this table reaches
+                // `bound`, go on to the next table.
                 if block < self.run.tables[table].blocks() {
                     Some((table, block))
                 } else {
@@ -266,20 +267,20 @@ impl<F: Fs> TableSource<F> {
     }
 }
 
-impl<F: Fs> Source<F> {
+impl<F: Fs> MergeSource<F> {
     pub(super) fn memory(view: Rc<MemtableView>, order: Order) -> Self {
-        Self::Memory(MemorySource { view, order, chunk: VecDeque::new(), next_chunk: FIRST_CHUNK })
+        Self::Memory(MemtableSource { view, order, chunk: VecDeque::new(), next_chunk: FIRST_CHUNK })
     }
 
     pub(super) fn tables(run: Rc<SortedRun<F>>, blocks: BlockReadMode, order: Order) -> Self {
         let cursor = match order {
-            Order::Ascending => Cursor::Forward(BlockCursor::default()),
+            Order::Ascending => DirectedBlockCursor::Forward(BlockCursor::default()),
             Order::Descending => {
                 assert!(
                     matches!(blocks, BlockReadMode::Cached(_)),
                     "readahead supports only ascending order"
                 );
-                Cursor::Backward(ReverseCursor::default())
+                DirectedBlockCursor::Backward(ReverseCursor::default())
             }
         };
         let fetched = VecDeque::new();

@@ -16,7 +16,7 @@ use super::table::{Table, TableMeta, filter_hash};
 /// The number of levels: enough for the runs of a tiered store with a fanout of ten and ten million memtables.
 pub(super) const LEVELS: usize = 64;
 
-pub(super) struct Version<F: Fs> {
+pub(super) struct TableSetVersion<F: Fs> {
     levels: Vec<Vec<Rc<Table<F>>>>,
     /// The runs that a read searches, newest first: each table of level 0, then each non-empty deeper level.
     runs: Vec<Rc<SortedRun<F>>>,
@@ -51,17 +51,17 @@ impl<F: Fs> SortedRun<F> {
 
 /// What a flush or a compaction does to a version. A table that moves to another level is both
 /// removed and added.
-pub(super) struct VersionChange<F: Fs> {
+pub(super) struct TableSetChange<F: Fs> {
     pub(super) removed: Vec<u64>,
     pub(super) added: Vec<(usize, Rc<Table<F>>)>,
 }
 
-impl<F: Fs> Version<F> {
+impl<F: Fs> TableSetVersion<F> {
     pub(super) fn empty() -> Self {
         Self { levels: (0..LEVELS).map(|_| Vec::new()).collect(), runs: Vec::new() }
     }
 
-    pub(super) fn with(&self, change: &VersionChange<F>) -> Self {
+    pub(super) fn with(&self, change: &TableSetChange<F>) -> Self {
         let mut levels = self.levels.clone();
         let before: usize = levels.iter().map(Vec::len).sum();
         for level in &mut levels {
@@ -99,7 +99,7 @@ impl<F: Fs> Version<F> {
         for level in &self.levels[1..] {
             assert!(
                 level.is_sorted_by(|a, b| a.meta.end <= b.meta.smallest),
-                "tables below level 0 must not overlap"
+                "tables within one level must not overlap, except in level 0"
             );
         }
     }

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn copy_retries_and_gives_up_while_files_change() {
+    fn folder_copy_retries_when_files_change_and_eventually_gives_up() {
         assert_eq!(copied("still", &[]), (true, b"one".to_vec()));
         assert_eq!(
             copied("locked", &[lock]),

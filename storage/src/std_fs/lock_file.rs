@@ -38,7 +38,7 @@ const LOCK_ATTEMPTS: u32 = 100_000;
 pub(crate) fn take(folder: &Path, name: &str) -> io::Result<Result<DirLock, Holder>> {
     let path = folder.join(name);
     let file = match OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path) {
-        // The lock file is read-only, but the store's files may be writable. Locking needs only read access.
+        // The lock file cannot be opened for writing. Open it read-only, which is enough to lock it.
         Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
             readable(folder, name)?
         }
@@ -52,8 +52,8 @@ pub(crate) fn take(folder: &Path, name: &str) -> io::Result<Result<DirLock, Hold
             }
             Err(TryLockError::WouldBlock) if !is_held(&file)? => {}
             Err(TryLockError::WouldBlock) => return Ok(Err(read_holder(file))),
-            // Open without a lock if the file system has none: the user cannot fix that, and needs the data. Cargo does
-            // the same (`acquire` in its src/cargo/util/flock.rs).
+            // If the file system does not support locks, open the store unlocked rather than deny access to the data.
+            // Cargo does the same (`acquire` in its src/cargo/util/flock.rs).
             Err(TryLockError::Error(error)) if error.kind() == ErrorKind::Unsupported => {
                 return Ok(Ok(DirLock::none()));
             }

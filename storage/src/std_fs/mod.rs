@@ -203,8 +203,9 @@ impl File for StdFile {
     }
 
     async fn allocate(&self, len: u64) -> Result<(), FsError> {
-        // Write real zeros. If a block is allocated or converted on its first write, the next flush must also write the
-        // file system's journal. No caller writes beyond the file's end until this returns.
+        // Fill the new space with zeros instead of only reserving it. Otherwise the first write to each block changes
+        // file system metadata, which slows the next flush. Callers do not write past the file's end until this
+        // returns.
         static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
         let mut end = self.len().await?;
         let fill = move |file: &fs::File| {

@@ -44,7 +44,8 @@ impl<P: Protocol> Adapted<P> {
         }
         std::mem::swap(&mut self.out.fx, fx);
         event(&mut self.protocol.0, &mut self.out);
-        // Only a leader sends snapshots and serves reads, so cancel both after a step-down.
+        // Only a leader sends snapshots and serves reads. If this node is not the leader, cancel its snapshot transfers
+        // and reject its pending reads.
         if !self.leads() {
             self.out.forget_transfers();
             let reason = Rejection::NotLeader { leader: self.protocol.0.leader() };
@@ -130,12 +131,14 @@ impl<P: Protocol> Replica for Adapted<P> {
             Message::Part { epoch: sent, chunk } if sent == epoch && !leads => {
                 out.on_part(from, epoch, chunk)
             }
-            // Drop a chunk from another epoch, or one sent to a leader. A current leader will send it again.
+            // Drop the snapshot chunk if it is from another epoch or if this node is the leader. If the sender is still
+            // the leader, it will resend the chunk.
             Message::Part { .. } => {}
             Message::Confirm { epoch: asked, round } if asked == epoch => {
                 out.fx.send(from, Message::Confirmed { epoch, round }, None);
             }
-            // Do not confirm another epoch: the sender may have been deposed.
+            // The request is from another epoch, so its sender may no longer be the leader. Do not confirm its
+            // leadership.
             Message::Confirm { .. } => {}
             Message::Confirmed { epoch, round } => out.on_confirmed(from, (epoch, round)),
             Message::Lacks { snapshot, offset } => out.on_lacks(from, snapshot, offset),

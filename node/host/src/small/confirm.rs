@@ -10,21 +10,22 @@ use contract::{Epoch, Index, NodeId, Rejection, RequestId};
 use super::{Message, Out, Protocol};
 
 /// A leader's epoch, and the number of reads that it had received.
-type Round = (Epoch, u64);
+type ReadConfirmationRound = (Epoch, u64);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct ReadConfirmations {
     reads: u64,
     /// In order of arrival, with the index at which each may be served.
-    waiting: VecDeque<(Round, RequestId, Index)>,
+    waiting: VecDeque<(ReadConfirmationRound, RequestId, Index)>,
     /// The latest round that each member has confirmed.
-    confirmed: BTreeMap<NodeId, Round>,
+    confirmed: BTreeMap<NodeId, ReadConfirmationRound>,
 }
 
 impl<P: Protocol> Out<P> {
     /// The index at which the leader of `epoch` may serve a read that arrives now.
     pub fn read_index(&self, epoch: Epoch) -> Index {
-        // Until a new leader commits in its own epoch, its commit index may be stale. Its last index is a safe bound.
+        // A new leader's commit index may be stale until it commits an entry of its own epoch. Until then, use the
+        // log's last index, which covers every committed entry.
         let committed = self.log().mark_at(self.adapter.reported_commit).filter(|mark| mark.epoch == epoch);
         committed.unwrap_or(self.log().last()).index
     }
@@ -44,12 +45,12 @@ impl<P: Protocol> Out<P> {
         self.on_confirmed(me, (epoch, round));
     }
 
-    pub(super) fn on_confirmed(&mut self, from: NodeId, round: Round) {
+    pub(super) fn on_confirmed(&mut self, from: NodeId, round: ReadConfirmationRound) {
         let latest = self.adapter.confirmations.confirmed.entry(from).or_default();
         *latest = round.max(*latest);
         loop {
             let ReadConfirmations { waiting, confirmed, .. } = &mut self.adapter.confirmations;
-            let has_quorum = |(epoch, read): Round| {
+            let has_quorum = |(epoch, read): ReadConfirmationRound| {
                 let follows =
                     |node| confirmed.get(&node).is_some_and(|latest| latest.0 == epoch && latest.1 >= read);
                 self.adapter.founders.is_quorum(follows)

@@ -53,7 +53,8 @@ impl<P: Protocol> Out<P> {
     pub fn append(&mut self, entries: impl IntoIterator<Item = Entry>) {
         let (mut records, log) = (Vec::new(), &mut self.adapter.log);
         for entry in entries {
-            // Skip an entry that the log holds: on recovery, a second record of it would truncate all later entries.
+            // Skip an entry that is already in the log. If it were journaled again, recovery would treat it as an
+            // overwrite and drop all later entries.
             if entry.mark.index <= log.start().index || log.holds(entry.mark) {
                 continue;
             }
@@ -88,7 +89,8 @@ impl<P: Protocol> Out<P> {
         }
         self.adapter.reported_commit = upto;
         match self.adapter.writing {
-            // The leader may have counted its own copy, so the commit waits until that write is durable.
+            // A log write is in flight, and the leader may have counted it towards the quorum. Delay the commit until
+            // that write is durable.
             Some(token) => self.adapter.committed.push_back((token, upto)),
             None => self.deliver(upto),
         }

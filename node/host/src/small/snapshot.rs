@@ -43,13 +43,13 @@ enum InstallPhase {
 /// The snapshots that are being sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct OutgoingTransfers {
-    transfers: BTreeMap<NodeId, Transfer>,
+    transfers: BTreeMap<NodeId, SnapshotTransfer>,
     /// The timer is armed.
     watched: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Transfer {
+struct SnapshotTransfer {
     /// Which snapshot, once that is known.
     snapshot: Option<Mark>,
     /// The first byte that the peer lacks.
@@ -69,14 +69,14 @@ impl<P: Protocol> Out<P> {
     pub fn send_snapshot(&mut self, to: NodeId) {
         let start = self.log().start().index;
         let continues =
-            |transfer: &Transfer| transfer.snapshot.is_none_or(|snapshot| snapshot.index >= start);
+            |transfer: &SnapshotTransfer| transfer.snapshot.is_none_or(|snapshot| snapshot.index >= start);
         if !self.adapter.outgoing.transfers.get(&to).is_some_and(continues) {
             self.begin_transfer(to);
         }
     }
 
     fn begin_transfer(&mut self, to: NodeId) {
-        self.adapter.outgoing.transfers.insert(to, Transfer::default());
+        self.adapter.outgoing.transfers.insert(to, SnapshotTransfer::default());
         self.fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         self.watch_transfers();
     }
@@ -99,9 +99,9 @@ impl<P: Protocol> Out<P> {
         self.adapter.outgoing.transfers.retain(|_, transfer| transfer.silence < MAX_SILENT_CHECKS);
         for (to, transfer) in &mut self.adapter.outgoing.transfers {
             transfer.silence += 1;
-            // Skip the first check after progress: the chunk may still be in flight.
+            // Resend the chunk only after two timer ticks without progress. After one tick it may still be in flight.
             if transfer.silence > 1 {
-                let Transfer { snapshot, offset, .. } = *transfer;
+                let SnapshotTransfer { snapshot, offset, .. } = *transfer;
                 self.fx.push(Effect::ReadChunk { to: *to, snapshot, offset });
             }
         }
@@ -113,13 +113,15 @@ impl<P: Protocol> Out<P> {
         // While the host read the chunk, the transfer may have finished or this node may have stepped down.
         let Some(transfer) = self.adapter.outgoing.transfers.get_mut(&to) else { return };
         if chunk.snapshot.index < self.adapter.log.start().index {
-            // The entries after this snapshot have been compacted, so start again with a newer one.
+            // The log no longer has the entries that follow this snapshot, so the peer could not catch up from it.
+            // Restart the transfer with a newer snapshot.
             return self.begin_transfer(to);
         }
         if chunk.offset == 0 && transfer.snapshot.is_none_or(|held| held < chunk.snapshot) {
             (transfer.snapshot, transfer.offset) = (Some(chunk.snapshot), 0);
         }
-        // Send the chunk only if the peer still needs it: it may have asked for another offset since.
+        // The peer may have asked for another offset while this chunk was read. Send the chunk only if it is still the
+        // one that the peer needs.
         if (transfer.snapshot, transfer.offset) == (Some(chunk.snapshot), chunk.offset) {
             self.fx.send(to, Message::Part { epoch, chunk }, None);
         }
@@ -137,7 +139,7 @@ impl<P: Protocol> Out<P> {
 
     /// A peer has everything that a snapshot includes.
     pub(super) fn on_has(&mut self, from: NodeId, snapshot: Mark) {
-        let has = |transfer: &Transfer| transfer.snapshot.is_some_and(|held| held <= snapshot);
+        let has = |transfer: &SnapshotTransfer| transfer.snapshot.is_some_and(|held| held <= snapshot);
         if self.adapter.outgoing.transfers.get(&from).is_some_and(has) {
             self.adapter.outgoing.transfers.remove(&from);
         }
@@ -196,7 +198,7 @@ impl<P: Protocol> Out<P> {
         let incoming = self.adapter.incoming.as_mut().expect("install called without an incoming snapshot");
         let IncomingSnapshot { from, snapshot, .. } = *incoming;
         if snapshot.index <= self.adapter.delivered {
-            // Commits from the log have overtaken the snapshot, so it is not needed.
+            // This node has already committed the log up to the snapshot's index, so it does not need the snapshot.
             self.adapter.incoming = None;
             return self.fx.send(from, Message::Has { snapshot }, None);
         }
@@ -224,7 +226,8 @@ impl<P: Protocol> Out<P> {
     pub(super) fn compact(&mut self, durable: Mark, keep: u64) -> Option<Mark> {
         let (log, reported_commit) = (&self.adapter.log, self.adapter.reported_commit);
         let cut = log.mark_at(Index(durable.index.0.saturating_sub(keep)))?;
-        // Do not compact past the protocol's own commit index: after a restart, that index can lag behind the service.
+        // After a restart, the protocol's commit index can be lower than the state machine's applied index. Never
+        // compact past the commit index.
         if cut.index <= log.start().index || cut.index > reported_commit || self.is_installing() {
             return None;
         }

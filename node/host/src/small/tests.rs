@@ -15,7 +15,7 @@ use crate::{Action, Host, Outgoing, Work, Write};
 /// A fixed primary that commits without a quorum. It sends snapshots to its one backup while that lacks compacted
 /// entries.
 #[derive(Clone, Debug)]
-struct FixedPrimary {
+struct FixedPrimaryProtocol {
     leads: bool,
     /// The last index that the backup is known to hold.
     arrived: Index,
@@ -27,7 +27,7 @@ const PRIMARY: NodeId = NodeId(1);
 const BACKUP: NodeId = NodeId(2);
 const EPOCH: Epoch = Epoch(1);
 
-impl Protocol for FixedPrimary {
+impl Protocol for FixedPrimaryProtocol {
     const NAME: &'static str = "primary";
     type Options = ();
     type Message = Vec<Entry>;
@@ -80,7 +80,7 @@ impl Protocol for FixedPrimary {
     }
 }
 
-type AdaptedPrimary = Adapted<FixedPrimary>;
+type FixedPrimaryReplica = Adapted<FixedPrimaryProtocol>;
 
 fn command(byte: u8) -> Command {
     Command { proposed_at: Time::ZERO, data: Bytes::from(vec![byte]) }
@@ -91,10 +91,16 @@ fn entry(index: u64, epoch: u64) -> Entry {
     Entry { mark, payload: Payload::Command(command(index as u8)) }
 }
 
-fn started(me: NodeId, records: Vec<Record<Text<u8>>>) -> (AdaptedPrimary, Effects<AdaptedPrimary>) {
+fn started(
+    me: NodeId,
+    records: Vec<Record<Text<u8>>>,
+) -> (FixedPrimaryReplica, Effects<FixedPrimaryReplica>) {
     let mut fx = Effects::default();
-    let replica =
-        AdaptedPrimary::start(&Cluster::new(me, 2, ()), Recovered { records, applied: Mark::ZERO }, &mut fx);
+    let replica = FixedPrimaryReplica::start(
+        &Cluster::new(me, 2, ()),
+        Recovered { records, applied: Mark::ZERO },
+        &mut fx,
+    );
     fx.clear();
     (replica, fx)
 }
@@ -112,18 +118,18 @@ impl SplitMix64 {
 }
 
 /// A server whose service concatenates all commands.
-struct Server {
+struct TestServer {
     me: NodeId,
-    host: Host<AdaptedPrimary, ()>,
+    host: Host<FixedPrimaryReplica, ()>,
     journal: Vec<Record<Text<u8>>>,
     state: Vec<u8>,
     timers: BTreeSet<Timer<()>>,
-    todo: VecDeque<Action<AdaptedPrimary, ()>>,
+    todo: VecDeque<Action<FixedPrimaryReplica, ()>>,
     outgoing: Outgoing,
     sent: Vec<(NodeId, Message<Text<Vec<Entry>>>)>,
 }
 
-impl Server {
+impl TestServer {
     fn on(me: NodeId, journal: Vec<Record<Text<u8>>>, state: Vec<u8>, applied: Mark) -> Self {
         let found = Recovered { records: journal.clone(), applied };
         let host = Host::recover(&Cluster::new(me, 2, ()), found);
@@ -135,7 +141,7 @@ impl Server {
 
     fn with_host(
         &mut self,
-        event: impl FnOnce(&mut Host<AdaptedPrimary, ()>, &mut Vec<Action<AdaptedPrimary, ()>>),
+        event: impl FnOnce(&mut Host<FixedPrimaryReplica, ()>, &mut Vec<Action<FixedPrimaryReplica, ()>>),
     ) {
         let mut actions = Vec::new();
         event(&mut self.host, &mut actions);
@@ -197,7 +203,7 @@ impl Server {
             Self::on(self.me, std::mem::take(&mut self.journal), std::mem::take(&mut self.state), durable);
     }
 
-    fn protocol(&self) -> &FixedPrimary {
+    fn protocol(&self) -> &FixedPrimaryProtocol {
         self.host.replica().protocol()
     }
 
@@ -209,7 +215,7 @@ impl Server {
 /// Sends snapshots to a lagging backup while the log grows. Returns how many chunks were sent.
 fn transfer(seed: u64) -> usize {
     let mut random = SplitMix64(seed);
-    let mut servers = [PRIMARY, BACKUP].map(|me| Server::on(me, Vec::new(), Vec::new(), Mark::ZERO));
+    let mut servers = [PRIMARY, BACKUP].map(|me| TestServer::on(me, Vec::new(), Vec::new(), Mark::ZERO));
     let mut network: Vec<(NodeId, NodeId, Message<_>)> = Vec::new();
     let (mut proposed, mut parts) = (0, 0);
     for _ in 0..20_000 {
@@ -272,19 +278,19 @@ fn snapshots_survive_loss_duplication_and_reordering() {
     for seed in 0..200 {
         let parts = transfer(seed);
         // The whole state is 60 bytes in chunks of 3, so at least 20 chunks are sent.
-        assert!((20..2000).contains(&parts), "seed {seed}: {parts} parts");
+        assert!((20..2000).contains(&parts), "seed {seed}: expected 20 to 1999 snapshot chunks, got {parts}");
     }
 }
 
-fn sends(fx: &Effects<AdaptedPrimary>) -> Vec<Option<Token>> {
-    let after = |effect: &Effect<AdaptedPrimary>| match effect {
+fn sends(fx: &Effects<FixedPrimaryReplica>) -> Vec<Option<Token>> {
+    let after = |effect: &Effect<FixedPrimaryReplica>| match effect {
         Effect::Send { after, .. } => Some(*after),
         _ => None,
     };
     fx.list().iter().filter_map(after).collect()
 }
 
-fn written(fx: &Effects<AdaptedPrimary>) -> Vec<u64> {
+fn written(fx: &Effects<FixedPrimaryReplica>) -> Vec<u64> {
     let records = fx.list().iter().filter_map(|effect| match effect {
         Effect::Persist { records, .. } => Some(records),
         _ => None,
@@ -297,7 +303,7 @@ fn said(entries: Vec<Entry>) -> Message<Text<Vec<Entry>>> {
 }
 
 #[test]
-fn message_waits_for_earlier_writes() {
+fn message_is_sent_only_after_earlier_writes_are_durable() {
     let (mut backup, mut fx) = started(BACKUP, Vec::new());
     backup.on_message(PRIMARY, said(vec![entry(1, 1)]), &mut fx);
     assert_eq!(sends(&fx), [Some(Token(1))]);
@@ -308,9 +314,9 @@ fn message_waits_for_earlier_writes() {
 }
 
 #[test]
-fn commit_waits_for_earlier_writes() {
+fn commit_is_delivered_only_after_earlier_writes_are_durable() {
     let (mut primary, mut fx) = started(PRIMARY, Vec::new());
-    let is_commit = |effect: &Effect<AdaptedPrimary>| matches!(effect, Effect::Commit(_));
+    let is_commit = |effect: &Effect<FixedPrimaryReplica>| matches!(effect, Effect::Commit(_));
     primary.propose(RequestId(1), command(1), &mut fx);
     assert!(!fx.list().iter().any(is_commit));
     assert_eq!(primary.view().commit, Index::ZERO);
@@ -331,8 +337,8 @@ fn existing_entries_are_not_written_again() {
 #[test]
 fn read_waits_for_its_log_entry_to_commit() {
     let (mut primary, mut fx) = started(PRIMARY, Vec::new());
-    let served = |fx: &Effects<AdaptedPrimary>| {
-        let at = |effect: &Effect<AdaptedPrimary>| match effect {
+    let served = |fx: &Effects<FixedPrimaryReplica>| {
+        let at = |effect: &Effect<FixedPrimaryReplica>| match effect {
             Effect::ReadAt { index, .. } => Some(index.0),
             _ => None,
         };
@@ -353,7 +359,7 @@ fn proposals_are_rejected_after_journal_failure() {
 }
 
 #[test]
-fn replicas_are_equal_until_their_logs_differ() {
+fn identical_replicas_compare_equal_until_one_appends_an_entry() {
     let ((one, _), (mut other, mut fx)) = (started(BACKUP, Vec::new()), started(BACKUP, Vec::new()));
     assert_eq!(one, other);
     other.on_message(PRIMARY, said(vec![entry(1, 1)]), &mut fx);
@@ -361,18 +367,22 @@ fn replicas_are_equal_until_their_logs_differ() {
 }
 
 #[test]
-fn read_waits_for_quorum_confirmation_of_its_round() {
+fn read_waits_until_a_quorum_confirms_the_leader() {
     let (mut primary, mut fx) = started(PRIMARY, Vec::new());
     (1..=2).for_each(|request| primary.out.confirm_read(RequestId(request), EPOCH));
     assert!(primary.out.fx.drain().all(|effect| matches!(effect, Effect::Send { to: BACKUP, .. })));
     primary.on_message(BACKUP, Message::Confirmed { epoch: Epoch::ZERO, round: 9 }, &mut fx);
-    assert_eq!(fx.list(), [], "a confirmation of another epoch must not release a read");
+    assert_eq!(
+        fx.list(),
+        [],
+        "a leadership confirmation from another epoch must not allow a read to be served"
+    );
     primary.on_message(BACKUP, Message::Confirmed { epoch: EPOCH, round: 1 }, &mut fx);
     assert_eq!(fx.list(), [Effect::ReadAt { request: RequestId(1), index: Index::ZERO }]);
 
     let (mut backup, mut fx) = started(BACKUP, Vec::new());
     backup.on_message(PRIMARY, Message::Confirm { epoch: Epoch::ZERO, round: 1 }, &mut fx);
-    assert_eq!(fx.list(), [], "a deposed leader must not be confirmed");
+    assert_eq!(fx.list(), [], "a backup must not confirm the leadership of an older epoch");
     backup.on_message(PRIMARY, Message::Confirm { epoch: EPOCH, round: 1 }, &mut fx);
     assert!(matches!(fx.list(), [Effect::Send { message: Message::Confirmed { round: 1, .. }, .. }]));
 }

@@ -18,14 +18,14 @@ use crate::lsm::table::TableMeta;
 const DEEPEST: usize = 6;
 
 /// How much each level may hold; level 0 and the deepest level have no bound.
-struct LevelTargets {
+struct LevelSizeLimits {
     base: usize,
     deepest: usize,
     /// The limits from the base to the level above the deepest.
     bytes: Vec<u64>,
 }
 
-impl LevelTargets {
+impl LevelSizeLimits {
     fn new(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Self {
         let filled = levels.iter().rposition(|tables| !tables.is_empty()).unwrap_or(0);
         let deepest = filled.max(DEEPEST.min(levels.len() - 1));
@@ -58,9 +58,9 @@ impl LevelTargets {
 
 /// The most urgent compaction, if any is due.
 pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<CompactionChoice> {
-    let targets = LevelTargets::new(levels, options);
+    let targets = LevelSizeLimits::new(levels, options);
     let urgency = |level: &usize| targets.urgency(*level, levels, options);
-    // On a tie, the upper level goes first.
+    // If two levels are equally urgent, pick the one closer to level 0.
     let level = (0..levels.len() - 1).rev().max_by_key(urgency)?;
     if urgency(&level) < 1000 {
         return None;
@@ -68,7 +68,7 @@ pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<C
     let (mut runs, output): (Vec<Vec<&TableMeta>>, usize) = if level == 0 {
         let oldest = &levels[0][..levels[0].len().min(options.l0_tables * 2)];
         let filled = (1..targets.base).find(|level| !levels[*level].is_empty());
-        assert_eq!(filled, None, "the levels between level 0 and the base must be empty");
+        assert_eq!(filled, None, "the levels between level 0 and the base level must be empty");
         (oldest.iter().rev().map(|table| vec![*table]).collect(), targets.base)
     } else {
         (vec![vec![cheapest(&levels[level], &levels[level + 1])]], level + 1)
@@ -103,7 +103,8 @@ mod tests {
         Some(CompactionChoice { runs, output, keep_tombstones, is_move })
     }
 
-    // In these tests, level 0 is due at 2 tables, the base level holds 100 bytes, and level 4 is the deepest.
+    // In these tests, level 0 is compacted once it has 2 tables, `level_bytes` is 100, and level 4 is the deepest
+    // level.
     const NONE: Level<'_> = &[];
 
     #[test]
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn level_0_compacts_oldest_tables_with_their_overlaps() {
+    fn level_0_compaction_merges_its_oldest_tables_with_the_tables_they_overlap() {
         let l0: Level<'_> = &[(4, "a..c", 9), (5, "f..g", 9), (6, "b..d", 9), (7, "x..z", 9), (8, "m..n", 9)];
         let l4: Level<'_> = &[(1, "a..b", 9), (2, "g..h", 9), (3, "y..z", 9)];
         let levels = [l0, NONE, NONE, NONE, l4];
@@ -128,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn base_level_rises_as_the_deepest_level_grows() {
+    fn level_0_compacts_into_shallower_levels_as_the_store_grows() {
         let output = |bytes| {
             let l0: Level<'_> = &[(4, "a..c", 9), (5, "a..c", 9)];
             picked(Leveled, &[l0, NONE, NONE, NONE, &[(1, "a..z", bytes)]]).map(|choice| choice.output)
@@ -148,12 +149,12 @@ mod tests {
         assert_eq!(
             beside(100).map(|c| c.output),
             Some(3),
-            "on a tie, the upper level must be compacted first"
+            "if two levels are equally urgent, the one closer to level 0 must be compacted first"
         );
     }
 
     #[test]
-    fn tables_above_the_base_level_compact_first() {
+    fn tables_between_level_0_and_the_base_level_are_compacted_first() {
         let l0: Level<'_> = &[(4, "a..c", 9), (5, "a..c", 9)];
         let levels = [l0, NONE, &[(3, "a..b", 1)], &[(2, "a..b", 900)], &[(1, "a..b", 1000)]];
         assert_eq!(picked(Leveled, &levels), choice(&[&[3], &[2]], 3, true));
@@ -168,7 +169,7 @@ mod tests {
 
     #[test]
     fn tombstones_are_kept_if_a_deeper_level_overlaps() {
-        // Level 2 is the base level. Its limit is 10 bytes, and level 3's limit is about 100.
+        // Here level 2 is the first level in use below level 0. Its size limit is 10 bytes, and level 3's is about 100.
         let l2: Level<'_> = &[(1, "c..d", 50)];
         let l3: Level<'_> = &[(2, "a..c", 50)];
         let kept = |deepest: Level<'_>| picked(Leveled, &[NONE, NONE, l2, l3, deepest]);
@@ -177,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn trivial_move_is_skipped_if_tombstones_are_droppable() {
+    fn table_is_rewritten_instead_of_moved_if_its_tombstones_can_be_dropped() {
         let l3: Level<'_> = &[(1, "a..b", 101)];
         let levels: &[Level<'_>] = &[NONE, NONE, NONE, l3, &[(2, "c..d", 1000)]];
         let moves =

@@ -56,13 +56,14 @@ fn choice(levels: &[Vec<&TableMeta>], runs: &[Vec<&TableMeta>], output: usize) -
     assert!(runs.iter().all(|run| !run.is_empty()), "a sorted run must not be empty");
     assert!(
         0 < output && output < levels.len(),
-        "a compaction's output level must exist and be below level 0"
+        "a compaction's output level must exist and must not be level 0"
     );
     CompactionChoice {
         runs: runs.iter().map(|run| run.iter().map(|table| table.number).collect()).collect(),
         output,
         keep_tombstones,
-        // A trivial move keeps all tombstones, so rewrite the table if some could be dropped.
+        // Moving a table to the next level without rewriting it keeps its tombstones. Do that only if it has none, or
+        // if they must be kept anyway.
         is_move: only.is_some_and(|table| keep_tombstones || table.tombstones == 0),
     }
 }

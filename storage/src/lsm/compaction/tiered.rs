@@ -87,12 +87,16 @@ mod tests {
 
     fn choice_of(levels: &[Level<'_>]) -> Option<(Vec<Vec<u64>>, usize, bool)> {
         picked(Compaction::Tiered, levels).map(|choice| {
-            assert!(!choice.is_move, "tiered compaction must not choose a trivial move here");
+            assert!(
+                !choice.is_move,
+                "tiered compaction should rewrite these tables, not just move them to another level"
+            );
             (choice.runs, choice.output, choice.keep_tombstones)
         })
     }
 
-    // In these tests, a memtable has 10 bytes. Tier 0 is due at 2 runs, and deeper tiers at 3.
+    // In these tests, a memtable holds 10 bytes. Tier 0 is compacted once it has 2 sorted runs, and every other tier
+    // once it has 3.
     const L0: Level<'_> = &[(8, "a..c", 10), (9, "b..d", 10)];
 
     #[test]
@@ -104,13 +108,13 @@ mod tests {
     }
 
     #[test]
-    fn tier_is_merged_when_run_count_reaches_fanout() {
+    fn tier_is_merged_when_its_number_of_sorted_runs_reaches_the_fanout() {
         let (l1, l2, l3): (Level<'_>, Level<'_>, Level<'_>) =
             (&[(4, "a..b", 30)], &[(2, "a..b", 20), (3, "x..z", 20)], &[(1, "a..z", 50)]);
         assert_eq!(
             choice_of(&[&L0[..1], &[], l2, l3]),
             None,
-            "two runs of a tier must not trigger a compaction"
+            "a tier with only two sorted runs must not trigger a compaction"
         );
         let all = vec![vec![4], vec![2, 3], vec![1]];
         assert_eq!(choice_of(&[&L0[..1], l1, l2, l3]), Some((all.clone(), 4, false)));
@@ -119,14 +123,14 @@ mod tests {
     }
 
     #[test]
-    fn lowest_tier_is_compacted_first() {
+    fn tier_with_the_smallest_sorted_runs_is_compacted_first() {
         let (l2, l3, l4): (Level<'_>, Level<'_>, Level<'_>) =
             (&[(3, "a..b", 30)], &[(2, "a..z", 40)], &[(1, "a..z", 50)]);
         assert_eq!(choice_of(&[L0, &[], l2, l3, l4]), Some((vec![vec![9], vec![8]], 1, true)));
     }
 
     #[test]
-    fn smaller_run_between_inputs_joins_the_compaction() {
+    fn compaction_includes_a_smaller_sorted_run_that_lies_between_its_inputs() {
         let (l1, l2, l3, l4): (Level<'_>, Level<'_>, Level<'_>, Level<'_>) =
             (&[(5, "a..b", 30)], &[(3, "a..b", 5)], &[(2, "a..z", 40)], &[(1, "a..z", 50)]);
         let all = vec![vec![5], vec![3], vec![2], vec![1]];
@@ -134,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn oversized_level_0_table_counts_as_higher_tier() {
+    fn oversized_level_0_table_does_not_count_towards_the_compaction_trigger() {
         let l0: Level<'_> = &[(6, "a..b", 9), (7, "a..z", 500), (8, "a..c", 10), (9, "b..d", 10)];
         assert_eq!(choice_of(&[&l0[..3]]), None);
         let all = vec![vec![9], vec![8], vec![7], vec![6]];
@@ -148,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn large_run_on_level_1_joins_the_compaction() {
+    fn level_0_compaction_includes_level_1_even_if_it_is_large() {
         let l1: Level<'_> = &[(5, "a..z", 500)];
         assert_eq!(choice_of(&[L0, l1]), Some((vec![vec![9], vec![8], vec![5]], 4, false)));
     }

@@ -89,7 +89,7 @@ impl BlockBuilder {
         assert_eq!(
             self.restarts.len(),
             self.entries.div_ceil(RESTART_INTERVAL),
-            "a block must have one restart point per interval"
+            "a block must have one restart point for every RESTART_INTERVAL entries"
         );
         assert_eq!(self.restarts[0], 0, "a block's first entry must be a restart point");
         for restart in &self.restarts {
@@ -142,8 +142,8 @@ impl Block {
         let mut trailer = Decoder::new(&bytes, stored);
         let (size, checksum) = (trailer.u32(), trailer.u32());
         let (size, checksum) = (
-            size.expect("the field must lie inside the block") as usize,
-            checksum.expect("the field must lie inside the block"),
+            size.expect("a block's trailer and restart offsets must lie inside the block") as usize,
+            checksum.expect("a block's trailer and restart offsets must lie inside the block"),
         );
         if positional_checksum(number, offset, &bytes[..stored + 4]) != checksum {
             return Err("block checksum does not match");
@@ -179,7 +179,7 @@ impl Block {
     fn restart(&self, index: usize) -> usize {
         assert!(index < self.restarts(), "restart index out of range");
         let offset = Decoder::new(&self.bytes, self.entries_end + index * 4).u32();
-        offset.expect("the field must lie inside the block") as usize
+        offset.expect("a block's trailer and restart offsets must lie inside the block") as usize
     }
 
     /// The key at a restart point: it shares nothing.
@@ -217,7 +217,8 @@ impl Block {
                 None => None,
             };
             match shared.cmp(&common) {
-                // This entry repeats the byte at which the previous entry fell below `key`, so it is smaller too.
+                // The previous entry is smaller than `key`, and this entry shares the prefix that made it smaller. Skip
+                // this entry too.
                 Ordering::Greater => continue,
                 Ordering::Less => return Ok(None),
                 Ordering::Equal => {}
@@ -369,7 +370,10 @@ impl ReverseCursor {
         };
         self.decode_interval(block, interval)?;
         while self.entries.pop_if(|(position, _)| &self.keys[position.clone()] >= key).is_some() {}
-        assert!(!self.at_end(), "the chosen restart interval must hold a smaller key");
+        assert!(
+            !self.at_end(),
+            "the restart interval chosen by a reverse seek must hold a key smaller than the target"
+        );
         Ok(())
     }
 

@@ -97,7 +97,7 @@ impl TableBuilder {
         assert_eq!(
             self.block.last_key(),
             self.largest,
-            "the open block must end with the table's largest key"
+            "the block being built must end with the largest key added to the table"
         );
         put_bytes(&mut self.index, self.block.last_key());
         let start = self.file.len();

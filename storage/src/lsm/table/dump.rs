@@ -1,7 +1,7 @@
 //! A text dump of a table.
 
 use super::block::{Block, BlockCursor};
-use super::{FOOTER_BYTES, Footer, MAGIC, checked_section, parse_index, parse_ranges};
+use super::{FOOTER_BYTES, MAGIC, TableFooter, checked_section, parse_index, parse_ranges};
 use crate::inspect::{Dump, display_key};
 
 /// Dumps table `number` from its whole content. Returns `None` if the bytes are not a table.
@@ -21,7 +21,7 @@ fn describe(
 ) -> Result<(), (u64, &'static str)> {
     let at = |offset: u64| move |what| (offset, what);
     let footer =
-        Footer::parse(number, footer_at as u64, &bytes[footer_at..]).map_err(at(footer_at as u64))?;
+        TableFooter::parse(number, footer_at as u64, &bytes[footer_at..]).map_err(at(footer_at as u64))?;
     let section = |from: u64, to: u64, what| {
         checked_section(number, from, &bytes[from as usize..to as usize]).ok_or((from, what))
     };

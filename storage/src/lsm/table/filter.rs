@@ -90,7 +90,10 @@ mod tests {
             );
             let wrong = (10_000..110_000).filter(|i| may_contain(&filter, key(*i))).count();
             let near = expected - expected / 3..expected + expected / 3;
-            assert!(near.contains(&wrong), "{wrong} false positives in 100 000 with {bits_per_key} bits");
+            assert!(
+                near.contains(&wrong),
+                "unexpected false positive count with {bits_per_key} bits per key: {wrong} in 100 000 lookups"
+            );
         }
     }
 

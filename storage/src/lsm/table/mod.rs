@@ -38,8 +38,8 @@ use std::rc::Rc;
 use contract::{EngineError, File, Fs, FsError, OpenMode};
 
 use crate::encoding::Decoder;
-use crate::lsm::cache::{BlockCache, BlockSlots};
-use crate::lsm::counters::Counters;
+use crate::lsm::cache::{BlockCache, TableCacheSlots};
+use crate::lsm::counters::StatsCounters;
 use crate::lsm::ranges::RangeSet;
 use crate::read::read_at;
 use block::positional_checksum;
@@ -72,19 +72,19 @@ pub(in crate::lsm) fn path(dir: &str, number: u64) -> String {
 }
 
 /// Maps keys to blocks. The blocks' last keys share one allocation, so a search touches little memory.
-struct Index {
+struct BlockIndex {
     keys: Vec<u8>,
-    entries: Vec<IndexEntry>,
+    entries: Vec<BlockIndexEntry>,
 }
 
-struct IndexEntry {
+struct BlockIndexEntry {
     offset: u64,
     len: u32,
     /// Where the block's last key ends in `keys`; it begins where the one before it ends.
     key_end: u32,
 }
 
-impl Index {
+impl BlockIndex {
     fn last_key(&self, block: usize) -> &[u8] {
         let start = block.checked_sub(1).map_or(0, |before| self.entries[before].key_end);
         &self.keys[start as usize..self.entries[block].key_end as usize]
@@ -112,11 +112,11 @@ pub(in crate::lsm) struct Table<F: Fs> {
     file: F::File,
     ranges: RangeSet,
     filter: Vec<u8>,
-    index: Index,
-    slots: BlockSlots,
+    index: BlockIndex,
+    slots: TableCacheSlots,
     entries: u64,
     key_tombstones: u64,
-    counters: Rc<Counters>,
+    counters: Rc<StatsCounters>,
 }
 
 /// A table whose content is durable, but not its name.
@@ -165,7 +165,7 @@ impl<F: Fs> Table<F> {
         fs: &F,
         dir: &str,
         meta: TableMeta,
-        counters: &Rc<Counters>,
+        counters: &Rc<StatsCounters>,
     ) -> Result<Self, EngineError> {
         let path: Rc<str> = path(dir, meta.number).into();
         let file = match fs.open(&path, OpenMode::Existing).await {
@@ -177,8 +177,8 @@ impl<F: Fs> Table<F> {
             return Err(corrupt(&path, 0, "file is cut short"));
         };
         let footer = read_exactly(&file, &path, footer_at, FOOTER_BYTES).await?;
-        let footer =
-            Footer::parse(meta.number, footer_at, &footer).map_err(|what| corrupt(&path, footer_at, what))?;
+        let footer = TableFooter::parse(meta.number, footer_at, &footer)
+            .map_err(|what| corrupt(&path, footer_at, what))?;
         let tail =
             read_exactly(&file, &path, footer.ranges_at, (footer_at - footer.ranges_at) as usize).await?;
         counters.count(|stats| stats.bytes_read_from_files += (tail.len() + FOOTER_BYTES) as u64);
@@ -189,14 +189,14 @@ impl<F: Fs> Table<F> {
     pub(in crate::lsm) fn open_written(
         dir: &str,
         written: WrittenTable<F>,
-        counters: &Rc<Counters>,
+        counters: &Rc<StatsCounters>,
     ) -> Result<Self, EngineError> {
         let WrittenTable { meta, file, tail } = written;
         let path: Rc<str> = path(dir, meta.number).into();
         let (tail, footer) = tail.split_at(tail.len() - FOOTER_BYTES);
         let footer_at = meta.bytes - FOOTER_BYTES as u64;
-        let footer =
-            Footer::parse(meta.number, footer_at, footer).map_err(|what| corrupt(&path, footer_at, what))?;
+        let footer = TableFooter::parse(meta.number, footer_at, footer)
+            .map_err(|what| corrupt(&path, footer_at, what))?;
         Self::new(meta, path, file, footer, tail, counters)
     }
 
@@ -205,9 +205,9 @@ impl<F: Fs> Table<F> {
         meta: TableMeta,
         path: Rc<str>,
         file: F::File,
-        footer: Footer,
+        footer: TableFooter,
         tail: &[u8],
-        counters: &Rc<Counters>,
+        counters: &Rc<StatsCounters>,
     ) -> Result<Self, EngineError> {
         let footer_at = meta.bytes - FOOTER_BYTES as u64;
         let section = |from: u64, to: u64, what| {
@@ -233,7 +233,7 @@ impl<F: Fs> Table<F> {
             file,
             ranges,
             filter,
-            slots: BlockSlots::new(index.entries.len()),
+            slots: TableCacheSlots::new(index.entries.len()),
             index,
             entries,
             key_tombstones,
@@ -336,7 +336,7 @@ impl<F: Fs> Table<F> {
         blocks.collect()
     }
 
-    fn checked_block(&self, entry: &IndexEntry, bytes: Vec<u8>) -> Result<Rc<Block>, EngineError> {
+    fn checked_block(&self, entry: &BlockIndexEntry, bytes: Vec<u8>) -> Result<Rc<Block>, EngineError> {
         Block::new(self.meta.number, entry.offset, bytes)
             .map(Rc::new)
             .map_err(|what| corrupt(&self.path, entry.offset, what))
@@ -349,7 +349,7 @@ impl<F: Fs> Table<F> {
         hash: u64,
         cache: &BlockCache,
     ) -> Result<Option<Option<Vec<u8>>>, EngineError> {
-        // Most tables do not hold the key, and their filters rule it out.
+        // Check the Bloom filter first: it rules out most of the tables that do not hold the key.
         let may_contain = self.may_contain(hash);
         if !may_contain && self.ranges.is_empty() {
             return Ok(None);
@@ -360,7 +360,8 @@ impl<F: Fs> Table<F> {
         if may_contain && let Some(found) = self.get_key(key, cache).await? {
             return Ok(Some(found));
         }
-        // Check range tombstones last: a key in this table is newer than they are.
+        // Check the range tombstones last: within one table, an entry for the key is always newer than a range
+        // tombstone that covers it.
         Ok(self.ranges.covering(key).map(|_| None))
     }
 
@@ -375,7 +376,7 @@ impl<F: Fs> Table<F> {
     }
 }
 
-struct Footer {
+struct TableFooter {
     ranges_at: u64,
     filter_at: u64,
     index_at: u64,
@@ -384,7 +385,7 @@ struct Footer {
     blocks: usize,
 }
 
-impl Footer {
+impl TableFooter {
     /// Checks the footer of table `number` as read from offset `at`.
     fn parse(number: u64, at: u64, footer: &[u8]) -> Result<Self, &'static str> {
         let checked = FOOTER_BYTES - 4;
@@ -433,14 +434,14 @@ fn checked_section(number: u64, offset: u64, section: &[u8]) -> Option<&[u8]> {
     (checksum == expected).then_some(content)
 }
 
-fn parse_index(bytes: &[u8], blocks_end: u64, blocks: usize) -> Option<Index> {
+fn parse_index(bytes: &[u8], blocks_end: u64, blocks: usize) -> Option<BlockIndex> {
     let mut input = Decoder::new(bytes, 0);
-    let mut index = Index { keys: Vec::new(), entries: Vec::new() };
+    let mut index = BlockIndex { keys: Vec::new(), entries: Vec::new() };
     let mut offset = 0;
     while !input.is_empty() {
         index.keys.extend_from_slice(input.bytes()?);
         let len = u32::try_from(input.length()?).ok()?;
-        index.entries.push(IndexEntry { offset, len, key_end: u32::try_from(index.keys.len()).ok()? });
+        index.entries.push(BlockIndexEntry { offset, len, key_end: u32::try_from(index.keys.len()).ok()? });
         offset += u64::from(len);
     }
     (offset == blocks_end && index.entries.len() == blocks).then_some(index)
