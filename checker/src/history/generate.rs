@@ -8,7 +8,7 @@ use contract::{Bytes, ClientId, History, OpId, Outcome, Time};
 
 use crate::collections::sorted_map::SortedMap;
 use crate::models::kv::Kv;
-use crate::spec::Deterministic;
+use crate::spec::DeterministicModel;
 
 /// What the clients do.
 #[derive(Clone, Copy, Debug)]

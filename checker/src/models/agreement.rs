@@ -21,7 +21,7 @@ use super::set::{self, Set};
 use super::unordered_queue::UnorderedQueue;
 use super::versioned::{self, Versioned};
 use crate::generate::Draw;
-use crate::spec::Deterministic;
+use crate::spec::DeterministicModel;
 use crate::{Budget, Malformed, Spec, Verdict, judge};
 
 const HISTORIES: u64 = 4_000;
@@ -215,12 +215,12 @@ fn agree_by<S>(
 }
 
 /// The object's own answer.
-fn own<S: Deterministic>(object: &mut S, op: &S::Op, _draw: &mut Draw) -> S::Ret {
+fn own<S: DeterministicModel>(object: &mut S, op: &S::Op, _draw: &mut Draw) -> S::Ret {
     object.invoke(op)
 }
 
 /// The object's own answer, or only that it was done.
-fn own_or_done<S: Deterministic<Ret = Answer>>(object: &mut S, op: &S::Op, draw: &mut Draw) -> Answer {
+fn own_or_done<S: DeterministicModel<Ret = Answer>>(object: &mut S, op: &S::Op, draw: &mut Draw) -> Answer {
     match object.invoke(op) {
         Answer::Flag(_) | Answer::Value(_) if draw.below(3) == 0 => Answer::Done,
         ret => ret,

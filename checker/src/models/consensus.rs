@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::answer::{Answer, Datum};
 use super::{Expected, Recorded};
-use crate::spec::{Deterministic, Keys, Spec, Whole};
+use crate::spec::{DeterministicModel, Keys, Spec, Whole};
 
 /// The decided value. `None` before the first proposal or write.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -23,7 +23,7 @@ pub enum Op {
     Read,
 }
 
-impl Deterministic for Consensus {
+impl DeterministicModel for Consensus {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
             Op::Propose(value) => Answer::Value(Some(self.0.get_or_insert_with(|| value.clone()).clone())),

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::answer::{Answer, Datum};
 use super::{Expected, Recorded};
-use crate::spec::{Deterministic, Keys, Spec, Whole};
+use crate::spec::{DeterministicModel, Keys, Spec, Whole};
 
 /// The number; it wraps around at the ends of 64 bits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -23,7 +23,7 @@ pub enum Op {
     Read,
 }
 
-impl Deterministic for Counter {
+impl DeterministicModel for Counter {
     fn invoke(&mut self, op: &Op) -> Answer {
         if let Op::Add(number) | Op::AddAndGet(number) = op {
             self.0 = self.0.wrapping_add(*number);

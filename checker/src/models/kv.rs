@@ -9,7 +9,7 @@ use contract::kv::{Op, Ret};
 use super::{kv_helpers, kv_reason};
 use crate::collections::hash_table::WordHasher;
 use crate::parts::Part;
-use crate::spec::{Content, Deterministic, Goals, Helpers, Keys, Reason, RegisterOp, Spec};
+use crate::spec::{Content, DeterministicModel, Goals, Helpers, Keys, Reason, RegisterOp, Spec};
 
 /// The keys that are present and their values. A copy shares them until one of the two changes.
 #[derive(Clone, Debug, Default)]
@@ -88,7 +88,7 @@ impl Hash for Kv {
     }
 }
 
-impl Deterministic for Kv {
+impl DeterministicModel for Kv {
     fn invoke(&mut self, op: &Op) -> Ret {
         match op {
             Op::Get { key } => Ret::Value(self.get(key).cloned()),

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::answer::{Answer, Datum};
 use super::{Expected, Recorded};
-use crate::spec::{Deterministic, Keys, Spec, Whole};
+use crate::spec::{DeterministicModel, Keys, Spec, Whole};
 
 /// The state of the lock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -27,7 +27,7 @@ pub enum Op {
     Release(Option<Datum>),
 }
 
-impl Deterministic for Lock {
+impl DeterministicModel for Lock {
     fn invoke(&mut self, op: &Op) -> Answer {
         let after = match (op, &*self) {
             (Op::Acquire(name), Self::Free) => Self::Held(name.clone()),

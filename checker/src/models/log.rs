@@ -9,7 +9,7 @@ use super::answer::{Answer, Datum, DisplayList, initial_items};
 use super::chain::SharedList;
 use super::{Expected, Recorded, log_order};
 use crate::parts::Part;
-use crate::spec::{Decided, Deterministic, Keys, Reason, Spec, Whole};
+use crate::spec::{Decided, DeterministicModel, Keys, Reason, Spec, Whole};
 
 /// The elements.
 #[derive(Clone, Debug, Default)]
@@ -56,7 +56,7 @@ impl Hash for Log {
     }
 }
 
-impl Deterministic for Log {
+impl DeterministicModel for Log {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
             Op::Append(value) => {

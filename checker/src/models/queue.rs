@@ -9,7 +9,7 @@ use super::answer::{Answer, Datum, DisplayList, initial_items};
 use super::chain::SharedList;
 use super::{Expected, Recorded, queue_order};
 use crate::parts::Part;
-use crate::spec::{Decided, Deterministic, Keys, Spec, Whole};
+use crate::spec::{Decided, DeterministicModel, Keys, Spec, Whole};
 
 /// A queue, stored as all elements ever enqueued and the number dequeued.
 #[derive(Clone, Debug, Default)]
@@ -84,7 +84,7 @@ impl Hash for Queue {
     }
 }
 
-impl Deterministic for Queue {
+impl DeterministicModel for Queue {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
             Op::Enqueue(value) => {

@@ -8,7 +8,7 @@ use crate::collections::interner::ContentInterner;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{DisplayOperation, Operation, Part};
 use crate::polynomial::bisection::OrderResult;
-use crate::polynomial::fifo_queue::{QueueHistory, QueueOp, Refutation};
+use crate::polynomial::fifo_queue::{QueueHistory, QueueOp, QueueViolation};
 use crate::spec::{Decided, Reason, Spec};
 
 /// [`Spec::decided`] for a queue. `seen` converts operations and answers to the queue's types.
@@ -61,7 +61,7 @@ pub(super) fn decided<S: Spec>(
 /// Why the operation at index `failing` cannot be ordered. `failed` finds a failed enqueue of its element.
 fn reason<'h>(
     failing: u32,
-    why: Refutation,
+    why: QueueViolation,
     shown: &dyn Fn(u32) -> DisplayOperation<'h>,
     failed: &dyn Fn() -> Option<DisplayOperation<'h>>,
 ) -> Reason {
@@ -71,7 +71,7 @@ fn reason<'h>(
         operation
     };
     let (kind, because) = match why {
-        Refutation::NeverIn => match failed() {
+        QueueViolation::NeverIn => match failed() {
             Some(operation) => {
                 let because =
                     format!("{}, and nothing that took effect enqueued that", failure(&name(operation)));
@@ -79,7 +79,7 @@ fn reason<'h>(
             }
             None => ("never-enqueued", "nothing ever enqueued that".to_owned()),
         },
-        Refutation::Twice(other) => {
+        QueueViolation::Twice(other) => {
             let Operation { client, returned, .. } = name(shown(other));
             let because = format!(
                 "{client} had been given that at {}, and it was not enqueued once more",
@@ -87,14 +87,14 @@ fn reason<'h>(
             );
             ("twice", because)
         }
-        Refutation::TooLate(enqueue) => {
+        QueueViolation::TooLate(enqueue) => {
             let Operation { op, client, invoked, .. } = name(shown(enqueue));
             (
                 "from-the-future",
                 format!("{} by {client} was invoked only at {}", short(op), format_time(invoked)),
             )
         }
-        Refutation::Overtaken { first, second, unseen, takers } => {
+        QueueViolation::Overtaken { first, second, unseen, takers } => {
             let front = match first.map(|first| name(shown(first))) {
                 Some(Operation { op, returned, .. }) => {
                     format!("{} had returned at {}", short(op), format_time(returned))
@@ -113,7 +113,7 @@ fn reason<'h>(
             };
             ("overtaken", format!("{front}{behind}, and {rest}"))
         }
-        Refutation::NeverEmpty(first) => {
+        QueueViolation::NeverEmpty(first) => {
             let since = match first.map(|first| name(shown(first))) {
                 Some(Operation { op, returned, .. }) => {
                     format!("{} had returned at {}", short(op), format_time(returned))

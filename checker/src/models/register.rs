@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::counter::number;
 use super::{Expected, Recorded, register_helpers, register_reason};
 use crate::parts::Part;
-use crate::spec::{Content, Deterministic, Helpers, Keys, Reason, RegisterOp, Spec, Whole};
+use crate::spec::{Content, DeterministicModel, Helpers, Keys, Reason, RegisterOp, Spec, Whole};
 
 /// The value; `None` before the first write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -40,7 +40,7 @@ pub enum Ret {
     Swapped(bool),
 }
 
-impl Deterministic for Register {
+impl DeterministicModel for Register {
     fn invoke(&mut self, op: &Op) -> Ret {
         match *op {
             Op::Read => Ret::Value(self.0),

@@ -11,7 +11,7 @@ use super::answer::{Answer, Datum, DisplayList, initial_items};
 use super::chain::SharedList;
 use super::{Expected, Recorded, set_order};
 use crate::parts::Part;
-use crate::spec::{Decided, Deterministic, Keys, Spec};
+use crate::spec::{Decided, DeterministicModel, Keys, Spec};
 
 /// A set, stored as the log of its changes.
 #[derive(Clone, Debug, Default)]
@@ -110,7 +110,7 @@ impl Hash for Set {
     }
 }
 
-impl Deterministic for Set {
+impl DeterministicModel for Set {
     fn invoke(&mut self, op: &Op) -> Answer {
         match op {
             Op::Add(element) => Answer::Flag(self.change(element, MembershipChange::Added)),

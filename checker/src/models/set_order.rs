@@ -11,7 +11,7 @@ use crate::collections::interner::ContentInterner;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{DisplayOperation, Operation, Part};
 use crate::polynomial::bisection::OrderResult;
-use crate::polynomial::grow_only_set::{Refutation, SetHistory, SetOp};
+use crate::polynomial::grow_only_set::{SetViolation, SetHistory, SetOp};
 use crate::spec::{Decided, Reason, Spec};
 
 /// [`Spec::decided`] for a set. `seen` converts operations and answers to the set's types.
@@ -83,7 +83,7 @@ pub(super) fn decided<S: Spec>(
 /// Why a read cannot be ordered. `failed` finds a failed add of an element.
 fn reason<'h>(
     read: &DisplayOperation<'h>,
-    why: &Refutation,
+    why: &SetViolation,
     elements: &[&Datum],
     shown: &dyn Fn(u32) -> DisplayOperation<'h>,
     failed: &dyn Fn(&Datum) -> Option<DisplayOperation<'h>>,
@@ -94,7 +94,7 @@ fn reason<'h>(
         format!("{} by {client} had returned at {}", short(op), format_time(returned))
     };
     let (kind, because, named): (_, _, Vec<OpId>) = match why {
-        Refutation::Never(number) => {
+        SetViolation::Never(number) => {
             let element = element(number);
             match failed(element) {
                 Some(add) => {
@@ -104,12 +104,12 @@ fn reason<'h>(
                 None => ("never-added", format!("nothing ever added {element}"), Vec::new()),
             }
         }
-        Refutation::TooLate(_, add) => {
+        SetViolation::TooLate(_, add) => {
             let Operation { id, op, client, invoked, .. } = shown(*add);
             let because = format!("{} by {client} was invoked only at {}", short(op), format_time(invoked));
             ("from-the-future", because, vec![id])
         }
-        Refutation::Missing { element: number, by, comes_back } => {
+        SetViolation::Missing { element: number, by, comes_back } => {
             let (kind, later) = match comes_back {
                 true => ("stale", "a later read shows it"),
                 false => ("lost", "no later read shows it"),
@@ -117,10 +117,10 @@ fn reason<'h>(
             let because = format!("it lacks {}, though {}; {later}", element(number), had_returned(*by));
             (kind, because, vec![shown(*by).id])
         }
-        Refutation::Gone(number) => {
+        SetViolation::Gone(number) => {
             ("lost", format!("it lacks {}, which was there at the start", element(number)), Vec::new())
         }
-        Refutation::Opposite(hidden, other, read) => {
+        SetViolation::Opposite(hidden, other, read) => {
             let because = format!(
                 "it has {} and lacks {}, and what {} was shown is the other way round",
                 element(other),
@@ -129,7 +129,7 @@ fn reason<'h>(
             );
             ("opposite", because, vec![shown(*read).id])
         }
-        Refutation::Reordered(first, second) => {
+        SetViolation::Reordered(first, second) => {
             let second = shown(*second);
             let because = format!(
                 "{} before {} was invoked, and only that is there",

@@ -11,7 +11,7 @@ use super::set::{self, Set};
 use crate::division::split;
 use crate::generate::Draw;
 use crate::linearizability::{Search, Status};
-use crate::spec::{Decided, Deterministic, Spec};
+use crate::spec::{Decided, DeterministicModel, Spec};
 
 /// How many small histories are judged; `SHORTCUT_HISTORIES` sets another number, such as a million.
 fn count() -> u64 {
@@ -108,7 +108,7 @@ fn another(draw: &mut Draw) -> Datum {
 }
 
 fn served(queue: &mut Queue, op: &queue::Op, _draw: &mut Draw) -> Answer {
-    Deterministic::invoke(queue, op)
+    DeterministicModel::invoke(queue, op)
 }
 
 fn start(draw: &mut Draw) -> Queue {
@@ -150,7 +150,7 @@ fn grow_only_set_histories_are_checked_without_backtracking() {
         0 => set::Op::Read,
         _ => set::Op::Add(Datum::Int(i64::from(draw.below(5)))),
     };
-    let serve = |set: &mut Set, op: &set::Op, _: &mut Draw| match Deterministic::invoke(set, op) {
+    let serve = |set: &mut Set, op: &set::Op, _: &mut Draw| match DeterministicModel::invoke(set, op) {
         Answer::Flag(_) => Answer::Done,
         mut items => {
             if let Answer::Items(items) = &mut items {
@@ -162,7 +162,7 @@ fn grow_only_set_histories_are_checked_without_backtracking() {
     let start = |draw: &mut Draw| {
         let mut set = Set::default();
         if draw.below(2) == 0 {
-            Deterministic::invoke(&mut set, &set::Op::Add(Datum::Int(1)));
+            DeterministicModel::invoke(&mut set, &set::Op::Add(Datum::Int(1)));
         }
         set
     };
@@ -180,14 +180,14 @@ fn most_log_histories_with_distinct_elements_are_checked_without_backtracking() 
         1 => log::Op::ReadAt(draw.below(4)),
         _ => log::Op::Append(another(draw)),
     };
-    let serve = |log: &mut Log, op: &log::Op, draw: &mut Draw| match Deterministic::invoke(log, op) {
+    let serve = |log: &mut Log, op: &log::Op, draw: &mut Draw| match DeterministicModel::invoke(log, op) {
         Answer::Value(Some(_)) if matches!(op, log::Op::Append(_)) && draw.below(2) == 0 => Answer::Done,
         answer => answer,
     };
     let start = |draw: &mut Draw| {
         let mut log = Log::default();
         for _ in 0..draw.below(3) {
-            Deterministic::invoke(&mut log, &log::Op::Append(another(draw)));
+            DeterministicModel::invoke(&mut log, &log::Op::Append(another(draw)));
         }
         log
     };

@@ -38,7 +38,7 @@ pub(crate) enum QueueOp {
 
 /// Why there is no order. Operations are given by index. An initial element has no enqueue.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Refutation {
+pub(crate) enum QueueViolation {
     /// The element was never enqueued.
     NeverIn,
     /// The element was already dequeued as often as it was enqueued, last by this dequeue.
@@ -66,7 +66,7 @@ pub(crate) struct QueueHistory<'r> {
     initial: &'r [u32],
     elements: Vec<ElementOperations>,
     /// The first dequeue whose element was never enqueued or already dequeued.
-    unmatched: Option<(usize, Refutation)>,
+    unmatched: Option<(usize, QueueViolation)>,
     has_duplicates: bool,
 }
 
@@ -120,7 +120,7 @@ impl<'r> QueueHistory<'r> {
                 Some(element) => elements[element as usize].dequeue = Some(index as u32),
                 None => {
                     unmatched =
-                        Some((index, taken[value as usize].map_or(Refutation::NeverIn, Refutation::Twice)));
+                        Some((index, taken[value as usize].map_or(QueueViolation::NeverIn, QueueViolation::Twice)));
                     break;
                 }
             }
@@ -130,7 +130,7 @@ impl<'r> QueueHistory<'r> {
     }
 
     /// Returns `None` if a search is needed.
-    pub(crate) fn decide(mut self) -> Option<OrderResult<Refutation>> {
+    pub(crate) fn decide(mut self) -> Option<OrderResult<QueueViolation>> {
         let unmatched = self.unmatched.take();
         let certain = unmatched.as_ref().map_or(self.answered, |(index, _)| *index);
         let why = match self.ordered(certain) {
@@ -165,7 +165,7 @@ impl<'r> QueueHistory<'r> {
 
     /// An order of the first `certain` operations, possibly with other invoked ones. `None` if neither an order nor a
     /// refutation is found.
-    fn ordered(&self, certain: usize) -> Result<Option<Vec<u32>>, Refutation> {
+    fn ordered(&self, certain: usize) -> Result<Option<Vec<u32>>, QueueViolation> {
         let lifetimes = self.lifetimes(certain)?;
         self.check_overtaking(&lifetimes, certain)?;
         let empty = self.empty_moments(certain, &lifetimes)?;
@@ -174,7 +174,7 @@ impl<'r> QueueHistory<'r> {
     }
 
     /// The stay of each element, sorted by the time it was certainly enqueued.
-    fn lifetimes(&self, certain: usize) -> Result<Vec<ElementLifetime>, Refutation> {
+    fn lifetimes(&self, certain: usize) -> Result<Vec<ElementLifetime>, QueueViolation> {
         let is_certain = |index: u32| (index as usize) < certain;
         let mut lifetimes = Vec::with_capacity(self.elements.len());
         for (element, ElementOperations { enqueue, dequeue }) in (0..).zip(&self.elements) {
@@ -190,7 +190,7 @@ impl<'r> QueueHistory<'r> {
             };
             let (from, to) = dequeue.map_or((FAR, FAR), |index| self.interval(index, certain));
             if let (true, &Ok(enqueue)) = (to < call, enqueue) {
-                return Err(Refutation::TooLate(enqueue));
+                return Err(QueueViolation::TooLate(enqueue));
             }
             lifetimes.push(ElementLifetime {
                 element,
@@ -223,7 +223,7 @@ impl<'r> QueueHistory<'r> {
         takers
     }
 
-    fn check_overtaking(&self, lifetimes: &[ElementLifetime], certain: usize) -> Result<(), Refutation> {
+    fn check_overtaking(&self, lifetimes: &[ElementLifetime], certain: usize) -> Result<(), QueueViolation> {
         let mut by_call: Vec<&ElementLifetime> =
             lifetimes.iter().filter(|lifetime| lifetime.to != FAR).collect();
         by_call.sort_unstable_by_key(|lifetime| lifetime.call);
@@ -247,7 +247,7 @@ impl<'r> QueueHistory<'r> {
                 }
                 let [first, second] =
                     [first, second].map(|lifetime| self.elements[lifetime.element as usize].enqueue.ok());
-                return Err(Refutation::Overtaken { first, second, unseen, takers });
+                return Err(QueueViolation::Overtaken { first, second, unseen, takers });
             }
         }
         Ok(())
@@ -258,7 +258,7 @@ impl<'r> QueueHistory<'r> {
         &self,
         certain: usize,
         lifetimes: &[ElementLifetime],
-    ) -> Result<Vec<(LogicalTime, u32)>, Refutation> {
+    ) -> Result<Vec<(LogicalTime, u32)>, QueueViolation> {
         // The intervals in which the queue certainly held an element.
         let mut held: Vec<(LogicalTime, LogicalTime)> = Vec::new();
         for ElementLifetime { end, from, .. } in
@@ -282,7 +282,7 @@ impl<'r> QueueHistory<'r> {
                 let first = holds
                     .max_by_key(|lifetime| lifetime.from)
                     .expect("a queue that cannot be empty must hold some element");
-                return Err(Refutation::NeverEmpty(self.elements[first.element as usize].enqueue.ok()));
+                return Err(QueueViolation::NeverEmpty(self.elements[first.element as usize].enqueue.ok()));
             }
             empty.push((moment, index));
         }

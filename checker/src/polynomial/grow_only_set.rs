@@ -30,7 +30,7 @@ pub(crate) struct SetHistory<'r> {
 
 /// Why a read cannot be ordered. Operations are given by index.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Refutation {
+pub(crate) enum SetViolation {
     /// It shows an element that was never added.
     Never(u32),
     /// It shows an element that this operation added only later.
@@ -48,7 +48,7 @@ pub(crate) enum Refutation {
 const NOBODY: u32 = u32::MAX;
 
 impl SetHistory<'_> {
-    pub(crate) fn decide(&self) -> Option<OrderResult<Refutation>> {
+    pub(crate) fn decide(&self) -> Option<OrderResult<SetViolation>> {
         if let Some(order) = self.ordered(self.answered) {
             return Some(OrderResult::Ordered(order));
         }
@@ -142,7 +142,7 @@ impl SetHistory<'_> {
     }
 
     /// Why the read at index `failing` contradicts earlier returns. `None` if no reason is found.
-    fn why(&self, failing: usize) -> Option<Refutation> {
+    fn why(&self, failing: usize) -> Option<SetViolation> {
         let SetOp::Read(shown) = &self.operations[failing] else { return None };
         let Interval { call, end } = self.intervals[failing];
         let first_adds = self.first_adds();
@@ -151,8 +151,8 @@ impl SetHistory<'_> {
             is_shown[*element as usize] = true;
             match first_adds[*element as usize] {
                 _ if (*element as usize) < self.initial => {}
-                NOBODY => return Some(Refutation::Never(*element)),
-                add if self.call(add) > end => return Some(Refutation::TooLate(*element, add)),
+                NOBODY => return Some(SetViolation::Never(*element)),
+                add if self.call(add) > end => return Some(SetViolation::TooLate(*element, add)),
                 _ => {}
             }
         }
@@ -162,7 +162,7 @@ impl SetHistory<'_> {
                 SetOp::Add(_) => false,
             };
             let comes_back = (0..).zip(&self.operations[..self.answered]).any(shows_it);
-            Some(Refutation::Missing { element, by, comes_back })
+            Some(SetViolation::Missing { element, by, comes_back })
         };
         // If the read contains the element of one add, it must also contain the elements of all adds that returned
         // before that add was invoked.
@@ -181,17 +181,17 @@ impl SetHistory<'_> {
             opposite = opposite.or_else(|| match operation {
                 SetOp::Add(_) => {
                     let later = last_add.filter(|add| self.end(index) < self.call(*add))?;
-                    Some(Refutation::Reordered(index, later))
+                    Some(SetViolation::Reordered(index, later))
                 }
                 SetOp::Read(others) => {
                     let other = shown.iter().find(|element| !others.contains(element))?;
-                    Some(Refutation::Opposite(hidden, *other, index))
+                    Some(SetViolation::Opposite(hidden, *other, index))
                 }
             });
         }
         (0..self.initial as u32)
             .find(|element| !is_shown[*element as usize])
-            .map(Refutation::Gone)
+            .map(SetViolation::Gone)
             .or(opposite)
     }
 }

@@ -3,7 +3,7 @@
 use super::Spec;
 
 /// A model that gives exactly one answer to each operation in each state.
-pub(crate) trait Deterministic: Spec<Ret: PartialEq> {
+pub(crate) trait DeterministicModel: Spec<Ret: PartialEq> {
     /// Applies an operation and returns its answer.
     fn invoke(&mut self, op: &Self::Op) -> Self::Ret;
 

@@ -16,7 +16,7 @@ use std::ops::Range;
 use contract::OpId;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::deterministic::Deterministic;
+pub(crate) use self::deterministic::DeterministicModel;
 #[cfg(feature = "stateright")]
 pub use self::stateright_adapter::{FromSequential, step};
 use crate::parts::Part;

@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use stateright::semantics::SequentialSpec;
 
-use super::{Deterministic, Keys, Spec, Whole};
+use super::{DeterministicModel, Keys, Spec, Whole};
 use crate::models::consensus::Consensus;
 use crate::models::counter::Counter;
 use crate::models::kv::Kv;
@@ -60,11 +60,11 @@ macro_rules! reference_objects {
             type Ret = <Self as Spec>::Ret;
 
             fn invoke(&mut self, op: &<Self as Spec>::Op) -> <Self as Spec>::Ret {
-                Deterministic::invoke(self, op)
+                DeterministicModel::invoke(self, op)
             }
 
             fn is_valid_step(&mut self, op: &<Self as Spec>::Op, ret: &<Self as Spec>::Ret) -> bool {
-                Deterministic::is_valid_step(self, op, ret)
+                DeterministicModel::is_valid_step(self, op, ret)
             }
         }
     )*};
