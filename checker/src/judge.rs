@@ -127,6 +127,19 @@ pub fn judge_kv(
     judge(history, &Kv::default(), budget)
 }
 
+/// Like [`judge_while`], for a key-value service that was empty at the start. It is not generic, so the search is
+/// compiled once, here, and not again in the caller's crate.
+///
+/// # Errors
+/// [`Malformed`] if no clients can have produced the history.
+pub fn judge_kv_while(
+    history: &History<contract::kv::Op, contract::kv::Ret>,
+    options: &Options<'_>,
+    goes_on: &mut dyn FnMut() -> bool,
+) -> Result<Option<Verdict>, Malformed> {
+    judge_while(history, &Kv::default(), options, goes_on)
+}
+
 /// Judges whether a history is linearizable with respect to an object in state `initial`.
 ///
 /// # Errors

@@ -63,7 +63,9 @@ pub mod weak;
 
 pub use explain::Violation;
 pub use history::{division, generate, parts};
-pub use judge::{Budget, Exhausted, Options, Resource, Verdict, judge, judge_kv, judge_while, judge_with};
+pub use judge::{
+    Budget, Exhausted, Options, Resource, Verdict, judge, judge_kv, judge_kv_while, judge_while, judge_with,
+};
 pub use parts::Malformed;
 pub use search::linearizability;
 pub use search::witness::{self, witness};

@@ -11,7 +11,7 @@ use crate::collections::interner::ContentInterner;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{DisplayOperation, Operation, Part};
 use crate::polynomial::bisection::OrderResult;
-use crate::polynomial::grow_only_set::{SetViolation, SetHistory, SetOp};
+use crate::polynomial::grow_only_set::{SetHistory, SetOp, SetViolation};
 use crate::spec::{Decided, Reason, Spec};
 
 /// [`Spec::decided`] for a set. `seen` converts operations and answers to the set's types.

@@ -119,8 +119,10 @@ impl<'r> QueueHistory<'r> {
             match there[value as usize].pop_front() {
                 Some(element) => elements[element as usize].dequeue = Some(index as u32),
                 None => {
-                    unmatched =
-                        Some((index, taken[value as usize].map_or(QueueViolation::NeverIn, QueueViolation::Twice)));
+                    unmatched = Some((
+                        index,
+                        taken[value as usize].map_or(QueueViolation::NeverIn, QueueViolation::Twice),
+                    ));
                     break;
                 }
             }

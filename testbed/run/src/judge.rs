@@ -10,7 +10,7 @@ use std::rc::Rc;
 use checker::isolation::{Anomaly, AnomalyKind, Level, Transaction, lists, registers};
 use checker::models::Kv;
 use checker::stream::Stream;
-use checker::{Budget, Options, Spec, Violation, judge_while};
+use checker::{Budget, Malformed, Options, Spec, Violation, judge_kv_while, judge_while};
 use contract::kv::{Op, Ret};
 use contract::{History, OpId, Time};
 use timeline::{Blame, Recorder};
@@ -42,7 +42,10 @@ pub(crate) fn model_check<S: Spec + 'static>(
     initial: S,
 ) -> HistoryCheckFn {
     Box::new(move |budget, recorder, exceeded| {
-        linearizable(&history.borrow(), &initial, budget, &[], recorder, exceeded)
+        let options = Options { budget, witness: Some(&[]) };
+        linearizable(recorder, exceeded, |goes_on| {
+            judge_while(&history.borrow(), &initial, &options, goes_on)
+        })
     })
 }
 
@@ -95,7 +98,10 @@ impl HistoryCheck {
             (Some(verdict), _) => Ok(verdict),
             (None, Self::Streaming(judge)) => Ok(verdict(judge.stream.finish(), &records.recorder)),
             (None, Self::Whole(budget)) => {
-                linearizable(&records.history, &Kv::default(), budget, order, &records.recorder, exceeded)
+                let options = Options { budget, witness: Some(order) };
+                linearizable(&records.recorder, exceeded, |goes_on| {
+                    judge_kv_while(&records.history, &options, goes_on)
+                })
             }
             (None, Self::Model(judge, budget)) => judge(budget, &records.recorder, exceeded),
             (None, Self::Transactions(level)) => Ok(transactions(records, level)),
@@ -103,17 +109,14 @@ impl HistoryCheck {
     }
 }
 
-fn linearizable<S: Spec>(
-    history: &History<S::Op, S::Ret>,
-    initial: &S,
-    budget: Budget,
-    order: &[OpId],
+/// Runs a cancellable linearizability check until it ends or the run exceeds a limit.
+fn linearizable(
     recorder: &Recorder,
     exceeded: &mut Ask<'_>,
+    check: impl FnOnce(&mut dyn FnMut() -> bool) -> Result<Option<checker::Verdict>, Malformed>,
 ) -> Result<Verdict, Exceeded> {
-    let options = Options { budget, witness: Some(order) };
     let mut limit = None;
-    let judged = judge_while(history, initial, &options, &mut || {
+    let judged = check(&mut || {
         limit = exceeded();
         limit.is_none()
     });
