@@ -150,8 +150,8 @@ impl Trial {
         let workload = if protocol.transacts() == Some(true) { "list-append" } else { "kv" };
         let fields = self.workload.drain(..).map(|field| format!("workload.{workload}-1.{field}"));
         self.set.splice(0..0, fields);
-        // Parallel tests share one registry and may use the same protocol. Register it under this test's name to
-        // avoid a clash.
+        // Parallel tests share one registry and may use the same protocol. Register the protocol under this test's name
+        // to avoid a clash.
         protocol.named.name = self.name;
         registry::enlist(protocol);
         if let Some(path) = std::env::var_os(REPLAY) {

@@ -106,7 +106,7 @@ fn each_seed_enables_about_a_quarter_of_the_fault_injection_points() {
             "each fault injection point should be reported at most once per node"
         );
     }
-    // Each seed enables a given `chance` call with a probability of about one in four.
+    // A seed enables each fault injection point with a probability of about 1/4.
     assert!(
         (12..40).contains(&seeds_with),
         "the fault injection point should fire in about 25 of 100 seeds, not {seeds_with}"
@@ -219,7 +219,7 @@ fn test_fails_when_a_coverage_goal_is_never_reached() {
 }
 
 #[test]
-fn sweep_totals_count_how_often_a_program_reached_each_coverage_goal() {
+fn sweep_counts_how_often_each_coverage_goal_is_reached() {
     enlist(program("counted", "says what it comes to", |bed| {
         bed.servers(overwrite_reporter);
         bed.requests(request);

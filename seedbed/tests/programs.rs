@@ -104,7 +104,7 @@ fn run_ignored(test: &str, variable: Option<(&str, &str)>) -> (bool, String) {
 }
 
 #[test]
-fn failure_message_includes_the_cause_the_html_report_and_a_replay_command() {
+fn failure_message_explains_the_failure_and_how_to_view_and_replay_it() {
     let (passed, text) = run_ignored("programs::unsynced_value_is_lost", None);
     assert!(!passed, "{text}");
     assert!(text.contains("get(k00) by c"), "{text}");
@@ -124,14 +124,14 @@ fn failure_message_includes_the_cause_the_html_report_and_a_replay_command() {
 
 #[seedbed::test(seeds = 0..5)]
 #[ignore = "fails on purpose: another test runs it and checks its output"]
-fn server_never_answers(bed: &mut Testbed) {
+fn silent_server_fails_the_test(bed: &mut Testbed) {
     bed.servers(async |_| ());
     bed.requests(request);
 }
 
 #[test]
 fn simulated_test_fails_if_no_client_request_is_answered() {
-    let (passed, text) = run_ignored("programs::server_never_answers", None);
+    let (passed, text) = run_ignored("programs::silent_server_fails_the_test", None);
     assert!(!passed && text.contains("no operation was answered in 5 runs"), "{text}");
 }
 

@@ -93,7 +93,7 @@ fn upgrades(plan: &Plan) -> usize {
 }
 
 #[test]
-fn failure_in_an_upgrade_between_program_versions_is_found_shrunk_and_replayed() {
+fn upgrade_bug_is_found_then_shrunk_and_replayed() {
     enlist(program("old", "version 1", version(1, &[1])));
     enlist(program("new", "version 2, which cannot read what version 1 wrote", version(2, &[2])));
     let swarm = "[swarm]\non = 1\nkinds = [\"upgrade\"]\n";

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn minimum_wait_is_honoured_on_a_drifting_clock() {
+    fn wait_never_ends_early_on_a_drifting_clock() {
         for drift_ppb in [-500_000, -333, -1, 0, 1, 333, 500_000] {
             let clock = Clock::new(17, drift_ppb);
             for begun in (0..3000).map(Time) {

@@ -14,7 +14,7 @@ use std::rc::Rc;
 
 use crate::config::Persistence;
 use crate::disk::inode::Inode;
-use crate::disk::loss::{CrashSemantics, Fate, PowerLossDecider, UndecidedWriteUnit, WriteUnitOutcome};
+use crate::disk::loss::{CrashSemantics, Fate, PowerLossDecider, UnflushedWrite, WriteSurvival};
 use crate::disk::tree::DirectoryTree;
 
 /// The maximum number of independently surviving name changes to enumerate.
@@ -48,7 +48,7 @@ struct FileCrashOutcomes {
     id: u64,
     path: Rc<str>,
     /// The undecided units, indexed by the number of surviving size changes.
-    outcomes: Vec<Vec<UndecidedWriteUnit>>,
+    outcomes: Vec<Vec<UnflushedWrite>>,
     /// The surviving file, if there is only one possibility.
     settled: Option<Inode>,
 }
@@ -58,7 +58,7 @@ struct FileCrashOutcomes {
 pub struct Choices {
     names: usize,
     /// Per file: how many size changes survive, and the outcome of each undecided unit.
-    files: Vec<(usize, Vec<WriteUnitOutcome>)>,
+    files: Vec<(usize, Vec<WriteSurvival>)>,
 }
 
 /// A disk after a power loss or a kill. A node can [boot](crate::World::put_disk) from it.
@@ -71,7 +71,7 @@ pub struct Image {
 /// Replays given choices.
 struct ScriptedLossDecider<'a> {
     sizes: u64,
-    unit_outcomes: std::slice::Iter<'a, WriteUnitOutcome>,
+    unit_outcomes: std::slice::Iter<'a, WriteSurvival>,
 }
 
 impl PowerLossDecider for ScriptedLossDecider<'_> {
@@ -79,7 +79,7 @@ impl PowerLossDecider for ScriptedLossDecider<'_> {
         self.sizes
     }
 
-    fn unit(&mut self, _: UndecidedWriteUnit) -> WriteUnitOutcome {
+    fn unit(&mut self, _: UnflushedWrite) -> WriteSurvival {
         *self.unit_outcomes.next().expect("`Choices` should hold an outcome for each unflushed write unit")
     }
 
@@ -89,19 +89,19 @@ impl PowerLossDecider for ScriptedLossDecider<'_> {
 }
 
 /// Records the undecided units.
-struct UndecidedWriteCollector {
+struct UnflushedWriteCollector {
     sizes: u64,
-    open: Vec<UndecidedWriteUnit>,
+    open: Vec<UnflushedWrite>,
 }
 
-impl PowerLossDecider for UndecidedWriteCollector {
+impl PowerLossDecider for UnflushedWriteCollector {
     fn sizes(&mut self, _: u64) -> u64 {
         self.sizes
     }
 
-    fn unit(&mut self, open: UndecidedWriteUnit) -> WriteUnitOutcome {
+    fn unit(&mut self, open: UnflushedWrite) -> WriteSurvival {
         self.open.push(open);
-        WriteUnitOutcome::DROPPED
+        WriteSurvival::DROPPED
     }
 
     fn is_garbage(&mut self, _: u64, _: u32) -> bool {
@@ -109,7 +109,7 @@ impl PowerLossDecider for UndecidedWriteCollector {
     }
 }
 
-impl WriteUnitOutcome {
+impl WriteSurvival {
     const DROPPED: Self = Self { fate: Fate::Dropped, content: 1, bits: 0 };
 
     /// Digit 0 drops the unit. Any other digit keeps the content with that number.
@@ -144,7 +144,7 @@ impl FileCrashOutcomes {
     fn new(path: &Rc<str>, file: &Inode, semantics: CrashSemantics) -> Self {
         let mut settled = None;
         let way = |sizes| {
-            let mut collector = UndecidedWriteCollector { sizes, open: Vec::new() };
+            let mut collector = UnflushedWriteCollector { sizes, open: Vec::new() };
             let mut file = file.clone();
             let _ = file.power_loss(semantics, &mut collector, |_, _| ());
             settled = Some(file);
@@ -177,7 +177,7 @@ impl DirectoryCrashOutcome {
     }
 
     /// The undecided units of each file.
-    fn units<'a>(&'a self, sizes: &'a [u64]) -> impl Iterator<Item = &'a [UndecidedWriteUnit]> {
+    fn units<'a>(&'a self, sizes: &'a [u64]) -> impl Iterator<Item = &'a [UnflushedWrite]> {
         self.files.iter().zip(sizes).map(|(file, sizes)| &*file.outcomes[*sizes as usize])
     }
 }
@@ -221,7 +221,7 @@ impl CrashStates {
     /// How many images [`CrashStates::choices`] lists; at most `u64::MAX`.
     pub fn count(&self) -> u64 {
         let of_file = |file: &FileCrashOutcomes| -> u64 {
-            let of_way = |units: &Vec<UndecidedWriteUnit>| {
+            let of_way = |units: &Vec<UnflushedWrite>| {
                 units.iter().fold(1_u64, |product, unit| product.saturating_mul(unit.contents + 1))
             };
             file.outcomes.iter().map(of_way).fold(0, u64::saturating_add)
@@ -237,8 +237,8 @@ impl CrashStates {
             let radices = self.names[number].units(&sizes).flatten().map(|unit| unit.contents + 1).collect();
             odometer(radices).map(move |digits| {
                 let mut digits = digits.into_iter();
-                let mut unit_outcomes = |units: &[UndecidedWriteUnit]| {
-                    digits.by_ref().take(units.len()).map(WriteUnitOutcome::of).collect::<Vec<_>>()
+                let mut unit_outcomes = |units: &[UnflushedWrite]| {
+                    digits.by_ref().take(units.len()).map(WriteSurvival::of).collect::<Vec<_>>()
                 };
                 let files = self.names[number].units(&sizes).map(&mut unit_outcomes);
                 let files = sizes.iter().map(|size| *size as usize).zip(files).collect();
@@ -252,18 +252,17 @@ impl CrashStates {
     /// twice: with all other units dropped, and with all kept.
     pub fn spoiled(&self) -> impl Iterator<Item = Choices> + '_ {
         self.metadata_outcomes().flat_map(move |(number, sizes)| {
-            let units: Vec<UndecidedWriteUnit> =
-                self.names[number].units(&sizes).flatten().copied().collect();
+            let units: Vec<UnflushedWrite> = self.names[number].units(&sizes).flatten().copied().collect();
             let spoiled = (0..units.len())
                 .flat_map(|at| self.damaging_outcomes(units[at]).map(move |outcome| (at, outcome)));
             let both = spoiled.flat_map(|spoiled| [(spoiled, false), (spoiled, true)]);
             let mut all = Vec::new();
             for ((at, outcome), kept) in both {
                 let mut first_unit = 0;
-                let mut unit_outcomes = |own: &[UndecidedWriteUnit]| {
+                let mut unit_outcomes = |own: &[UnflushedWrite]| {
                     let others =
-                        own.iter().map(|unit| WriteUnitOutcome::of(if kept { unit.contents } else { 0 }));
-                    let mut unit_outcomes: Vec<WriteUnitOutcome> = others.collect();
+                        own.iter().map(|unit| WriteSurvival::of(if kept { unit.contents } else { 0 }));
+                    let mut unit_outcomes: Vec<WriteSurvival> = others.collect();
                     if let Some(unit_outcomes) = unit_outcomes.get_mut(at.wrapping_sub(first_unit)) {
                         *unit_outcomes = outcome;
                     }
@@ -278,13 +277,13 @@ impl CrashStates {
         })
     }
 
-    fn damaging_outcomes(&self, unit: UndecidedWriteUnit) -> impl Iterator<Item = WriteUnitOutcome> + use<> {
+    fn damaging_outcomes(&self, unit: UnflushedWrite) -> impl Iterator<Item = WriteSurvival> + use<> {
         let tears = self.semantics.tears_sectors_at().map_or(&[][..], |_| &TEARS);
         let contents = 1..=unit.contents;
         let torn = contents.flat_map(move |content| {
-            tears.iter().map(move |bits| WriteUnitOutcome { fate: Fate::Torn, content, bits: *bits })
+            tears.iter().map(move |bits| WriteSurvival { fate: Fate::Torn, content, bits: *bits })
         });
-        let garbage = WriteUnitOutcome { fate: Fate::Garbage, content: unit.contents, bits: unit.first };
+        let garbage = WriteSurvival { fate: Fate::Garbage, content: unit.contents, bits: unit.first };
         torn.chain(unit.fresh.then_some(garbage))
     }
 

@@ -66,8 +66,8 @@ impl<M: Clone + Hash + WireSize> WorldInner<M> {
         }
         let id = state.stats.messages_sent;
         self.show_sent(state, (from, to.endpoint), &message, hash);
-        // An endpoint's incarnation number is odd while it is up, and even while it is down. A receiver that is down
-        // may restart before the message arrives, so round its number up to odd.
+        // An endpoint's incarnation number is odd when it is up and even when it is down. A receiver that is down may
+        // restart before the message arrives, so address the message to its next incarnation.
         let to = Incarnation { number: to.number | 1, ..to };
         if let (Some((latency, tie)), true) = (outcome.copy, outcome.fate != MessageFate::Cut) {
             let arrival = Time(leaves.saturating_add(latency));
@@ -151,8 +151,7 @@ impl<M> WorldInner<M> {
                 state.charge(to.endpoint, bytes);
             }
         }
-        // Remove the datagram from the slab only after its small fields were read. The large message is then copied
-        // just once.
+        // Take the datagram out of the slab last, so that its message, which may be large, is copied only once.
         let message = datagrams.take(ticket).message;
         if cut || down {
             return None;

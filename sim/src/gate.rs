@@ -24,7 +24,7 @@ pub(crate) enum HeldEvent {
 }
 
 #[derive(Debug, Default)]
-struct EndpointEventGate {
+struct EventGate {
     paused: bool,
     busy_until: u64,
     /// A fault's slowdown: a factor on the configured cost in thousandths, and extra nanoseconds per message.
@@ -33,12 +33,12 @@ struct EndpointEventGate {
     inbox: VecDeque<HeldEvent>,
     /// An event is queued that opens it.
     opening: bool,
-    /// Counted in [`EndpointEventGates::shut`].
+    /// Counted in [`EventGates::shut`].
     shut: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct EndpointEventGates {
+pub(crate) struct EventGates {
     cpu: CpuConfig,
     /// How many gates are paused, slowed down or have something waiting.
     shut: usize,
@@ -46,20 +46,20 @@ pub(crate) struct EndpointEventGates {
     costly: bool,
     /// Events always wait, until a [machine](crate::machine) admits them. The clients then share a last gate.
     all_shut: bool,
-    gates: Vec<EndpointEventGate>,
+    gates: Vec<EventGate>,
 }
 
-impl EndpointEventGates {
+impl EventGates {
     pub(crate) fn new(cpu: CpuConfig, nodes: usize) -> Self {
         let mut gates = Vec::new();
-        gates.resize_with(nodes, EndpointEventGate::default);
+        gates.resize_with(nodes, EventGate::default);
         Self { cpu, shut: 0, costly: !cpu.is_free(), all_shut: false, gates }
     }
 
     /// Hands the gates over to a machine.
     pub(crate) fn shut_all(&mut self) {
         (self.costly, self.all_shut) = (true, true);
-        self.gates.push(EndpointEventGate::default());
+        self.gates.push(EventGate::default());
     }
 
     /// Whether any gate may hold events.
@@ -169,7 +169,7 @@ impl EndpointEventGates {
     }
 }
 
-impl EndpointEventGate {
+impl EventGate {
     /// When an event must open the gate, unless one is queued or nothing waits.
     fn opens(&mut self, now: Time) -> Option<Time> {
         if self.paused || self.opening || self.inbox.is_empty() && self.timers.is_empty() {
@@ -216,8 +216,8 @@ impl KernelState {
             },
             _ => return false,
         };
-        // Only a node's timers are delayed while it is busy or paused. A client's timers model a user's waiting, which
-        // needs no CPU.
+        // A busy or paused node handles its timers late. A client's timers are never delayed: they model a waiting
+        // user, who needs no CPU.
         let shut = (endpoint as usize) < self.disks.len() && self.gates.is_shut(endpoint, self.now);
         if shut {
             self.hold(endpoint, HeldEvent::Event(topic, ticket));

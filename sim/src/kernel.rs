@@ -15,8 +15,8 @@ use crate::digest::{DigestEventKind, RollingDigest};
 use crate::disk::inode::SECTOR;
 use crate::disk::{Disk, DiskRequest, PowerLossEffect};
 use crate::fault::ActiveFaults;
-use crate::fault::swizzle::ScheduledClogChange;
-use crate::gate::EndpointEventGates;
+use crate::fault::swizzle::ClogOrRelease;
+use crate::gate::EventGates;
 use crate::latency::nanos;
 use crate::machine::SharedMachine;
 use crate::network::stream::{Connections, StreamDirection};
@@ -127,11 +127,11 @@ pub(crate) struct KernelState {
     pub(crate) requests_made: u64,
     pub(crate) controls: Slab<u64>,
     pub(crate) break_point: Option<BreakPoint>,
-    pub(crate) gates: EndpointEventGates,
+    pub(crate) gates: EventGates,
     pub(crate) machine: Option<Box<SharedMachine>>,
     pub(crate) connections: Connections,
     pub(crate) streams: StreamConfig,
-    pub(crate) swizzle_actions: Slab<ScheduledClogChange>,
+    pub(crate) swizzle_actions: Slab<ClogOrRelease>,
     pub(crate) faults: ActiveFaults,
     pub(crate) digest: RollingDigest,
     pub(crate) stats: WorldStats,
@@ -171,7 +171,7 @@ impl Kernel {
             requests_made: 0,
             controls: Slab::default(),
             break_point: None,
-            gates: EndpointEventGates::new(config.cpu, node_count),
+            gates: EventGates::new(config.cpu, node_count),
             machine: None,
             connections: Connections::default(),
             streams: config.streams,

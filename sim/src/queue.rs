@@ -138,8 +138,8 @@ impl TimingWheel {
         if rest != 0 {
             return Some(slot + 1 + u64::from(rest.trailing_zeros()));
         }
-        // Search the other words of the bitmap in circular order. The word that contains `from` comes last, because its
-        // bits below `from` stand for the slots furthest in the future.
+        // Search the bitmap's words in circular order, starting after the word that contains `from`. That word comes
+        // last, because its bits below `from` stand for the slots furthest in the future.
         let words = self.words.rotate_right(from as u32 / 64 + 1);
         if words == 0 {
             return None;

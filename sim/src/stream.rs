@@ -220,8 +220,8 @@ impl<M> WorldInner<M> {
                     SegmentAction::Supersedes(old) => {
                         drop(segments);
                         self.end_connection(state, direction, old);
-                        // The segment belongs to a newer connection. Queue it again at the same time but with a lower
-                        // priority, so that the receiver is first told that the old connection has ended.
+                        // The segment belongs to a newer connection. The receiver must first learn that the old
+                        // connection has ended, so queue the segment again for the same instant, with a lower priority.
                         state.queue.push(state.now, 1, QueuedEventKind::Stream, ticket);
                         return None;
                     }

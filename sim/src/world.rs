@@ -187,8 +187,8 @@ impl<M> World<M> {
             };
             debug_assert!(time >= state.now, "time ran backward from {} to {time}", state.now);
             state.now = time;
-            // Events for a busy or paused endpoint wait in a queue, its gate. `is_admitted` is true if this event has
-            // just left that queue or has no need to wait, so that it is not queued again.
+            // A busy or paused endpoint holds its events in a queue called its gate. `is_admitted` is true if this
+            // event must not be held: it has just left the gate, or all gates and links are open.
             let mut is_admitted = true;
             let (mut topic, mut ticket) = (topic, ticket);
             if topic == QueuedEventKind::Gate {

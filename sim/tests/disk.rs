@@ -73,8 +73,8 @@ fn flush_covers_only_writes_completed_before_it() {
             fs.sync_dir("").await.expect("the root directory should exist");
             file
         });
-        // Two writes complete while a flush is running. `early` begins before the flush. `late` begins during the
-        // flush, and overwrites the page that is being flushed.
+        // Two writes complete while a flush is running. The write through `early` begins before the flush. The write
+        // through `late` begins during the flush and overwrites the page being flushed.
         let (early, syncing, late) = (file.clone(), file.clone(), file);
         let env = world.env(NODE);
         start(&world, async move { early.write_at(4096, vec![2; 4096]).await });

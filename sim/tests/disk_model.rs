@@ -53,7 +53,7 @@ impl<T> VersionList<T> {
 }
 
 /// What a flush covers: numbers of versions, by sector, and of the size.
-struct FlushCoverage {
+struct VersionsToFlush {
     versions: Vec<usize>,
     size: usize,
 }
@@ -108,12 +108,12 @@ impl FileModel {
         }
     }
 
-    fn flush_begins(&self) -> FlushCoverage {
+    fn flush_begins(&self) -> VersionsToFlush {
         let versions = self.sectors.iter().map(VersionList::newest_number).collect();
-        FlushCoverage { versions, size: self.sizes.newest_number() }
+        VersionsToFlush { versions, size: self.sizes.newest_number() }
     }
 
-    fn flush_ends(&mut self, covered: &FlushCoverage) {
+    fn flush_ends(&mut self, covered: &VersionsToFlush) {
         for (versions, covered) in self.sectors.iter_mut().zip(&covered.versions) {
             versions.is_durable(*covered);
         }

@@ -91,8 +91,9 @@ fn watched(nodes: u16, clients: u16, fault: Option<&Fault>) -> Vec<String> {
         match event {
             Event::Timer { at, timer } => {
                 world.env(at).set_timer(timer, ms(1)..=ms(7));
-                // Send in reverse order, so that the endpoints that exist only in the larger world come first. If links
-                // wrongly shared one random generator, those sends would change the latencies of all other links.
+                // The test compares runs with and without extra endpoints. Send to the extra ones first, by reversing
+                // the order. If links wrongly shared one random generator, those sends would then change the latencies
+                // of all other links.
                 for to in everybody.iter().rev().filter(|to| **to != at) {
                     world.env(at).send(*to, NumberMessage(world.now().0));
                 }

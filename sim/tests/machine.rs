@@ -112,7 +112,7 @@ fn packets_on_one_link_arrive_in_order() {
 }
 
 #[test]
-fn tasks_run_after_pending_events_and_their_cpu_time_delays_their_messages() {
+fn tasks_run_after_pending_events_and_send_only_after_computing() {
     let world = world(2, |machine| machine.per_entry = MS);
     (0..5).for_each(|number| world.env(NODES[0]).send(NODES[1].into(), NumberMessage(number)));
     let handled = Rc::new(RefCell::new(0));
@@ -212,7 +212,7 @@ fn paused_node_does_not_occupy_a_core() {
 }
 
 #[test]
-fn shared_machine_behaves_the_same_whether_set_by_method_or_by_settings() {
+fn share_method_and_world_settings_configure_the_same_machine() {
     let config = WorldConfig { nodes: 3, ..WorldConfig::default() };
     let mut machine = Machine::new(1);
     (machine.per_packet, machine.slowdown) = (MS, 4.0);

@@ -259,7 +259,7 @@ fn blocked_link_drops_or_delays_messages_as_configured() {
 }
 
 #[test]
-fn clogging_nodes_in_turn_delays_messages_without_losing_any() {
+fn blocking_nodes_one_by_one_delays_messages_but_loses_none() {
     let world = world_of(constant(ms(1)), Vec::new());
     let swizzle = Fault::Swizzle(Swizzle { nodes: vec![n(1), n(2), n(3)], over: ms(1000) });
     let injected = world.inject(&swizzle);
@@ -359,7 +359,7 @@ fn network_fault_has_no_effect_after_it_ends() {
 
 /// A link fault changes neither the latencies of other links nor those of the messages that it spares.
 #[test]
-fn link_fault_does_not_change_the_latency_of_other_messages() {
+fn link_fault_does_not_change_the_latency_of_unaffected_messages() {
     let run = |fault: Option<Fault>| -> Vec<(u64, Time)> {
         let world = world_of(net_profile("lan").expect("the built-in profile should exist"), Vec::new());
         if let Some(fault) = &fault {

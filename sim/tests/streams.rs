@@ -138,7 +138,7 @@ fn short_partition_delays_and_long_partition_disconnects() {
 }
 
 #[test]
-fn kill_resets_connections_but_power_loss_does_not() {
+fn process_kill_resets_connections_but_power_loss_does_not() {
     for power_loss in [false, true] {
         let world = world(2, 0.0);
         world.env(ONE).send_stream(TWO.into(), NumberMessage(0));

@@ -28,8 +28,8 @@ pub fn test(settings: TokenStream, function: TokenStream) -> TokenStream {
     let Some(TokenTree::Group(block)) = head.pop() else {
         unreachable!("the generated function should end with its body")
     };
-    // The function's attributes, such as `#[ignore]`, move to the generated test. The function is nested inside the test,
-    // so that both can have the same name.
+    // Move the user's attributes, such as `#[ignore]`, to the generated test. Nest the user's function inside that
+    // test, so that both can have the same name.
     let is_attribute = |tokens: &[TokenTree]| matches!(tokens, [TokenTree::Punct(hash), TokenTree::Group(_)] if hash.as_char() == '#');
     let function: Vec<TokenTree> = function.into_iter().collect();
     let attributes = 2 * function.chunks(2).take_while(|tokens| is_attribute(tokens)).count();

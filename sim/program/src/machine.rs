@@ -21,7 +21,7 @@ use crate::net::udp::DatagramInbox;
 use crate::on_tokio::{MachineTasks, Runtime, SpawnQueue};
 use crate::operator::OperatorInbox;
 use crate::packet::Packet;
-use crate::points::FaultPointsSlot;
+use crate::points::InstalledFaultPoints;
 use crate::task::within;
 use crate::views::{Listener, ReportedViews};
 
@@ -36,7 +36,7 @@ pub struct Shared {
     /// How many connections there have been.
     connections: Cell<u32>,
     pub(crate) views: ReportedViews,
-    pub(crate) points: FaultPointsSlot,
+    pub(crate) points: InstalledFaultPoints,
     pub(crate) carried_out: RefCell<Vec<Control>>,
     /// The queue of new tasks, if tokio runs them.
     tokio: Option<Rc<SpawnQueue>>,
@@ -51,7 +51,7 @@ impl Shared {
     /// Creates the state for a world with `nodes` nodes and `clients` clients.
     pub fn new(seed: Seed, nodes: u16, clients: u16) -> Rc<Self> {
         let (starts, connections) = (RefCell::default(), Cell::new(0));
-        let (views, points) = (ReportedViews::default(), FaultPointsSlot::default());
+        let (views, points) = (ReportedViews::default(), InstalledFaultPoints::default());
         let keys = Cell::new(Keys::new(seed));
         Rc::new(Self {
             keys,

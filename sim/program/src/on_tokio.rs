@@ -47,7 +47,7 @@ pub(crate) struct MachineTasks {
 ///
 /// Only a task's handle can abort it, and the program holds that. But tokio has taken the task off its queue when it calls the
 /// hook, and still counts it as notified (`Context::run_task` in its `scheduler/current_thread`). So no waker queues it again, and
-/// it is dropped with the runtime. The test `a_crash_ends_spawned_tasks` checks that tokio behaves like this.
+/// it is dropped with the runtime. The test `crash_stops_spawned_tokio_tasks` checks that tokio behaves like this.
 struct CrashPanicPayload;
 
 /// Tasks spawned while the runtime was not running, with their owners.
@@ -90,8 +90,8 @@ fn spawn_tracked(handles: &RefCell<Vec<AbortHandle>>, task: impl Future<Output =
         handles.reserve(handles.len() + 1);
     }
     let task = spawn_local(task).abort_handle();
-    // Remove the task from `owners`, the map that tokio's hooks use to find a task's machine. This task does not need
-    // the hooks: it sets the current machine itself, and a crash aborts it through `handles`.
+    // Tokio's hooks look up a task's machine in `owners`. This task needs no entry there: it sets the current machine
+    // itself, and a crash aborts it through `handles`.
     with_clock_sync(|clock_sync| drop(clock_sync.owners.borrow_mut().remove(&task.id())));
     handles.push(task);
 }
@@ -203,15 +203,15 @@ impl Runtime {
 
     /// Runs all tasks that are ready, or become ready before the world's next event.
     fn work(&self, until: Time) {
-        struct ClockSyncResetGuard;
-        impl Drop for ClockSyncResetGuard {
+        struct ClearClockSyncOnDrop;
+        impl Drop for ClearClockSyncOnDrop {
             fn drop(&mut self) {
                 CLOCK_SYNC.take();
             }
         }
         self.clock_sync.until.set(until);
         CLOCK_SYNC.set(Some(Rc::clone(&self.clock_sync)));
-        let _guard = ClockSyncResetGuard;
+        let _guard = ClearClockSyncOnDrop;
         let run = || {
             self.clock_sync.state.set(RuntimeState::Starting);
             self.tokio.block_on(std::future::poll_fn(|context| self.clock_sync.poll(context)));

@@ -23,15 +23,15 @@ static SIMULATES: AtomicBool = AtomicBool::new(false);
 
 /// The current `Points`. Without one, no point fires.
 #[derive(Default)]
-pub(crate) struct FaultPointsSlot(RefCell<Option<Rc<dyn Points>>>);
+pub(crate) struct InstalledFaultPoints(RefCell<Option<Rc<dyn Points>>>);
 
-impl FaultPointsSlot {
+impl InstalledFaultPoints {
     fn get(&self) -> Option<Rc<dyn Points>> {
         self.0.borrow().clone()
     }
 }
 
-impl fmt::Debug for FaultPointsSlot {
+impl fmt::Debug for InstalledFaultPoints {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Decider({})", self.get().is_some())
     }

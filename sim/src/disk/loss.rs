@@ -60,7 +60,7 @@ impl CrashSemantics {
 
 /// A unit whose content after a power loss is undecided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct UndecidedWriteUnit {
+pub(crate) struct UnflushedWrite {
     /// Its first sector in the file.
     pub(crate) first: u64,
     /// How many contents beside its durable one it may have, oldest first.
@@ -71,7 +71,7 @@ pub(crate) struct UndecidedWriteUnit {
 
 /// The decision for one unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct WriteUnitOutcome {
+pub(crate) struct WriteSurvival {
     pub(crate) fate: Fate,
     /// Which of its contents, from 1, if it is kept or torn.
     pub(crate) content: u64,
@@ -84,7 +84,7 @@ pub(crate) trait PowerLossDecider {
     /// How many of the `changes` unsynced size changes survive.
     fn sizes(&mut self, changes: u64) -> u64;
     /// What becomes of a unit.
-    fn unit(&mut self, open: UndecidedWriteUnit) -> WriteUnitOutcome;
+    fn unit(&mut self, open: UnflushedWrite) -> WriteSurvival;
     /// Whether a sector that is dropped is garbage, with a share in parts per million.
     fn is_garbage(&mut self, sector: u64, share: u32) -> bool;
 }
@@ -110,12 +110,12 @@ impl<D: Fn(Option<u64>) -> [u32; 4]> PowerLossDecider for RandomLossDecider<D> {
         if tear.is_multiple_of(2) { 0 } else { up_to(changes, wide(high, low)) }
     }
 
-    fn unit(&mut self, open: UndecidedWriteUnit) -> WriteUnitOutcome {
+    fn unit(&mut self, open: UnflushedWrite) -> WriteSurvival {
         let bits = (self.draw)(Some(open.first));
         let fate = self.odds.fate(bits[0], bits[3]);
         let content = 1 + up_to(open.contents - 1, wide(bits[1], bits[2]));
         let bits = if fate == Fate::Torn { bits[2].into() } else { wide(bits[0], bits[1]) };
-        WriteUnitOutcome { fate, content, bits }
+        WriteSurvival { fate, content, bits }
     }
 
     fn is_garbage(&mut self, sector: u64, share: u32) -> bool {
@@ -142,7 +142,7 @@ impl Inode {
             by_page.entry(record.page).or_default().push(record);
         }
         let forgotten = self.sector_faults_at_power_loss(&mut by_page);
-        let rules = FilePowerLossRules { semantics, size, durable_size, forgotten };
+        let rules = SurvivalRules { semantics, size, durable_size, forgotten };
         let mut report = CrashReport::default();
         for (number, records) in &by_page {
             // The page is missing if it was appended and later truncated away. There is nothing to restore, so skip it.
@@ -151,7 +151,7 @@ impl Inode {
             let after = page.content.get_or_insert_with(zeros);
             for at in (0..SECTORS).step_by(semantics.sectors_of_unit()) {
                 let sectors = at..at + semantics.sectors_of_unit();
-                let unit = AtomicWriteUnit::new(*number, sectors, records, &newest, &cuts);
+                let unit = AtomicSectorGroup::new(*number, sectors, records, &newest, &cuts);
                 unit.settle(&rules, decider, after, |sector, fate| {
                     report.count(fate);
                     on_effect(sector, fate);
@@ -190,7 +190,7 @@ impl Inode {
 }
 
 /// The rules for all units of one file at one power loss.
-struct FilePowerLossRules {
+struct SurvivalRules {
     semantics: CrashSemantics,
     size: u64,
     durable_size: u64,
@@ -198,7 +198,7 @@ struct FilePowerLossRules {
     forgotten: BTreeSet<u64>,
 }
 
-impl FilePowerLossRules {
+impl SurvivalRules {
     /// What a sector's fate must be, if the rules leave no choice.
     fn forced(&self, sector: u64) -> Option<Fate> {
         let start = sector * SECTOR as u64;
@@ -223,7 +223,7 @@ impl FilePowerLossRules {
 }
 
 /// Sectors of a page that share a fate.
-struct AtomicWriteUnit<'a> {
+struct AtomicSectorGroup<'a> {
     /// The number of the page's first sector.
     base: u64,
     /// Relative to the page.
@@ -234,7 +234,7 @@ struct AtomicWriteUnit<'a> {
     versions: Vec<SectorVersions<'a>>,
 }
 
-impl<'a> AtomicWriteUnit<'a> {
+impl<'a> AtomicSectorGroup<'a> {
     fn new(
         page: usize,
         sectors: Range<usize>,
@@ -267,7 +267,7 @@ impl<'a> AtomicWriteUnit<'a> {
     /// Decides the unit's surviving content.
     fn settle(
         &self,
-        rules: &FilePowerLossRules,
+        rules: &SurvivalRules,
         decider: &mut impl PowerLossDecider,
         after: &mut PageContent,
         mut on_effect: impl FnMut(u64, Fate),
@@ -283,15 +283,15 @@ impl<'a> AtomicWriteUnit<'a> {
         let is_open = |(sector, versions): (usize, &SectorVersions<'_>)| {
             open(versions) && rules.forced(self.base + sector as u64).is_none()
         };
-        // Ask the decider only if some sector has more than one possible outcome. Otherwise the enumeration of crash
-        // states would contain duplicates.
+        // Ask `decider` only if some sector has more than one possible outcome. `CrashStates` tries every answer, so a
+        // needless question would make it list the same disk image twice.
         let outcome = match self.sectors.clone().zip(&self.versions).any(is_open) {
-            true => decider.unit(UndecidedWriteUnit {
+            true => decider.unit(UnflushedWrite {
                 first: self.base + self.sectors.start as u64,
                 contents: contents.len() as u64,
                 fresh: self.versions.iter().all(|versions| versions.is_zero(versions.base)),
             }),
-            false => WriteUnitOutcome { fate: Fate::Dropped, content: 1, bits: 0 },
+            false => WriteSurvival { fate: Fate::Dropped, content: 1, bits: 0 },
         };
         for (sector, versions) in self.sectors.clone().zip(&self.versions) {
             let absolute = self.base + sector as u64;
@@ -361,8 +361,8 @@ struct SurvivalOdds {
 
 impl SurvivalOdds {
     fn new(keep: u32, tear: u32) -> Self {
-        // Turns 32 random bits into a probability, scaled to 2^32. The result is 0 in `none` out of 8 cases, 1 in `all`
-        // out of 8 cases, and uniformly distributed otherwise.
+        // Turns 32 random bits into a probability, where 2^32 means certain. The result is 0 with chance `none`/8, 2^32
+        // with chance `all`/8, and uniformly distributed otherwise.
         let spread = |bits: u32, none: u64, all: u64| {
             (u64::from(bits).saturating_sub(none << 29) * 8 / (8 - none - all)).min(1 << 32)
         };
@@ -415,8 +415,8 @@ impl<'a> SectorVersions<'a> {
         (survivor, lost): (Option<u64>, Option<u64>),
     ) -> Self {
         let changes = || records.iter().copied().filter(|record| record.sectors & 1 << sector != 0);
-        // Returns how many times the sector changed before `generation`. This is also the index of the version that the
-        // sector held when `generation` began.
+        // Counts the changes to the sector before `generation`. Each change adds one version, so the count is the index
+        // of the version that the sector held when `generation` began.
         let since = |generation| changes().take_while(|record| record.generation < generation).count();
         let base = survivor.map_or(0, |cut| since(cut + 1));
         let newest = lost.map_or(changes().count(), since);

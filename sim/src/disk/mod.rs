@@ -94,7 +94,7 @@ impl Disk {
     pub(crate) fn position(&self, file: &SharedInode, offset: u64) -> u64 {
         let file = file.borrow();
         // Only a hard disk has a capacity and real positions. Other devices use the position just to detect sequential
-        // writes, so it is enough to give each file a separate range.
+        // writes, so any range that is unique to the file will do.
         self.device.capacity().map_or(file.id << 40 | offset, |capacity| (file.position + offset) % capacity)
     }
 

@@ -378,7 +378,7 @@ impl KernelState {
 impl<M> World<M> {
     /// Injects a fault now.
     pub fn inject(&self, fault: &Fault) -> Injected {
-        // Record the fault in the digest and the trace. The four kinds listed here record themselves in `apply`.
+        // Record the fault in the digest and the trace. Skip the four kinds whose `apply` already records them.
         if !matches!(fault, Fault::Partition(_) | Fault::Cut(_) | Fault::Crash(_) | Fault::Kill(_)) {
             let state = &mut *self.kernel().state.borrow_mut();
             state.fault_event(content_hash(fault), || fault.to_string());

@@ -31,7 +31,7 @@ pub struct Swizzle {
 
 /// A scheduled clog or release of one node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ScheduledClogChange {
+pub(crate) struct ClogOrRelease {
     swizzle: u64,
     node: NodeId,
     clogs: bool,
@@ -58,7 +58,7 @@ impl Swizzle {
                 let within = (u64::from(word) * half) >> 32;
                 let at = state.now.0 + within + if clogs { 0 } else { half };
                 let ticket: SlabTicket =
-                    state.swizzle_actions.insert(ScheduledClogChange { swizzle, node: *node, clogs });
+                    state.swizzle_actions.insert(ClogOrRelease { swizzle, node: *node, clogs });
                 state.queue.push(contract::Time(at), draw[3], QueuedEventKind::Swizzle, ticket);
             }
         }
@@ -77,7 +77,7 @@ impl fmt::Display for Swizzle {
 impl KernelState {
     /// Carries out a scheduled action, unless its swizzle has ended.
     pub(crate) fn swizzle_action_pops(&mut self, ticket: SlabTicket) {
-        let Some(ScheduledClogChange { swizzle, node, clogs }) = self.swizzle_actions.remove(ticket) else {
+        let Some(ClogOrRelease { swizzle, node, clogs }) = self.swizzle_actions.remove(ticket) else {
             return;
         };
         if !self.faults.swizzles.contains_key(&swizzle) {

@@ -63,8 +63,8 @@ impl CoreScheduler {
     /// How long some CPU time takes now.
     pub(super) fn time_for(&self, now: u64, cost: u64) -> u64 {
         let draw = philox(self.spell_key, 0, now / SPELL_NS);
-        // `factor` is the slowdown in thousandths. Round it to the nearest integer: the sampler rounds down, so
-        // truncating here could turn 1000 into 999.
+        // `factor` is the slowdown in thousandths, so 1000 means normal speed. Round to the nearest integer, because a
+        // sample for normal speed can fall just below 1000.
         let factor = (self.slowness.sample(wide(draw[1], draw[2])) + 500) / 1000;
         cost.saturating_mul(factor) / (nanos(UNIT_FACTOR) / 1000)
     }

@@ -169,8 +169,8 @@ impl Network {
         if outgoing.len() <= to {
             outgoing.resize_with(to + 1, Link::default);
         }
-        // A key of 0 means that the link is not initialised yet. If the derived key happens to be 0, this function just
-        // runs again for each message, which is harmless.
+        // An RNG key of 0 marks a link as uninitialised. If the real key happens to be 0, the link is initialised again
+        // for each message, which is harmless.
         outgoing[to].datagrams.key = self.keys.key(Purpose::LINK, entity);
     }
 

@@ -442,8 +442,8 @@ impl File {
         }
         loop {
             match ready!(self.poll_done(context)) {
-                // The finished write holds this call's data: this call began it, or is retrying it after a
-                // cancellation. Return its result instead of writing the data again.
+                // The finished write carried this call's data, so it came from this call or from a cancelled attempt at
+                // the same write. Return its result instead of writing the data twice.
                 Some(OperationResult::Write(begun, written)) if data.starts_with(&begun) => {
                     return Poll::Ready(written.map(|()| begun.len()));
                 }

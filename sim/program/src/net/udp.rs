@@ -115,7 +115,7 @@ impl UdpSocket {
                 inbox.bytes -= data.len();
             }
             let Some((from, data)) = inbox.waiting.pop_front() else {
-                // Remove this task's waker from an earlier, cancelled receive, so that the list does not grow.
+                // A cancelled receive may have left this task's waker in the list. Remove it to avoid duplicates.
                 inbox.readers.retain(|reader| !reader.will_wake(context.waker()));
                 inbox.readers.push(context.waker().clone());
                 return Poll::Pending;

@@ -244,7 +244,7 @@ impl MachineState {
                 }
             }
             (Part::Fin { after_yours }, side) => {
-                // If `side` is `None`, the local program has already dropped the connection, which sent our FIN.
+                // `side` is `None` if the local program has dropped the connection. Dropping it sent our FIN.
                 let mut fin_sent = true;
                 if let Some(side) = side {
                     let side = &mut *side.borrow_mut();
@@ -253,8 +253,8 @@ impl MachineState {
                     fin_sent = side.fin_sent;
                     side.reader.take().into_iter().for_each(Waker::wake);
                 }
-                // `after_yours` means that the peer has received our FIN as well as sent its own. No data is left in
-                // flight, so close the simulated stream that carries this connection.
+                // `after_yours` means that the peer received our FIN before it sent this one. No data is then in flight
+                // in either direction, so close the simulated stream that carries this connection.
                 if after_yours {
                     if from != self.address {
                         self.send(move |env| env.close_stream(from, connection));
