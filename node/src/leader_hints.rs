@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn leader_lookup_cycles_through_the_other_voters_separately_for_each_group() {
+    fn each_group_cycles_through_its_voters_independently() {
         let [one, two, three] = [1, 2, 3].map(NodeId::new);
         let (members, leader_hints) = (Membership::of([one, two, three]), LeaderHints::default());
         for voter in [two, three, two] {

@@ -82,7 +82,8 @@ where
             for token in tokens.drain(..) {
                 self.durable(token);
             }
-            // Purge old journal segments only after the append above is durable, because its records supersede theirs.
+            // The records appended above replace those in the old journal segments. Purge the old segments only now
+            // that the new records are durable.
             if let Some(keep) = purge.and_then(|below| segments.purge(below)) {
                 let keep = self.inner.journal.needs_from(group, keep);
                 if let Err(error) = journal.purge(keep).await {

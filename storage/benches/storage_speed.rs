@@ -57,12 +57,12 @@ fn key(i: u64) -> [u8; 16] {
 }
 
 /// One engine's rate per second for each kind of work.
-type NamedRates = Vec<(&'static str, f64)>;
+type Throughputs = Vec<(&'static str, f64)>;
 
 /// The kinds of work, measured one after the other.
 struct EngineBenchmark<E> {
     store: E,
-    figures: NamedRates,
+    figures: Throughputs,
 }
 
 impl<E: Engine> EngineBenchmark<E> {
@@ -110,12 +110,12 @@ impl<E: Engine> EngineBenchmark<E> {
     }
 }
 
-fn engine<E: Engine<Fs = SimFs>>(cached: E::Options, small: E::Options) -> NamedRates {
+fn engine<E: Engine<Fs = SimFs>>(cached: E::Options, small: E::Options) -> Throughputs {
     let world = world("ideal");
     let fs = world.fs(NODE);
     run(&world, async move {
         let store = E::open(&fs, "store", &cached).await.expect("the store should open");
-        let mut benchmark = EngineBenchmark { store, figures: NamedRates::new() };
+        let mut benchmark = EngineBenchmark { store, figures: Throughputs::new() };
         benchmark.puts("puts of new keys, maintenance included", 1, Durability::Lazy).await;
         benchmark.puts("puts of keys that are there", 2, Durability::Lazy).await;
         benchmark.puts("the same, each synced", 3, Durability::Synced).await;
@@ -137,12 +137,12 @@ fn engine<E: Engine<Fs = SimFs>>(cached: E::Options, small: E::Options) -> Named
 }
 
 #[expect(clippy::type_complexity, reason = "a table of names and functions")]
-fn engines() -> Vec<(&'static str, fn() -> NamedRates)> {
-    fn lsm(options: LsmOptions) -> NamedRates {
+fn engines() -> Vec<(&'static str, fn() -> Throughputs)> {
+    fn lsm(options: LsmOptions) -> Throughputs {
         let cached = LsmOptions { block_cache_bytes: CACHE_BYTES, ..options };
         engine::<Lsm<_>>(cached, options)
     }
-    fn btree(mode: Mode) -> NamedRates {
+    fn btree(mode: Mode) -> Throughputs {
         let options = BTreeOptions { mode, pool_bytes: 1 << 20, ..BTreeOptions::default() };
         engine::<BTree<_>>(BTreeOptions { pool_bytes: CACHE_BYTES, ..options }, options)
     }
@@ -195,7 +195,7 @@ fn main() {
         println!("| thousands per second of CPU time | {} |", names.join(" | "));
         println!("|---|{}", "---|".repeat(names.len()));
         for (line, (what, _)) in first.iter().enumerate() {
-            let figure = |figures: &NamedRates| match figures[line].1 {
+            let figure = |figures: &Throughputs| match figures[line].1 {
                 share if share < 1000.0 => format!("{share:.1}"),
                 rate => format!("{:.0}", rate / 1000.0),
             };

@@ -314,8 +314,8 @@ impl<'a> LogReader<'a> {
             self.ignores_checksums || self.durable <= self.at as u64,
             "a record's durable offset lies beyond the end of the log's intact records"
         );
-        // Each record stores how much of the log was durable when it was written. Search for a later intact record
-        // which shows that the bad record had been durable: then this is corruption, not a torn tail.
+        // Each record stores how many bytes of the log were durable when the record was written. If a later intact
+        // record says that the bad record was durable, the damage is corruption and not a torn tail.
         let was_durable = (self.at + 1..self.at + used).any(|at| {
             let claim = self.bytes.get(at + 8..at + 12).map_or(0, |field| u32_at(field, 0));
             claim as usize > self.at && claim as usize <= at && strict.record_at(at).is_ok()

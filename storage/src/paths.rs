@@ -54,8 +54,8 @@ pub(crate) async fn open_folder<F: Fs>(
         "the lock file's name must match the engine's file names, so that older releases still open the store"
     );
     create_dir_durably(fs, dir).await?;
-    // Check that the folder belongs to this engine before creating the lock file. A stray lock file in another engine's
-    // store would make that engine refuse to open it.
+    // Check that the folder belongs to this engine before creating the lock file. Another engine would refuse to open
+    // its own store if it found this engine's lock file there.
     refuse_others(dir, &fs.list(dir).await?, &is_ours)?;
     let (held, names) = self::lock(fs, dir, lock, bugs).await?;
     refuse_others(dir, &names, is_ours)?;

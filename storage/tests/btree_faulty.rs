@@ -30,7 +30,7 @@ fn cold_store(world: &World<()>) -> BTree<Disk> {
         store.sync().await.expect("the sync should succeed");
     });
     // Crash and reopen twice, so that every later read has to go to the data file. The first recovery copies the
-    // write-ahead logs into that file, and the second starts with an empty cache.
+    // write-ahead logs into that file. The second crash drops the copied pages from the page cache.
     for _ in 0..2 {
         world.crash(NODE);
         world.restart(NODE);

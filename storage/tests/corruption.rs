@@ -227,8 +227,8 @@ fn small_lsm(options: LsmOptions) -> LsmOptions {
 
 #[test]
 fn lsm_bit_flips_are_reported_or_harmless() {
-    // The stores are tested before and after compaction, because only uncompacted level 0 tables still hold range
-    // tombstones.
+    // Test each store both before and after compaction. Compaction drops the range tombstones, so only the uncompacted
+    // store tests damage to them.
     let leveled = small_lsm(engines::lsm(SOUND));
     let mut outcomes = flip_busy_and_settled("lsm", AnyOptions::Lsm(leveled), 34);
     let tiered = small_lsm(engines::lsm_tiered(SOUND));
@@ -276,7 +276,7 @@ fn wal_btree_bit_flips_are_reported_or_harmless() {
 
 /// Once a mark says that all was durable, damage of the last group is no torn tail any more.
 #[test]
-fn bit_flip_in_a_wal_known_to_be_durable_loses_no_batch() {
+fn bit_flip_in_a_durable_wal_never_silently_loses_a_batch() {
     let options = BTreeOptions { wal_bytes: 1 << 20, ..engines::btree(Mode::Wal, SOUND) };
     let origin = build(AnyOptions::BTree(options), 12, true);
     let outcomes = flip_all(&origin, AnyOptions::BTree(options), 12).unwrap_or_else(|loss| panic!("{loss}"));

@@ -212,8 +212,8 @@ impl CrashTrial {
             None,
             "the run without crashes should finish without a simulator event"
         );
-        // The crash run below pauses at each disk operation, which changes how the tasks interleave. Its number of disk
-        // operations may therefore differ from this count.
+        // `operations` only estimates the number of disk operations in the run with crashes below. That run pauses at
+        // each disk operation, which changes how the tasks interleave.
         let operations = whole.disk_ops(NODE);
         let whole = ledger.take();
         assert_eq!(whole.returned, self.batches, "the run should write every batch");

@@ -316,8 +316,8 @@ fn failed_flush_is_reported_and_store_recovers(options: AnyOptions, _: AnyOption
                 let context = format!("{manner:?}, operation {n}, {end}");
                 match holds(image, options, &script, &ledger) {
                     Ok(()) => {}
-                    // In this mode the file system reported success for the failed flush. Lost batches and corruption
-                    // errors are then acceptable, but wrong data is not.
+                    // With `Ext4Data`, the file system reports success for the failed flush. The store may then lose
+                    // batches or report corruption, but it must not return wrong data.
                     Err(loss) if late => {
                         bad += 1;
                         let is_reported = loss.contains("corrupt at byte");

@@ -78,7 +78,7 @@ fn concurrent_appends_share_flushes_on_the_real_file_system() {
 
 /// N closed-loop writers commit between N/(2f) and N/f times a second.
 #[test]
-fn group_commit_throughput_is_close_to_writers_divided_by_flush_time() {
+fn each_writer_commits_at_least_once_per_two_flushes() {
     let flush = Duration::from_micros(1643);
     let nvme = DiskConfig {
         flush: Latency::Constant(flush),
@@ -191,7 +191,7 @@ fn damaged_byte_is_reported_or_truncates_the_tail() {
 
 #[test]
 #[should_panic(expected = "more than the last record is gone")]
-fn corruption_test_detects_a_journal_that_truncates_at_mid_log_damage() {
+fn planted_bug_that_drops_records_after_a_damaged_one_is_caught() {
     damage_every_byte(JournalOptions { bugs: with(Bug::CorruptInteriorCut), ..small() });
 }
 
@@ -281,13 +281,14 @@ fn journal_rejects_appends_after_a_failed_flush() {
 }
 
 #[test]
-fn cancelling_an_append_stops_the_journal_only_during_its_commit() {
+fn cancelled_append_stops_the_journal_only_if_its_commit_has_begun() {
     let world = world(1, "nvme");
     let (fs, env) = (disk(&world), world.env(NODE));
     run(&world, async move {
         let (journal, _) =
             Journal::open(fs, "journal", JournalOptions::default()).await.expect("the journal should open");
-        // An append that is dropped before its first poll is still committed with the next group.
+        // Calling `append` queues the record at once. The next group commit writes the record, even though this future
+        // is dropped without being polled.
         drop(journal.append(0, vec![payload(0)]));
         append_each(&journal, 1..2).await;
         assert_eq!(journal.stats().records, 2);

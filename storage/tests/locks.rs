@@ -195,7 +195,7 @@ fn store_stays_locked_until_its_process_dies() {
 
 /// The planted bug `StoreNotLocked` stands in for an older version without locking.
 #[test]
-fn older_release_without_file_locking_opens_a_store_that_has_a_lock_file() {
+fn lock_file_does_not_stop_older_releases_from_opening_the_store() {
     for store in STORES {
         let folder = TempFolder::new();
         let path = folder.path();

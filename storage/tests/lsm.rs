@@ -30,8 +30,8 @@ fn maintenance_removes_all_obsolete_files() {
                 }
             }
             settle(&engine).await;
-            // Up to two write-ahead logs may remain: the active one, and that of the last flushed memtable, which is
-            // only deleted after the next manifest edit.
+            // Up to two write-ahead logs may remain: the active log and the last flushed memtable's log. The latter is
+            // deleted only after the next manifest edit.
             assert!(count(&fs, ".manifest").await == 1 && count(&fs, ".wal").await <= 2);
             // Check that maintenance left no orphan tables. Reopening would delete them, so the table count must not
             // drop. It may rise by one, because recovery writes the log's content to a new table.

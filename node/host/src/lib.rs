@@ -253,8 +253,8 @@ impl<R: Replica, W> Host<R, W> {
         for effect in fx.drain() {
             self.carry_out(effect, driver);
         }
-        // Put the effect buffer back for reuse. The empty buffer that stood in for it owns no memory, so skip that
-        // buffer's destructor.
+        // Put the effect buffer back for reuse. `take` left an empty placeholder that owns no memory, so forgetting the
+        // placeholder leaks nothing and saves a destructor call.
         std::mem::forget(std::mem::replace(&mut self.fx, fx));
     }
 

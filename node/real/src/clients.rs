@@ -35,20 +35,20 @@ pub(crate) struct ClientFrontend {
     pub(crate) node: Rc<LocalNode>,
     pub(crate) metrics: Metrics,
     pub(crate) cursors: ScanCursors,
-    pub(crate) clients: LiveGuardCounter,
+    pub(crate) clients: ConnectionCounter,
     pub(crate) max_clients: usize,
     /// The connections that are between a command and the end of its reply.
-    pub(crate) busy: LiveGuardCounter,
+    pub(crate) busy: ConnectionCounter,
     pub(crate) is_stopping: Cell<bool>,
-    spare: LiveGuardCounter,
+    spare: ConnectionCounter,
     memory: ClientMemoryLimiter,
 }
 
-/// Counts the guards that exist.
+/// Counts connections. A connection counts for as long as it holds a guard from `enter`.
 #[derive(Default)]
-pub(crate) struct LiveGuardCounter(Rc<()>);
+pub(crate) struct ConnectionCounter(Rc<()>);
 
-impl LiveGuardCounter {
+impl ConnectionCounter {
     pub(crate) fn get(&self) -> usize {
         Rc::strong_count(&self.0) - 1
     }
@@ -68,11 +68,11 @@ impl ClientFrontend {
             node,
             metrics: Metrics::new(),
             cursors: ScanCursors::new(),
-            clients: LiveGuardCounter::default(),
+            clients: ConnectionCounter::default(),
             max_clients,
-            busy: LiveGuardCounter::default(),
+            busy: ConnectionCounter::default(),
             is_stopping: Cell::new(false),
-            spare: LiveGuardCounter::default(),
+            spare: ConnectionCounter::default(),
             memory: ClientMemoryLimiter::new(),
         }
     }
@@ -135,8 +135,8 @@ impl ClientFrontend {
 
     async fn serve_client(&self, stream: &mut TcpStream) -> io::Result<()> {
         let (mut input, mut output, mut client) = (Vec::new(), Vec::new(), ClientState::default());
-        // While a large request is being read, this holds its memory reservation: the semaphore permit, the reserved
-        // bytes, and the request's deadline.
+        // `large` is the memory reservation for a large request that is being read: the semaphore permit, the number of
+        // reserved bytes, and the request's deadline.
         let mut large = None;
         let (mut used, mut busy) = (0, None);
         while !self.is_stopping.get() {

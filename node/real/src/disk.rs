@@ -149,8 +149,8 @@ impl File for DiskFile {
         self.pacer.spend(buf.len()).await;
         let (read, mut buf) = self.file.read_at(offset, buf).await;
         let (Some(unflushed), Ok(mut read)) = (&self.unflushed, read.clone()) else { return (read, buf) };
-        // A short read means that the file on disk ends here. Buffered writes may extend the file, and any gap before
-        // them must read as zeros, so clear the rest of the buffer.
+        // A short read means that the file on disk ends here, but buffered writes may lie beyond that end. Zero the
+        // rest of `buf`, so that any gap before those writes reads as zeros.
         buf[read..].fill(0);
         let index_in_buf = |at: u64| at.saturating_sub(offset).min(buf.len() as u64) as usize;
         let ranges: Vec<_> = {
@@ -184,8 +184,8 @@ impl File for DiskFile {
     }
 
     async fn allocate(&self, len: u64) -> Result<(), FsError> {
-        // Allocation fills the file with zeros. Wait for any write-back in progress, so that the zeros cannot overwrite
-        // its data.
+        // Allocation extends the file with zeros. Wait until any buffered writes that are being written back have
+        // finished, so that the zeros cannot overwrite them.
         let _guard = match &self.unflushed {
             Some(unflushed) => Some(unflushed.write_back_lock.lock().await),
             None => None,

@@ -56,8 +56,8 @@ pub(crate) async fn keep_connected(node: &LocalNode, peer: NodeId, address: Sock
         drop(stream);
         link.version.set(None);
         tracing::info!("lost the connection to {peer}: {why}");
-        // The generation is unchanged, so this node did not close the stream on purpose. Record that frames in flight
-        // may have been lost.
+        // Closing a stream on purpose changes the link's generation. If the generation is the same, the connection
+        // ended unexpectedly, so record that frames in flight may have been lost.
         if link.generation() == generation {
             link.lose();
         }

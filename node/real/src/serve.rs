@@ -105,8 +105,8 @@ fn open(
     env.run(async move {
         loop {
             trim_node.observer.overgrown.notified().await;
-            // The log has grown too large. Compaction can drop only entries whose effects are already flushed, so also
-            // start a flush, which lets the next compaction drop more.
+            // The log has grown too large, so compact it. Compaction drops only entries that the storage engine has
+            // applied and flushed. Start a flush too, so that the next compaction can drop more.
             trim_node.replica.control(&Control::Compact);
             trim_node.replica.flush();
         }

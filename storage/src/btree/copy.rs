@@ -41,8 +41,8 @@ pub(super) async fn copy<F: Fs>(
         bytes += new.file.write(&pages).await?;
     }
     engine.count(|stats| stats.bytes_written_to_files += bytes);
-    // Some file systems report a failed flush only on the next flush, and the copy has no write-ahead log to repair
-    // lost pages from. So flush twice: here and in `finish`.
+    // Flush twice, here and in `finish`: some file systems report a failed flush only on the next flush. The error must
+    // not be missed, because the copy has no write-ahead log that could restore lost pages.
     new.file.file.sync_data().await?;
     new.finish(fs, dir, engine.0.options.bugs).await
 }

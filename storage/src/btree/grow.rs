@@ -86,8 +86,8 @@ impl<F: Fs> Txn<'_, F> {
         let mut cells: Vec<&[u8]> = (0..full.cells()).map(|i| full.cell_bytes(i)).collect();
         cells.insert(step.index, cell);
         let leaf = full.is_leaf();
-        // When appending at the end of the tree, keep the left page full: move only one cell of a leaf, or two cells of
-        // a branch, to the new page.
+        // Keys that are inserted in ascending order never return to the left page, so keep that page full. At the end
+        // of the tree, a split moves only one cell (leaf) or two cells (branch) to the new page.
         let middle = if at_the_end { cells.len() - if leaf { 1 } else { 2 } } else { halve(&cells) };
         let separator = self.distribute(family, &full, None, &cells, middle).await?;
         Ok((full.level(), separator))

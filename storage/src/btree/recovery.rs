@@ -179,11 +179,13 @@ async fn roll_back<F: Fs>(fs: &F, dir: &str, data: &DataFile<F>) -> Result<(), E
     let meta = read_meta(data).await?;
     match (rollback::read(&bytes).map_err(|(offset, what)| corrupt(offset, what))?, meta) {
         (JournalContent::Nothing, _) => {}
-        // If a crash interrupted the journal write, the data file is still untouched. If the data file has uncommitted
-        // pages, the journal was damaged later, which is an error.
+        // The journal is incomplete. That is harmless if a crash interrupted the journal write, because the data file
+        // is then untouched. Uncommitted pages in the data file prove that the journal was once complete, so report
+        // corruption if there are any.
         (JournalContent::Torn, Ok(meta)) => refuse_later_groups(data, &meta).await?,
         (JournalContent::Torn, Err(what)) => return Err(data.corrupt(PageNo(0), SMALLEST, what)),
-        // The journaled commit updated the meta page, but its final flush may have failed. Write its pages again.
+        // The journal's commit has reached the meta page, but the commit's last flush may have failed. Write the
+        // commit's pages again to make them durable.
         (JournalContent::Pages(group, before, _), Ok(meta)) if meta.group() == group => {
             commit_again(fs, &path, data, &before).await?;
         }
@@ -330,8 +332,8 @@ async fn replay<F: Fs>(
 ) -> Result<Vec<TornTail>, EngineError> {
     let oldest = *logs.first().expect("replay needs at least one log");
     let meta = read_meta(data).await?;
-    // A crash may have lost a whole log file whose directory entry was not yet durable. To detect that gap, expect the
-    // first commit group no later than right after the data file's last one.
+    // A log is named after its first commit, so replay normally starts at commit `oldest`. But a crash may have lost an
+    // earlier log file. If the data file needs earlier commits, expect those first, so that replay notices the gap.
     let before = oldest.saturating_sub(1);
     let before = meta.as_ref().map_or(before, |meta| before.min(meta.group()));
     let mut replay = WalReplay::new(before);
@@ -353,7 +355,8 @@ async fn replay<F: Fs>(
         _ => {}
     }
     if !bugs.has(Bug::RecoveryNotDurable) {
-        // These logs may be only in the page cache. They must be durable before the data file is overwritten.
+        // These logs may be only in the page cache. Make them durable before overwriting the data file: after another
+        // crash, recovery needs them to repair torn pages.
         for (number, bytes) in unconfirmed {
             paths::rewrite(fs, &wal::path(dir, number), &bytes).await?;
         }
@@ -417,8 +420,8 @@ impl WalReplay {
                     self.images.extend(pages.into_iter().map(|page| (page.no(), page)));
                     self.last = group;
                     end = reader.position();
-                    // This commit group directly follows the previous one. Any unreadable record between them therefore
-                    // held no data, and is not reported as a torn tail.
+                    // This commit's number directly follows the previous one's, so no commit is missing. Any unreadable
+                    // record between the two held no data, so do not report it as a torn tail.
                     self.torn.clear();
                 } else {
                     let what = "groups before this one are missing";

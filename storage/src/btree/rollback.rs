@@ -120,8 +120,8 @@ impl<F: Fs> BTree<F> {
         file.write_at(0, content).await.0?;
         self.count(|stats| stats.bytes_written_to_files += end);
         if is_new {
-            // Sync the directory, so that the new journal file survives a crash once the data file is modified. The
-            // caller flushes the journal's content.
+            // The journal file is new. Sync the directory before the data file is modified, so that a crash cannot lose
+            // the journal file. The caller flushes the journal's content.
             self.0.fs.sync_dir(&self.0.dir).await?;
             rollback.file = Some(file.clone());
         }

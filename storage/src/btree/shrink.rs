@@ -131,8 +131,8 @@ impl<F: Fs> Txn<'_, F> {
             cells.extend((1..right_page.cells()).map(|i| right_page.cell_bytes(i)));
         }
         if leaf {
-            // The pages are leaves, which hold all their keys themselves. The parent's separator key is discarded, so
-            // free its overflow pages.
+            // Leaves hold all their keys themselves, so the parent's separator key does not move down and is discarded.
+            // Free that key's overflow pages.
             self.free_chain(parent, right).await?;
         }
         let bytes: usize = cells.iter().map(|cell| cell.len() + 2).sum();

@@ -221,7 +221,8 @@ impl<F: Fs> BTreeState<F> {
 
     /// Saves the data file's content of a page for the rollback journal, before a group overwrites it.
     fn remember_original(&mut self, no: PageNo, before: &Page) {
-        // Group number 0 marks a newly allocated page, which has no old content to save.
+        // Each page carries the number of the commit that wrote it. A newly allocated page carries 0 and has no old
+        // content to save.
         if let (Some(originals), true) = (&mut self.originals, before.group() > 0) {
             originals.entry(no).or_insert_with(|| before.clone());
         }

@@ -120,8 +120,8 @@ impl<F: Fs> Txn<'_, F> {
                     None => self.header_mut().set_root(family, moved),
                 }
             }
-            // A branch page lies on the paths to many leaves. Move its overflow chains only once, while visiting the
-            // leftmost leaf below it.
+            // The vacuum passes a branch page once for each leaf below it. Move the branch's overflow pages only on the
+            // way to its leftmost leaf.
             let branches = &path[at..path.len() - 1];
             if branches.iter().all(|step| step.index == 0) {
                 self.move_chains(path[at].no).await?;

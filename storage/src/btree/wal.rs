@@ -163,8 +163,8 @@ impl<F: Fs> Wal<F> {
         let (written, buffer) = self.file.write_at(offset, buffer).await;
         written?;
         if end > reserved {
-            // Preallocation fills the file with zeros from its current end. Do it after the write, so that the bytes
-            // just written are not zeroed first.
+            // Preallocate space for later records. `allocate` writes zeros past the end of the file, so calling it
+            // before the write above would write that range twice.
             let reserved = end.next_multiple_of(extent);
             self.file.allocate(reserved).await?;
             self.state.borrow_mut().reserved = reserved;

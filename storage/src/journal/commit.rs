@@ -23,7 +23,7 @@ pub(super) struct AppendRequest {
 
 /// Where a caller finds the outcome of its group.
 #[derive(Default)]
-pub(super) struct AppendResultSlot {
+pub(super) struct AppendCompletion {
     outcome: Cell<Option<Result<SegmentId, JournalError>>>,
 }
 
@@ -66,13 +66,13 @@ impl<F: Fs> ActiveSegment<F> {
 
 /// Handles a leader whose future is dropped. Before its group is closed, another caller takes over. After that, the
 /// commit is in flight and the journal stops.
-struct CommitLeaderGuard<'a, F: Fs> {
+struct GroupCommitGuard<'a, F: Fs> {
     journal: &'a Journal<F>,
-    slots: Vec<Rc<AppendResultSlot>>,
+    slots: Vec<Rc<AppendCompletion>>,
     ended: bool,
 }
 
-impl<F: Fs> Drop for CommitLeaderGuard<'_, F> {
+impl<F: Fs> Drop for GroupCommitGuard<'_, F> {
     fn drop(&mut self) {
         if self.ended {
             return;
@@ -87,8 +87,8 @@ impl<F: Fs> Drop for CommitLeaderGuard<'_, F> {
 
 impl<F: Fs> Journal<F> {
     /// Queues the records, which fixes their order.
-    pub(super) fn enqueue(&self, stream: u32, payloads: Vec<Vec<u8>>) -> Rc<AppendResultSlot> {
-        let slot = Rc::new(AppendResultSlot::default());
+    pub(super) fn enqueue(&self, stream: u32, payloads: Vec<Vec<u8>>) -> Rc<AppendCompletion> {
+        let slot = Rc::new(AppendCompletion::default());
         let mut state = self.0.state.borrow_mut();
         if let Some(cause) = &state.stopped {
             slot.outcome.set(Some(Err(cause.clone())));
@@ -100,7 +100,7 @@ impl<F: Fs> Journal<F> {
     }
 
     /// Waits for the outcome, and leads a commit if no other caller does.
-    pub(super) async fn committed(&self, slot: Rc<AppendResultSlot>) -> Result<SegmentId, JournalError> {
+    pub(super) async fn committed(&self, slot: Rc<AppendCompletion>) -> Result<SegmentId, JournalError> {
         loop {
             if let Some(outcome) = slot.outcome.take() {
                 return outcome;
@@ -127,7 +127,7 @@ impl<F: Fs> Journal<F> {
     }
 
     async fn lead(&self) {
-        let mut lead = CommitLeaderGuard { journal: self, slots: Vec::new(), ended: false };
+        let mut lead = GroupCommitGuard { journal: self, slots: Vec::new(), ended: false };
         yield_once().await;
         let mut requests = {
             let mut state = self.0.state.borrow_mut();
@@ -159,7 +159,7 @@ impl<F: Fs> Journal<F> {
     }
 
     /// Reports the outcome to the group's callers, and stops the journal on failure.
-    fn end(&self, slots: &mut Vec<Rc<AppendResultSlot>>, outcome: Result<SegmentId, JournalError>) {
+    fn end(&self, slots: &mut Vec<Rc<AppendCompletion>>, outcome: Result<SegmentId, JournalError>) {
         let mut state = self.0.state.borrow_mut();
         assert!(state.stopped.is_none(), "a stopped journal must not commit");
         if let Err(error) = &outcome {
@@ -291,7 +291,7 @@ impl<F: Fs> JournalState<F> {
     }
 
     /// Keeps the emptied vectors of a group for the next one, unless one is forming already.
-    fn recycle(&mut self, requests: Vec<AppendRequest>, slots: Vec<Rc<AppendResultSlot>>) {
+    fn recycle(&mut self, requests: Vec<AppendRequest>, slots: Vec<Rc<AppendCompletion>>) {
         if self.requests.is_empty() && self.requests.capacity() < requests.capacity() {
             self.requests = requests;
         }

@@ -39,7 +39,7 @@ use serde::{Deserialize, Serialize};
 use crate::format::{LogFormat, StoreFormat};
 use crate::log::{HEADER_BYTES, LogIdentity};
 use crate::paths;
-use commit::{ActiveSegment, AppendRequest, AppendResultSlot};
+use commit::{ActiveSegment, AppendCompletion, AppendRequest};
 
 /// The files of a journal.
 pub(crate) const FORMAT: StoreFormat = StoreFormat {
@@ -210,7 +210,7 @@ struct JournalState<F: Fs> {
     active: ActiveSegment<F>,
     /// The next group's requests, in call order.
     requests: Vec<AppendRequest>,
-    slots: Vec<Rc<AppendResultSlot>>,
+    slots: Vec<Rc<AppendCompletion>>,
     /// Whether a caller leads a commit now.
     has_leader: bool,
     /// Callers that wait for a commit to end.

@@ -22,7 +22,7 @@ impl<F: Fs> LogStore<F> {
             sealed.iter().all(|segment| segment.number() < active.number()),
             "the active segment must have the highest number"
         );
-        // Flush the segments first: the checkpoint shares their files, which must not change after linking.
+        // Flush the segments first. The checkpoint hard-links their files, so the files must not change afterwards.
         self.sync_up_to(seq).await?;
         paths::create_dir_durably(fs, dir).await?;
         for segment in &sealed {
@@ -31,7 +31,8 @@ impl<F: Fs> LogStore<F> {
                 let hint = hint_name(segment.number());
                 let (from, to) = (format!("{}/{hint}", self.0.dir), format!("{dir}/{hint}"));
                 match paths::link_or_copy(fs, &from, &to).await {
-                    // The segment's hint file is missing. Hint files only speed up recovery, so skip it.
+                    // The segment has no hint file. The checkpoint works without one: hint files only speed up
+                    // recovery.
                     Err(FsError::NotFound { .. }) => {}
                     linked => linked?,
                 }

@@ -48,8 +48,8 @@ impl<F: Fs> LogStore<F> {
             *merging = None;
             return self.remove_obsolete().await;
         };
-        // The reads below are outside the poison guard: after a read error the store stays usable, and this merge step
-        // can be retried.
+        // A failed read leaves the store usable, and this merge step can be retried. The reads below therefore run
+        // outside `poison.guard`, which would stop the store on any error.
         self.write_out_sealed().await?;
         let locations: Vec<_> = chunk.entries.iter().map(|(_, location)| location).collect();
         let values = read_together(&locations, &self.0.dir).await?;

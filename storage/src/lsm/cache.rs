@@ -10,9 +10,9 @@ use super::counters::StatsCounters;
 use super::table::Block;
 
 /// The cached blocks of one table.
-pub(super) struct TableCacheSlots(Rc<[Cell<Option<Rc<Block>>>]>);
+pub(super) struct CachedBlocks(Rc<[Cell<Option<Rc<Block>>>]>);
 
-impl TableCacheSlots {
+impl CachedBlocks {
     /// Empty slots for a table of `blocks` blocks.
     pub(super) fn new(blocks: usize) -> Self {
         Self((0..blocks).map(|_| Cell::new(None)).collect())
@@ -35,13 +35,13 @@ pub(super) struct BlockCache {
 #[derive(Default)]
 struct BlockCacheState {
     /// The occupied slots.
-    filled: Vec<CachedBlockRef>,
+    filled: Vec<CacheEntry>,
     hand: usize,
     bytes: usize,
 }
 
 /// The slot of one cached block. The blocks of a removed table are not read again, so they age out.
-struct CachedBlockRef {
+struct CacheEntry {
     slots: Rc<[Cell<Option<Rc<Block>>>]>,
     block: usize,
 }
@@ -51,7 +51,7 @@ impl BlockCache {
         Self { capacity, state: RefCell::default(), counters: Rc::clone(counters) }
     }
 
-    pub(super) fn get(&self, slots: &TableCacheSlots, block: usize) -> Option<Rc<Block>> {
+    pub(super) fn get(&self, slots: &CachedBlocks, block: usize) -> Option<Rc<Block>> {
         let found = slots.get(block);
         self.counters.count(|stats| match &found {
             Some(content) => {
@@ -63,7 +63,7 @@ impl BlockCache {
         found
     }
 
-    pub(super) fn insert(&self, slots: &TableCacheSlots, block: usize, content: &Rc<Block>) {
+    pub(super) fn insert(&self, slots: &CachedBlocks, block: usize, content: &Rc<Block>) {
         // Skip a block that is too large, or that a concurrent reader has already cached.
         if content.size() > self.capacity || slots.get(block).is_some() {
             return;
@@ -75,7 +75,7 @@ impl BlockCache {
         }
         content.used.set(true);
         slots.0[block].set(Some(Rc::clone(content)));
-        state.filled.push(CachedBlockRef { slots: Rc::clone(&slots.0), block });
+        state.filled.push(CacheEntry { slots: Rc::clone(&slots.0), block });
     }
 }
 

@@ -14,7 +14,7 @@ use super::merge::MergeCursor;
 use super::ranges::RangeSet;
 use super::source::{BlockReadMode, MergeSource};
 use super::table::{self, Table, TableBuilder, WrittenTable};
-use super::version::{LEVELS, SortedRun, TableSetChange, TableSetVersion};
+use super::version::{LEVELS, SortedRun, TableSet, TableSetChange};
 use super::wal::Wal;
 use super::{Lsm, MemtableWithLog};
 
@@ -216,8 +216,9 @@ impl<F: Fs> Lsm<F> {
         let (version, edit) = self.prepare(&change, flushed);
         let manifest = &mut maintenance.manifest;
         let before = manifest.bytes();
-        // Appending this edit shows recovery that all earlier manifest edits were durable. The write-ahead logs that
-        // those edits made obsolete can then be deleted.
+        // Recovery can mistake a damaged last edit for a torn write, and then needs the write-ahead logs that the edit
+        // replaced. Once this edit is appended, the previous edit is no longer last, so its replaced logs can be
+        // deleted.
         let mut unneeded = std::mem::take(&mut maintenance.replaced_logs);
         let mut replaced = flushed.map(|flushed| Rc::clone(&flushed.wal));
         // With the planted bug `LogRemovedBeforeManifest`, `flush` has already removed the log.
@@ -243,7 +244,7 @@ impl<F: Fs> Lsm<F> {
     /// Publishes a durable change to readers.
     fn publish(
         &self,
-        version: TableSetVersion<F>,
+        version: TableSet<F>,
         change: &TableSetChange<F>,
         flushed: Option<&MemtableWithLog<F>>,
     ) {
@@ -283,7 +284,7 @@ impl<F: Fs> Lsm<F> {
         &self,
         change: &TableSetChange<F>,
         flushed: Option<&MemtableWithLog<F>>,
-    ) -> (TableSetVersion<F>, ManifestEdit) {
+    ) -> (TableSet<F>, ManifestEdit) {
         let state = self.0.state.borrow();
         let mut kept = state.full.iter().chain([&state.active]).skip(usize::from(flushed.is_some()));
         let edit = ManifestEdit {
@@ -300,7 +301,7 @@ impl<F: Fs> Lsm<F> {
     async fn replace_manifest(
         &self,
         manifest: &mut Manifest<F>,
-        version: &TableSetVersion<F>,
+        version: &TableSet<F>,
         edit: ManifestEdit,
     ) -> Result<(), EngineError> {
         let (fs, dir) = (&self.0.fs, &self.0.dir);
@@ -331,7 +332,7 @@ impl<F: Fs> Lsm<F> {
 impl<F: Fs> RunningCompaction<F> {
     async fn begin(
         choice: CompactionChoice,
-        version: &TableSetVersion<F>,
+        version: &TableSet<F>,
         readahead_bytes: usize,
     ) -> Result<Self, EngineError> {
         assert!(

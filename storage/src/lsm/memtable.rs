@@ -46,7 +46,7 @@ impl VersionChain {
         let old = std::mem::replace(&mut self.newest, newer);
         match pinned {
             None => self.older.clear(),
-            // Keep the overwritten version only if an open view can read it.
+            // Keep the overwritten version only if an open snapshot can still read it.
             Some(pinned) if pinned >= old.seq => self.older.push(old),
             Some(_) => {}
         }

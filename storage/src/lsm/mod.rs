@@ -65,7 +65,7 @@ use maintain::MaintenanceState;
 use memtable::{Memtable, MemtableView};
 pub use snapshot::LsmSnapshot;
 use table::Table;
-use version::TableSetVersion;
+use version::TableSet;
 use wal::Wal;
 
 /// Bytes of lazy batches buffered before a write: one page, or a quarter of a memtable if that is less.
@@ -200,7 +200,7 @@ struct LsmState<F: Fs> {
     active: MemtableWithLog<F>,
     /// Oldest first.
     full: Vec<MemtableWithLog<F>>,
-    version: Rc<TableSetVersion<F>>,
+    version: Rc<TableSet<F>>,
     /// The compaction that the version makes due.
     choice: Option<CompactionChoice>,
     /// Tables that the current version does not list. They are removed once they have no readers.
@@ -238,8 +238,8 @@ impl<F: Fs> LsmState<F> {
         self.seq += 1;
         wal::push(&self.active.wal, self.seq, &batch);
         self.active.memtable.apply(self.seq, batch);
-        // Use the write-ahead log's size to decide when the memtable is full. Overwrites of one key grow the log
-        // without growing the memtable.
+        // Decide whether the memtable is full by the size of its write-ahead log. Overwrites of one key grow only the
+        // log, so a limit on the memtable's own size would let the log grow without bound.
         if self.active.wal.bytes() >= memtable_bytes as u64 {
             let fresh = MemtableWithLog::new(dir, self.take_file_number());
             assert_eq!(

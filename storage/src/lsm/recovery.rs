@@ -14,7 +14,7 @@ use super::maintain::MaintenanceState;
 use super::manifest::{self, Manifest, ManifestEdit};
 use super::memtable::Memtable;
 use super::table::{self, Table, TableBuilder};
-use super::version::{LEVELS, TableSetChange, TableSetVersion};
+use super::version::{LEVELS, TableSet, TableSetChange};
 use super::{FORMAT, Lsm, LsmInner, LsmOptions, LsmState, MemtableWithLog, wal};
 use crate::paths;
 use crate::poison::PoisonFlag;
@@ -53,7 +53,8 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
     let files = FileNumbers::of(&names);
     let found = manifest::read(fs, dir).await?;
     if found.is_none() && !(files.tables.is_empty() && files.logs.is_empty()) {
-        // The folder has tables or logs but no `CURRENT`. A new store writes `CURRENT` first, so that file was lost.
+        // The folder has tables or logs but no `CURRENT` file. A store creates `CURRENT` before any table or log, so
+        // `CURRENT` must have been lost.
         let file = format!("{dir}/CURRENT").into();
         return Err(EngineError::Corrupt { file, offset: 0, what: "is missing, though the store is not" });
     }
@@ -67,8 +68,8 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
     if let (Some(torn), true) =
         (&torn_manifest, edit.added.iter().any(|(_, meta)| !files.tables.contains(&meta.number)))
     {
-        // The manifest's last edit is unreadable, and a table that the earlier edits list is missing. Tables are
-        // deleted only after an edit is durable, so that last edit is corrupt, not torn.
+        // The manifest's last edit is unreadable, and a table that the earlier edits list is missing. So the last edit
+        // removed that table. A table is deleted only after its removal is durable, so the edit is corrupt, not torn.
         let TornTail { file, offset, what } = torn.clone();
         return Err(EngineError::Corrupt { file, offset, what });
     }
@@ -136,13 +137,13 @@ async fn open_version<F: Fs>(
     dir: &str,
     edit: &ManifestEdit,
     counters: &Rc<StatsCounters>,
-) -> Result<TableSetVersion<F>, EngineError> {
+) -> Result<TableSet<F>, EngineError> {
     let mut added = Vec::new();
     for (level, meta) in &edit.added {
         assert!(*level < LEVELS, "the manifest names a level that does not exist");
         added.push((*level, Rc::new(Table::open(fs, dir, meta.clone(), counters).await?)));
     }
-    Ok(TableSetVersion::empty().with(&TableSetChange { removed: Vec::new(), added }))
+    Ok(TableSet::empty().with(&TableSetChange { removed: Vec::new(), added }))
 }
 
 /// Removes the files that the new manifest does not list. All batches of the logs are in tables by this point.

@@ -9,14 +9,14 @@ use super::cache::BlockCache;
 use super::memtable::MemtableView;
 use super::merge::MergeCursor;
 use super::source::{BlockReadMode, MergeSource};
-use super::version::TableSetVersion;
+use super::version::TableSet;
 use crate::batch;
 
 /// The content of an [`super::Lsm`] at one moment.
 pub struct LsmSnapshot<F: Fs> {
     /// Newest first.
     memory: Vec<Rc<MemtableView>>,
-    version: Rc<TableSetVersion<F>>,
+    version: Rc<TableSet<F>>,
     cache: Rc<BlockCache>,
 }
 
@@ -24,7 +24,7 @@ impl<F: Fs> LsmSnapshot<F> {
     /// A snapshot of memtables, newest first, and of the older tables.
     pub(super) fn new(
         memory: Vec<Rc<MemtableView>>,
-        version: Rc<TableSetVersion<F>>,
+        version: Rc<TableSet<F>>,
         cache: Rc<BlockCache>,
     ) -> Self {
         assert!(
@@ -38,7 +38,7 @@ impl<F: Fs> LsmSnapshot<F> {
         &self.memory
     }
 
-    pub(super) fn version(&self) -> &TableSetVersion<F> {
+    pub(super) fn version(&self) -> &TableSet<F> {
         &self.version
     }
 

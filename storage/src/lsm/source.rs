@@ -77,14 +77,14 @@ impl MemtableSource {
 }
 
 /// A position in a block, for either direction.
-enum DirectedBlockCursor {
+enum ForwardOrBackwardCursor {
     Forward(BlockCursor),
     Backward(ReverseCursor),
 }
 
 type DecodeError = &'static str;
 
-impl DirectedBlockCursor {
+impl ForwardOrBackwardCursor {
     fn at_end(&self) -> bool {
         match self {
             Self::Forward(cursor) => cursor.at_end(),
@@ -135,7 +135,7 @@ pub(super) struct TableSource<F: Fs> {
     block: usize,
     /// Blocks that were fetched one at a time.
     singles: usize,
-    cursor: DirectedBlockCursor,
+    cursor: ForwardOrBackwardCursor,
 }
 
 impl<F: Fs> TableSource<F> {
@@ -274,13 +274,13 @@ impl<F: Fs> MergeSource<F> {
 
     pub(super) fn tables(run: Rc<SortedRun<F>>, blocks: BlockReadMode, order: Order) -> Self {
         let cursor = match order {
-            Order::Ascending => DirectedBlockCursor::Forward(BlockCursor::default()),
+            Order::Ascending => ForwardOrBackwardCursor::Forward(BlockCursor::default()),
             Order::Descending => {
                 assert!(
                     matches!(blocks, BlockReadMode::Cached(_)),
                     "readahead supports only ascending order"
                 );
-                DirectedBlockCursor::Backward(ReverseCursor::default())
+                ForwardOrBackwardCursor::Backward(ReverseCursor::default())
             }
         };
         let fetched = VecDeque::new();

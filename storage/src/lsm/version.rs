@@ -16,7 +16,7 @@ use super::table::{Table, TableMeta, filter_hash};
 /// The number of levels: enough for the runs of a tiered store with a fanout of ten and ten million memtables.
 pub(super) const LEVELS: usize = 64;
 
-pub(super) struct TableSetVersion<F: Fs> {
+pub(super) struct TableSet<F: Fs> {
     levels: Vec<Vec<Rc<Table<F>>>>,
     /// The runs that a read searches, newest first: each table of level 0, then each non-empty deeper level.
     runs: Vec<Rc<SortedRun<F>>>,
@@ -56,7 +56,7 @@ pub(super) struct TableSetChange<F: Fs> {
     pub(super) added: Vec<(usize, Rc<Table<F>>)>,
 }
 
-impl<F: Fs> TableSetVersion<F> {
+impl<F: Fs> TableSet<F> {
     pub(super) fn empty() -> Self {
         Self { levels: (0..LEVELS).map(|_| Vec::new()).collect(), runs: Vec::new() }
     }

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn folder_copy_retries_when_files_change_and_eventually_gives_up() {
+    fn copying_a_changing_folder_is_retried_a_limited_number_of_times() {
         assert_eq!(copied("still", &[]), (true, b"one".to_vec()));
         assert_eq!(
             copied("locked", &[lock]),

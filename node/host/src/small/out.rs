@@ -89,8 +89,8 @@ impl<P: Protocol> Out<P> {
         }
         self.adapter.reported_commit = upto;
         match self.adapter.writing {
-            // A log write is in flight, and the leader may have counted it towards the quorum. Delay the commit until
-            // that write is durable.
+            // A log write is in flight, and the leader may already have counted its own unflushed copy towards the
+            // quorum. Delay the commit until the write is durable.
             Some(token) => self.adapter.committed.push_back((token, upto)),
             None => self.deliver(upto),
         }

@@ -99,7 +99,8 @@ impl<P: Protocol> Out<P> {
         self.adapter.outgoing.transfers.retain(|_, transfer| transfer.silence < MAX_SILENT_CHECKS);
         for (to, transfer) in &mut self.adapter.outgoing.transfers {
             transfer.silence += 1;
-            // Resend the chunk only after two timer ticks without progress. After one tick it may still be in flight.
+            // Resend the chunk only after two timer ticks without progress. After one tick, the chunk may still be in
+            // flight.
             if transfer.silence > 1 {
                 let SnapshotTransfer { snapshot, offset, .. } = *transfer;
                 self.fx.push(Effect::ReadChunk { to: *to, snapshot, offset });

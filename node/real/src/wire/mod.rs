@@ -100,8 +100,8 @@ impl Frame {
     pub(crate) fn read(payload: &[u8], protocol: ProtocolKind) -> Result<Self, WireError> {
         let decode = || {
             let mut from = postcard::Deserializer::from_bytes(payload);
-            // Decode the frame with `()` as its message type, which consumes no bytes. The protocol's own decoder then
-            // reads the message from the remaining input.
+            // Decode in two steps, because the message type depends on the protocol. First decode the frame with `()`
+            // in place of the message; `()` consumes no bytes. Then the protocol decodes the message from the rest.
             let frame = match Frame::<()>::deserialize(&mut from)? {
                 Frame::Ping => Self::Ping,
                 Frame::Message(()) => Self::Message(protocol.read_message(&mut from)?),

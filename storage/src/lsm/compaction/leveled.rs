@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn level_0_compaction_merges_its_oldest_tables_with_the_tables_they_overlap() {
+    fn oldest_level_0_tables_are_merged_with_overlapping_deeper_tables() {
         let l0: Level<'_> = &[(4, "a..c", 9), (5, "f..g", 9), (6, "b..d", 9), (7, "x..z", 9), (8, "m..n", 9)];
         let l4: Level<'_> = &[(1, "a..b", 9), (2, "g..h", 9), (3, "y..z", 9)];
         let levels = [l0, NONE, NONE, NONE, l4];

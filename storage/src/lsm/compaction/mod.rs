@@ -62,8 +62,8 @@ fn choice(levels: &[Vec<&TableMeta>], runs: &[Vec<&TableMeta>], output: usize) -
         runs: runs.iter().map(|run| run.iter().map(|table| table.number).collect()).collect(),
         output,
         keep_tombstones,
-        // Moving a table to the next level without rewriting it keeps its tombstones. Do that only if it has none, or
-        // if they must be kept anyway.
+        // A table that moves to the next level without a rewrite keeps its tombstones. So move a table only if it has
+        // no tombstones, or if they must be kept anyway.
         is_move: only.is_some_and(|table| keep_tombstones || table.tombstones == 0),
     }
 }

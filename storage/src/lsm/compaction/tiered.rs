@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn tier_is_merged_when_its_number_of_sorted_runs_reaches_the_fanout() {
+    fn tier_is_compacted_once_it_is_full() {
         let (l1, l2, l3): (Level<'_>, Level<'_>, Level<'_>) =
             (&[(4, "a..b", 30)], &[(2, "a..b", 20), (3, "x..z", 20)], &[(1, "a..z", 50)]);
         assert_eq!(
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn compaction_includes_a_smaller_sorted_run_that_lies_between_its_inputs() {
+    fn small_run_between_two_merged_runs_is_merged_too() {
         let (l1, l2, l3, l4): (Level<'_>, Level<'_>, Level<'_>, Level<'_>) =
             (&[(5, "a..b", 30)], &[(3, "a..b", 5)], &[(2, "a..z", 40)], &[(1, "a..z", 50)]);
         let all = vec![vec![5], vec![3], vec![2], vec![1]];

@@ -217,8 +217,8 @@ impl Block {
                 None => None,
             };
             match shared.cmp(&common) {
-                // The previous entry is smaller than `key`, and this entry shares the prefix that made it smaller. Skip
-                // this entry too.
+                // The previous entry's key is smaller than `key` at byte `common`. This entry's key is the same up to
+                // and including that byte, so it is smaller too.
                 Ordering::Greater => continue,
                 Ordering::Less => return Ok(None),
                 Ordering::Equal => {}

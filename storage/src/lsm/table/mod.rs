@@ -38,7 +38,7 @@ use std::rc::Rc;
 use contract::{EngineError, File, Fs, FsError, OpenMode};
 
 use crate::encoding::Decoder;
-use crate::lsm::cache::{BlockCache, TableCacheSlots};
+use crate::lsm::cache::{BlockCache, CachedBlocks};
 use crate::lsm::counters::StatsCounters;
 use crate::lsm::ranges::RangeSet;
 use crate::read::read_at;
@@ -113,7 +113,7 @@ pub(in crate::lsm) struct Table<F: Fs> {
     ranges: RangeSet,
     filter: Vec<u8>,
     index: BlockIndex,
-    slots: TableCacheSlots,
+    slots: CachedBlocks,
     entries: u64,
     key_tombstones: u64,
     counters: Rc<StatsCounters>,
@@ -233,7 +233,7 @@ impl<F: Fs> Table<F> {
             file,
             ranges,
             filter,
-            slots: TableCacheSlots::new(index.entries.len()),
+            slots: CachedBlocks::new(index.entries.len()),
             index,
             entries,
             key_tombstones,
