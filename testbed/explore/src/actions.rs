@@ -33,8 +33,8 @@ impl<R: Replica> SystemModel<R> {
         if self.bounds.symmetric {
             actions.retain(|action| action.node().is_none_or(|node| node.0 <= state.active_nodes + 1));
         }
-        // Partial-order reduction (rule 9 in the crate docs): after an input that changed only one node's memory,
-        // only that node may act. Its crash is left out too, because a crash would just undo the input.
+        // Partial-order reduction (rule 9 in the crate docs): after an input that changed only one node's memory, only
+        // that node may act. The node may not crash, because a crash would just undo the input.
         if let Some(invisible) = &state.invisible {
             let crash = |action: &Action<R>| matches!(action, Action::Crash { .. });
             actions.retain(|action| action.node() == Some(invisible.node) && !crash(action));
@@ -161,7 +161,8 @@ impl<R: Replica> SystemModel<R> {
             .zip(action.input())
             .expect("every action except Disconnect has a node and an input");
         let outcome = self.apply_input(&mut next, node, &input);
-        // Do not deliver a datagram that changes nothing: leaving it in flight allows all the same behaviours.
+        // Do not deliver a datagram that changes nothing. Every later behaviour is still reachable with the datagram
+        // left in flight.
         if outcome.idle
             && matches!(input, NodeInput::Message(..))
             && self.config.profile.channel == Channel::Datagram

@@ -188,8 +188,8 @@ impl LeaderAndCommitHistory {
         // The leader completeness check reads the log from the on-disk journal. Skip the check for protocols that
         // keep their log only in memory, such as Viewstamped Replication.
         let journal = (log == LogShape::Chain && protocol.failures.stable_storage).then_some(&node_state.log);
-        // Check elections before recording the new commits: a new leader is required to hold only the entries that
-        // were committed before this transition.
+        // Check elections before recording the new commits. A new leader need not hold entries that are first committed
+        // in this same transition.
         let led = out
             .view_changes
             .iter()

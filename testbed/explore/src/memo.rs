@@ -14,11 +14,11 @@ use crate::state::{NodeState, NodeTransition};
 /// Many small tables keep lock contention low and trees shallow.
 const STRIPES: usize = 1 << 10;
 
-type TransitionCacheStripe<R> = Mutex<BTreeMap<(u64, u64), Arc<NodeTransition<R>>>>;
+type CacheStripe<R> = Mutex<BTreeMap<(u64, u64), Arc<NodeTransition<R>>>>;
 
 /// Outcomes, keyed by the fingerprints of node and input, and interned node states, keyed by their fingerprint.
 pub(crate) struct TransitionCache<R: Replica> {
-    outcomes: Vec<TransitionCacheStripe<R>>,
+    outcomes: Vec<CacheStripe<R>>,
     nodes: Vec<Mutex<BTreeMap<u64, Arc<NodeState<R>>>>>,
 }
 

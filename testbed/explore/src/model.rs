@@ -58,7 +58,7 @@ impl<R: Replica> SystemModel<R> {
         };
         Self {
             config,
-            // Symmetry reduction and partial-order reduction are not proven sound in combination.
+            // Turn partial-order reduction off when symmetry reduction is on: their combination is not proven sound.
             is_reduced: !bounds.symmetric,
             bounds,
             memo: TransitionCache::new(),

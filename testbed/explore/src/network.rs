@@ -107,7 +107,7 @@ impl<M: Ord> Network<M> {
                 };
                 (envelope.from, envelope.to, content) < (from, to, &message.value)
             }),
-            // The connection has ended, but the sender has not received the notice yet. The message is lost.
+            // The connection is closed, but the sender does not know that yet. The message is lost.
             Channel::Stream if self.first_end_notice(to, from).is_some() => return,
             Channel::Stream => {
                 self.open.insert(pair(from, to));

@@ -310,7 +310,8 @@ impl<R: Replica> Node<R> {
         while !config.slow_service && self.is_working() {
             self.complete_work(config, out);
         }
-        // Renumber write tokens, so that states that differ only in token numbers are equal.
+        // Each disk write gets a sequence number. Reset that counter as far as pending writes allow, so that the number
+        // of completed writes does not make otherwise equal states differ.
         self.host.renumber();
     }
 

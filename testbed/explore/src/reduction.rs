@@ -32,13 +32,13 @@ use crate::state::{NodeState, NodeTransition, SystemState};
 
 /// The invisible inputs to a node since the last visible step.
 #[derive(Clone, Debug)]
-pub(crate) struct UnobservableInputs<R: Replica> {
+pub(crate) struct InvisibleInputs<R: Replica> {
     pub(crate) node: NodeId,
     before: Arc<NodeState<R>>,
     inputs: Vec<NodeInput<R>>,
 }
 
-impl<R: Replica> Hash for UnobservableInputs<R> {
+impl<R: Replica> Hash for InvisibleInputs<R> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.node.hash(state);
         state.write_u64(self.before.fingerprint);
@@ -46,7 +46,7 @@ impl<R: Replica> Hash for UnobservableInputs<R> {
     }
 }
 
-impl<R: Replica> PartialEq for UnobservableInputs<R> {
+impl<R: Replica> PartialEq for InvisibleInputs<R> {
     fn eq(&self, other: &Self) -> bool {
         (self.node, self.before.fingerprint, &self.inputs)
             == (other.node, other.before.fingerprint, &other.inputs)
@@ -74,12 +74,12 @@ fn is_possible<R: Replica>(input: &NodeInput<R>, node: &Node<R>) -> bool {
 }
 
 /// The result of a sequence of inputs: the node's final state and each outcome.
-struct InputSequenceResult<R: Replica> {
+struct NodeExecution<R: Replica> {
     end: Arc<NodeState<R>>,
     outcomes: Vec<Arc<NodeTransition<R>>>,
 }
 
-impl<R: Replica> InputSequenceResult<R> {
+impl<R: Replica> NodeExecution<R> {
     fn agrees(&self, other: &Self) -> bool {
         let same = |one: &Arc<NodeTransition<R>>, two: &Arc<NodeTransition<R>>| {
             one.out == two.out && one.wrote == two.wrote
@@ -98,7 +98,7 @@ impl<R: Replica> SystemModel<R> {
         me: NodeId,
         input: &NodeInput<R>,
         outcome: &NodeTransition<R>,
-    ) -> Result<Option<Arc<UnobservableInputs<R>>>, RedundantPath> {
+    ) -> Result<Option<Arc<InvisibleInputs<R>>>, RedundantPath> {
         let invisible = state.invisible.as_deref();
         let may_be_delayed =
             matches!(input, NodeInput::Message(..) | NodeInput::Disconnect(_) | NodeInput::Timer(_));
@@ -107,7 +107,7 @@ impl<R: Replica> SystemModel<R> {
                 Some(invisible) => invisible.clone(),
                 None => {
                     let before = Arc::clone(&state.nodes[me.slot()]);
-                    UnobservableInputs { node: me, before, inputs: Vec::new() }
+                    InvisibleInputs { node: me, before, inputs: Vec::new() }
                 }
             };
             next.inputs.push(input.clone());
@@ -122,7 +122,7 @@ impl<R: Replica> SystemModel<R> {
     }
 
     /// Whether the last two invisible inputs commute, and do not come in the order of their fingerprints.
-    fn is_out_of_order(&self, invisible: &UnobservableInputs<R>) -> bool {
+    fn is_out_of_order(&self, invisible: &InvisibleInputs<R>) -> bool {
         let [before @ .., one, two] = &invisible.inputs[..] else { return false };
         // Two inputs from one stream arrive in a fixed order, so they cannot be swapped.
         if fingerprint(one) <= fingerprint(two)
@@ -146,7 +146,7 @@ impl<R: Replica> SystemModel<R> {
     /// Whether some invisible input could equally come after the closing input.
     fn has_redundant_input(
         &self,
-        invisible: &UnobservableInputs<R>,
+        invisible: &InvisibleInputs<R>,
         closing: &NodeInput<R>,
         writes_are_settled: bool,
     ) -> bool {
@@ -186,10 +186,10 @@ impl<R: Replica> SystemModel<R> {
     /// closes it, or sends on it after a disconnect.
     fn is_held_by_stream(
         &self,
-        invisible: &UnobservableInputs<R>,
+        invisible: &InvisibleInputs<R>,
         index: usize,
         closing: &NodeInput<R>,
-        execution: &InputSequenceResult<R>,
+        execution: &NodeExecution<R>,
     ) -> bool {
         let from = peer(&invisible.inputs[index]);
         let later = invisible.inputs[index + 1..].iter().chain([closing]);
@@ -210,11 +210,11 @@ impl<R: Replica> SystemModel<R> {
         me: NodeId,
         from: &Arc<NodeState<R>>,
         inputs: impl Iterator<Item = &'a NodeInput<R>>,
-    ) -> Option<InputSequenceResult<R>>
+    ) -> Option<NodeExecution<R>>
     where
         R: 'a,
     {
-        let mut execution = InputSequenceResult { end: Arc::clone(from), outcomes: Vec::new() };
+        let mut execution = NodeExecution { end: Arc::clone(from), outcomes: Vec::new() };
         for input in inputs {
             if !is_possible(input, &execution.end.node) {
                 return None;

@@ -96,7 +96,7 @@ fn progress<R: Replica>(checker: &impl Checker<SystemModel<R>>) -> Progress {
     Progress {
         states: checker.state_count() as u64,
         unique: checker.unique_state_count() as u64,
-        // stateright measures depth in states, and we report it in actions. A path has one action fewer than states.
+        // The `stateright` crate counts the states on a path, but we report its actions, which are one fewer.
         depth: (checker.max_depth() as u64).saturating_sub(1),
     }
 }

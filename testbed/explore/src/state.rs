@@ -11,7 +11,7 @@ use crate::clients::ClientHistory;
 use crate::invariants::{AcceptorState, LeaderAndCommitHistory, NodeLog, Violation};
 use crate::network::{HashedArc, Network, fingerprint};
 use crate::node::{Node, NodeInput, NodeOutput};
-use crate::reduction::UnobservableInputs;
+use crate::reduction::InvisibleInputs;
 
 /// A node, with values derived from it.
 #[derive(Debug)]
@@ -88,7 +88,7 @@ pub(crate) struct SystemState<R: Replica> {
     pub(crate) history: HashedArc<LeaderAndCommitHistory>,
     pub(crate) broken: Option<Violation>,
     /// Pending invisible inputs. While there are any, no other node takes a step.
-    pub(crate) invisible: Option<Arc<UnobservableInputs<R>>>,
+    pub(crate) invisible: Option<Arc<InvisibleInputs<R>>>,
     pub(crate) depth: u16,
 }
 

@@ -34,8 +34,8 @@ impl Arrivals {
         let mean_gap = spec.clients_of(workload) as f64 / spec.workloads[workload].rate;
         let (mut branches_left, quiet): (Vec<_>, Vec<_>) =
             spec.branches().partition(|it| it.at < spec.quiet_from);
-        // The liveness check needs the full request rate. If the rate is still reduced when the faults end, restore
-        // it at that time.
+        // The liveness check starts when the faults end, and needs the full request rate. If an earlier branch lowered
+        // the rate, add a branch that restores it at that time.
         let slowed = branches_left.last().filter(|last| last.pace < 1.0);
         branches_left.extend(slowed.map(|last| Branch {
             at: spec.quiet_from,
@@ -52,8 +52,9 @@ impl Arrivals {
         let mut from = self.latest;
         loop {
             let at = from + exponential_delay(self.mean_gap / self.pace, &mut self.draws);
-            // A `Branch` changes the seed and the rate at a given time. If one comes before the drawn arrival, draw
-            // again from that time. This adds no bias, because Poisson arrivals are memoryless.
+            // A `Branch` changes the seed and the rate at a given time. If a branch comes before the arrival just
+            // drawn, draw the arrival again, starting at the branch. This adds no bias: Poisson arrivals are
+            // memoryless.
             let Some(branch) = self.branches_left.pop_if(|branch| branch.at < at) else {
                 return at.since(std::mem::replace(&mut self.latest, at));
             };

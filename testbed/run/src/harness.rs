@@ -177,8 +177,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                         let fault_counts = |nemesis: &Nemesis| (nemesis.fired().len(), world.stats().crashes);
                         let before = fault_counts(nemesis);
                         nemesis.on_wake(wake, system);
-                        // Most `Wake::Alarm` wake-ups inject no fault. Notify the system of one only if the fault
-                        // counts changed.
+                        // An alarm makes the nemesis check its fault triggers, and usually no fault fires. After an
+                        // alarm, notify the system only if a fault fired or a node crashed.
                         if wake != Wake::Alarm || fault_counts(nemesis) != before {
                             system.on_faults_changed(nemesis);
                         }

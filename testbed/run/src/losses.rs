@@ -13,26 +13,26 @@ pub(crate) struct LostWriteDetector<R: Replica> {
     is_chain: bool,
     /// Writes that are not durable yet, oldest first.
     pending: VecDeque<PendingWrite<R>>,
-    durable: JournalWriteSummary<R>,
+    durable: JournalSummary<R>,
     down_since: Option<Time>,
 }
 
 struct PendingWrite<R: Replica> {
     token: Token,
-    written: JournalWriteSummary<R>,
+    written: JournalSummary<R>,
     /// The first message that the replica sent after this write without waiting for it.
     early: Option<Box<(NodeId, R::Message)>>,
 }
 
 /// The journal content of one or more writes.
-struct JournalWriteSummary<R: Replica> {
+struct JournalSummary<R: Replica> {
     /// Their last entry that has not been replaced since.
     upto: Index,
     /// Their last record that must never be forgotten.
     state: Option<Box<R::Record>>,
 }
 
-impl<R: Replica> JournalWriteSummary<R> {
+impl<R: Replica> JournalSummary<R> {
     /// Describes the part that a replica lacks after recovering from these records.
     fn missing(&self, view: &View, recovered: &[R::Record]) -> Option<String> {
         let (first, last) = (view.last.index.next(), self.upto);
@@ -47,7 +47,7 @@ impl<R: Replica> JournalWriteSummary<R> {
 
 impl<R: Replica> LostWriteDetector<R> {
     pub(crate) fn new(log: LogShape) -> Self {
-        let durable = JournalWriteSummary { upto: Index::ZERO, state: None };
+        let durable = JournalSummary { upto: Index::ZERO, state: None };
         Self { is_chain: log == LogShape::Chain, pending: VecDeque::new(), durable, down_since: None }
     }
 
@@ -74,11 +74,7 @@ impl<R: Replica> LostWriteDetector<R> {
             upto = entries.next_back().unwrap_or(first);
         }
         let state = records.iter().rfind(|record| record.is_hard_state()).cloned().map(Box::new);
-        self.pending.push_back(PendingWrite {
-            token,
-            written: JournalWriteSummary { upto, state },
-            early: None,
-        });
+        self.pending.push_back(PendingWrite { token, written: JournalSummary { upto, state }, early: None });
     }
 
     /// Discards the entries after `last`. The replica truncated them, so no crash can lose them.
@@ -107,7 +103,7 @@ impl<R: Replica> LostWriteDetector<R> {
     /// Handles a node's start. Returns a sentence about any write that it lost.
     pub(crate) fn started(&mut self, node: NodeId, view: &View, recovered: &[R::Record]) -> Option<String> {
         let pending = std::mem::take(&mut self.pending);
-        let kept = JournalWriteSummary { upto: self.durable.upto.min(view.last.index), state: None };
+        let kept = JournalSummary { upto: self.durable.upto.min(view.last.index), state: None };
         let durable = std::mem::replace(&mut self.durable, kept);
         let at = self.down_since.take()?;
         if let Some(what) = durable.missing(view, recovered) {

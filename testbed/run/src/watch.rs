@@ -322,8 +322,8 @@ impl<R: Replica> Watch<R> {
 
     #[cold]
     fn report_violation(&self, first: &mut Option<Finding>, invariant: &str, message: String) {
-        // Record the violation on the timeline immediately. The run handles one more event before it stops, and
-        // marking the timeline then could blame the wrong node.
+        // Record the violation on the timeline now, not when the run stops. The run handles one more event first, so
+        // the timeline could then blame that event's node.
         self.record(|timeline, _| timeline.blame(Blame::of_law(invariant, &message)));
         first.get_or_insert_with(|| Finding::of_monitor(invariant, message));
     }

@@ -8,7 +8,7 @@ use crate::client::KvClientDriver;
 use crate::service::AnyAnswer;
 use crate::session::{Env, WireMessage};
 use crate::transaction::operator::maintenance_tasks;
-use crate::transaction::{self, AsyncSession, SharedStoreMetadata};
+use crate::transaction::{self, AsyncSession, StoreMetadata};
 
 /// A client of either kind of store, or an operator.
 pub(crate) enum AnyClient<M> {
@@ -26,7 +26,7 @@ impl<M: WireMessage> AnyClient<M> {
         retries: bool,
         records: &SharedRecords,
     ) -> Vec<Self> {
-        let store = spec.transactions.clone().map(SharedStoreMetadata::new);
+        let store = spec.transactions.clone().map(StoreMetadata::new);
         let client = |me: ClientId| {
             let index = me.slot() % spec.workloads.len();
             let (me, work) = ((me, env(me)), &spec.workloads[index]);

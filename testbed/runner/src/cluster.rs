@@ -25,7 +25,7 @@ use storage::journal::JournalOptions;
 
 use crate::clients::AnyClient;
 use crate::engine::{self, AnyEngine, AnyOptions};
-use crate::minority::MinorityRequestTracker;
+use crate::minority::RequestsToMinority;
 use crate::service::AnyService;
 use crate::transaction::operator::maintenance_tasks;
 
@@ -56,7 +56,7 @@ struct ProtocolCluster<R: Replica> {
     /// One for each group.
     watches: Vec<Rc<Watch<R>>>,
     servers: Vec<Option<Server<R>>>,
-    minority: MinorityRequestTracker,
+    minority: RequestsToMinority,
     /// The statistics of hosts that have crashed.
     past: HostStats,
     clients: Vec<AnyClient<R::Message>>,
@@ -456,8 +456,9 @@ pub fn run<R: Replica>(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    // To report which message caused a violation, the run must clone every message. That is slow, so only a traced or
-    // recorded run clones from the start. Other runs are repeated with cloning if they need it.
+    // To report which message caused a violation, a run must clone every message. Cloning is slow, so it is on only in
+    // traced or recorded runs. If a replica reports a violation in another run, repeat that run with cloning on, unless
+    // the run is part of a hunt.
     let (is_watched, is_hunted) = (context.is_watched(), context.coverage.is_on());
     let mut repeat = RunContext::default();
     repeat.keep_history = context.keep_history;
@@ -520,7 +521,7 @@ fn run_once<R: Replica>(
         world: harness.world.clone(),
         watches,
         servers: (0..spec.world.nodes).map(|_| None).collect(),
-        minority: MinorityRequestTracker::default(),
+        minority: RequestsToMinority::default(),
         past: HostStats::default(),
         clients: Vec::new(),
         retries_are_safe: profile.retries_are_safe,

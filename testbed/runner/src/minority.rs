@@ -10,14 +10,14 @@ use run::measure::MinorityCounts;
 
 /// Tracks which servers are cut off, and the requests to them.
 #[derive(Debug, Default)]
-pub(crate) struct MinorityRequestTracker {
+pub(crate) struct RequestsToMinority {
     cut_off: BTreeSet<NodeId>,
     /// By server and client: the number of the latest request since the server was cut off.
     asked: BTreeMap<(NodeId, ClientId), u64>,
     pub(crate) counts: MinorityCounts,
 }
 
-impl MinorityRequestTracker {
+impl RequestsToMinority {
     /// Recomputes which servers reach a quorum in both directions, after links were cut or healed.
     pub(crate) fn update_links(
         &mut self,
@@ -56,7 +56,7 @@ mod tests {
     fn only_requests_to_the_minority_during_a_partition_are_counted() {
         let members = Membership { voters: (1..=3).map(NodeId).collect(), ..Membership::default() };
         let (n1, n2, client) = (NodeId(1), NodeId(2), ClientId(1));
-        let mut minority = MinorityRequestTracker::default();
+        let mut minority = RequestsToMinority::default();
         minority.asked(n1, client, 1);
         minority.update_links(3, &members, |from, to| from != n1 && to != n1);
         minority.answered(n1, client, 1);
@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn server_that_can_receive_but_not_send_counts_as_partitioned() {
         let members = Membership { voters: (1..=3).map(NodeId).collect(), ..Membership::default() };
-        let mut minority = MinorityRequestTracker::default();
+        let mut minority = RequestsToMinority::default();
         minority.update_links(3, &members, |from, _| from != NodeId(1));
         minority.asked(NodeId(1), ClientId(1), 1);
         minority.asked(NodeId(2), ClientId(1), 1);

@@ -15,7 +15,7 @@ type OpOf<S> = <S as Service>::Op;
 
 /// Stores a request or an answer inline. Large ones are boxed instead, because every packet is as large as the largest
 /// variant.
-type UnboxedValue<T> = T;
+type StoredInline<T> = T;
 
 macro_rules! services {
     ($($name:ident $held:ident $service:ty: $of:expr;)*) => {
@@ -145,12 +145,12 @@ macro_rules! services {
     };
 }
 
-// Each entry has an enum variant, the wrapper type for requests and answers, the service's type and its constructor.
-// The first constructor that returns `Some` is used, so the default service comes last.
+// Each entry lists an enum variant, how requests and answers are stored (`Box` or `StoredInline`), the service's type
+// and its constructor. A run uses the first constructor that returns `Some`, so the default service comes last.
 services! {
     Percolator Box protocols::PercolatorService: |spec, group| {
         let regions = spec.transactions.as_ref()?.regions();
         Some(protocols::PercolatorService::new(spec.bugs, group, regions))
     };
-    Kv UnboxedValue KvService: |spec, _| Some(KvService { bugs: spec.bugs });
+    Kv StoredInline KvService: |spec, _| Some(KvService { bugs: spec.bugs });
 }

@@ -90,8 +90,8 @@ impl Timeline {
         let Some(Blame { at, seen_after, culprits, .. }) = &self.blame else { return self.events.len() };
         let end = self.events.partition_point(|event| event.at <= *at);
         if culprits.is_empty() {
-            // An invariant check fails in the middle of a replica's event, before that event's output is recorded. Also
-            // count the sends, losses and returns that directly follow.
+            // A monitor reports a violation before the replica's step has recorded its output. That output belongs to
+            // the failing step, so count the message sends, message losses and operation returns that come next.
             let seen = seen_after.saturating_sub(self.forgotten).min(end);
             let follows =
                 |event: &&Event| matches!(event.what, What::Send { .. } | What::Lose(..) | What::Return(_));

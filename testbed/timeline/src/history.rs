@@ -35,8 +35,8 @@ impl Timeline {
                 Kind::Fail => Outcome::Failed,
                 Kind::Info => Outcome::Unknown,
             };
-            // For a read, a null result is a real answer and is shown. For an operation with an argument, such as a
-            // write, null only means "done" and is omitted.
+            // Show a null result for a read, where null is a real answer. Omit it for an operation with an argument,
+            // such as a write, where null only means "done".
             let has_answer = !with_value.remove(&client) || !value.is_null();
             timeline.complete(*time, client, outcome, has_answer.then(|| Rc::new(value.to_string()) as Text));
         }

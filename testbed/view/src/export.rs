@@ -42,7 +42,8 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
             write(event.who, event.at, traced)?;
         }
     }
-    // Faults can overlap partly. Chrome's trace format allows that only for asynchronous events (`b` and `e`).
+    // Two faults can overlap without one containing the other. Chrome's trace format allows that only for asynchronous
+    // events (`b` and `e`).
     let faults = timeline.bands.iter().map(|band| (None, "fault", band.text.clone(), band.from, band.until));
     let operations = timeline.operations.iter().map(|operation| {
         let (text, until) =
@@ -112,8 +113,8 @@ pub fn shiviz(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
             _ => {}
         }
         let at = if timeline.counts_steps { format!("step {}:", at.0) } else { format!("at {at}") };
-        // The log's viewer parses each event with a JavaScript regex, whose `.` stops at line terminators. Replace them
-        // with spaces.
+        // ShiViz parses each event with a JavaScript regex, in which `.` does not match line terminators. Replace line
+        // terminators with spaces.
         let text = phrase(timeline, &messages, index).replace(['\n', '\r', '\u{2028}', '\u{2029}'], " ");
         let times: Vec<String> = clock.iter().map(|(host, time)| format!("\"{host}\":{time}")).collect();
         writeln!(out, "{at} {text}\n{who} {{{}}}", times.join(","))?;

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn interval_in_which_clients_wait_and_none_is_answered_is_an_outage() {
+    fn interval_is_an_outage_if_clients_wait_and_get_no_answer() {
         let ms = |ms: u64| Time(ms * 1_000_000);
         let mut timeline = Timeline::default();
         timeline.invoke(ms(50), ClientId(1), Rc::new("get"));

@@ -7,7 +7,7 @@
 use contract::{Epoch, Mark, Role, View};
 
 use super::Nearness;
-use super::replicas::{GroupCoverage, NodeCoverageState};
+use super::replicas::{GroupCoverage, NodeCoverage};
 
 /// How many hazards a correct protocol with stable storage hardly ever reaches. They have the lowest bits.
 const ALARMING: usize = 6;
@@ -37,9 +37,8 @@ pub(super) fn of(group: &GroupCoverage) -> u32 {
         view.last.index < committed.index || group.is_chain && (view.last.epoch < committed.epoch || forks)
     };
     let could_win = |view: &View| is_majority(&|other| other.last <= view.last);
-    let is_rival = |(_, view): &(&NodeCoverageState, &View)| view.epoch > group.written;
-    let is_reconfiguring =
-        |(node, _): &(&NodeCoverageState, &View)| node.reconfigured.index > committed.index;
+    let is_rival = |(_, view): &(&NodeCoverage, &View)| view.epoch > group.written;
+    let is_reconfiguring = |(node, _): &(&NodeCoverage, &View)| node.reconfigured.index > committed.index;
     let tails = || all().map(|(_, view)| view.last).filter(|last| last.index > committed.index);
     let alarming: [bool; ALARMING] = [
         // Hazards in which a node has forgotten an epoch or a durable write.
@@ -52,13 +51,13 @@ pub(super) fn of(group: &GroupCoverage) -> u32 {
         group.is_chain && all().any(|(_, view)| lacks(view) && could_win(view)),
     ];
     let ordinary = [
-        // Hazards in which a new leader commits old entries or changes the membership, before it has committed an
-        // entry of its own epoch.
+        // Hazards in which a new leader has not yet committed an entry of its own epoch, but already commits older
+        // entries or changes the membership.
         with(Role::Leader).any(|(node, view)| node.committed_old && committed.epoch < view.epoch),
         with(Role::Leader)
             .filter(is_reconfiguring)
             .any(|(node, _)| node.reconfigured.epoch > committed.epoch),
-        // Hazards in which the group has no leader, several leaders or candidates, or an outdated one.
+        // Hazards in which there is no leader, leaders or candidates compete, or a leader or candidate is outdated.
         with(Role::Leader).count() == 0,
         with(Role::Leader).count() > 1,
         with(Role::Leader).any(|(_, view)| view.epoch < group.epoch),

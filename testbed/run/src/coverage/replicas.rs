@@ -19,7 +19,7 @@ use crate::hash;
 #[derive(Default)]
 pub(crate) struct GroupCoverage {
     coverage: Coverage,
-    pub(super) nodes: Vec<NodeCoverageState>,
+    pub(super) nodes: Vec<NodeCoverage>,
     pub(super) is_chain: bool,
     /// The highest epoch, the highest epoch of an entry, and the highest commit index that any node has had.
     pub(super) epoch: Epoch,
@@ -38,7 +38,7 @@ pub(crate) struct GroupCoverage {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct NodeCoverageState {
+pub(super) struct NodeCoverage {
     /// Its latest view. It stays while the node is down.
     pub(super) view: Option<View>,
     pub(super) is_down: bool,
@@ -72,7 +72,7 @@ impl GroupCoverage {
     pub(crate) fn new(coverage: Coverage, nodes: usize, log: LogShape) -> Self {
         Self {
             coverage,
-            nodes: vec![NodeCoverageState::default(); nodes],
+            nodes: vec![NodeCoverage::default(); nodes],
             is_chain: log == LogShape::Chain,
             ..Self::default()
         }
@@ -100,7 +100,7 @@ impl GroupCoverage {
         }
     }
 
-    fn shape(&self, node: &NodeCoverageState) -> u64 {
+    fn shape(&self, node: &NodeCoverage) -> u64 {
         let Some(view) = &node.view else { return 0 };
         let is_restarted = node.restart_epoch == Some(view.epoch);
         let is_settled = view.leader.is_some() && view.last.epoch == self.epoch;
@@ -165,7 +165,7 @@ impl GroupCoverage {
             }),
             last: old.last,
         });
-        *node = NodeCoverageState {
+        *node = NodeCoverage {
             before,
             led_epoch: node.led_epoch,
             has_lost,
@@ -175,7 +175,7 @@ impl GroupCoverage {
             view: Some(*view),
             restart_epoch: node.view.map(|_| view.epoch),
             forgot: node.view.is_some_and(|old| view.epoch < old.epoch || view.last < old.last),
-            ..NodeCoverageState::default()
+            ..NodeCoverage::default()
         };
         self.visit_change(id, 0);
     }
@@ -202,7 +202,7 @@ impl GroupCoverage {
     ) {
         let is_elected = after.role == Role::Leader && before.role != Role::Leader;
         let is_newer =
-            |other: &NodeCoverageState| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
+            |other: &NodeCoverage| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
         let passes_over = is_elected && self.nodes.iter().any(is_newer);
         let node = &mut self.nodes[id.slot()];
         (node.view, node.is_down) = (Some(*after), false);

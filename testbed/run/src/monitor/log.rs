@@ -63,8 +63,8 @@ impl LogTerms {
 
     /// Writes an entry, replacing those from its index on. Returns the term of the previous entry, if known.
     pub(super) fn write(&mut self, entry: &Entry) -> Result<Option<Epoch>, LogAppendError> {
-        // During journal replay, the log's start is inferred from the oldest surviving entry. A later record may
-        // overwrite the log from a lower index. Move the start back in that case.
+        // Journal replay first assumes that the log starts at the first entry in the journal. A later record may write
+        // an entry at a lower index. The log then starts at that index instead.
         if entry.mark.index <= self.start && self.epochs[0].is_none() {
             *self = Self::starting_after(entry.mark.index.prev(), None);
         }

@@ -19,13 +19,13 @@ pub(super) struct StatesEqualMonitor {
     pairs: Vec<BTreeMap<Vec<u8>, u64>>,
     latest: Index,
     /// The newest first.
-    firsts: VecDeque<FirstApplyRecord>,
+    firsts: VecDeque<ExpectedHashes>,
     /// The hash of the changes that each node is writing.
     writing: Vec<Option<u64>>,
 }
 
 /// The first application of an entry.
-struct FirstApplyRecord {
+struct ExpectedHashes {
     node: NodeId,
     changes: u64,
     /// The exclusive or of all pairs' hashes afterwards.
@@ -51,7 +51,7 @@ impl StatesEqualMonitor {
         Self { pairs: Vec::new(), latest: Index::ZERO, firsts: VecDeque::new(), writing: vec![None; nodes] }
     }
 
-    fn first(&self, index: Index) -> Option<&FirstApplyRecord> {
+    fn first(&self, index: Index) -> Option<&ExpectedHashes> {
         self.firsts.get(self.latest.0.checked_sub(index.0)?.try_into().ok()?)
     }
 
@@ -84,7 +84,7 @@ impl<R: Replica> Monitor<R> for StatesEqualMonitor {
             let before = self.firsts.front().map_or(0, |first| first.state);
             let state = batch.changes.iter().fold(before, |state, change| state ^ self.apply(change));
             self.firsts.truncate(KEPT - 1);
-            self.firsts.push_front(FirstApplyRecord { node, changes, state });
+            self.firsts.push_front(ExpectedHashes { node, changes, state });
             self.latest = index;
         }
     }

@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn injected_io_error_excuses_a_node_stopping_but_not_corrupt_data() {
+    fn injected_io_error_explains_a_node_stop_but_does_not_explain_corruption() {
         let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, founders(3));
         assert!(!limiter.explains(NodeId(1), false));
         assert!(strike(&mut limiter, Kind::IoError, 1));

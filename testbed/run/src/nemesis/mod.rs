@@ -102,7 +102,8 @@ impl Nemesis {
         system: &impl FaultTarget,
     ) -> Self {
         let mut schedule = spec.schedule.clone();
-        // Leave out `Chance` faults. They are BUGGIFY-style hooks in the tested code, and `FaultPoints` fires them.
+        // The nemesis does not inject `Chance` faults. `FaultPoints` fires them, at hooks in the code under test (like
+        // FoundationDB's BUGGIFY).
         schedule.retain(|entry| entry.fault().is_none_or(|fault| fault.action.kind != Kind::Chance));
         for entry in &schedule {
             if let Some(time) = entry.time() {
@@ -210,8 +211,8 @@ impl Nemesis {
         let core = self.draw_core();
         for faults in std::mem::take(&mut self.in_force).into_values() {
             for ActiveFault { fault, node, injected, .. } in faults {
-                // Only the nodes in `core` are healed. Faults on other nodes last until the run ends. They have been
-                // removed from `in_force`, so their scheduled `Wake::End` will not heal them either.
+                // A fault on a node outside `core` lasts until the run ends. Its scheduled `Wake::End` will not heal
+                // it, because `in_force` is now empty.
                 if node.is_some_and(|node| !core.contains(&node)) {
                     continue;
                 }

@@ -58,8 +58,9 @@ impl Logging {
         }
         let _guard = LogSinkGuard;
         SINK.set(Some(self.echo));
-        // Keep a second, unused subscriber alive. If only one exists, tracing lets the first thread that reaches a
-        // call site enable or disable it for all threads (`Rebuilder::JustOne` in tracing-core's `callsite.rs`).
+        // Keep a second, unused subscriber alive. With a single subscriber, `tracing` lets the first thread to reach a
+        // log statement decide whether that statement is enabled on all threads. See `Rebuilder::JustOne` in
+        // tracing-core's `callsite.rs`.
         let _second = Dispatch::new(NoSubscriber::new());
         tracing::subscriber::with_default(LogLineSubscriber(self.filter.0), work)
     }

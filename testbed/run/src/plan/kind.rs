@@ -84,8 +84,8 @@ macro_rules! kinds {
     };
 }
 
-// Each line below defines an operator request: its name, default target, settings, a function that randomises it for
-// swarm testing, and its description.
+// Each entry below defines an operator request. It lists the name, the default target, the settings, a function that
+// randomises the request for swarm testing, and the description.
 sim::faults! { kinds;
     Campaign { "campaign" Random, &[], |_, _| (), "an operator starts an election on a node" }
     Transfer { "transfer" Follower, &[], |_, _| (), "an operator transfers leadership to a node" }
@@ -93,7 +93,7 @@ sim::faults! { kinds;
         &[(Setting::Change, &[Word::Add, Word::Remove, Word::Learn, Word::Witness, Word::Set])], any_change,
         "an operator adds, removes or replaces voters" }
     Compact { "compact" Random, &[], |_, _| (), "an operator compacts a node's log" }
-    ; // Faults within programs: name, default target, length, measures, and description.
+    ; // Faults in user programs. Each lists its name, default target, duration, numeric parameters and description.
     Chance { "chance" Rest, For, &[(Measure::Share, 0.05, 0.5)],
         "the `seedbed::chance` point with the fault's name fires on a share of its visits" }
     Upgrade { "upgrade" Random, Restart, &[],

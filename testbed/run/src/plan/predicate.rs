@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn state_predicates_are_edge_triggered_and_event_predicates_trigger_every_time() {
+    fn state_predicates_trigger_on_becoming_true_and_event_predicates_on_every_event() {
         let reached = |text: &str, before: &View, after: &View, events: &[Event]| {
             text.parse::<Predicate>().expect(text).is_reached(NodeId(2), before, after, events)
         };

@@ -123,8 +123,8 @@ impl<S: Spec> Client<S> {
     {
         let arrival = self.arrived.replace(self.arrived.get() + 1);
         if self.only.as_ref().is_some_and(|only| !only.contains(&arrival)) {
-            // This run skips the operation. Sleep anyway, or a client that calls in a loop would spin without
-            // simulated time advancing.
+            // This run skips the operation. Sleep anyway: otherwise a client that calls in a loop would never let
+            // simulated time advance.
             sleep(SKIPPED).await;
             return Err(Failure::no_effect("this run does without it"));
         }

@@ -101,7 +101,8 @@ impl FaultPoints {
         };
         let window = |fault: &PlannedFault| {
             let Trigger::At(from) = fault.trigger else { return None };
-            // This random stream does not depend on the node, so a fault point is enabled on all nodes or on none.
+            // Every node draws the same numbers from this stream, so a fault point is enabled on all targeted nodes or
+            // on none.
             let mut draws = self.keys.stream(Purpose::new(name), 0);
             let is_all = fault.is_all_points();
             if is_all && !draws.random_bool(ACTIVE) {

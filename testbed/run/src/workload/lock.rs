@@ -139,7 +139,7 @@ impl LockClient {
             (Op::Cas { value, .. }, Outcome::Ok(Ret::Swapped(true))) => {
                 LockClientState::Holding(value.clone())
             }
-            // This outcome does not reveal who holds the lock. Leave the state unchanged: the next read will tell.
+            // This outcome does not reveal which client holds the lock. Keep the state until the next read.
             _ => return,
         };
     }

@@ -16,7 +16,7 @@ use run::workload::transactions::{TransactionGenerator, TransactionOutput, Trans
 use sim::rng::{Keys, Purpose};
 
 use super::commit::{Transaction, TransactionError};
-use super::database::{Database, SharedStoreMetadata};
+use super::database::{Database, StoreMetadata};
 use super::link::AsyncSession;
 use crate::session::{Env, WireMessage};
 
@@ -25,7 +25,7 @@ use crate::session::{Env, WireMessage};
 pub(crate) fn start<M: WireMessage>(
     (me, env): (ClientId, Env<M>),
     spec: &RunSpec,
-    store: &Rc<SharedStoreMetadata>,
+    store: &Rc<StoreMetadata>,
     workload: &WorkloadPlan,
     records: &SharedRecords,
 ) -> AsyncSession<M> {

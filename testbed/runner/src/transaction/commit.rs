@@ -113,8 +113,8 @@ impl<M: WireMessage> Transaction<M> {
                 }
             }
         }
-        // A conflict may have advanced `self.snapshot` after some keys were locked. That is safe: those keys cannot
-        // have changed while they were locked.
+        // A conflict may have advanced `self.snapshot` after some keys were locked. Those keys need no new check: their
+        // locks kept other transactions from writing them.
         Ok(())
     }
 
@@ -134,8 +134,8 @@ impl<M: WireMessage> Transaction<M> {
             mutations.extend(self.reads.keys().map(|key| (key.clone(), MutationKind::Lock)));
         }
         let writes = std::mem::take(&mut self.writes);
-        // If the transaction holds pessimistic locks, keep the primary key that they name. Other clients look up the
-        // transaction's status at that key.
+        // If the transaction holds pessimistic locks, keep the primary key that those locks point to. Other clients
+        // look up the transaction's status at that key.
         let primary = self
             .acquired
             .first()
@@ -159,8 +159,8 @@ impl<M: WireMessage> Transaction<M> {
                 Ok(())
             }
             Ok(_) => self.commit_primary(primary, keys).await,
-            // With async commit, the transaction is committed once all keys are prewritten. That may have happened
-            // despite the timeout, so do not roll back.
+            // With async commit, the transaction is committed once all keys are prewritten. The prewrites may all have
+            // succeeded despite the timeout, so do not roll back.
             Err(TransactionError::Unknown) if mode.shards_choose() => Err(TransactionError::Unknown),
             Err(_) => {
                 self.roll_back_in_background(keys);

@@ -27,13 +27,13 @@ const LOCKED_MS: (u64, u64) = (5, 40);
 pub(crate) struct RequestTimeout;
 
 /// The state that all clients and operators of a store share.
-pub(crate) struct SharedStoreMetadata {
+pub(crate) struct StoreMetadata {
     pub(crate) layout: TransactionPlan,
     /// The latest timestamp that the oracle gave to any client. Only the check of the oracle reads it.
     latest_timestamp: Cell<Timestamp>,
 }
 
-impl SharedStoreMetadata {
+impl StoreMetadata {
     pub(crate) fn new(layout: TransactionPlan) -> Rc<Self> {
         Rc::new(Self { layout, latest_timestamp: Cell::new(Timestamp::ZERO) })
     }
@@ -42,7 +42,7 @@ impl SharedStoreMetadata {
 /// A client's view of the store. A clone is another handle on the same one.
 pub(crate) struct Database<M> {
     pub(crate) link: AsyncSession<M>,
-    pub(crate) store: Rc<SharedStoreMetadata>,
+    pub(crate) store: Rc<StoreMetadata>,
     /// Bugs planted in clients.
     pub(crate) bugs: Bugs,
     pub(crate) records: SharedRecords,
@@ -70,7 +70,7 @@ impl<M: WireMessage> Database<M> {
     pub(crate) fn open(
         (me, env): (ClientId, Env<M>),
         RunSpec { seed, world, bugs, .. }: &RunSpec,
-        store: &Rc<SharedStoreMetadata>,
+        store: &Rc<StoreMetadata>,
         retry_after: (Duration, Duration),
         records: &SharedRecords,
     ) -> Self {
@@ -244,8 +244,8 @@ impl<M: WireMessage> Database<M> {
 
     /// Waits until every lock that exists at the call is gone.
     pub(crate) async fn resolve_all(&self, until: Time) -> Result<(), RequestTimeout> {
-        // A scan at the maximum timestamp runs into every lock and waits for it. Pass `false` so that the servers do
-        // not record this read: later commit timestamps would have to exceed a recorded one.
+        // A scan at the maximum timestamp waits for every lock. Pass `false` so that the servers do not record this
+        // read. Otherwise they would have to choose later commit timestamps above the maximum.
         self.scan_all(Timestamp::MAX, false, until).await.map(drop)
     }
 

@@ -51,5 +51,5 @@ mod link;
 mod mover;
 pub(crate) mod operator;
 
-pub(crate) use database::SharedStoreMetadata;
+pub(crate) use database::StoreMetadata;
 pub(crate) use link::AsyncSession;

@@ -39,8 +39,8 @@ pub(crate) async fn run<M: WireMessage>(
     loop {
         let (pause, left) =
             (exponential_delay(every.as_secs_f64(), &mut draws), quiet_from.since(database.link.now()));
-        // Sleep no longer than until the faults end. A region whose move was interrupted is unavailable until this
-        // task finishes the move.
+        // Wake up when the faults end, at the latest. A fault may have interrupted a region's move, and that region is
+        // unavailable until this task finishes the move.
         database.link.sleep(if left.is_zero() { pause } else { pause.min(left) }).await;
         let at = database.store.layout.key(draws.random_range(0..database.store.layout.keys));
         let to = database.store.layout.shard(draws.random_range(0..database.store.layout.groups()));

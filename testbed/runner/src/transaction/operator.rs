@@ -10,7 +10,7 @@ use run::records::SharedRecords;
 use sim::rng::{Keys, Purpose};
 
 use super::collect;
-use super::database::{Database, SharedStoreMetadata};
+use super::database::{Database, StoreMetadata};
 use super::link::AsyncSession;
 use super::mover::{self, RegionMovePolicy};
 use crate::session::{Env, WireMessage};
@@ -50,7 +50,7 @@ impl MaintenanceTask {
         self,
         me: (ClientId, Env<M>),
         spec: &RunSpec,
-        store: &Rc<SharedStoreMetadata>,
+        store: &Rc<StoreMetadata>,
         records: &SharedRecords,
     ) -> AsyncSession<M> {
         let draws = |name, number| Keys::new(spec.seed).stream(Purpose::new(name), number);

@@ -67,7 +67,7 @@ fn fit(mut timeline: Timeline, room: usize) -> Option<String> {
         }
         let all = timeline.events.len();
         let keep = (all as f64 * room as f64 / packed.len() as f64 * 0.9) as usize;
-        // Only `keep` events fit on the page. Take nine tenths of them from before the failure, where its causes are.
+        // Only `keep` events fit on the page. Take nine tenths of them from before the failure, to show its causes.
         let end = (timeline.events_to_failure() + keep / 10).clamp(keep, all);
         timeline.narrow(end - keep..end);
     }

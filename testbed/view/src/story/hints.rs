@@ -47,8 +47,8 @@ pub(super) fn all<'a>(timeline: &'a Timeline, reactions: &mut [Reaction<'a>]) {
                     tracker.crashed.insert(who, index);
                 }
                 What::Recover => tracker.recover(who, index, reactions),
-                // A deposed leader may correctly reply to a client with a refusal. Its reply is therefore suspect only
-                // if the failure report refers to it.
+                // A deposed leader's reply to a client may be a correct refusal. So mark the reply as suspect only if
+                // it is evidence for the failure.
                 What::Send { to: Address::Client(client), .. }
                     if reaction.rank >= Importance::Evidence && timeline.groups() == 1 =>
                 {

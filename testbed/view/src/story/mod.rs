@@ -84,7 +84,7 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>))
     let mut reactions = reaction::all(timeline);
     rank::all(timeline, &messages, &mut reactions);
     hints::all(timeline, &mut reactions);
-    // If the run failed but no reaction was marked as suspect, mark the last fault as the most likely cause.
+    // If the run failed and nothing is marked as suspect yet, mark the last fault as the most likely cause.
     if timeline.blame.is_some() && !reactions.iter().any(|reaction| reaction.is_suspect) {
         let is_fault =
             |reaction: &&mut Reaction<'_>| matches!(reaction.cause(timeline), What::Down(_) | What::Fault(_));
@@ -110,8 +110,8 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>))
 
 /// Keeps the highest-ranked reactions. Later reactions win ties.
 fn choose(timeline: &Timeline, reactions: &mut Vec<Reaction<'_>>) {
-    // Reactions that precede the first failure-related one are only background. Keep the rank of the last
-    // `CONTEXT_STEPS` important ones, and lower the rank of the rest.
+    // Everything before the first reaction related to the failure is only background. Of the important reactions in
+    // that background, demote all but the last `CONTEXT_STEPS`.
     let first = reactions
         .iter()
         .position(|reaction| (Importance::Related..Importance::Failure).contains(&reaction.rank))

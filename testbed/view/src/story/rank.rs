@@ -47,7 +47,7 @@ impl NamesInFailureMessage {
     fn of(timeline: &Timeline) -> Self {
         let Some(blame) = &timeline.blame else { return Self::default() };
         let mut named = Self { operations: blame.operations().collect(), ..Self::default() };
-        // If the failure names operations, do not parse its message. The message then quotes keys and values, which
+        // Do not parse the message of a failure that names operations. Such a message quotes keys and values, which
         // could be mistaken for node names or terms.
         if !named.operations.is_empty() {
             return named;
