@@ -129,7 +129,7 @@ pub fn explain_spec(
             }
         }
     }
-    let futures = FailureChanceEstimator {
+    let futures = FailureProbabilityEstimator {
         scenario,
         base,
         report: &report,
@@ -163,7 +163,7 @@ pub fn explain_spec(
     Ok(Explanation { failure, jumps: jumps(&curve).into_iter().map(describe_jump).collect(), curve })
 }
 
-struct FailureChanceEstimator<'a> {
+struct FailureProbabilityEstimator<'a> {
     scenario: &'a Scenario,
     base: RunSpec,
     report: &'a Report,
@@ -171,18 +171,19 @@ struct FailureChanceEstimator<'a> {
     count: u32,
 }
 
-impl FailureChanceEstimator<'_> {
+impl FailureProbabilityEstimator<'_> {
     fn chance(&self, at: Time, workers: &dyn Workers) -> Chance {
         let pace = self.base.branches().rfind(|branch| branch.at <= at).map_or(1.0, |branch| branch.pace);
         let failed = AtomicU32::new(0);
         workers.until(self.count as usize, &|number| {
-            // The seed does not depend on the branch time `at`. Estimates for two branch times therefore differ because
-            // of the events between those times, and not because of different seeds.
+            // Use the same seeds for every branch time `at`. A difference between two estimates then comes from the
+            // events between their branch times, not from the choice of seeds.
             let seed = Seed(Keys::new(self.base.seed).key(Purpose::new("future"), number as u64));
             let mut spec =
                 self.scenario.branch_spec(&self.base, &self.report.fired, Branch { at, seed, pace });
-            // In a shrunk run, `spec.only` lists the client operations that were kept. Add all operations that arrive
-            // after `at`. Do not do this for a user's program, which may number its operations differently.
+            // A shrunk run executes only the client operations listed in `spec.only`. Add the operations that arrive
+            // after `at` to that list. Skip this step for a user's program, which may number its operations
+            // differently.
             if let Some(only) = spec.only.as_deref().filter(|_| !is_program(&spec.system.name)) {
                 spec.only = Some([only, &spec.arrivals_after(at)].concat());
             }

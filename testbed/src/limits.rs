@@ -112,7 +112,7 @@ pub(crate) fn exceeded(field: &str, amount: Quantity) -> Option<&'static Limit> 
 
 /// The factors of the combined limits, each at its maximum.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RunSizeFactors {
+pub(crate) struct RunSize {
     pub(crate) nodes: f64,
     pub(crate) clients: f64,
     /// Replica groups.
@@ -130,7 +130,7 @@ struct CombinedLimit {
     /// The field that the error points at.
     field: &'static str,
     of: &'static str,
-    value: fn(&RunSizeFactors) -> f64,
+    value: fn(&RunSize) -> f64,
     most: f64,
     shown: &'static str,
     takes: &'static str,
@@ -181,7 +181,7 @@ pub(crate) fn bytes(rate: f64, time: Duration, events: u64, value_size: u64) -> 
     (rate * time.as_secs_f64()).min(events as f64 / EVENTS) * (value_size as f64 + RECORD)
 }
 
-impl RunSizeFactors {
+impl RunSize {
     /// The field and message for each combined limit that is exceeded.
     pub(crate) fn excess(&self) -> impl Iterator<Item = (&'static str, String)> + '_ {
         let beyond = PRODUCTS.iter().filter(|product| (product.value)(self) > product.most);
@@ -200,8 +200,8 @@ impl RunSizeFactors {
             groups: transactions.map_or(1.0, |store| 1.0 + f64::from(store.shards) + f64::from(store.spares)),
             keys: spec.workloads.iter().map(|workload| workload.keys).max().unwrap_or(0).into(),
             bytes: spec.workloads.iter().map(left).sum(),
-            // This field counts randomly generated faults. A `RunSpec` lists all its faults explicitly, so the count is
-            // 0.
+            // `faults` counts the random faults that are still to be generated. A `RunSpec` has none: it already lists
+            // every fault.
             faults: 0.0,
         }
     }
@@ -251,7 +251,7 @@ pub(crate) fn excess_of(spec: &RunSpec) -> Option<(&'static str, String)> {
     if let Some((key, limit, field)) = single {
         return Some((key, format!("{field} is more than {}", limit.shown())));
     }
-    let (field, message) = RunSizeFactors::of(spec).excess().next()?;
+    let (field, message) = RunSize::of(spec).excess().next()?;
     let key = ["shards", "keys", "value_size"];
     let key = key.into_iter().find(|key| field.ends_with(&key.replace('_', "-"))).unwrap_or("world");
     Some((key, message))

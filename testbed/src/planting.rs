@@ -9,8 +9,8 @@ use crate::registry;
 use crate::scenario::Scenario;
 use crate::workload::lock;
 
-/// The components of a run that can contain bugs.
-struct RunComponents<'a> {
+/// The code that a run executes. A run can reach a planted bug only if the bug is in this code.
+struct CodeUnderTest<'a> {
     protocol: &'a str,
     /// The engines that a seed may draw. Only a protocol that replicates a service has any.
     engines: Vec<&'a str>,
@@ -32,7 +32,7 @@ impl Scenario {
             Draw::Range { min, max } => vec![min, max],
             Draw::OneOf(engines) => engines,
         };
-        let parts = RunComponents {
+        let parts = CodeUnderTest {
             protocol,
             engines,
             service: replicates.then_some(service),
@@ -47,7 +47,7 @@ impl Scenario {
 #[cfg(feature = "explore")]
 pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
     let replicates = registry::find(&exploration.protocol).is_some_and(|known| known.replicates);
-    let parts = RunComponents {
+    let parts = CodeUnderTest {
         protocol: &exploration.protocol,
         engines: Vec::new(),
         service: replicates.then_some("kv"),
@@ -59,13 +59,14 @@ pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
 
 /// The reason that a real server cannot reach a planted bug, if there is one. Its service takes none.
 pub fn spared_by_server(protocol: &str, engine: &str, bug: Bug) -> Option<String> {
-    RunComponents { protocol, engines: vec![engine], service: None, has_journal: true, has_locks: false }
+    CodeUnderTest { protocol, engines: vec![engine], service: None, has_journal: true, has_locks: false }
         .spared(bug)
 }
 
-impl RunComponents<'_> {
+impl CodeUnderTest<'_> {
     fn spared(&self, bug: Bug) -> Option<String> {
-        // A bug declared by another crate lists no components, so assume that it is reachable.
+        // Only a built-in bug says which code contains it (for example `raft` or `journal`). Assume that every run can
+        // reach a bug from another crate.
         let components = components(bug)?;
         let is_spared = !components.clone().any(|component| self.has(component));
         is_spared.then(|| format!("{bug} lives in {}", components.collect::<Vec<_>>().join(" and ")))
@@ -85,8 +86,8 @@ impl RunComponents<'_> {
                 let is_named = |engine: &str| {
                     engine.strip_prefix(named).is_some_and(|more| more.is_empty() || more.starts_with('-'))
                 };
-                // A protocol from another crate can reuse the planted bugs of any built-in protocol, so treat them all
-                // as reachable.
+                // A protocol from another crate may reuse the code of any built-in protocol. Assume that it can reach
+                // the bugs planted in that code.
                 let is_guest = !registry::is_built_in(self.protocol) && !registry::is_program(self.protocol);
                 self.protocol == named
                     || self.service == Some(named)
@@ -119,7 +120,7 @@ mod tests {
 
     /// Each saved replay triggers its bug, so its scenario must not report that bug as unreachable.
     #[test]
-    fn bug_triggered_by_a_saved_replay_is_never_called_unreachable() {
+    fn planted_bug_of_each_saved_replay_counts_as_reachable() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../replays");
         let mut planted = 0;
         for entry in fs::read_dir(folder).expect("the replays folder should be readable") {
@@ -162,8 +163,8 @@ mod tests {
         let zab = scenario("name = \"x\"\n[cluster]\nprotocol = \"zab\"\nengine = \"log\"\n");
         assert_eq!(zab.spared(Bug::VoteNotDurable).as_deref(), Some("vote-not-durable lives in raft"));
         assert_eq!(zab.spared(Bug::AckBeforeFsync), None);
-        // A bug in the host (the code that drives a replica) is reachable only if the protocol uses the feature that
-        // has the bug.
+        // The next two bugs are in code that all protocols share. One affects only protocols that send messages to
+        // peers. The other affects only protocols that apply log entries.
         let abd = scenario("name = \"x\"\n[cluster]\nprotocol = \"abd\"\n");
         assert_eq!(abd.spared(Bug::MessageBeforeWrite), None);
         assert!(
@@ -187,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn all_protocol_bugs_count_as_reachable_for_an_external_protocol() {
+    fn third_party_protocol_is_assumed_to_reach_bugs_of_built_in_protocols() {
         let exploration = |protocol: &str| Exploration {
             protocol: protocol.to_owned(),
             options: Default::default(),

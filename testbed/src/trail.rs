@@ -36,23 +36,23 @@ pub struct Parting {
 
 /// Makes a [`Trail`] out of a trace.
 #[derive(Clone, Debug, Default)]
-pub struct Recorder(Rc<RefCell<TraceHashState>>);
+pub struct Recorder(Rc<RefCell<TraceHasher>>);
 
 #[derive(Debug)]
-struct TraceHashState {
+struct TraceHasher {
     hash: u64,
     lines: u64,
     stride: u64,
     marks: Vec<u16>,
 }
 
-impl Default for TraceHashState {
+impl Default for TraceHasher {
     fn default() -> Self {
         Self { hash: 0xcbf2_9ce4_8422_2325, lines: 0, stride: 1, marks: Vec::new() }
     }
 }
 
-impl TraceHashState {
+impl TraceHasher {
     fn line(&mut self, line: &str) {
         for byte in line.bytes().chain([b'\n']) {
             self.hash = (self.hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
@@ -63,8 +63,7 @@ impl TraceHashState {
         }
         self.marks.push((self.hash >> 48) as u16);
         if self.marks.len() > MARKS_MAX {
-            // Too many hashes are stored. Drop every second one, which doubles the number of trace lines between two
-            // stored hashes.
+            // The list of hashes is full. Drop every second hash, and from now on store hashes half as often.
             let mut index = 0;
             self.marks.retain(|_| {
                 index += 1;

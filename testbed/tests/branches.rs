@@ -75,7 +75,7 @@ fn branching_a_run_reseeds_the_network_and_disks() {
 }
 
 #[test]
-fn branched_run_uses_a_scaled_request_rate_until_faults_end() {
+fn branch_lowers_the_request_rate_only_until_faults_end() {
     let scenario = swarm("raft", &["swarm.on=0"]);
     let plan = scenario.plan(Seed(0), None).expect("the scenario should yield a plan");
     let plan = scenario.branch(&plan, &[], Branch { at: Time::ZERO, seed: Seed(1), pace: 0.1 });
@@ -143,7 +143,7 @@ fn guided_search_obeys_configured_fault_kinds_durations_and_overlap() {
 }
 
 #[test]
-fn failure_found_by_guided_search_is_real_and_can_be_shrunk() {
+fn failure_found_by_guided_search_needs_the_planted_bug_and_can_be_shrunk() {
     let scenario = swarm("abd", &[]);
     let fails = |plan: &Plan, verdict: &Verdict| {
         matches!(verdict, Verdict::Violation(_)) && plan.branches().count() > 1
@@ -167,7 +167,7 @@ fn near_misses(plan: &Plan, nearness: Nearness) -> usize {
 }
 
 #[test]
-fn most_severe_near_misses_occur_only_with_a_planted_bug() {
+fn only_runs_with_a_planted_bug_reach_states_rated_closest_to_failure() {
     for bug in ["vote-not-durable", "promise-forgotten", "old-term-committed", "diff-not-logged"] {
         let plan = replay(bug).plan;
         assert_ne!(near_misses(&plan, Nearness::Alarming), 0, "{bug}");

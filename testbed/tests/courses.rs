@@ -37,7 +37,7 @@ fn raft_course_scenarios_detect_their_planted_bugs() {
 }
 
 #[test]
-fn course_scenarios_besides_kv_and_raft_detect_their_planted_bugs() {
+fn course_scenarios_other_than_kv_and_raft_detect_their_planted_bugs() {
     assert_rows_detect_bugs(|file| ![KV, RAFT].contains(&file));
 }
 

@@ -80,7 +80,7 @@ time = "6s"
 }
 
 #[test]
-fn each_row_table_in_a_file_parses_as_a_separate_scenario() {
+fn each_row_of_a_scenario_file_parses_as_a_separate_scenario() {
     let rows = Scenario::parse_all("cut.toml", TEXT, &[]).expect("both rows should parse");
     let names: Vec<String> = rows.iter().map(Scenario::name).collect();
     assert_eq!(names, ["cut/quiet", "cut/cut-off"]);

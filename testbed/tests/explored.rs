@@ -45,7 +45,7 @@ fn counterexamples_violate_the_same_invariant_on_replay() {
 
 /// Without the bug, either an action of the counterexample is impossible or no invariant is violated.
 #[test]
-fn counterexamples_pass_without_their_bug() {
+fn saved_traces_violate_no_invariant_once_the_planted_bug_is_removed() {
     for (path, mut trace) in counterexamples() {
         assert!(
             trace.exploration.bugs.0.is_some(),
@@ -95,7 +95,7 @@ fn exhaustive_search_of_raft_reaches_an_election_a_commit_and_a_reply() {
 
 /// VR keeps its log in memory, so a leader holds entries that are not in its journal.
 #[test]
-fn model_checker_accepts_that_vr_keeps_its_log_only_in_memory() {
+fn model_checker_reports_no_violation_for_the_in_memory_log_of_vr() {
     let bounds = Bounds { crashes: 0, depth: Some(9), ..Bounds::default() };
     let outcome = explore("vr", "{}", None, bounds);
     assert!(outcome.complete && outcome.found.is_none(), "{outcome:?}");

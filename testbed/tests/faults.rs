@@ -102,7 +102,7 @@ time = "6s"
 "#;
 
 #[test]
-fn conditional_fault_hits_and_reports_the_matching_node() {
+fn conditional_fault_targets_the_node_that_met_its_condition() {
     let report = report(CONDITION, &[], 4);
     let deposed: Vec<&Fired> = report.fired.iter().filter(|fired| fired.name == "deposed").collect();
     assert!(!deposed.is_empty(), "{:#?}", report.fired);
@@ -270,7 +270,7 @@ fn run_can_be_set_to_stop_at_its_first_violation() {
 }
 
 #[test]
-fn run_set_to_stop_at_a_violation_keeps_its_history_only_on_request() {
+fn stop_at_first_violation_mode_discards_the_history_unless_asked_to_keep_it() {
     let mut plan = plan("name = \"x\"\n[budget]\ntime = \"2s\"\n", &[], 1);
     let whole = run(&plan, RunOptions::default());
     plan.checks.stop_at_first = true;

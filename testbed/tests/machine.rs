@@ -39,7 +39,7 @@ fn protocols_survive_random_faults_when_all_nodes_share_one_machine() {
 }
 
 #[test]
-fn costs_of_log_entries_and_journal_segments_reduce_throughput() {
+fn cpu_cost_of_writing_entries_and_allocating_segments_lowers_throughput() {
     let answered = |set: &[&str]| {
         let text = "name = 'x'\ncluster.nodes = 3\ndisk.profile = 'ideal'\nworkload = [{ rate = 5000.0, mix.put = 1 }]\nbudget.time = '2s'";
         let set = Vec::from_iter(set.iter().map(ToString::to_string));

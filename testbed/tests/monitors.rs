@@ -109,17 +109,16 @@ fn log_matching_rebuilds_the_log_after_a_restart() {
     let still = view(Role::Follower, 1, 0);
     let first = [entry(1, 1, "a"), entry(1, 2, "b")];
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&first)), Ok(()));
-    // The node restarts with only entry 1, because entry 2 was not durable. Its next write must be at index 2. A
-    // recovered log can also start after index 1, if old segments were deleted.
+    // The node restarts with only entry 1, because entry 2 was not durable. Its next write must be at index 2.
     let kept = [Record::Entry(first[0].clone())];
     assert_eq!(monitor.started(N1, &still, &kept), Ok(()));
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&[entry(2, 2, "c")])), Ok(()));
     assert!(monitor.stepped(N1, &still, &still, &wrote(&[entry(2, 4, "d")])).is_err());
+    // A recovered log can start after index 1 if old segments were deleted.
     let later = [Record::Entry(entry(2, 2, "c"))];
     assert_eq!(monitor.started(N2, &still, &later), Ok(()));
     assert_eq!(monitor.stepped(N2, &still, &still, &wrote(&[entry(2, 3, "d")])), Ok(()));
-    // The recovered log starts at index 7. The compaction record that follows gives the index and term of the entry
-    // before it.
+    // The recovered log starts at index 7. A compaction record comes after entry 7 and gives the term of entry 6.
     let told = [
         Record::Entry(entry(4, 7, "x")),
         Record::Compacted(Start {
@@ -130,8 +129,8 @@ fn log_matching_rebuilds_the_log_after_a_restart() {
         Record::Entry(entry(4, 8, "y")),
     ];
     assert_eq!(monitor.started(NodeId(3), &still, &told), Ok(()));
-    // The recovered journal starts with entry 9, but the later write of entry 7 truncated it. The log therefore ends at
-    // index 7.
+    // The recovered journal holds entry 9 and then entry 7. Writing entry 7 removed all higher entries, so the log ends
+    // at index 7.
     let replaced = [Record::Entry(entry(1, 9, "x")), Record::Entry(entry(2, 7, "y"))];
     assert_eq!(monitor.started(N1, &still, &replaced), Ok(()));
     assert_eq!(monitor.stepped(N1, &still, &still, &wrote(&[entry(2, 8, "z")])), Ok(()));
@@ -169,7 +168,7 @@ fn acceptor_breaking_its_promise_is_reported() {
 }
 
 #[test]
-fn restarted_acceptor_must_keep_only_its_durable_promises() {
+fn restarted_acceptor_is_bound_only_by_its_durable_promises() {
     use multi_paxos::Record;
     let mut monitor = by_name::<MultiPaxos>("promises-kept", 3).expect("the monitor should be registered");
     let still = view(Role::Follower, 1, 0);
@@ -213,8 +212,7 @@ fn leader_missing_a_committed_entry_is_reported() {
     );
     let broken = monitor.stepped(N2, &still, &leads(3), &wrote(&[entry(3, 2, "d")]));
     assert_eq!(broken, Err("n2 leads e3 and lacks the entry 2@e1, which is committed".to_owned()));
-    // Second case, in the opposite order: node 3 becomes leader first, and only then does the monitor see the commit of
-    // entries that node 3 lacks.
+    // Now reverse the order. Node 3 becomes leader first. The monitor then sees a commit of entries that node 3 lacks.
     let mut monitor = self::monitor("primary-integrity");
     assert_eq!(monitor.stepped(NodeId(3), &still, &leads(3), &wrote(&[entry(3, 1, "x")])), Ok(()));
     let later = view(Role::Follower, 4, 0);

@@ -22,7 +22,7 @@ pub(crate) fn replays() -> Vec<(String, Replay)> {
 
 /// The digests were made by an optimised build on another machine: this test also shows that digests depend on neither.
 #[test]
-fn replays_fail_again_with_the_same_digest() {
+fn saved_replays_reproduce_their_failure_and_digest() {
     for (path, replay) in replays() {
         let report = run(&replay.plan, RunOptions::default()).report;
         assert_eq!(report.digest, replay.digest, "{path}");

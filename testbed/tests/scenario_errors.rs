@@ -798,7 +798,7 @@ name = "x"
 }
 
 #[test]
-fn error_points_at_the_file_line_that_an_override_made_invalid() {
+fn override_that_invalidates_a_line_of_the_file_is_reported_at_that_line() {
     let text = r#"
 name = "x"
 [[fault]]

@@ -206,7 +206,7 @@ fn planning_resolves_scheduled_partitions_to_concrete_nodes() {
 }
 
 #[test]
-fn planning_leaves_random_ranges_of_conditional_faults_unresolved() {
+fn duration_of_a_conditional_fault_stays_a_range_in_the_plan() {
     let plan = plan(DRAWN, &["cluster.nodes=5"], 3);
     let crash = plan.faults.last().expect("the plan should have at least one fault");
     assert_eq!(crash.name, "crash-2");

@@ -89,7 +89,7 @@ fn shrunk_plan_is_small_and_independent_of_thread_count() {
 
 /// Once the bug is fixed, the shrunk run goes on to its end. Its few operations must not fail it there.
 #[test]
-fn unreachable_liveness_target_does_not_block_shrinking_a_safety_failure() {
+fn safety_failure_shrinks_even_if_the_liveness_check_cannot_pass() {
     let mut plan = stale_append();
     plan.checks.liveness =
         Some(Liveness { after_heal: Duration::from_secs(1), operations: u64::MAX, core: Core::All });

@@ -107,7 +107,7 @@ fn out_of_range_value_in_a_replay_is_rejected_with_its_line_number() {
 }
 
 #[test]
-fn panic_with_a_changed_message_matches_a_replay_only_if_digests_match() {
+fn reworded_panic_still_reproduces_a_replay_if_the_digest_is_unchanged() {
     let mut saved = SavedRun::from(replay("matched-goes-back"));
     let report = run_spec(&saved.spec, RunContext::default()).report;
     let finding = |check: &str| {

@@ -89,8 +89,9 @@ fn each_engine_size_setting_changes_the_run() {
             "engine.memtable=2KiB",
             "workload=[{ keys = 200, value-size = \"100B\" }]",
             "budget.time=5s",
-            // The run's digest hashes its events, and a read served by the OS page cache produces no event. The
-            // `short-read` fault makes every read affect the digest.
+            // This test compares digests, which hash a run's events. Some settings change only the engine's file reads,
+            // and a read from the OS page cache is not an event. A short read is an event, so this fault lets such
+            // settings change the digest.
             r#"fault=[{ name = "short", kind = "short-read", at = "0s", target = "n1", for = "5s" }]"#,
         ],
     );
@@ -110,8 +111,8 @@ fn each_engine_size_setting_changes_the_run() {
         "btree page=512 cache=4096",
     ];
     assert_eq!(BTreeSet::from(engines.map(|engine| report(engine).digest.0)).len(), engines.len());
-    // `DEEP` sets a small `engine.level` to get an LSM tree with several levels. This bug needs such a tree, so finding
-    // it proves that the setting takes effect.
+    // `TombstoneDroppedEarly` needs an LSM tree with several levels. `DEEP` asks for one with a small `engine.level`,
+    // so finding the bug proves that this setting takes effect.
     assert!(first_signature(&swarm("raft", &DEEP), Bug::TombstoneDroppedEarly).is_some());
     assert!(
         ["lsm page=600", "lsm level=0", "lsm pages=512", "lsm flush-every=0"]
@@ -188,7 +189,7 @@ fn diverged_replica_states_and_unstable_leadership_are_reported() {
 }
 
 #[test]
-fn overriding_the_cluster_size_disables_the_cost_checks_of_the_file() {
+fn overriding_the_cluster_size_disables_cost_limits() {
     let budgets = |set| {
         swarm("raft", set).plan(Seed(0), None).expect("the scenario should yield a plan").expectations.len()
     };

@@ -41,7 +41,7 @@ fn plan_gives_the_same_run_after_a_json_round_trip() {
 
 /// A transaction's request counts as in flight at the group that it was sent to, like a key-value operation.
 #[test]
-fn some_leader_changes_happen_while_a_transaction_write_is_in_flight() {
+fn report_counts_leader_changes_that_happen_during_a_transaction_write() {
     let plan = scenario("percolator/quickstart.toml", None)
         .plan(Seed(0), None)
         .expect("the scenario should yield a plan");
@@ -65,7 +65,7 @@ fn interrupted_region_move_finishes_after_faults_end() {
 
 /// Shrinking may remove any operations, including all of one client or all of the run.
 #[test]
-fn plan_runs_exactly_the_listed_operations() {
+fn run_restricted_to_a_list_of_operations_invokes_exactly_those() {
     let scenario = scenario(SWARM, Some("raft-lsm"));
     let whole = scenario.plan(Seed(3), None).expect("the scenario should yield a plan");
     let invoked = run(&whole, RunOptions::default()).invoked;

@@ -170,8 +170,8 @@ impl ScriptCluster {
         let host = self.host(id);
         let before = host.replica().view();
         let Some((token, effects)) = host.complete_write() else { return false };
-        // If the outbox has more messages than `effects` just added, the extra ones were held back until this write
-        // was durable.
+        // Some messages wait for a write to become durable. This write released such messages if the outbox holds more
+        // than `effects` added.
         let released = host.outbox.len() > effects.iter().filter(|effect| goes_to_outbox(effect)).count();
         self.queue_outbox(id);
         if released || !effects.is_empty() {

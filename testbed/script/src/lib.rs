@@ -93,8 +93,8 @@ impl<'a> Runner<'a> {
             self.clusters.push(ScriptCluster::start(&self.setting, options.collect())?);
             return Ok(String::new());
         }
-        // Only the `cluster` command takes `key=value` options. For other commands, rejoin `x=1` into a plain
-        // argument.
+        // The parser splits `x=1` into a key and a value, but only the `cluster` command takes such options. Join the
+        // two parts again for the other commands.
         let word = |Argument { key, value }: &Argument| match key {
             Some(key) => format!("{key}={value}"),
             None => value.clone(),

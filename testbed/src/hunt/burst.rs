@@ -117,7 +117,7 @@ impl FaultBurstPlanner<'_> {
         // Exclude faults that destroy durable data, because the node would then stay down.
         let is_trouble = |kind: &&Kind| kind.troubles_disk() && !kind.takes_durable(&Settings::new());
         let troubles: Vec<_> = self.swarm.kinds.iter().filter(is_trouble).collect();
-        // Also slow the disk half of the time, so that more writes are in flight at each crash.
+        // Pick one disk fault. With probability 0.5, add a slow disk, so that more writes are in flight at each crash.
         let lasting = troubles.choose(rng).map(|kind| **kind).into_iter();
         let lasting = lasting.chain(rng.random_bool(0.5).then_some(Kind::SlowDisk));
         let mut planned: Vec<_> = lasting.map(|kind| (kind, self.at, self.swarm.lasts.max())).collect();
@@ -238,8 +238,8 @@ impl FaultBurstPlanner<'_> {
             let fault = entry.fault_mut().filter(|fault| fault.name.starts_with(PREFIX))?;
             let (begun, lasts) = (*at, fault.action.lasts.as_mut()?);
             let least = (self.at.since(begun) + Duration::from_nanos(1)).max(self.swarm.lasts.min());
-            // A swizzle fault clogs and unclogs links at times derived from its duration. Shortening it would change
-            // events before the branch point, so leave it as it is.
+            // Never shorten a swizzle fault. It blocks and unblocks links at times derived from its duration, so a new
+            // duration would change events before the branch point.
             if least < lasts.max() && fault.action.kind != Kind::Swizzle && rng.random_bool(0.5) {
                 *lasts = Draw::Fixed(least);
             }

@@ -157,8 +157,8 @@ impl<'a> Hunt<'a> {
                 )
             });
         } else if matches!(report.verdict, Verdict::Violation(_)) {
-            // A run that collects coverage can stop early, but a replay collects none. Run again without coverage, so
-            // that the reported verdict matches the replay's.
+            // This run collected coverage, so it may have stopped early. A replay never collects coverage. Run again
+            // without coverage to get the verdict that a replay will give.
             report = run_spec_within(spec, RunContext::default(), exceeded)?.report;
         }
         (trial.verdict, trial.digest, trial.events) = (report.verdict, report.digest, report.world.events);
@@ -213,8 +213,8 @@ impl<'a> Hunt<'a> {
         let tactics = burst::tactics(picked.map_or(&[], |(trunk, _)| &trunk.tactics), rng);
         let (trunk, visit) = match picked {
             Some((trunk, visit)) if !rng.random_bool(ELSEWHERE) => (trunk, Some(visit)),
-            // Start a run from a new seed instead of branching the picked run. Keep `tactics`, the fault patterns
-            // inherited from that run, to try them on another cluster configuration.
+            // Start from a new seed, which draws a new cluster configuration. The new run still uses the fault patterns
+            // in `tactics`.
             _ => (&fresh, None),
         };
         let origin = visit.map_or(TrialOrigin::Root, |visit| TrialOrigin::State(visit.state));
@@ -259,16 +259,16 @@ impl<'a> Hunt<'a> {
                 None => burst.draw(tactics, &mut past, rng),
             });
         }
-        // Lower the client request rate to make the run cheaper. Keep the full rate if the faults need writes in
-        // flight: repeated restarts on a faulty disk (`is_relapse`), or crashes during a flush.
+        // Lower the client request rate to make the run cheaper. Two kinds of fault need writes in flight, and so keep
+        // the full rate: repeated restarts on a faulty disk (`is_relapse`), and crashes during a flush.
         if !is_relapse && !future.iter().any(burst::interrupts_flush) {
             let rate: f64 = spec.workloads.iter().map(|workload| workload.rate).sum();
             let operations = OPERATIONS.choose(rng).expect("OPERATIONS is not empty");
             branch.pace =
                 nano((operations / (rate * spec.quiet_from.since(at).as_secs_f64())).clamp(1e-6, 1.0));
         }
-        // No fault may be active after `quiet_from`. The fault injector ends most faults then, but not those that a
-        // program injects in its own code with `chance`. Cap their durations here.
+        // No fault may be active after `quiet_from`. The fault injector ends its own faults at that time. It does not
+        // end the faults that a user's program injects by calling `chance`, so cap their durations here.
         let quiet_from = spec.quiet_from;
         for point in spec.faults_mut() {
             let left = quiet_from.since(due(point));

@@ -30,8 +30,7 @@ pub(crate) fn reschedule(
     let strike = |fired: &Fired| {
         let action = fired.action.clone()?;
         let entry = match action.kind {
-            // `fired` and `branches` list the branch points in the same order, so this entry is the next item of
-            // `branches`.
+            // `fired` and `branches` list the branch points in the same order, so take the next branch.
             Kind::Branch => branches.next()?.into(),
             _ => PlannedFault { id: 0, name: fired.name.clone(), trigger: trigger(fired), action }.into(),
         };

@@ -287,6 +287,7 @@ impl Scenario {
         let zones = self.file.net.zones.iter().flat_map(|zones| &zones.value);
         let node = |target: &Target| match target {
             Target::Node(node) => *node,
+            // `check_zones` rejects a zone that lists a role such as `@leader` in place of a node such as `n1`.
             other => unreachable!("validation allows only nodes in a zone, but found {other}"),
         };
         zones.map(|zone| zone.value.iter().map(|at| node(&at.value)).collect()).collect()

@@ -157,8 +157,8 @@ impl FaultPlanner<'_> {
             }
         }
         let mut faults = thinned(faults, Vec::new(), at_once);
-        // A program can mark fault injection points in its code with `chance`. One planned fault stands for all of
-        // these points. The run decides for each point whether to enable it.
+        // A user's program marks fault injection points by calling `chance`. Plan a single fault that covers all such
+        // points. The simulator decides during the run which points to enable.
         if on > 0.0 && spec.kinds.contains(&Kind::Chance) {
             faults.push(PlannedFault::all_points(self.quiet_from));
         }
@@ -167,8 +167,8 @@ impl FaultPlanner<'_> {
 
     fn state_aware(&self, kind: Kind, name: &str, spec: &SwarmSpec) -> Option<PlannedFault> {
         let rng = &mut self.choices.stream(&format!("{name}.when"), 0);
-        // A seed must draw the same faults as in version 0.1.0 unless the scenario sets `swarm.extreme`. That version
-        // never triggered a fault on an engine flush, so allow that trigger only with this setting.
+        // Trigger faults on an engine flush only if the scenario sets `swarm.extreme`. Version 0.1.0 had no such
+        // trigger, and scenarios without that setting must still draw the same faults as in 0.1.0.
         let is_open = |moment: &Event| *moment != Event::EngineFlushPending || spec.extreme.max().0 > 0.0;
         let moments: Vec<Event> = MOMENTS.into_iter().filter(is_open).collect();
         let trigger = Trigger::When {

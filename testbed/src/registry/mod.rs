@@ -192,8 +192,8 @@ pub(crate) fn setup_of(system: &SystemSpec) -> Option<impl Fn(&mut Testbed) + Se
     let version = |name| find(name).and_then(|program| Some((program.named.name, program.setup()?.0)));
     let versions: Vec<_> = system.names().map(version).collect::<Option<_>>()?;
     Some(move |bed: &mut Testbed| match versions[..] {
-        // With only one program named, call its setup function directly. That function can still register later
-        // versions of the program with `Testbed::servers_of`.
+        // The scenario names only one program, so call its setup function directly. That function may itself register
+        // later versions with `Testbed::servers_of`.
         [(_, setup)] => setup(bed),
         _ => bed.versions(&Vec::from_iter(versions.iter().map(|&(name, setup)| (name, setup as _)))),
     })

@@ -12,7 +12,7 @@ use super::latency::Latency;
 use super::scalar::{ByteSize, Multiplier, RandomizableField, ScalarValue};
 use super::sections::{Cluster, File, Workload};
 use crate::Recorded;
-use crate::limits::{self, RunSizeFactors};
+use crate::limits::{self, RunSize};
 use crate::plan::Draw;
 use crate::plan::{KINDS, Target};
 use crate::registry;
@@ -82,7 +82,8 @@ pub(super) fn check(file: &File, problems: &mut ProblemList) -> (Vec<FaultSpec>,
     check_roles(&file.cluster, problems);
     let fewest_clients = usize::from(file.cluster.clients.value.min());
     match file.workloads.get(fewest_clients) {
-        // Workloads are assigned to clients round-robin, so each workload needs at least one client.
+        // Each client runs one workload, assigned round-robin. With fewer clients than workloads, this workload would
+        // never run.
         Some(workload) if fewest_clients > 0 => {
             let message = format!("there is no client for this workload, `clients` is {fewest_clients}");
             problems.add::<()>(workload.span.clone(), message);
@@ -143,7 +144,7 @@ fn check_load(file: &File, problems: &mut ProblemList) {
         let kinds = swarm.value.kinds.as_ref().map_or(of_protocols, Vec::len);
         time.as_secs_f64() / swarm.value.every.value.min().as_secs_f64().max(1e-3) * kinds as f64
     });
-    let load = RunSizeFactors {
+    let load = RunSize {
         nodes: file.cluster.nodes.value.max().into(),
         clients: file.cluster.clients.value.max().into(),
         groups: 1.0 + groups,

@@ -229,8 +229,8 @@ impl Scenario {
         let expectations = self.file.expectations.iter().map(|expected| &expected.value.name);
         let failed = expectations.filter(|name| signature.strip_prefix("expect/") == Some(&name.value));
         let mut names = failed.chain(self.row().map(|row| &row.name)).chain([&self.file.name]);
-        // Find the file's text before the first of these names. A name given with `--set` has a span beyond the end of
-        // the file, so `get` fails and the name is skipped.
+        // Count the lines before the first name that appears in the file. A name given with `--set` is not in the file:
+        // its span lies past the end, so `get` returns `None`.
         let before = names.find_map(|name| self.source.text.get(..name.span.start));
         before.unwrap_or_default().matches('\n').count() + 1
     }

@@ -114,8 +114,8 @@ fn check_one(protocol: &str, later_versions: &[String], node: &TomlValue<'_>, pr
         );
         return;
     }
-    // The protocol's error message has no source position. Point at an option if the message starts with its key, or if
-    // that option alone causes the same error.
+    // The protocol's error message has no source position, so look for the option that caused the error. Blame an
+    // option if the message starts with its key, or if that option alone causes the same error.
     let is_culprit = |key: &Spanned<DeString<'_>>, value: &TomlValue<'_>| {
         let alone = DeValue::Table([(key.clone(), value.clone())].into_iter().collect());
         message.starts_with(&format!("{}:", key.get_ref()))

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn remaining_seeds_round_trip_through_text() {
+    fn seed_ranges_round_trip_through_text_and_resume_at_an_offset() {
         for text in ["0..10000", "5", "10000@abc", "5..", "5..@abc"] {
             let seeds: Seeds = text.parse().expect(text);
             assert_eq!(seeds.to_string().parse(), Ok(seeds.clone()), "{text}");

@@ -55,8 +55,8 @@ pub(super) fn assign<'i>(
     value: TomlValue<'i>,
     problems: &mut ProblemList,
 ) {
-    // In `a.b = 1` or `[a]`, TOML creates the table `a` implicitly and gives it the span of its key. For such a table,
-    // set its fields one by one instead of replacing the whole table.
+    // `a.b = 1` should set only `b`, not replace the whole table `a`. The TOML parser gives such an implicit table the
+    // same span as its key, so equal spans identify this case.
     let is_step = path.last().is_some_and(|(_, span)| *span == value.span());
     let span = value.span();
     match value.into_inner() {

@@ -33,8 +33,8 @@ impl ShrinkSearch<'_> {
         if !self.needs_whole_run()
             && let Some(liveness) = &mut self.best.spec.checks.liveness
         {
-            // Changing the spec without a rerun is safe: `liveness.operations` is read only by the liveness check at
-            // the end, so the recorded failure stays valid.
+            // This change needs no rerun. Only the final liveness check reads `liveness.operations`, and the failure
+            // being shrunk comes from another check.
             liveness.operations = 0;
         }
         let mut spec = self.best.spec.clone();

@@ -112,7 +112,8 @@ fn draw_fault(fired: &Fired, action: &Action, at: Time, nodes: u16, rng: &mut Ch
     if let Some(Draw::Fixed(lasts)) = &mut action.lasts {
         *lasts = draw_length(*lasts, rng);
     }
-    // A `Chance` fault enables an injection point in a program's code. It supports only a time as its trigger.
+    // A `Chance` fault enables a fault injection point in a user's program. Such a fault can start only at a fixed
+    // time, not on a condition.
     let is_point = action.kind == Kind::Chance;
     let trigger = if is_point { Trigger::At(at) } else { draw_trigger(fired, at, nodes, rng) };
     // If a node's state triggers the fault, aim the fault at that same node 80 % of the time.

@@ -52,8 +52,8 @@ impl FailingRun {
     }
 }
 
-/// The result of a trial: its event count, and the spec with its run if it is the new best.
-struct ShrinkAttemptResult {
+/// A finished attempt: its event count, and the spec with its run if it is the new best.
+struct ShrinkAttempt {
     events: u64,
     better: Option<Box<FailingRun>>,
 }
@@ -118,8 +118,7 @@ impl<'a> ShrinkSearch<'a> {
     }
 
     fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
-        let outcomes: Vec<OnceLock<Option<ShrinkAttemptResult>>> =
-            specs.iter().map(|_| OnceLock::new()).collect();
+        let outcomes: Vec<OnceLock<Option<ShrinkAttempt>>> = specs.iter().map(|_| OnceLock::new()).collect();
         let (signature, lighter, bug_decides) = (&self.signature, self.best.weight, self.bug_decides);
         self.workers.until(specs.len(), &|index| {
             let outcome = attempt(&specs[index], signature, lighter, bug_decides);
@@ -162,7 +161,7 @@ fn passes_without_its_bug(spec: &RunSpec) -> bool {
 }
 
 /// Tries a spec. Returns `None` without running it if its minimum weight is too high.
-fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> Option<ShrinkAttemptResult> {
+fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> Option<ShrinkAttempt> {
     if least(spec) >= lighter {
         return None;
     }
@@ -171,5 +170,5 @@ fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> 
     let better =
         best.fails_as(signature) && best.weight < lighter && (!bug_decides || passes_without_its_bug(spec));
     let better = better.then(|| Box::new(best));
-    Some(ShrinkAttemptResult { events, better })
+    Some(ShrinkAttempt { events, better })
 }

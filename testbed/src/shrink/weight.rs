@@ -69,8 +69,8 @@ fn faults(spec: &RunSpec) -> u64 {
         }
         let targets = match &fault.action.aim {
             Targets::Nodes(targets) | Targets::Shape(_, targets) => targets.len(),
-            // Count the nodes that a user must keep in mind. The partition's largest group is just "all other nodes",
-            // so leave it out.
+            // Count the nodes that a description of the partition must name. The largest group needs no names: it is
+            // "all other nodes".
             Targets::Groups(groups) => {
                 let largest = groups.iter().map(Vec::len).max().unwrap_or(0);
                 groups.iter().map(Vec::len).sum::<usize>() - largest

@@ -126,7 +126,7 @@ impl Round {
     async fn flushes(&mut self, folder: &Path, slice: Duration) -> io::Result<()> {
         self.flush += disk::flushes(folder, Flush::Data, NODES, slice).await?;
         self.flush_metadata += disk::flushes(folder, Flush::Metadata, NODES, slice / 8).await?;
-        // Time only one bulk flush. A real server flushes a full segment rarely, and so with cold caches. Repeated
+        // Time only one bulk flush. A real server rarely flushes a full segment, so its caches are cold. Repeated
         // flushes would measure warm caches.
         self.bulk += disk::flushes(folder, Flush::Bulk, NODES, Duration::ZERO).await?;
         Ok(())

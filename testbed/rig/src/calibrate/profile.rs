@@ -107,8 +107,9 @@ impl Profile {
             fitted: [per_packet, median(&|round| round.flush.cpu_each()), per_file_kib]
                 .map(|it| it.as_secs_f64()),
         };
-        // Fit three CPU costs to three measurements: the cost per log entry to throughput under heavy load, the cost
-        // per flush to throughput under light load, and the cost per KiB of file to tail latency.
+        // Tune three CPU costs until the simulation matches three measurements. The cost per log entry sets throughput
+        // under heavy load. The cost per flush sets throughput under light load. The cost per KiB of file sets tail
+        // latency.
         let [light, heavy] = FITTED;
         let aim = [
             median(&|round| round.writes[&heavy].time_each()),

@@ -50,8 +50,8 @@ impl Draft {
         // The rename is durable only after the parent directory is synced (see fsync(2)).
         #[cfg(unix)]
         File::open(target.with_file_name("."))?.sync_all()?;
-        // Remove temporary files that killed processes left for this target. This can also remove the file of a running
-        // process. That is harmless: its rename fails, and it sees that the target already exists.
+        // Remove the temporary files that killed processes left for this target. A running process may lose its file
+        // too. That is harmless: its rename fails, and it then finds that the target already exists.
         let (folder, prefix) = folder_and_prefix(&target);
         for draft in fs::read_dir(folder)?.flatten() {
             if draft.file_name().to_string_lossy().starts_with(&prefix) {

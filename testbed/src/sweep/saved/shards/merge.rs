@@ -68,8 +68,8 @@ impl ShardedSweep {
         let mut store = SweepStore::new(ReplayFolder::at(&self.folder().join("replays"), self.version()));
         let mut sweep = Sweep::new(work);
         for &shard in &status.done {
-            // A finished shard's file has exactly as many records as the shard has tasks. So it is enough to check that
-            // each record matches a different task: then no task is missing.
+            // A finished shard's file has as many records as the shard has tasks. Check that each record matches a
+            // different task. If so, no task is missing.
             self.read_records(shard, |record| {
                 let task = sweep.task_for(&record, &self.seed_indexes(shard)).ok_or_else(|| {
                     io::Error::other(format!(
