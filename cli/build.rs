@@ -35,8 +35,8 @@ fn checked_out(root: &Path) -> Option<String> {
     let manifests = git(&[&["ls-files", "--", MANIFESTS][..], &NOT_LINKED].concat())?;
     let manifests = manifests.lines().map(|manifest| root.join(manifest));
     let sources = manifests.flat_map(|manifest| [manifest.with_file_name("src"), manifest]);
-    // Watch the reflog, which grows with each commit and each checkout (git-reflog). Also watch HEAD, which changes
-    // on a checkout even if the reflog is disabled.
+    // Rerun this script when the commit changes. The reflog grows with each commit and each checkout (git-reflog). HEAD
+    // changes on a checkout even if the reflog is disabled.
     let heads = git(&["rev-parse", "--git-path", "logs/HEAD", "--git-path", "HEAD"])?;
     // Skip paths that do not exist: a missing watched path makes Cargo rerun this script in every build.
     for path in sources.chain(heads.lines().map(|head| root.join(head))).filter(|path| path.exists()) {

@@ -35,7 +35,7 @@ pub use testbed::registry::{Protocol, program, protocol};
 use args::{Args, Command, HistoryCommand, StorageCommand};
 use exit::Exit;
 use problem::Problem;
-use term::Term;
+use term::Terminal;
 
 /// Runs the command given by the process arguments, with `guests` added to the built-in protocols. Use it as the whole
 /// body of a program's `main`.
@@ -47,14 +47,14 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
             // clap reports `--help` and `--version` as errors too, with exit code 0.
             term::record_write_error(error.print().and_then(|()| io::stdout().flush()));
             return if error.exit_code() == 0 {
-                check_stdout(Exit::Holds, &Term::detect())
+                check_stdout(Exit::Holds, &Terminal::detect())
             } else {
                 Exit::BadInput
             }
             .into();
         }
     };
-    let term = Term::detect();
+    let term = Terminal::detect();
     let done = panics::catch(|| match args.command {
         Command::Run(args) => commands::run::run(&args, &term),
         Command::Sweep(mut args) => match args.command.take() {
@@ -99,7 +99,7 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
 }
 
 /// Turns success into an error if output was lost.
-fn check_stdout(exit: Exit, term: &Term) -> Exit {
+fn check_stdout(exit: Exit, term: &Terminal) -> Exit {
     let Some(error) = term::write_error() else { return exit };
     Problem::Stdout(error).show(term);
     if exit == Exit::Holds { Exit::BadInput } else { exit }

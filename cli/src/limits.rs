@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn run_over_memory_limit_ends_and_frees_its_memory() {
+    fn exceeding_the_memory_limit_aborts_the_run_without_a_leak() {
         let limits = || Limits::new(LimitArgs { timeout: None, memory: Some(1 << 20) }, 1);
         assert!(
             matches!(limits(), Err(Problem::MemoryNotCounted)),

@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook};
 use std::sync::{Mutex, PoisonError};
 
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 
 /// The location of the last panic. A panic that is caught as a finding also sets this, and prints nothing.
 static LAST_LOCATION: Mutex<Option<String>> = Mutex::new(None);
@@ -33,17 +33,17 @@ pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, UncaughtPanic> {
 
 impl UncaughtPanic {
     /// Prints the bug report on stderr.
-    pub(crate) fn show(&self, term: &Term) {
+    pub(crate) fn show(&self, term: &Terminal) {
         let arguments: Vec<_> = std::env::args().collect();
         let text = format!(
             "{}: {}\n  at {} in Seedbed {}\n  command: {}\nThis is not your fault. Please report it with the lines \
              above and the scenario file.\n",
-            term.paint(Out::Stderr, Style::Red, "bug in Seedbed"),
+            term.paint(OutputStream::Stderr, Style::Red, "bug in Seedbed"),
             self.message,
             self.location,
             env!("CARGO_PKG_VERSION"),
             arguments.join(" "),
         );
-        term.write(Out::Stderr, &text);
+        term.write(OutputStream::Stderr, &text);
     }
 }

@@ -16,7 +16,7 @@ use testbed::scenario::{Diagnostic, ScenarioError, nearest};
 use testbed::storage::inspect::NotOurs;
 
 use crate::scenarios;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::sanitize;
 
 /// Why a command could not do its work.
@@ -107,7 +107,7 @@ impl Problem {
     }
 
     /// Prints the error on stderr.
-    pub(crate) fn show(&self, term: &Term) {
+    pub(crate) fn show(&self, term: &Terminal) {
         match self {
             Self::Scenario(error @ ScenarioError::Unreadable { path, .. }) => {
                 let path = Path::new(path);
@@ -115,7 +115,7 @@ impl Problem {
             }
             Self::Scenario(ScenarioError::Invalid { diagnostics }) => {
                 for diagnostic in diagnostics {
-                    term.verbatim(Out::Stderr, &render_diagnostic(diagnostic, term));
+                    term.verbatim(OutputStream::Stderr, &render_diagnostic(diagnostic, term));
                 }
             }
             Self::Replay(error) => error_line(term, error, None),
@@ -162,7 +162,7 @@ impl Problem {
 
 impl BadHistory {
     /// Prints the error and underlines the offending line.
-    fn show(&self, term: &Term) {
+    fn show(&self, term: &Terminal) {
         let message = self.message();
         let help = self.help.clone().or_else(|| self.usual_help());
         let location = self.error.line().and_then(|line| Some((line, self.line(line)?)));
@@ -181,7 +181,7 @@ impl BadHistory {
             message,
             help,
         };
-        term.verbatim(Out::Stderr, &render_diagnostic(&diagnostic, term));
+        term.verbatim(OutputStream::Stderr, &render_diagnostic(&diagnostic, term));
     }
 
     /// The general hint for this kind of error.
@@ -244,12 +244,12 @@ impl BadHistory {
     }
 }
 
-fn error_line(term: &Term, what: impl Display, help: Option<String>) {
-    let mut text = format!("{}: {what}\n", term.paint(Out::Stderr, Style::Red, "error"));
+fn error_line(term: &Terminal, what: impl Display, help: Option<String>) {
+    let mut text = format!("{}: {what}\n", term.paint(OutputStream::Stderr, Style::Red, "error"));
     if let Some(help) = help {
-        text += &format!("  {}: {help}\n", term.paint(Out::Stderr, Style::Bold, "help"));
+        text += &format!("  {}: {help}\n", term.paint(OutputStream::Stderr, Style::Bold, "help"));
     }
-    term.write(Out::Stderr, &text);
+    term.write(OutputStream::Stderr, &text);
 }
 
 /// The file that a misspelt path most likely means.
@@ -275,16 +275,16 @@ fn similar_scenario(path: &Path) -> String {
 }
 
 /// The diagnostic with its line and a mark under its span.
-fn render_diagnostic(diagnostic: &Diagnostic, term: &Term) -> String {
+fn render_diagnostic(diagnostic: &Diagnostic, term: &Terminal) -> String {
     let location = AnnotationKind::Primary.span(diagnostic.span.clone());
-    // The snippet renderer escapes only ASCII control characters, so replace non-ASCII ones with `¿` here. Each of
-    // them is two bytes in UTF-8, as is `¿`, so the span's byte offsets stay valid.
+    // The snippet renderer escapes only ASCII control characters, so replace the other control characters with `¿`.
+    // Both they and `¿` take two bytes in UTF-8, so the span's byte offsets stay valid.
     let text = diagnostic.text.replace(|c: char| c.is_control() && !c.is_ascii(), "¿");
     let source = Snippet::source(text).path(sanitize(&diagnostic.source)).annotation(location);
     let mut shown = Severity::ERROR.primary_title(sanitize(&diagnostic.message)).element(source);
     if let Some(help) = &diagnostic.help {
         shown = shown.element(Severity::HELP.message(sanitize(help)));
     }
-    let renderer = if term.colour(Out::Stderr) { Renderer::styled() } else { Renderer::plain() };
+    let renderer = if term.colour(OutputStream::Stderr) { Renderer::styled() } else { Renderer::plain() };
     renderer.render(&[shown]) + "\n"
 }

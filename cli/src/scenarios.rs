@@ -30,7 +30,8 @@ pub(crate) fn read(scenario: &Path) -> Result<Cow<'static, str>, ScenarioError> 
         Err(error) => error,
     };
     let name = scenario.display().to_string();
-    // A file shadows the built-in scenario of the same name, even if it is unreadable. A folder does not.
+    // A file, even an unreadable one, takes precedence over the built-in scenario of the same name. A folder of that
+    // name does not.
     let built_in = BUILT_IN.iter().find(|(known, _)| *known == name && !scenario.is_file());
     if let Some((_, text)) = built_in {
         return Ok((*text).into());

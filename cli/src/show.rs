@@ -6,14 +6,14 @@ use std::time::Duration;
 use testbed::RunSpec;
 use testbed::{Bug, Report, Verdict};
 
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{bytes, count, counted, short, span, table};
 
 /// The maximum number of evidence lines printed. `--json` has all of them.
 const EVIDENCE_MAX: usize = 60;
 
 /// The verdict in its colour.
-pub(crate) fn verdict(verdict: &Verdict, out: Out, term: &Term) -> String {
+pub(crate) fn verdict(verdict: &Verdict, out: OutputStream, term: &Terminal) -> String {
     let style = match verdict {
         Verdict::Ok => Style::Green,
         Verdict::Violation(_) => Style::Red,
@@ -39,7 +39,7 @@ pub(crate) fn evidence(verdict: &Verdict) -> String {
 }
 
 /// A warning line if no run reached the planted bug.
-pub(crate) fn unreached(bug: Option<Bug>, out: Out, term: &Term) -> String {
+pub(crate) fn unreached(bug: Option<Bug>, out: OutputStream, term: &Terminal) -> String {
     bug.filter(|bug| !bug.was_consulted()).map_or(String::new(), |bug| {
         format!("{}: {}\n", term.paint(out, Style::Yellow, "nothing shown"), bug_not_reached(bug))
     })
@@ -55,8 +55,8 @@ pub(crate) fn report(
     report: &Report,
     took: Duration,
     verbose: bool,
-    out: Out,
-    term: &Term,
+    out: OutputStream,
+    term: &Terminal,
 ) -> String {
     let mut text = String::new();
     let mut line = |label: &str, value: String| {

@@ -8,7 +8,7 @@ use crate::text::sanitize;
 
 /// The capabilities of the terminal.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Term {
+pub(crate) struct Terminal {
     /// Whether stderr is a terminal and can show a progress bar.
     pub(crate) watched: bool,
     colour_out: bool,
@@ -27,7 +27,7 @@ pub(crate) enum Style {
 
 /// The stream for human-readable text: stdout, or stderr when stdout carries JSON.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Out {
+pub(crate) enum OutputStream {
     Stdout,
     Stderr,
 }
@@ -49,7 +49,7 @@ pub(crate) fn write_error() -> Option<&'static io::Error> {
     WRITE_ERROR.get()
 }
 
-impl Term {
+impl Terminal {
     /// Checks whether stdout and stderr are terminals. `NO_COLOR` with any content turns colours off.
     pub(crate) fn detect() -> Self {
         let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
@@ -59,34 +59,34 @@ impl Term {
     }
 
     /// Where text for people goes.
-    pub(crate) fn people(json: bool) -> Out {
-        if json { Out::Stderr } else { Out::Stdout }
+    pub(crate) fn people(json: bool) -> OutputStream {
+        if json { OutputStream::Stderr } else { OutputStream::Stdout }
     }
 
     /// Whether text written to `out` may be coloured.
-    pub(crate) fn colour(&self, out: Out) -> bool {
+    pub(crate) fn colour(&self, out: OutputStream) -> bool {
         match out {
-            Out::Stdout => self.colour_out,
-            Out::Stderr => self.colour_err,
+            OutputStream::Stdout => self.colour_out,
+            OutputStream::Stderr => self.colour_err,
         }
     }
 
     /// Writes text for people. Its control characters are replaced, so no name from a file can command the terminal.
-    pub(crate) fn write(&self, out: Out, text: &str) {
+    pub(crate) fn write(&self, out: OutputStream, text: &str) {
         let text = sanitize(text);
         self.verbatim(out, &if self.colour(out) { coloured(text) } else { text });
     }
 
     /// Writes output for programs to stdout.
     pub(crate) fn data(&self, text: &str) {
-        self.verbatim(Out::Stdout, text);
+        self.verbatim(OutputStream::Stdout, text);
     }
 
     /// Writes a user's bytes to stdout: unchanged for a program, and as harmless text for a terminal.
     pub(crate) fn bytes(&self, bytes: &[u8]) {
         let mut stdout = io::stdout().lock();
         if stdout.is_terminal() {
-            return self.verbatim(Out::Stdout, &sanitize(&String::from_utf8_lossy(bytes)));
+            return self.verbatim(OutputStream::Stdout, &sanitize(&String::from_utf8_lossy(bytes)));
         }
         record_write_error(stdout.write_all(bytes).and_then(|()| stdout.flush()));
     }
@@ -96,19 +96,19 @@ impl Term {
     }
 
     /// Writes text unchanged. A failed write to stdout fails the process: see [`write_error`].
-    pub(crate) fn verbatim(&self, out: Out, text: &str) {
+    pub(crate) fn verbatim(&self, out: OutputStream, text: &str) {
         match out {
-            Out::Stdout => {
+            OutputStream::Stdout => {
                 let mut stdout = io::stdout().lock();
                 record_write_error(stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()));
             }
             // Ignore the error: a failed write to stderr cannot be reported anywhere.
-            Out::Stderr => drop(io::stderr().lock().write_all(text.as_bytes())),
+            OutputStream::Stderr => drop(io::stderr().lock().write_all(text.as_bytes())),
         }
     }
 
     /// Styles `text`, if `out` allows colour.
-    pub(crate) fn paint<T: Display>(&self, out: Out, style: Style, text: T) -> StyledText<T> {
+    pub(crate) fn paint<T: Display>(&self, out: OutputStream, style: Style, text: T) -> StyledText<T> {
         StyledText { style: self.colour(out).then_some(style), text }
     }
 }
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sanitizing_keeps_own_colours_but_replaces_escape_codes_from_input() {
+    fn escape_codes_in_input_are_replaced_but_colours_are_kept() {
         let painted = StyledText { style: Some(Style::Red), text: "a\x1b[2Jb" }.to_string();
         assert_eq!(coloured(sanitize(&painted)), "\x1b[31ma\u{fffd}[2Jb\x1b[0m");
     }

@@ -26,7 +26,7 @@ impl Workers for ThreadPool {
         thread::scope(|scope| {
             let workers =
                 Vec::from_iter((0..self.0.min(jobs)).map(|_| scope.spawn(|| shared.work(jobs, job))));
-            // Join explicitly, because the scope would replace a worker's panic message with its own.
+            // Join explicitly to keep a worker's panic message. `thread::scope` would replace it with a generic one.
             for worker in workers {
                 worker.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
             }

@@ -13,7 +13,7 @@ use testbed::view::page::{self, Chapter, Packed};
 use testbed::{Exceeded, RunContext, RunResult, Unfinished};
 
 use crate::problem::Problem;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::{bytes, count};
 
 /// The default report path for `--open`.
@@ -84,16 +84,23 @@ impl HtmlReportArgs {
     }
 
     /// Writes the page, if one is wanted.
-    pub(crate) fn write(&self, term: &Term, chapters: impl FnOnce() -> Vec<Packed>) -> Result<(), Problem> {
+    pub(crate) fn write(
+        &self,
+        term: &Terminal,
+        chapters: impl FnOnce() -> Vec<Packed>,
+    ) -> Result<(), Problem> {
         let Some(path) = self.path() else { return Ok(()) };
         let html = page::html(&chapters());
         fs::write(path, &html).map_err(|error| Problem::Write(path.to_owned(), error))?;
-        term.write(Out::Stderr, &format!("report      {} ({})\n", path.display(), bytes(html.len() as u64)));
+        term.write(
+            OutputStream::Stderr,
+            &format!("report      {} ({})\n", path.display(), bytes(html.len() as u64)),
+        );
         if self.open
             && let Err(error) = std::path::absolute(path).and_then(open::that_detached)
         {
             term.write(
-                Out::Stderr,
+                OutputStream::Stderr,
                 &format!("note        no browser could be started ({error}): open the file yourself\n"),
             );
         }
@@ -123,7 +130,7 @@ impl VisualizationArgs {
         &'a self,
         input: &Path,
         runs: usize,
-        term: &'a Term,
+        term: &'a Terminal,
     ) -> Result<VisualizationWriter<'a>, Problem> {
         for (path, _) in self.exports() {
             let refuse = |why: &str, help: &str| {
@@ -150,7 +157,7 @@ impl VisualizationArgs {
         spec: &RunSpec,
         context: RunContext,
         exceeded: &mut dyn FnMut() -> Option<Exceeded>,
-        term: &Term,
+        term: &Terminal,
     ) -> Result<(RunResult, Option<Timeline>), Unfinished> {
         if !self.is_wanted() {
             return Ok((testbed::run_spec_within(spec, context, exceeded)?, None));
@@ -161,16 +168,16 @@ impl VisualizationArgs {
     }
 
     /// Runs a spec without limits, and records its timeline.
-    pub(crate) fn record(&self, spec: &RunSpec, term: &Term) -> (RunResult, Timeline) {
+    pub(crate) fn record(&self, spec: &RunSpec, term: &Terminal) -> (RunResult, Timeline) {
         show::record(spec, Keep::default(), self.logging(false, term))
     }
 
     /// The logging of `--log`. Lines go to stderr only if neither a trace nor a page keeps them.
-    fn logging(&self, is_traced: bool, term: &Term) -> Option<Logging> {
+    fn logging(&self, is_traced: bool, term: &Terminal) -> Option<Logging> {
         let (term, is_kept) = (*term, is_traced || self.page.is_wanted());
         let echo = Box::new(move |line: &str| {
             if !is_kept {
-                term.write(Out::Stderr, &format!("{line}\n"));
+                term.write(OutputStream::Stderr, &format!("{line}\n"));
             }
         });
         self.log.clone().map(|filter| Logging { filter, echo })
@@ -182,7 +189,7 @@ pub(crate) struct VisualizationWriter<'a> {
     args: &'a VisualizationArgs,
     runs: usize,
     chapters: Vec<Packed>,
-    term: &'a Term,
+    term: &'a Terminal,
 }
 
 impl VisualizationWriter<'_> {
@@ -200,7 +207,7 @@ impl VisualizationWriter<'_> {
                 .and_then(write)
                 .map_err(|error| Problem::Write(path.to_owned(), error))?;
         }
-        let note = |text: &str| term.write(Out::Stderr, &format!("note        {text}\n"));
+        let note = |text: &str| term.write(OutputStream::Stderr, &format!("note        {text}\n"));
         if timeline.left_out > 0 && (args.perfetto.is_some() || args.shiviz.is_some()) {
             let ((first, last), others) = (timeline.span(), count(timeline.left_out as u64));
             note(&format!("exports have the events from {first} to {last}, and leave out {others} others"));

@@ -260,7 +260,7 @@ const FORK: &str = "{:type :invoke, :f :txn, :value [[:w 0 1]], :process 0, :tim
 ";
 
 #[test]
-fn long_fork_checker_rejects_a_long_fork_but_allows_stale_reads() {
+fn long_fork_model_rejects_forked_reads_but_allows_stale_reads() {
     let dir = HistoryDir::new("long-fork");
     dir.write("fork.edn", FORK);
     let (out, _) = dir.run(&["check", "fork.edn", "--model", "long-fork"], 1);
@@ -378,7 +378,7 @@ const FROM_0: &str = "\
 ";
 
 #[test]
-fn initial_value_of_the_checked_object_can_be_set_by_a_flag() {
+fn initial_flag_sets_the_starting_value_of_a_register() {
     let dir = HistoryDir::new("initial");
     dir.write("from-0.edn", FROM_0);
     let args = ["check", "from-0.edn", "--model", "cas-register"];

@@ -45,7 +45,7 @@ fn hunt_command_gives_the_same_result_with_one_or_several_processes() {
     let part = format!("{}/16/16.json", dir.only_file("runs/hunts"));
     dir.write(&part, "[{");
     assert!(dir.line(&shared).exits(2).err.contains("16.json: the file is damaged"));
-    // Simulate a worker that claimed some trials and then died: delete its result file, but keep its claim file.
+    // Simulate a worker that claimed some runs and then died: delete its result file, but keep its claim file.
     fs::remove_file(dir.0.join(part)).expect("the worker's result file should exist");
     assert_eq!(result(&dir.line(&shared).exits(0)), alone);
 }
@@ -70,7 +70,7 @@ fn liveness_failure_shows_the_leader_term_and_cluster_members() {
 }
 
 #[test]
-fn explain_command_fits_the_terminal_and_prints_the_same_on_any_thread_count() {
+fn explain_output_fits_the_terminal_and_does_not_depend_on_thread_count() {
     let dir = TestDir::new("explain");
     let explain =
         |jobs| dir.line(&format!("explain @replays/ack-before-fsync.json --jobs {jobs}")).exits(1).out;
@@ -81,7 +81,7 @@ fn explain_command_fits_the_terminal_and_prints_the_same_on_any_thread_count() {
 }
 
 #[test]
-fn generated_cost_limits_accept_other_seeds_but_catch_excess_messages() {
+fn learnt_budget_passes_normal_runs_and_fails_a_run_with_too_many_messages() {
     let dir = TestDir::new("budget");
     let learnt = dir.line("budget small.toml --seeds 0..20").exits(0);
     let scenario = SCENARIO.replace("[check]", &format!("[check]\ncost {}", learnt.field("cost")));

@@ -162,7 +162,7 @@ fn sweep_still_reports_its_failures_after_two_sigterms() {
 }
 
 #[test]
-fn run_that_exceeds_a_resource_limit_is_reported_unfinished_and_can_be_retried() {
+fn run_that_exceeds_a_resource_limit_is_reported_as_unfinished() {
     let dir = TestDir::new("not-finished");
     let run = dir.run(&["run", "small.toml", "--memory", "1MiB"]).exits(3);
     assert!(run.out.starts_with("not finished: the run took more than 1 MiB of memory; "), "{}", run.out);

@@ -36,7 +36,7 @@ fn crate_name_replaces_the_template_name() {
 }
 
 #[test]
-fn unknown_program_error_suggests_running_the_binary_of_the_users_crate() {
+fn error_for_an_unknown_program_suggests_using_your_own_binary() {
     let dir = TestDir::new("elsewhere");
     dir.run(&["new", "mine", "--program"]).exits(0);
     let refused = dir.run(&["run", "mine/scenario.toml"]).exits(2).err;
@@ -73,7 +73,7 @@ fn new_command_refuses_existing_folders_and_invalid_arguments() {
 }
 
 #[test]
-fn source_of_the_generated_seedbed_dependency_can_be_set_by_a_flag() {
+fn new_crate_can_depend_on_seedbed_by_path_or_git_url() {
     let dir = TestDir::new("sources");
     let manifest = |name: &str, source: &str| {
         dir.run(&["new", name, "--program", "--seedbed", source]).exits(0);

@@ -19,7 +19,7 @@ fn open(browser: &mut Browser, dir: &TestDir, line: &str, code: i32) {
 }
 
 #[test]
-fn html_report_opens_at_the_failure_and_can_step_through_and_highlight_events() {
+fn html_report_opens_at_the_failure_and_responds_to_keys_and_clicks() {
     let Some(mut browser) = Browser::start() else { return };
     let dir = TestDir::new("page-steps");
     open(&mut browser, &dir, "replay @replays/read-without-quorum.json", 1);
@@ -50,8 +50,9 @@ fn html_report_opens_at_the_failure_and_can_step_through_and_highlight_events() 
     browser.mouse("mousePressed", &middle);
     browser.mouse("mouseReleased", &middle);
     browser.shows("#status", "Its causal past has");
-    // The click selected the stale read's response. For each node and client, find its latest event that happened
-    // before that response. For n2 and n3, that event precedes the partition. The writer c1 has no such event.
+    // The click selected the response to the stale read. For each node and client, find its last event in the causal
+    // past of that response. Then compare the event's time with the start of the partition. The events of n2 and n3 are
+    // earlier. The writer c1 has no event in that causal past.
     let known = browser.eval("[...player.past].map((event) => event < 0 ? 'never' : player.run.at[event] < 545e6 ? 'before' : 'after')");
     assert_eq!(known, json!(["after", "before", "before", "never", "never", "after"]));
     let highlighted = browser.eval(PIXELS);

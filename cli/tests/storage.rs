@@ -33,8 +33,8 @@ async fn fill<E: Engine<Fs = StdFs>>(folder: &Path, options: &E::Options) {
     for i in 0..200u32 {
         let mut batch = Batch::default();
         batch.put(format!("key{i:03}"), vec![i as u8; 50]);
-        // Sync regularly. Corruption in a record is detectable only if a later record shows that it was synced.
-        // Otherwise the corruption looks like a torn tail.
+        // Sync regularly. A corrupt record looks like a torn write, unless a later record proves that the corrupt one
+        // had been synced.
         let durability = if i % 20 == 0 { Durability::Synced } else { Durability::Lazy };
         store.write(batch, durability).await.expect("the write should succeed");
     }

@@ -11,7 +11,7 @@ pub(crate) const EXPLORE: &str =
     "explore raft --writes 0 --epochs 1 --bug vote-not-durable --options {pre-vote=false} -o found.json";
 
 #[test]
-fn play_command_explains_a_bug_the_same_way_for_every_input_format() {
+fn play_command_explains_a_bug_from_a_replay_a_script_or_a_counterexample() {
     let dir = TestDir::new("play");
     dir.line(EXPLORE).exits(1);
     for file in

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn held_byte_count_includes_only_live_allocations() {
+    fn freed_memory_is_not_counted_as_in_use() {
         let before = held();
         let small: Vec<Box<[u64; 4]>> = (0..10_000).map(|number| Box::new([number; 4])).collect();
         let large = vec![1_u8; 100 << 20];
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn held_byte_count_excludes_allocations_of_other_threads() {
+    fn memory_of_other_threads_is_not_counted() {
         let block = vec![1_u8; 10 << 20];
         let other = std::thread::scope(|scope| {
             scope.spawn(held).join().expect("held() should not panic on a new thread")

@@ -17,7 +17,7 @@ use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::stopwatch::Stopwatch;
-use crate::term::Term;
+use crate::term::Terminal;
 use crate::text::{count, counted, one_line, short, table};
 use crate::thread_pool::ThreadPool;
 
@@ -44,7 +44,7 @@ pub(crate) struct BudgetArgs {
     json: bool,
 }
 
-pub(crate) fn run(args: &BudgetArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &BudgetArgs, term: &Terminal) -> Result<Exit, Problem> {
     if args.seeds.len() > SEEDS_MAX {
         return Err(Problem::refused(
             format!("at most {} seeds can be used", count(SEEDS_MAX)),
@@ -87,7 +87,7 @@ pub(crate) fn run(args: &BudgetArgs, term: &Term) -> Result<Exit, Problem> {
         "{name}: {runs}\n{}add this line under [check]:\ncost = {{ {budgets} }}\n",
         table(2, &table_lines)
     );
-    term.write(Term::people(args.json), &text);
+    term.write(Terminal::people(args.json), &text);
     Ok(Exit::Holds)
 }
 
@@ -95,7 +95,7 @@ fn costs(scenario: &Scenario, seed: Seed) -> Result<[f64; COSTS.len()], Problem>
     let report = testbed::run_spec(&scenario.spec(seed, None)?, RunContext::default()).report;
     match &report.verdict {
         Verdict::Ok => {}
-        // This command computes a new cost budget, so accept a run that only exceeds the scenario's current one.
+        // This command computes a new cost budget. So accept a run whose only violation is exceeding the old budget.
         Verdict::Violation(finding) if finding.check == CHECK => {}
         other => {
             let help = format!(

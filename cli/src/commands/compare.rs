@@ -26,7 +26,7 @@ use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::stopwatch::Stopwatch;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted, sanitize, short, span, table};
 use crate::thread_pool::ThreadPool;
 use crate::views;
@@ -46,7 +46,7 @@ struct Comparison {
 }
 
 /// Runs every cell with every seed and reports the differences.
-pub(crate) fn run(args: &CompareArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &CompareArgs, term: &Terminal) -> Result<Exit, Problem> {
     let load = |cell: &[String]| {
         let set = [args.changes.set.as_slice(), cell].concat();
         scenarios::load_row(&args.scenario, &set, args.changes.row.as_deref())
@@ -62,7 +62,7 @@ pub(crate) fn run(args: &CompareArgs, term: &Term) -> Result<Exit, Problem> {
     if let Some(path) = &args.csv {
         write_csv(path, &comparison).map_err(|error| Problem::Write(path.clone(), error.into()))?;
     }
-    let out = Term::people(args.json);
+    let out = Terminal::people(args.json);
     term.write(out, &text(args, &comparison, out, term));
     args.page.write(term, || vec![page::chapter(args, &comparison).pack(None, 1)])?;
     let wrong = comparison.outcomes.iter().flatten().any(|outcome| outcome.wrong.is_some());
@@ -73,7 +73,7 @@ pub(crate) fn run(args: &CompareArgs, term: &Term) -> Result<Exit, Problem> {
     })
 }
 
-fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Comparison, Problem> {
+fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Terminal) -> Result<Comparison, Problem> {
     let watch = Stopwatch::start();
     let stop = stop_on_interrupt();
     let pool = ThreadPool::of(args.jobs);
@@ -104,7 +104,7 @@ fn compare(args: &CompareArgs, cells: Vec<Cell>, term: &Term) -> Result<Comparis
         if !term.watched && watch.elapsed() >= *last + LINE_EVERY {
             *last = watch.elapsed();
             let line = format!("{} {} of {} runs\n", span(*last), count(done), count(total_runs));
-            term.write(Out::Stderr, &line);
+            term.write(OutputStream::Stderr, &line);
         }
         failed || stop.load(Ordering::Relaxed)
     });
@@ -158,7 +158,7 @@ fn run_line(args: &CompareArgs, cell: &Cell, seed: Seed) -> String {
     reproduce(cell.scenario.source(), &ScenarioChanges { set, ..args.changes.clone() }, seed)
 }
 
-fn text(args: &CompareArgs, comparison: &Comparison, out: Out, term: &Term) -> String {
+fn text(args: &CompareArgs, comparison: &Comparison, out: OutputStream, term: &Terminal) -> String {
     let Comparison { cells, outcomes, took, .. } = comparison;
     let seeds = outcomes[0].len();
     let mut text = format!(

@@ -4,10 +4,10 @@ use clap::CommandFactory;
 
 use crate::args::{Args, CompletionsArgs};
 use crate::exit::Exit;
-use crate::term::Term;
+use crate::term::Terminal;
 
 /// Prints the script.
-pub(crate) fn run(args: &CompletionsArgs, term: &Term) -> Exit {
+pub(crate) fn run(args: &CompletionsArgs, term: &Terminal) -> Exit {
     let mut command = Args::command();
     let name = command.get_name().to_owned();
     // Generate the script into a buffer, because `clap_complete` panics if it writes to a closed pipe.

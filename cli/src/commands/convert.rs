@@ -9,10 +9,10 @@ use super::check::{HistorySource, read, require_events};
 use crate::args::{ConvertArgs, OutputFormat};
 use crate::exit::Exit;
 use crate::problem::{BadHistory, Problem};
-use crate::term::Term;
+use crate::term::Terminal;
 
 /// Reads, converts and writes a history.
-pub(crate) fn run(args: &ConvertArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &ConvertArgs, term: &Terminal) -> Result<Exit, Problem> {
     let (mut recording, model, text) = read(&args.file, &args.reading).map_err(Problem::History)?;
     let bad = |text: HistorySource, error| {
         let text = text.into_string();

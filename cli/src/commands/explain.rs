@@ -16,7 +16,7 @@ use super::replay_line;
 use crate::args::JOBS_MAX;
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::{Style, Term};
+use crate::term::{Style, Terminal};
 use crate::text::{as_called, counted, one_line};
 use crate::thread_pool::ThreadPool;
 use crate::views::HtmlReportArgs;
@@ -46,9 +46,9 @@ pub(crate) struct ExplainArgs {
     page: HtmlReportArgs,
 }
 
-pub(crate) fn run(args: &ExplainArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &ExplainArgs, term: &Terminal) -> Result<Exit, Problem> {
     let replay = SavedRun::load(&args.replay)?;
-    let (scenario, out) = (replay.scenario.parse()?, Term::people(args.json));
+    let (scenario, out) = (replay.scenario.parse()?, Terminal::people(args.json));
     args.page.prepare()?;
     if !replay.fails_alike(&testbed::run_spec(&replay.spec, RunContext::default()).report) {
         term.write(

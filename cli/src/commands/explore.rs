@@ -20,7 +20,7 @@ use crate::interrupt::stop_on_interrupt;
 use crate::memory::MemoryUsage;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::version::VERSION;
 use progress::ProgressLine;
 
@@ -54,7 +54,7 @@ struct ExplorationResult {
 }
 
 /// Explores and prints the result.
-pub(crate) fn run(args: &ExploreArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &ExploreArgs, term: &Terminal) -> Result<Exit, Problem> {
     let exploration = exploration(args)?;
     if let Some(why) = args.bug.and_then(|bug| spared_by(&exploration, bug)) {
         let what = format!("an exploration of {} cannot reach it", args.protocol);
@@ -108,7 +108,11 @@ fn exploration(args: &ExploreArgs) -> Result<Exploration, Problem> {
     Ok(Exploration { protocol, options: args.options.clone(), bugs: Bugs(args.bug), bounds })
 }
 
-fn explore(args: &ExploreArgs, exploration: &Exploration, term: &Term) -> Result<ExplorationResult, Problem> {
+fn explore(
+    args: &ExploreArgs,
+    exploration: &Exploration,
+    term: &Terminal,
+) -> Result<ExplorationResult, Problem> {
     let order = match args.order {
         SearchOrder::Breadth => Order::Breadth,
         SearchOrder::Depth => Order::Depth,
@@ -120,7 +124,7 @@ fn explore(args: &ExploreArgs, exploration: &Exploration, term: &Term) -> Result
     let running = ready.search(search);
     let line = ProgressLine::start(args.time, term);
     let (mut end, mut depth) = (StopReason::Done, None);
-    // Nothing is sent on this channel. It serves as a timer.
+    // This channel serves as a timer: nothing is sent on it, so each receive waits for its timeout.
     let (_never, tick) = mpsc::channel::<()>();
     while !running.is_done() {
         assert_eq!(tick.recv_timeout(TICK), Err(RecvTimeoutError::Timeout));
@@ -160,13 +164,13 @@ fn save(args: &ExploreArgs, exploration: &Exploration, found: &Found) -> Result<
     Ok(path)
 }
 
-fn serve(exploration: &Exploration, address: &str, term: &Term) -> Result<Exit, Problem> {
+fn serve(exploration: &Exploration, address: &str, term: &Terminal) -> Result<Exit, Problem> {
     let ready = registry::explore(exploration).map_err(Problem::Exploration)?;
     let refuse = |error| Problem::Exploration(format!("--serve {address}: {error}"));
     let addresses: Vec<SocketAddr> = address.to_socket_addrs().map_err(refuse)?.collect();
     // Stateright's Explorer does not report bind errors, so try to bind the address first.
     drop(TcpListener::bind(&addresses[..]).map_err(refuse)?);
-    term.write(Out::Stdout, &format!("the Explorer listens at http://{address}\n"));
+    term.write(OutputStream::Stdout, &format!("the Explorer listens at http://{address}\n"));
     ready.serve(&addresses);
     Ok(Exit::Holds)
 }

@@ -25,11 +25,11 @@ use crate::interrupt::stop_on_interrupt;
 use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
-use crate::term::Term;
+use crate::term::Terminal;
 use crate::thread_pool::{ThreadPool, threads};
 use crate::values::duration;
 use crate::version::VERSION;
-use share::CoordinationFolder;
+use share::SharedFolder;
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
@@ -93,14 +93,14 @@ struct HuntDriver<'a> {
     args: &'a HuntArgs,
     pool: ThreadPool,
     limits: Limits,
-    share: Option<CoordinationFolder>,
+    share: Option<SharedFolder>,
     time: Option<Duration>,
     watch: Stopwatch,
     interrupted: Arc<AtomicBool>,
     progress: Mutex<(ProgressReporter, RunCounts)>,
 }
 
-pub(crate) fn run(args: &HuntArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
     let (scenarios, changes) = (args.scenarios.clone(), args.changes.clone());
     let work = RunSelectionArgs { scenarios, changes, ..RunSelectionArgs::default() }.load()?;
     let folder = ReplayFolder::open(&args.out, VERSION)?;
@@ -109,7 +109,7 @@ pub(crate) fn run(args: &HuntArgs, term: &Term) -> Result<Exit, Problem> {
         args,
         pool: ThreadPool::of(args.jobs),
         limits: Limits::new(args.limits, threads(args.jobs))?,
-        share: args.share.then(|| CoordinationFolder::open(args)).transpose()?,
+        share: args.share.then(|| SharedFolder::open(args)).transpose()?,
         time,
         watch: Stopwatch::start(),
         interrupted: stop_on_interrupt(),
@@ -217,8 +217,8 @@ impl HuntResults {
             self.inconclusive.get_or_insert_with(|| (0, what.clone())).0 += 1;
         }
         let finding = self.new_finding(hunt, trial).cloned();
-        // Check determinism by running a trial again and comparing digests. Do this only for a trial with a new
-        // finding, and for the first trial if it passed.
+        // A trial is one run of the hunt. Check determinism by repeating it and comparing digests. Repeat only trials
+        // that found a new failure, and the first trial if it passed.
         if finding.is_none() && (number > 0 || trial.verdict != Verdict::Ok) {
             return Ok(());
         }

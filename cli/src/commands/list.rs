@@ -10,22 +10,22 @@ use testbed::{Bug, measure, scenario};
 use crate::args::{ListArgs, ListTopic};
 use crate::exit::Exit;
 use crate::scenarios::{BUILT_IN, about};
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 
 /// Prints one list, or all of them under headings.
-pub(crate) fn run(args: &ListArgs, term: &Term) -> Exit {
+pub(crate) fn run(args: &ListArgs, term: &Terminal) -> Exit {
     let text = match args.what {
         Some(topic) => lines(&entries(topic), ""),
         None => {
             let section = |topic: &ListTopic| {
                 let name = topic.to_possible_value().expect("every list topic has a command-line name");
-                let heading = term.paint(Out::Stdout, Style::Bold, name.get_name().to_owned());
+                let heading = term.paint(OutputStream::Stdout, Style::Bold, name.get_name().to_owned());
                 format!("{heading}\n{}", lines(&entries(*topic), "  "))
             };
             ListTopic::value_variants().iter().map(section).collect::<Vec<_>>().join("\n")
         }
     };
-    term.write(Out::Stdout, &text);
+    term.write(OutputStream::Stdout, &text);
     Exit::Holds
 }
 

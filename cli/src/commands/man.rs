@@ -10,10 +10,10 @@ use testbed::scenario::suggest;
 use crate::args::{Args, ManArgs};
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::Term;
+use crate::term::Terminal;
 
 /// Prints one page, or writes all.
-pub(crate) fn run(args: &ManArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &ManArgs, term: &Terminal) -> Result<Exit, Problem> {
     let mut command = Args::command().disable_help_subcommand(true);
     // `build` gives each subcommand the global options and its full name, such as `seedbed-sweep`.
     command.build();

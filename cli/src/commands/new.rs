@@ -10,11 +10,11 @@ use crate::args::NewArgs;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::scenarios;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::{myself, quoted};
 
 /// Writes the scenario or crate. Never overwrites a file.
-pub(crate) fn run(args: &NewArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &NewArgs, term: &Terminal) -> Result<Exit, Problem> {
     if let Some(template) = start::template(args) {
         return start::run(template, args, term);
     }
@@ -26,6 +26,9 @@ pub(crate) fn run(args: &NewArgs, term: &Term) -> Result<Exit, Problem> {
     let written = File::create_new(&args.file).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| Problem::Write(args.file.clone(), error))?;
     let file = quoted(&args.file.display().to_string());
-    term.write(Out::Stdout, &format!("wrote {file}; run it with\n  {} run {file}\n", quoted(&myself())));
+    term.write(
+        OutputStream::Stdout,
+        &format!("wrote {file}; run it with\n  {} run {file}\n", quoted(&myself())),
+    );
     Ok(Exit::Holds)
 }

@@ -19,11 +19,11 @@ use super::{reject_unreachable_bug, retrace};
 use crate::args::PlayArgs;
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::Term;
+use crate::term::Terminal;
 use crate::text::as_called;
 
 /// Prints the file's story. A script has one story per cluster.
-pub(crate) fn run(args: &PlayArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &PlayArgs, term: &Terminal) -> Result<Exit, Problem> {
     let source = text::read(&args.file).map_err(|error| Problem::Read(args.file.clone(), error))?;
     let played = if source.trim_start().starts_with('{') {
         vec![play_replay(args, term)?]
@@ -35,7 +35,7 @@ pub(crate) fn run(args: &PlayArgs, term: &Term) -> Result<Exit, Problem> {
     for (mut chapter, timeline) in played {
         chapter.reproduce = as_called();
         let steps = story::tell(&timeline, if args.all { Length::Whole } else { Length::Short });
-        print::story(&chapter, &steps, timeline.counts_steps, Term::people(args.json), term);
+        print::story(&chapter, &steps, timeline.counts_steps, Terminal::people(args.json), term);
         documents.extend(
             args.json
                 .then(|| json!({ "verdict": chapter.verdict, "reason": chapter.reason, "steps": steps })),
@@ -55,7 +55,7 @@ pub(crate) fn run(args: &PlayArgs, term: &Term) -> Result<Exit, Problem> {
     Ok(exit)
 }
 
-fn play_replay(args: &PlayArgs, term: &Term) -> Result<(Chapter, Timeline), Problem> {
+fn play_replay(args: &PlayArgs, term: &Terminal) -> Result<(Chapter, Timeline), Problem> {
     if args.protocol.is_some() {
         let what = format!("{}: a replay names its own protocol", args.file.display());
         return Err(Problem::Refused { what, help: "leave out --protocol".to_owned() });

@@ -22,21 +22,21 @@ use crate::lines::LineWriter;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::show;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::version::VERSION;
 use crate::views::VisualizationWriter;
 
 /// Runs all replays, even if one diverges.
-pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &ReplayArgs, term: &Terminal) -> Result<Exit, Problem> {
     if args.trace.is_some() && args.files.len() > 1 {
-        term.write(Out::Stderr, "note        --trace keeps only the last replay's events\n");
+        term.write(OutputStream::Stderr, "note        --trace keeps only the last replay's events\n");
     }
     // Load all files first, so that a bad one is reported at once.
     let replays = args.files.iter().map(|file| ReplayFile::load(file)).collect::<Result<Vec<_>, _>>()?;
     let mut views = args.view.prepare(&args.files[0], replays.len(), term)?;
     let mut worst = Exit::Holds;
     let mut documents = Vec::new();
-    let out = Term::people(args.json);
+    let out = Terminal::people(args.json);
     for (file, saved) in args.files.iter().zip(&replays) {
         let (exit, document) = match saved {
             ReplayFile::Run(replay) => replay_run(args, (file, replay), &mut views, out, term)?,
@@ -44,8 +44,8 @@ pub(crate) fn run(args: &ReplayArgs, term: &Term) -> Result<Exit, Problem> {
             _ => unreachable!("`ReplayFile::load` returned an unsupported kind of replay"),
         };
         documents.push(document);
-        // Exit with the worst result of all files. A replay that no longer matches its recording is worse than a
-        // violation: its exit code is not in this list, so it gets the highest rank.
+        // Exit with the worst result of all files. The list goes from best to worst. An unlisted result, such as a
+        // replay that differs from its recording, counts as the worst of all.
         let rank =
             |exit: Exit| [Exit::Holds, Exit::Inconclusive, Exit::Violation].iter().position(|e| *e == exit);
         if rank(exit).unwrap_or(usize::MAX) > rank(worst).unwrap_or(usize::MAX) {
@@ -63,8 +63,8 @@ fn replay_run(
     args: &ReplayArgs,
     (file, replay): (&Path, &SavedRun),
     views: &mut VisualizationWriter<'_>,
-    out: Out,
-    term: &Term,
+    out: OutputStream,
+    term: &Terminal,
 ) -> Result<(Exit, Value), Problem> {
     let (run, timeline) = LineWriter::tracing(args.trace.as_deref(), |trace| {
         let context = RunContext::tracing(trace);
@@ -140,7 +140,7 @@ pub(super) fn saved_by(seedbed: &str) -> String {
     format!("saved by    Seedbed {seedbed}{now}\n")
 }
 
-fn divergence(replay: &SavedRun, report: &Report, out: Out, term: &Term) -> String {
+fn divergence(replay: &SavedRun, report: &Report, out: OutputStream, term: &Terminal) -> String {
     let mut text = String::new();
     let mut add_line = |what: &str, saved: String, now: String| {
         let mark = if saved == now { "same   " } else { "changed" };
@@ -188,8 +188,8 @@ fn locate_divergence(replay: &SavedRun, digest: Digest, against: Option<&Path>) 
                 parting.same, parting.differs_by
             );
             let from = (parting.same as usize).saturating_sub(CONTEXT_EVENTS);
-            // For a long run, the replay file only narrows the first differing event down to a range. That range
-            // can be large, so print only its start.
+            // For a long run, the replay file identifies only a range of events that contains the first difference.
+            // That range can be large, so print only its start.
             let to = (parting.differs_by as usize).min(parting.same as usize + CONTEXT_EVENTS).min(now.len());
             for (number, line) in (from + 1..).zip(&now[from.min(to)..to]) {
                 let mark = if number as u64 <= parting.same { ' ' } else { '?' };

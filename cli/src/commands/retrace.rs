@@ -15,7 +15,7 @@ use super::{numbered, replay_line};
 use crate::args::{ExpectedResult, ReplayArgs};
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::views::VisualizationWriter;
 
 /// Replays a counterexample and reports whether it violates the same invariant.
@@ -23,8 +23,8 @@ pub(super) fn replay(
     args: &ReplayArgs,
     (file, trace): (&Path, &Trace),
     views: &mut VisualizationWriter<'_>,
-    out: Out,
-    term: &Term,
+    out: OutputStream,
+    term: &Terminal,
 ) -> Result<(Exit, Value), Problem> {
     let followed = load_explorer(file, trace)?.follow(&trace.actions);
     let whole = followed.steps.len() == trace.actions.len();
@@ -50,8 +50,8 @@ pub(super) fn replay(
     };
     let exit = if args.expect == ExpectedResult::Pass {
         let broken = matches!(followed.ending, Ending::Broken { .. });
-        // With `--expect pass`, only a violated invariant is a failure. A saved action that can no longer be taken
-        // is normal after a fix.
+        // With `--expect pass`, only a violated invariant is a failure. A fix may make a step of the counterexample
+        // impossible, and that counts as a pass.
         let style = if broken { Style::Red } else { Style::Green };
         text += &format!("now         {}\n", term.paint(out, style, &now));
         text += &format!("then        {}: {}\n", trace.law, trace.message);

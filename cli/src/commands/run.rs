@@ -18,10 +18,10 @@ use crate::problem::Problem;
 use crate::scenarios;
 use crate::show;
 use crate::stopwatch::Stopwatch;
-use crate::term::{Style, Term};
+use crate::term::{Style, Terminal};
 
 /// Runs the scenario and prints its report.
-pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     let scenario = scenarios::load_row(&args.scenario, &args.changes.set, args.changes.row.as_deref())?;
     reject_unreachable_bug(args.changes.bug, iter::once(&scenario))?;
     let spec = scenario.spec(Seed(args.seed), args.changes.bug)?;
@@ -48,9 +48,9 @@ pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
                 let document = json!({ "not_finished": why.to_string(), "plan": plan, "reproduce": &again });
                 term.json(&document);
             }
-            let out = Term::people(args.json);
+            let out = Terminal::people(args.json);
             term.write(out, &format!("{}: {why}\n", term.paint(out, Style::Yellow, "not finished")));
-            // Overwrite any earlier page, so that it is not mistaken for this run's.
+            // Overwrite any earlier HTML report, so that the user does not mistake it for this run's report.
             let unfinished = Chapter::new(&spec.scenario, Tone::Open, format!("Not finished: {why}"));
             args.view.page.write(term, || vec![unfinished.pack(None, 1)])?;
             return Ok(Exit::Inconclusive);
@@ -70,7 +70,7 @@ pub(crate) fn run(args: &RunArgs, term: &Term) -> Result<Exit, Problem> {
         let document = json!({ "report": &report, "plan": released_plan(&spec), "reproduce": &again });
         term.json(&document);
     }
-    let out = Term::people(args.json);
+    let out = Terminal::people(args.json);
     let mut text = show::report(&spec, &report, took, args.verbose, out, term);
     if report.verdict != Verdict::Ok {
         text += &format!("{} {again}\n", term.paint(out, Style::Bold, "reproduce: "));

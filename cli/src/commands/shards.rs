@@ -13,11 +13,11 @@ use testbed::sweep::saved::shards::ShardedSweep;
 
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::Term;
+use crate::term::Terminal;
 use crate::text::{myself, quoted};
 use args::ShardCommand;
 
-pub(crate) fn run(command: ShardCommand, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(command: ShardCommand, term: &Terminal) -> Result<Exit, Problem> {
     match command {
         ShardCommand::Plan(args) => plan::run(*args, term),
         ShardCommand::Submit(args) => submit::run(&ShardedSweep::open(&args.of.dir)?, &args, term),

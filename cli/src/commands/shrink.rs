@@ -22,7 +22,7 @@ use crate::problem::Problem;
 use crate::scenarios;
 use crate::show;
 use crate::stopwatch::Stopwatch;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{as_called, count, counted, span};
 use crate::thread_pool::ThreadPool;
 
@@ -30,7 +30,7 @@ use crate::thread_pool::ThreadPool;
 const LINE_EVERY: Duration = Duration::from_secs(30);
 
 /// Shrinks a failing spec and saves the result as a replay.
-pub(crate) fn run(args: &ShrinkArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
     let (source, spec) = load(args)?;
     let mut views = args.view.prepare(&args.target, 1, term)?;
     let show_run = |spec: &RunSpec, again: String| {
@@ -52,13 +52,13 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Term) -> Result<Exit, Problem> {
             bar.tick();
         } else if watch.elapsed() >= last_line + LINE_EVERY {
             last_line = watch.elapsed();
-            term.write(Out::Stderr, &format!("{} {text}\n", span(last_line)));
+            term.write(OutputStream::Stderr, &format!("{} {text}\n", span(last_line)));
         }
         !stop.load(Ordering::Relaxed)
     };
     let shrunk = shrink_spec(&spec, Effort::default(), &ThreadPool::of(args.jobs), proceed);
     bar.finish_and_clear();
-    let out = Term::people(args.json);
+    let out = Terminal::people(args.json);
     let shrunk = match shrunk {
         Ok(shrunk) => shrunk,
         Err(passes) => {
@@ -112,7 +112,7 @@ fn size(size: &Size) -> String {
     )
 }
 
-fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: Out, term: &Term) -> String {
+fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: OutputStream, term: &Terminal) -> String {
     let mut text = format!("before      {}\n", size(&shrunk.before));
     text += &format!("after       {}\n", size(&shrunk.after));
     text += &format!("effort      {} in {}\n", counted(shrunk.runs, "run"), span(took));

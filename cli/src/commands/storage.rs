@@ -14,7 +14,7 @@ use testbed::storage::verify::{self, Kind, Sound};
 use crate::args::{DumpArgs, VerifyArgs};
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 
 /// The condition of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,7 +68,7 @@ impl From<Result<Sound, Box<dyn Error>>> for StoreReport {
 }
 
 /// Checks the integrity of every store in and below the folders.
-pub(crate) fn verify(args: &VerifyArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn verify(args: &VerifyArgs, term: &Terminal) -> Result<Exit, Problem> {
     let mut stores = Vec::new();
     for folder in &args.folders {
         let before = stores.len();
@@ -81,10 +81,10 @@ pub(crate) fn verify(args: &VerifyArgs, term: &Term) -> Result<Exit, Problem> {
     let mut documents = Vec::new();
     for (path, kind) in stores {
         let StoreReport { condition, details } = verify_copy(&path, kind)?;
-        let verdict = term.paint(Term::people(args.json), condition.style(), condition.name());
+        let verdict = term.paint(Terminal::people(args.json), condition.style(), condition.name());
         let colon = if details.is_empty() { "" } else { ": " };
         term.write(
-            Term::people(args.json),
+            Terminal::people(args.json),
             &format!("{}: {}, {verdict}{colon}{}\n", path.display(), kind.name(), details.join("; ")),
         );
         documents.push(json!({
@@ -146,7 +146,7 @@ fn holder_of(file: &Path) -> Option<String> {
 }
 
 /// Prints the contents of store files.
-pub(crate) fn dump(args: &DumpArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn dump(args: &DumpArgs, term: &Terminal) -> Result<Exit, Problem> {
     let mut worst = Exit::Holds;
     let mut documents: Vec<Value> = Vec::new();
     for path in &args.files {
@@ -163,7 +163,7 @@ pub(crate) fn dump(args: &DumpArgs, term: &Term) -> Result<Exit, Problem> {
             (Some(_), Some(_)) if worst == Exit::Holds => worst = Exit::Inconclusive,
             (Some(_), Some(_)) => {}
         }
-        let people = Term::people(args.json);
+        let people = Terminal::people(args.json);
         term.write(people, &render(path, &dump, holder.as_deref(), term, people));
         documents.push(json!({
             "file": path, "kind": dump.kind, "lines": dump.lines, "flaw": dump.flaw, "open_in": holder,
@@ -175,7 +175,7 @@ pub(crate) fn dump(args: &DumpArgs, term: &Term) -> Result<Exit, Problem> {
     Ok(worst)
 }
 
-fn render(path: &Path, dump: &Dump, holder: Option<&str>, term: &Term, out: Out) -> String {
+fn render(path: &Path, dump: &Dump, holder: Option<&str>, term: &Terminal, out: OutputStream) -> String {
     let open = holder.map_or_else(String::new, |holder| format!(", open in {holder}"));
     let mut text = format!("{}: {}{open}\n", term.paint(out, Style::Bold, path.display()), dump.kind);
     for line in &dump.lines {

@@ -32,7 +32,7 @@ use testbed::units::format_duration;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
-use crate::term::Term;
+use crate::term::Terminal;
 use crate::text::command_line;
 use crate::version::VERSION;
 use args::{MAX_FAILURES, OutputArgs, SweepArgs, flag, option};
@@ -48,10 +48,10 @@ pub(super) struct SweepReport<'a> {
 }
 
 /// Runs a sweep on this machine.
-pub(crate) fn run(mut args: SweepArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem> {
     let work = config::apply(&mut args, term).and_then(|()| args.work.load());
     let work = work.inspect_err(|problem| {
-        term.write(Term::people(args.output.json.is_some()), &annotations::of_problem(problem));
+        term.write(Terminal::people(args.output.json.is_some()), &annotations::of_problem(problem));
         // The sweep cannot start. Still overwrite the report files, so that CI does not show an earlier sweep's
         // results. Ignore a write error here, because `problem` is the error to report.
         let _ = prepare(&args.output);
@@ -97,8 +97,8 @@ pub(super) fn prepare(output: &OutputArgs) -> Result<(), Problem> {
 }
 
 /// Writes every output of a sweep that has ended.
-pub(super) fn show(report: &SweepReport<'_>, output: &OutputArgs, term: &Term) -> Result<Exit, Problem> {
-    let out = Term::people(output.json.is_some());
+pub(super) fn show(report: &SweepReport<'_>, output: &OutputArgs, term: &Terminal) -> Result<Exit, Problem> {
+    let out = Terminal::people(output.json.is_some());
     json::end(report, output.json, term);
     term.write(out, &annotations::of(&report.sweep));
     term.write(out, &summary::text(report, output.verbose, out, term));
@@ -117,9 +117,9 @@ fn go_on(args: &SweepArgs, sweep: &Sweep<'_>, took: Duration) -> Option<String> 
     });
     let (found, most) = (sweep.findings().count() as u32, args.max_failures.unwrap_or(MAX_FAILURES));
     let left = if found < most { most - found } else { most };
-    // With `--resume`, the next sweep reloads this sweep's results, and counts its findings towards
-    // `--max-failures`. So pass it all seeds and raise the limit by those findings. Otherwise pass only the
-    // remaining seeds.
+    // With `--resume`, the next sweep reloads this sweep's results. It skips the finished seeds itself, so pass all
+    // seeds. It counts the reloaded findings towards `--max-failures`, so add their number to the limit. Without
+    // `--resume`, pass only the remaining seeds.
     let (seeds, most) = if args.resume { (&sweep.work.seeds, found + left) } else { (&rest, left) };
     let mut words = args.work.words(seeds);
     words.extend(option("for", time.map(format_duration)));

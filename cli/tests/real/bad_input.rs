@@ -152,7 +152,7 @@ fn idle_connections_use_little_memory_and_obey_max_clients() {
 }
 
 #[test]
-fn peer_connects_when_client_limit_is_reached() {
+fn client_limit_does_not_block_peer_connections() {
     let (mut servers, n2) = (TestCluster::unstarted("full", 2), NodeId(2));
     servers.cluster.start(n2, &launch("--max-clients 1")).expect("the server should start");
     eventually("n2 listens", || servers.log(n2).contains("listening"));

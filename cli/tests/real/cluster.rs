@@ -113,7 +113,7 @@ fn acknowledged_write_survives_a_kill_unless_the_server_acks_before_fsync() {
 
 /// The folders were written by the first build with servers. Their files lack only the zeros at their ends.
 #[test]
-fn data_folders_in_the_first_disk_format_open_with_all_keys() {
+fn data_in_disk_format_1_is_still_readable() {
     for name in ["raft-lsm", "multi-paxos-btree", "zab-log"] {
         let (mut servers, old) =
             (TestCluster::unstarted(name, 1), format!("{ROOT}cli/tests/real/format-1/{name}"));

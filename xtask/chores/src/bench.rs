@@ -37,8 +37,7 @@ pub(crate) fn run(runs: usize) {
     let line = |what: &str, figure: f64, unit: &str, target: &str| {
         println!("{what:<58} {figure:>12.0} {target:>14} {unit}");
     };
-    // Measure memory first. The process's peak memory never falls, so any benchmark that ran earlier would inflate
-    // it.
+    // Measure memory first. The process's peak memory never falls, so an earlier benchmark would inflate the result.
     let _ = raft(100.0, 60);
     if let Some(kib) = memory() {
         line("memory of 60 s of Raft on LSM and NVMe, whole process", kib / 1024.0, "MiB", "<= 32");

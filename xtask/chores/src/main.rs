@@ -99,7 +99,7 @@ enum Chore {
         subject: search::BugSearchArgs,
     },
     /// Compare `hunt` with uniform seeds on rare bugs. This takes hours.
-    Race(search::race::SearchComparisonArgs),
+    Race(search::race::SweepVersusHuntArgs),
     /// Print each test of the courses, its scenario, and a bug that makes it fail.
     Scenarios {
         #[command(flatten)]

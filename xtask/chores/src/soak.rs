@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn exit_code_distinguishes_a_detected_bug_from_a_sweep_that_could_not_run() {
+    fn sweep_exit_codes_map_to_pass_fail_or_no_result() {
         assert_eq!(passed(Some(0)), Some(true));
         assert_eq!([1, 4, 70].map(Some).map(passed), [Some(false); 3]);
         assert_eq!([Some(2), Some(3), Some(75), None].map(passed), [None; 4]);

@@ -125,7 +125,7 @@ cli v1 (/repository/cli)|
     }
 
     #[test]
-    fn features_of_build_dependencies_are_compared_separately_from_normal_ones() {
+    fn build_dependencies_have_their_features_compared_separately() {
         for (old, new) in [("syn v2|full", "syn v2|"), ("libc v1|std", "libc v1|default,std")] {
             let complaints = complaints(&TREE.replace(old, new));
             assert!(

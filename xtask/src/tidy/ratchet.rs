@@ -8,9 +8,9 @@ const LINES: usize = 600;
 pub(super) const FILE: &str = "xtask/ratchet.toml";
 
 /// The limits of the files that exceed the common limit, by path.
-pub(super) type LineLimitsByPath = BTreeMap<String, usize>;
+pub(super) type LineLimits = BTreeMap<String, usize>;
 
-pub(super) fn check(limits: &LineLimitsByPath, path: &str, text: &str) -> Option<String> {
+pub(super) fn check(limits: &LineLimits, path: &str, text: &str) -> Option<String> {
     let lines = text.lines().count();
     match limits.get(path) {
         Some(limit) if lines > *limit => {
@@ -31,7 +31,7 @@ mod tests {
     #[test]
     fn file_over_its_line_limit_is_reported() {
         let limits =
-            LineLimitsByPath::from([("a/src/big.rs".to_owned(), 700), ("a/src/shrunk.rs".to_owned(), 800)]);
+            LineLimits::from([("a/src/big.rs".to_owned(), 700), ("a/src/shrunk.rs".to_owned(), 800)]);
         let text = |lines: usize| "x\n".repeat(lines);
         assert_eq!(check(&limits, "a/src/lib.rs", &text(600)), None);
         assert!(check(&limits, "a/src/lib.rs", &text(601)).is_some());

@@ -69,7 +69,7 @@ fn matching_models(recording: &Recording, names: &[&str]) -> Vec<&'static str> {
 
 /// Whether a model supports an operation. Its description lists the operations after a colon.
 fn has_operation(model: AnyModel, name: &str) -> bool {
-    // Jepsen calls these operations `read` and `write`. The key-value model calls them `get` and `put`.
+    // The key-value model uses the names `get` and `put` for Jepsen's `read` and `write`.
     let name = match name {
         "read" if model.name() == "kv" => "get",
         "write" if model.name() == "kv" => "put",

@@ -30,7 +30,7 @@ use crate::exit::Exit;
 use crate::memory;
 use crate::problem::{BadHistory, Problem};
 use crate::stopwatch::Stopwatch;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{bytes, count, counted, span};
 use crate::thread_pool::ThreadPool;
 
@@ -57,7 +57,7 @@ type CheckResult = Result<FileReport, Box<BadHistory>>;
 pub(super) use source::{HistorySource, read, require_events};
 
 /// Checks all files and prints their verdicts. If memory runs out, the finished verdicts are still printed.
-pub(crate) fn run(args: &CheckArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &CheckArgs, term: &Terminal) -> Result<Exit, Problem> {
     args.page.prepare()?;
     let watch = Stopwatch::start();
     let memory = args.memory.unwrap_or_else(memory::to_spare);
@@ -79,7 +79,7 @@ pub(crate) fn run(args: &CheckArgs, term: &Term) -> Result<Exit, Problem> {
     };
     memory::within(memory, judge_all, |(index, checked)| all[index] = Some(checked));
     let mut counts = VerdictCounts::default();
-    let out = Term::people(args.json);
+    let out = Terminal::people(args.json);
     let (mut documents, mut chapters) = (Vec::new(), Vec::new());
     for (file, checked) in args.files.iter().zip(all) {
         counts.add(checked.as_ref());
@@ -177,7 +177,7 @@ impl HistoryVerdict {
 
 impl FileReport {
     /// The result as text.
-    fn render(&self, file: &Path, out: Out, term: &Term) -> String {
+    fn render(&self, file: &Path, out: OutputStream, term: &Terminal) -> String {
         let mut text = match &self.judgement {
             HistoryVerdict::Object(judgement) => judgement.render(file, out, term),
             HistoryVerdict::Transactions(judgement) => judgement.render(file, out, term),

@@ -8,7 +8,7 @@ use testbed::checker::formats::{FormatError, Judged, Recording};
 use testbed::checker::models::Model;
 use testbed::checker::{Budget, Consistency, Verdict, Violation};
 
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted};
 
 /// A history checked against a consistency model.
@@ -30,7 +30,7 @@ impl ConsistencyResult {
     }
 
     /// The result as text.
-    pub(super) fn render(&self, file: &Path, out: Out, term: &Term) -> String {
+    pub(super) fn render(&self, file: &Path, out: OutputStream, term: &Terminal) -> String {
         let Self { model, promise, judged } = self;
         let (style, verdict) = match &judged.verdict {
             Verdict::Ok => (Style::Green, "ok".to_owned()),

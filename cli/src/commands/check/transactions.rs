@@ -9,7 +9,7 @@ use testbed::checker::isolation::{Anomaly, Level};
 use testbed::checker::models::TransactionModel;
 use testbed::checker::{Budget, Exhausted};
 
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted};
 
 /// The maximum number of anomalies printed under one heading. `--json` has all of them.
@@ -53,7 +53,7 @@ impl IsolationResult {
     }
 
     /// The result as text.
-    pub(super) fn render(&self, file: &Path, out: Out, term: &Term) -> String {
+    pub(super) fn render(&self, file: &Path, out: OutputStream, term: &Terminal) -> String {
         let Self { model, level, judged, undecided, exhausted } = self;
         let (style, verdict) = match exhausted {
             Some(exhausted) => (Style::Yellow, format!("unknown: {exhausted}")),

@@ -7,7 +7,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use testbed::explore::Progress;
 
 use crate::memory::MemoryUsage;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::{bytes, count, short, span};
 
 /// The interval between progress lines when stderr is not a terminal.
@@ -16,14 +16,14 @@ const LINE_EVERY: Duration = Duration::from_secs(30);
 /// The progress line.
 pub(super) struct ProgressLine {
     bar: ProgressBar,
-    term: Term,
+    term: Terminal,
     time: Option<Duration>,
     last: Cell<Duration>,
 }
 
 impl ProgressLine {
     /// Starts the line. `time` is the exploration's time limit.
-    pub(super) fn start(time: Option<Duration>, term: &Term) -> Self {
+    pub(super) fn start(time: Option<Duration>, term: &Terminal) -> Self {
         let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(None, target);
         let style = ProgressStyle::with_template("{elapsed_precise} {spinner} {msg}");
@@ -47,7 +47,7 @@ impl ProgressLine {
             self.bar.tick();
         } else if elapsed >= self.last.get() + LINE_EVERY {
             self.last.set(elapsed);
-            self.term.write(Out::Stderr, &format!("{} {text}\n", span(elapsed)));
+            self.term.write(OutputStream::Stderr, &format!("{} {text}\n", span(elapsed)));
         }
     }
 

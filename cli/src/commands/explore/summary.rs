@@ -8,15 +8,20 @@ use testbed::explore::{Exploration, Outcome};
 use super::{ExplorationResult, StopReason};
 use crate::args::ExploreArgs;
 use crate::commands::{numbered, replay_line};
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{bytes, count, short, span, table};
 
 /// Prints the summary.
-pub(super) fn show(args: &ExploreArgs, exploration: &Exploration, explored: &ExplorationResult, term: &Term) {
+pub(super) fn show(
+    args: &ExploreArgs,
+    exploration: &Exploration,
+    explored: &ExplorationResult,
+    term: &Terminal,
+) {
     if args.json {
         term.json(&document(exploration, explored));
     }
-    let out = Term::people(args.json);
+    let out = Terminal::people(args.json);
     let ExplorationResult { outcome, took, memory, .. } = explored;
     let mut text = format!("{}\n", term.paint(out, Style::Bold, &exploration.protocol));
     let unique = outcome.progress.unique;
@@ -57,7 +62,12 @@ fn listed(names: &[&str]) -> String {
     if names.is_empty() { "nothing".to_owned() } else { names.join(", ") }
 }
 
-fn ending(exploration: &Exploration, explored: &ExplorationResult, out: Out, term: &Term) -> String {
+fn ending(
+    exploration: &Exploration,
+    explored: &ExplorationResult,
+    out: OutputStream,
+    term: &Terminal,
+) -> String {
     let ExplorationResult { outcome, end, depth, saved, .. } = explored;
     if let Some(found) = &outcome.found {
         let mut text = format!("{}: {}\n", term.paint(out, Style::Red, &found.law), found.message);

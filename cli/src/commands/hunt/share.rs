@@ -24,13 +24,13 @@ const TRIALS_PER_PART: u64 = 32;
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(10);
 
-pub(super) struct CoordinationFolder {
+pub(super) struct SharedFolder {
     folder: PathBuf,
     /// A hash of every input that determines the trials, except the scenario.
     search: String,
 }
 
-impl CoordinationFolder {
+impl SharedFolder {
     pub(super) fn open(args: &HuntArgs) -> Result<Self, Problem> {
         let search = (
             fingerprint::of_program()?,
@@ -71,7 +71,7 @@ impl CoordinationFolder {
                 false
             });
         };
-        // The trials are split into parts, which the workers claim by creating a file. First run each part that
+        // The runs of a round are split into parts. A worker claims a part by creating a file. First run each part that
         // this worker can claim.
         run_missing(&|path| File::create_new(path.with_extension("claim")).is_ok());
         // Then wait for the results of the parts that other workers claimed. After a timeout, assume that those

@@ -11,7 +11,7 @@ use super::{HuntArgs, HuntFinding, HuntResults};
 use crate::commands::replay_line;
 use crate::exit::Exit;
 use crate::show::bug_not_reached;
-use crate::term::{Style, Term};
+use crate::term::{Style, Terminal};
 use crate::text::{count, counted, one_line, span};
 use crate::wrap::wrapped;
 
@@ -20,7 +20,7 @@ pub(super) fn show(
     hunts: &[Hunt<'_>],
     results: &HuntResults,
     (end, took): (End, Duration),
-    term: &Term,
+    term: &Terminal,
 ) -> Exit {
     let states: u64 = hunts.iter().map(|hunt| hunt.states() as u64).sum();
     let digest = Digest(hunts.iter().fold(0, |sum, hunt| hunt.digest().0.wrapping_add(sum)));
@@ -33,7 +33,7 @@ pub(super) fn show(
             "deterministic": results.difference.is_none(),
         }));
     }
-    let out = Term::people(args.json);
+    let out = Terminal::people(args.json);
     let title =
         if let [hunt] = hunts { hunt.scenario().name() } else { counted(hunts.len() as u64, "scenario") };
     let style = if results.found.is_empty() { Style::Green } else { Style::Red };

@@ -9,7 +9,7 @@ use testbed::registry;
 use crate::args::NewArgs;
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::quoted;
 
 /// The files of a new crate, from `templates`. The tests of the crate `seedbed` compile and run them.
@@ -24,8 +24,8 @@ impl Template {
     /// Replaces the template's name in `text` with a crate's name. Rust paths spell both with `_` for `-`.
     fn rename(&self, text: &str, name: &str) -> String {
         let (old_path, new_path) = (self.name.replace('-', "_"), name.replace('-', "_"));
-        // The new name may contain the old name. Two `replace` calls in a row would then rewrite the inserted text.
-        // So split at the `-` spelling, replace the `_` spelling in each piece, and join the pieces.
+        // The old name has two spellings, with `-` and with `_`. Replace both in one pass. The new name may contain the
+        // old one, so a second pass could corrupt the text that the first pass inserted.
         Vec::from_iter(text.split(self.name).map(|part| part.replace(&old_path, &new_path))).join(name)
     }
 }
@@ -83,7 +83,7 @@ pub(super) fn template(args: &NewArgs) -> Option<&'static Template> {
 }
 
 /// Writes the crate into a new folder.
-pub(super) fn run(template: &Template, args: &NewArgs, term: &Term) -> Result<Exit, Problem> {
+pub(super) fn run(template: &Template, args: &NewArgs, term: &Terminal) -> Result<Exit, Problem> {
     let folder = &args.file;
     let name = folder.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     check_name(name)
@@ -110,7 +110,7 @@ pub(super) fn run(template: &Template, args: &NewArgs, term: &Term) -> Result<Ex
     if let Some(workspace) = workspace {
         message += &format!("add it to `members` of the enclosing workspace: {}\n", workspace.display());
     }
-    term.write(Out::Stdout, &message);
+    term.write(OutputStream::Stdout, &message);
     Ok(Exit::Holds)
 }
 

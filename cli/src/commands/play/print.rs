@@ -3,10 +3,16 @@
 use testbed::view::page::{Chapter, Tone};
 use testbed::view::story::Step;
 
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::wrap::wrapped;
 
-pub(super) fn story(chapter: &Chapter, steps: &[Step], counts_steps: bool, out: Out, term: &Term) {
+pub(super) fn story(
+    chapter: &Chapter,
+    steps: &[Step],
+    counts_steps: bool,
+    out: OutputStream,
+    term: &Terminal,
+) {
     let mut text = String::new();
     let mut say = |label: &str, style: Option<Style>, words: &str| {
         let lines = wrapped(label, words);

@@ -22,7 +22,7 @@ pub(super) fn play(args: &PlayArgs, source: &str) -> Result<Vec<(Chapter, Timeli
     {
         return Err(refuse(args, "it has no commands", "a script begins with `cluster nodes=3`"));
     }
-    // A script without a `---` line has no expected output to compare with.
+    // A `---` line separates commands from their expected output. Without one, there is nothing to compare.
     let is_golden = source.lines().any(|line| line == "---");
     let source = format!("{}\n{}", source.trim_end(), if is_golden { "" } else { "---\n" });
     let Played { text, timelines } = script::play(setting, &source);

@@ -13,7 +13,7 @@ use super::ServerOptions;
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClusterArgs {
@@ -30,7 +30,7 @@ pub(crate) struct ClusterArgs {
     server: ServerOptions,
 }
 
-pub(crate) fn run(args: &ClusterArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &ClusterArgs, term: &Terminal) -> Result<Exit, Problem> {
     let stop = stop_on_interrupt();
     let launch = args.server.launch("local", &[])?;
     rig::block_on(async {
@@ -39,14 +39,14 @@ pub(crate) fn run(args: &ClusterArgs, term: &Term) -> Result<Exit, Problem> {
         let watched = watch(&mut cluster, &stop, term).await;
         cluster.stop(&Vec::from_iter(cluster.nodes())).await;
         watched?;
-        term.write(Out::Stdout, &format!("stopped; the data stays in {}\n", args.data.display()));
+        term.write(OutputStream::Stdout, &format!("stopped; the data stays in {}\n", args.data.display()));
         Ok(Exit::Holds)
     })
 }
 
 /// Prints each change of leader. A node that ends later stays down, so that users can watch a failover.
-async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Term) -> Result<(), Problem> {
-    let say = |text: String| term.write(Out::Stdout, &format!("{text}\n"));
+async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Terminal) -> Result<(), Problem> {
+    let say = |text: String| term.write(OutputStream::Stdout, &format!("{text}\n"));
     let (mut is_up, mut last_printed) = (false, None);
     while !stop.load(Ordering::Relaxed) {
         match cluster.check() {
@@ -70,7 +70,7 @@ async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Term) -> Result<
 }
 
 /// Lists the nodes, if all of them answer.
-async fn list_nodes(cluster: &Cluster, term: &Term) -> bool {
+async fn list_nodes(cluster: &Cluster, term: &Terminal) -> bool {
     let (mut text, mut runs) = (String::new(), (String::new(), String::new()));
     for node in cluster.nodes() {
         let (Some(mut info), Some(process)) = (cluster.info(node).await, cluster.process(node)) else {
@@ -82,10 +82,10 @@ async fn list_nodes(cluster: &Cluster, term: &Term) -> bool {
     let (protocol, engine) = runs;
     text += &format!("{protocol} on {engine}; any node takes commands; Ctrl-C stops all\n");
     if Protocol::named(&protocol).is_some_and(|protocol| !protocol.is_durable) {
-        let warning = term.paint(Out::Stdout, Style::Yellow, "warning");
+        let warning = term.paint(OutputStream::Stdout, Style::Yellow, "warning");
         text += &format!("{warning}: {protocol} keeps its log in memory. Once all nodes have\n");
         text += "  stopped, they never serve again: use a new --data then.\n";
     }
-    term.write(Out::Stdout, &text);
+    term.write(OutputStream::Stdout, &text);
     true
 }

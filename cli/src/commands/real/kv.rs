@@ -15,7 +15,7 @@ use server::Store;
 use super::{ADDRESS, address, engine_parser};
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::Term;
+use crate::term::Terminal;
 
 const NOT_FOUND: &str = "Key not found\n";
 /// Longer than a server takes to give up.
@@ -59,7 +59,7 @@ enum KvCommand {
     },
 }
 
-pub(crate) fn run(args: &KvArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &KvArgs, term: &Terminal) -> Result<Exit, Problem> {
     match (&args.data, &args.engine) {
         (Some(folder), engine) => on_store(folder, engine.as_deref(), &args.action, term),
         (None, Some(_)) => Err(Problem::refused("a cluster has its own engine", "give --data with --engine")),
@@ -69,12 +69,12 @@ pub(crate) fn run(args: &KvArgs, term: &Term) -> Result<Exit, Problem> {
     }
 }
 
-fn show_value(value: Option<Vec<u8>>, term: &Term) -> Exit {
+fn show_value(value: Option<Vec<u8>>, term: &Terminal) -> Exit {
     term.bytes(&value.map_or_else(|| NOT_FOUND.into(), |value| [&value[..], b"\n"].concat()));
     Exit::Holds
 }
 
-fn show_removal(was_there: bool, term: &Term) -> Exit {
+fn show_removal(was_there: bool, term: &Terminal) -> Exit {
     if was_there {
         return Exit::Holds;
     }
@@ -83,7 +83,7 @@ fn show_removal(was_there: bool, term: &Term) -> Exit {
 }
 
 /// One line for each pair, so tabs, line ends and backslashes are escaped.
-fn show_pair(key: &[u8], value: &[u8], term: &Term) {
+fn show_pair(key: &[u8], value: &[u8], term: &Terminal) {
     let mut line = Vec::new();
     for (field, end) in [(key, b'\t'), (value, b'\n')] {
         for byte in field {
@@ -97,7 +97,12 @@ fn show_pair(key: &[u8], value: &[u8], term: &Term) {
     term.bytes(&line);
 }
 
-fn on_store(folder: &Path, engine: Option<&str>, action: &KvCommand, term: &Term) -> Result<Exit, Problem> {
+fn on_store(
+    folder: &Path,
+    engine: Option<&str>,
+    action: &KvCommand,
+    term: &Terminal,
+) -> Result<Exit, Problem> {
     let store = match action {
         KvCommand::Set { .. } => Some(Store::create(folder, engine)?),
         _ => Store::open(folder, engine)?,
@@ -156,7 +161,7 @@ impl NodeClient {
         }
     }
 
-    async fn act(mut self, action: &KvCommand, term: &Term) -> Result<Exit, Problem> {
+    async fn act(mut self, action: &KvCommand, term: &Terminal) -> Result<Exit, Problem> {
         match action {
             KvCommand::Get { key } => {
                 Ok(show_value(self.call(&[b"GET", key.as_encoded_bytes()], bulk).await?, term))
@@ -173,7 +178,7 @@ impl NodeClient {
         }
     }
 
-    async fn scan(&mut self, prefix: &[u8], term: &Term) -> Result<Exit, Problem> {
+    async fn scan(&mut self, prefix: &[u8], term: &Terminal) -> Result<Exit, Problem> {
         // The server limits the length of a MATCH pattern. So send only the first 100 bytes of the prefix, and
         // check the returned keys against the whole prefix.
         let pattern: Vec<u8> = prefix.iter().take(100).flat_map(|byte| [b'\\', *byte]).chain(*b"*").collect();

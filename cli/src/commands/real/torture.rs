@@ -19,7 +19,7 @@ use super::{ServerOptions, scratch};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{command_line, count, counted, myself, span};
 use crate::values::duration;
 
@@ -116,7 +116,7 @@ impl TortureArgs {
     }
 }
 
-pub(crate) fn run(args: &TortureArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &TortureArgs, term: &Terminal) -> Result<Exit, Problem> {
     args.check()?;
     let (mut folder, stop) = (scratch(&args.out, "torture-")?, stop_on_interrupt());
     let shown = args.out.join(folder.path().file_name().expect("a temporary folder should have a file name"));
@@ -127,14 +127,14 @@ pub(crate) fn run(args: &TortureArgs, term: &Term) -> Result<Exit, Problem> {
         *text += &line;
         if term.watched || at >= *last_printed + PROGRESS {
             *last_printed = at;
-            term.write(Out::Stderr, &line);
+            term.write(OutputStream::Stderr, &line);
         }
     };
     let tortured = match rig::block_on(args.torture(&shown)?.run(&stop, log_fault)) {
         Ok(tortured) => tortured,
         Err(error) => {
-            // Errors other than I/O errors may point the user to a server's log in this folder, so keep the folder
-            // for those.
+            // Keep the folder, because the error message may refer to a server's log in it. I/O errors do not refer to
+            // a log, so delete the folder after those.
             folder.disable_cleanup(!matches!(error, RigError::Io { .. }));
             return Err(error.into());
         }
@@ -156,7 +156,7 @@ pub(crate) fn run(args: &TortureArgs, term: &Term) -> Result<Exit, Problem> {
     if args.json {
         term.json(&document);
     }
-    term.write(Term::people(args.json), &text);
+    term.write(Terminal::people(args.json), &text);
     Ok(if exit == Exit::Holds && stop.load(Ordering::Relaxed) { Exit::Interrupted } else { exit })
 }
 
@@ -164,7 +164,7 @@ fn summary(
     args: &TortureArgs,
     tortured: &Tortured,
     verdict: &Verdict,
-    term: &Term,
+    term: &Terminal,
 ) -> (Exit, String, serde_json::Value) {
     let Tortured { history, faults, failure } = tortured;
     let (invoked, (answered, written)) = (history.operations() as u64, tortured.answered());
@@ -196,7 +196,7 @@ fn summary(
         text += &format!("{label:<12}{} {name}\n", count((*times).into()));
     }
     text += &format!("operations  {} invoked, {} answered\n", count(invoked), count(answered));
-    text += &format!("verdict     {}\n{why}", term.paint(Term::people(args.json), style, word));
+    text += &format!("verdict     {}\n{why}", term.paint(Terminal::people(args.json), style, word));
     text.extend(failure.iter().map(|failure| format!("  {failure}\n")));
     let document = json!({
         "verdict": word, "history": verdict, "failure": failure.as_ref().map(ToString::to_string),

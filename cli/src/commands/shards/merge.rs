@@ -11,18 +11,18 @@ use crate::commands::sweep::{SweepReport, prepare, show};
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::scenarios;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 
-pub(super) fn run(sharded: &ShardedSweep, output: &OutputArgs, term: &Term) -> Result<Exit, Problem> {
+pub(super) fn run(sharded: &ShardedSweep, output: &OutputArgs, term: &Terminal) -> Result<Exit, Problem> {
     let (work, status) = (sharded.work()?, sharded.status()?);
     prepare(output)?;
-    term.write(Out::Stderr, &status::problems(&status));
+    term.write(OutputStream::Stderr, &status::problems(&status));
     let mut sources = work.scenarios.iter().map(Scenario::source);
     if let Some(source) =
         sources.find(|it| !scenarios::read(it.file.as_ref()).is_ok_and(|text| text == it.text))
     {
         term.write(
-            Out::Stderr,
+            OutputStream::Stderr,
             &format!("{} has changed or moved since the plan; use replays to repeat failures\n", source.file),
         );
     }

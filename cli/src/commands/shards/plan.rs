@@ -8,11 +8,11 @@ use crate::commands::sweep::args::SweepArgs;
 use crate::commands::sweep::config;
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::counted;
 use crate::version::VERSION;
 
-pub(super) fn run(args: PlanArgs, term: &Term) -> Result<Exit, Problem> {
+pub(super) fn run(args: PlanArgs, term: &Terminal) -> Result<Exit, Problem> {
     let mut sweep = SweepArgs { work: args.work, ..SweepArgs::default() };
     config::apply(&mut sweep, term)?;
     let work = sweep.work.load()?;
@@ -25,6 +25,6 @@ pub(super) fn run(args: PlanArgs, term: &Term) -> Result<Exit, Problem> {
         counted(sharded.shards(), "shard"),
         submit_line(&sharded)
     );
-    term.write(Out::Stdout, &text);
+    term.write(OutputStream::Stdout, &text);
     Ok(Exit::Holds)
 }

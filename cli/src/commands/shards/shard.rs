@@ -9,12 +9,12 @@ use crate::commands::sweep::workers;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::counted;
 
-pub(super) fn run(sharded: &ShardedSweep, args: &ShardArgs, term: &Term) -> Result<Exit, Problem> {
+pub(super) fn run(sharded: &ShardedSweep, args: &ShardArgs, term: &Terminal) -> Result<Exit, Problem> {
     let shard = args.index.saturating_add(args.offset);
-    let say = |text: &str| term.write(Out::Stdout, &format!("shard {shard}: {text}\n"));
+    let say = |text: &str| term.write(OutputStream::Stdout, &format!("shard {shard}: {text}\n"));
     if sharded.is_done(shard)? && !args.again {
         say("already done");
         return Ok(Exit::Holds);

@@ -6,7 +6,7 @@ use testbed::sweep::saved::shards::{ShardStatus, ShardedSweep};
 use super::subcommand_line;
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::{count, counted, span};
 
 /// A line for each kind of shard that needs attention.
@@ -17,7 +17,7 @@ pub(super) fn problems(status: &ShardStatus) -> String {
     present.map(|(kind, shards)| format!("{kind}: index {}\n", ranges(shards))).collect()
 }
 
-pub(super) fn show(sharded: &ShardedSweep, json: bool, term: &Term) -> Result<Exit, Problem> {
+pub(super) fn show(sharded: &ShardedSweep, json: bool, term: &Terminal) -> Result<Exit, Problem> {
     let status = sharded.status()?;
     if json {
         term.json(&json!({
@@ -34,15 +34,15 @@ pub(super) fn show(sharded: &ShardedSweep, json: bool, term: &Term) -> Result<Ex
     }
     text += &problems(&status);
     text.extend(status.missing.is_empty().then(|| format!("next: {}\n", subcommand_line(sharded, "merge"))));
-    term.write(Term::people(json), &text);
+    term.write(Terminal::people(json), &text);
     Ok(Exit::Holds)
 }
 
 /// Prints nothing if all shards are done.
-pub(super) fn missing(sharded: &ShardedSweep, term: &Term) -> Result<Exit, Problem> {
+pub(super) fn missing(sharded: &ShardedSweep, term: &Terminal) -> Result<Exit, Problem> {
     let missing = sharded.status()?.missing;
     if !missing.is_empty() {
-        term.write(Out::Stdout, &(ranges(&missing) + "\n"));
+        term.write(OutputStream::Stdout, &(ranges(&missing) + "\n"));
     }
     Ok(Exit::Holds)
 }

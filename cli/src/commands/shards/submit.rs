@@ -13,7 +13,7 @@ use super::status::ranges;
 use super::subcommand_line;
 use crate::exit::Exit;
 use crate::problem::Problem;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::command_line;
 
 /// slurm.conf(5): `MaxArraySize` is 1001 by default, and bounds the indexes. Larger plans take several arrays.
@@ -41,12 +41,12 @@ struct ShardSubmission<'a> {
     missing: Vec<u64>,
 }
 
-pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Term) -> Result<Exit, Problem> {
+pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Terminal) -> Result<Exit, Problem> {
     let missing = sharded.status()?.missing;
     // Submit nothing if all shards are done. Do not rely on sbatch for this: it does not reject an empty job array.
     if missing.is_empty() {
         term.write(
-            Out::Stderr,
+            OutputStream::Stderr,
             &format!("all shards are done\nnext: {}\n", subcommand_line(sharded, "merge")),
         );
         return Ok(Exit::Holds);
@@ -73,7 +73,7 @@ pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Term) -> Res
         })?;
     }
     if !args.print {
-        term.write(Out::Stdout, &format!("next: {}\n", subcommand_line(sharded, "status")));
+        term.write(OutputStream::Stdout, &format!("next: {}\n", subcommand_line(sharded, "status")));
     }
     Ok(Exit::Holds)
 }

@@ -12,7 +12,7 @@ use super::args::{SweepArgs, junit};
 use crate::args::JOBS_MAX;
 use crate::problem::Problem;
 use crate::scenarios;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::values::{duration, size};
 
 pub(crate) const NAME: &str = "seedbed.toml";
@@ -33,11 +33,11 @@ const KEYS: [(&str, &str); 11] = [
 ];
 
 /// Takes each setting that the command line omits from the file.
-pub(crate) fn apply(args: &mut SweepArgs, term: &Term) -> Result<(), Problem> {
+pub(crate) fn apply(args: &mut SweepArgs, term: &Terminal) -> Result<(), Problem> {
     let path = args.work.config.clone().or_else(|| find(&args.work.scenarios));
     let Some(path) = path.filter(|_| !args.work.no_config) else { return Ok(()) };
     let file = read(&path)?;
-    term.write(Out::Stderr, &format!("settings from {}\n", path.display()));
+    term.write(OutputStream::Stderr, &format!("settings from {}\n", path.display()));
     let work = &mut args.work;
     if work.scenarios.is_empty() {
         work.scenarios = file.work.scenarios;

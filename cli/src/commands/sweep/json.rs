@@ -7,17 +7,17 @@ use testbed::sweep::{ScenarioTotals, Sweep};
 
 use super::SweepReport;
 use super::args::JsonFormat;
-use crate::term::Term;
+use crate::term::Terminal;
 
 /// Prints an event, if events are wanted.
-pub(super) fn event(form: Option<JsonFormat>, term: &Term, name: &str, mut fields: Value) {
+pub(super) fn event(form: Option<JsonFormat>, term: &Terminal, name: &str, mut fields: Value) {
     if form == Some(JsonFormat::Lines) {
         fields["event"] = name.into();
         term.data(&format!("{fields}\n"));
     }
 }
 
-pub(super) fn end(report: &SweepReport<'_>, form: Option<JsonFormat>, term: &Term) {
+pub(super) fn end(report: &SweepReport<'_>, form: Option<JsonFormat>, term: &Terminal) {
     match form {
         Some(JsonFormat::Document) => term.json(&document(report)),
         Some(JsonFormat::Lines) => event(form, term, "end", document(report)),

@@ -15,7 +15,7 @@ use super::args::JsonFormat;
 use super::finding;
 use super::json::event;
 use crate::stopwatch::Stopwatch;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::{count, counted, one_line, short, span};
 
 const BAR_EVERY: Duration = Duration::from_millis(100);
@@ -24,7 +24,7 @@ const LINE_EVERY: Duration = Duration::from_secs(30);
 
 pub(crate) struct ProgressReporter {
     bar: ProgressBar,
-    term: Term,
+    term: Terminal,
     json: Option<JsonFormat>,
     runs: Option<u64>,
     time: Option<Duration>,
@@ -54,7 +54,7 @@ impl ProgressReporter {
         runs: Option<u64>,
         time: Option<Duration>,
         json: Option<JsonFormat>,
-        term: &Term,
+        term: &Terminal,
     ) -> Self {
         event(json, term, "start", json!({ "total": runs }));
         let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
@@ -81,7 +81,7 @@ impl ProgressReporter {
     }
 
     pub(crate) fn say(&self, line: &str) {
-        self.bar.suspend(|| self.term.write(Out::Stderr, &format!("{}\n", one_line(line))));
+        self.bar.suspend(|| self.term.write(OutputStream::Stderr, &format!("{}\n", one_line(line))));
     }
 
     pub(crate) fn tick(&mut self, elapsed: Duration, counts: impl FnOnce() -> RunCounts) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use testbed::sweep::{End, Sweep, SweepFinding, Tally};
 
 use super::{SweepReport, finding, notes};
-use crate::term::{Out, Style, Term};
+use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted, one_line, percent, short, span, table};
 
 const SCREEN_LINES: usize = 24;
@@ -16,7 +16,7 @@ const FINDINGS_LINES: usize = 13;
 /// Missing shards can split the seeds that are done into thousands of ranges.
 const RANGES_MAX: usize = 4;
 
-pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: Out, term: &Term) -> String {
+pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: OutputStream, term: &Terminal) -> String {
     let sweep = &report.sweep;
     let (summary, total) = (SummaryFormatter { sweep, verbose, out, term }, sweep.total());
     let head = summary.totals(&total, &pace(report));
@@ -36,8 +36,8 @@ pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: Out, term: &Ter
 struct SummaryFormatter<'a> {
     sweep: &'a Sweep<'a>,
     verbose: bool,
-    out: Out,
-    term: &'a Term,
+    out: OutputStream,
+    term: &'a Terminal,
 }
 
 impl SummaryFormatter<'_> {
@@ -120,7 +120,7 @@ impl SummaryFormatter<'_> {
             |shown: &usize| all.iter().take(*shown).flat_map(|it| it.lines()).count() <= FINDINGS_LINES;
         let shown = (1..=FINDINGS_LINES).take_while(fits).last().unwrap_or(1);
         let mut text = self.first(all, shown, "more finding");
-        // Print unsaved replays even if they overflow the screen: the output is their only copy.
+        // Print each replay that could not be saved, even if it overflows the screen. No other copy exists.
         let unsaved = self.sweep.findings().filter(|finding| finding.details.replays.saved.is_empty());
         for lost in unsaved.filter_map(|finding| finding.details.replays.lost.as_ref()) {
             let replay = serde_json::to_string(&lost.replay).expect("a replay should serialise to JSON");

@@ -28,8 +28,7 @@ impl RunSelectionArgs {
         (selection.tags, selection.skipped_tags) = (self.tag.clone(), self.skip_tag.clone());
         let scenarios = selection.apply(all)?;
         reject_unreachable_bug(changes.bug, scenarios.iter())?;
-        // Build the limits only to validate them. A memory limit that cannot be enforced then fails before any file
-        // is written.
+        // Validate the limits now, so that an unenforceable memory limit is reported before any file is written.
         Limits::new(self.limits, 1)?;
         let mut work = Work::new(scenarios, self.seeds.clone().unwrap_or_else(|| Seeds::range(0, u64::MAX)));
         (work.timeout, work.memory) = (self.limits.timeout, self.limits.memory);

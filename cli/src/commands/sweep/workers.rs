@@ -32,7 +32,8 @@ pub(crate) fn run(
     let mut ended = Ok(None);
     let mut note = |taken: Result<Option<End>, Problem>| match taken {
         Ok(None) => {}
-        // The sweep is already stopping. Keep the recorded reason, unless the new result is the first error.
+        // If the sweep is already stopping, keep the first reason for stopping. There is one exception: an error
+        // replaces a reason that is not an error.
         _ if stop.swap(true, Ordering::Relaxed) && (taken.is_ok() || ended.is_err()) => {}
         _ => ended = taken,
     };
@@ -52,7 +53,7 @@ pub(crate) fn run(
                 Err(RecvTimeoutError::Disconnected) => break,
             });
         }
-        // Join explicitly, because the scope would replace a worker's panic message with its own.
+        // Join explicitly to keep a worker's panic message. `thread::scope` would replace it with a generic one.
         pool.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
     });
     Ok(ended?.unwrap_or(if tasks.next().is_some() { End::Interrupted } else { End::Done }))

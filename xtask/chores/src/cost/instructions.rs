@@ -4,11 +4,11 @@ use std::path::Path;
 use std::process::Command;
 use std::{fs, io};
 
-use super::record::MeasurementsByName;
+use super::record::Measurements;
 use crate::{bench, release};
 
 /// Builds the release binary, and returns the instruction count of each run.
-pub(super) fn measure(root: &Path) -> io::Result<MeasurementsByName> {
+pub(super) fn measure(root: &Path) -> io::Result<Measurements> {
     let program = release::build(root)?;
     let idle = root.join("target/idle.toml");
     fs::write(&idle, bench::raft_scenario(0.0, 120))?;

@@ -12,13 +12,13 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::process::output;
-use record::{CheckedDirection, CostBaseline, CostMetric};
+use record::{CostBaseline, CostMetric, ForbiddenChange};
 
 /// A fall fails too, so that the record stays tight.
 const INSTRUCTIONS: CostMetric =
-    CostMetric { file: "xtask/cost.tsv", unit: "instructions", limit: CheckedDirection::RiseOrFall };
+    CostMetric { file: "xtask/cost.tsv", unit: "instructions", limit: ForbiddenChange::RiseOrFall };
 const CODE_SIZE: CostMetric =
-    CostMetric { file: "xtask/size.tsv", unit: "bytes of code", limit: CheckedDirection::Rise };
+    CostMetric { file: "xtask/size.tsv", unit: "bytes of code", limit: ForbiddenChange::Rise };
 /// A commit that records a higher instruction count gives its reason in a line that starts with this.
 const TRAILER: &str = "Cost:";
 
@@ -52,7 +52,7 @@ fn rises_are_explained(root: &Path) -> io::Result<bool> {
     let record_at = |commit: &str| CostBaseline::parse(file, &git(&["show", &format!("{commit}:{file}")])?);
     let (old, new) = (record_at(previous)?, record_at(last)?);
     let rose =
-        new.changes(&old).any(|change| change.recorded.is_some() && change.exceeds(CheckedDirection::Rise));
+        new.changes(&old).any(|change| change.recorded.is_some() && change.exceeds(ForbiddenChange::Rise));
     let body = git(&["show", "--no-patch", "--format=%b", last])?;
     let is_explained = !rose || body.lines().any(|line| line.starts_with(TRAILER));
     if !is_explained {

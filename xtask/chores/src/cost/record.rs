@@ -10,19 +10,19 @@ use std::{fmt, fs, io};
 const TOLERANCE_PERCENT: u64 = 5;
 
 /// Figures by the name of a run or a crate.
-pub(super) type MeasurementsByName = BTreeMap<String, u64>;
+pub(super) type Measurements = BTreeMap<String, u64>;
 
 /// A kind of figure.
 pub(super) struct CostMetric {
     /// The record's file, from the repository's root.
     pub(super) file: &'static str,
     pub(super) unit: &'static str,
-    pub(super) limit: CheckedDirection,
+    pub(super) limit: ForbiddenChange,
 }
 
-/// The directions in which a figure must stay within the tolerance.
+/// The change in a figure that fails the check, if it exceeds the tolerance.
 #[derive(Clone, Copy)]
-pub(super) enum CheckedDirection {
+pub(super) enum ForbiddenChange {
     Rise,
     RiseOrFall,
 }
@@ -31,7 +31,7 @@ pub(super) enum CheckedDirection {
 pub(super) struct CostBaseline {
     /// Figures of different toolchains are not comparable.
     pub(super) toolchain: String,
-    pub(super) figures: MeasurementsByName,
+    pub(super) figures: Measurements,
 }
 
 /// A measured figure and its record.
@@ -94,7 +94,7 @@ impl CostBaseline {
         })
     }
 
-    fn agrees_with(&self, recorded: &Self, limit: CheckedDirection) -> bool {
+    fn agrees_with(&self, recorded: &Self, limit: ForbiddenChange) -> bool {
         self.toolchain != recorded.toolchain || !self.changes(recorded).any(|change| change.exceeds(limit))
     }
 }
@@ -108,11 +108,11 @@ impl fmt::Display for CostBaseline {
 
 impl BaselineComparison<'_> {
     /// A figure without a record exceeds every limit. Otherwise code could move to a new crate unnoticed.
-    pub(super) fn exceeds(&self, limit: CheckedDirection) -> bool {
+    pub(super) fn exceeds(&self, limit: ForbiddenChange) -> bool {
         let Some(recorded) = self.recorded else { return true };
         let difference = match limit {
-            CheckedDirection::Rise => self.measured.saturating_sub(recorded),
-            CheckedDirection::RiseOrFall => self.measured.abs_diff(recorded),
+            ForbiddenChange::Rise => self.measured.saturating_sub(recorded),
+            ForbiddenChange::RiseOrFall => self.measured.abs_diff(recorded),
         };
         difference * 100 > recorded * TOLERANCE_PERCENT
     }
@@ -134,33 +134,33 @@ mod tests {
     }
 
     /// Whether figures agree with a record of 1000 for `sim` and 0 for `pins`.
-    fn agrees(measured: &str, limit: CheckedDirection) -> bool {
+    fn agrees(measured: &str, limit: ForbiddenChange) -> bool {
         record(measured).agrees_with(&record("rustc 1\nsim\t1000\npins\t0"), limit)
     }
 
     #[test]
     fn cost_more_than_five_percent_above_the_baseline_fails_the_check() {
-        assert!(agrees("rustc 1\nsim\t1050\npins\t0", CheckedDirection::Rise));
-        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", CheckedDirection::Rise));
-        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", CheckedDirection::RiseOrFall));
-        assert!(!agrees("rustc 1\nsim\t1000\npins\t1", CheckedDirection::Rise));
+        assert!(agrees("rustc 1\nsim\t1050\npins\t0", ForbiddenChange::Rise));
+        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", ForbiddenChange::Rise));
+        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", ForbiddenChange::RiseOrFall));
+        assert!(!agrees("rustc 1\nsim\t1000\npins\t1", ForbiddenChange::Rise));
     }
 
     #[test]
-    fn cost_below_the_baseline_fails_only_if_decreases_are_checked_too() {
-        assert!(agrees("rustc 1\nsim\t1", CheckedDirection::Rise));
-        assert!(agrees("rustc 1\nsim\t950", CheckedDirection::RiseOrFall));
-        assert!(!agrees("rustc 1\nsim\t949", CheckedDirection::RiseOrFall));
+    fn large_drop_in_cost_fails_only_a_two_sided_check() {
+        assert!(agrees("rustc 1\nsim\t1", ForbiddenChange::Rise));
+        assert!(agrees("rustc 1\nsim\t950", ForbiddenChange::RiseOrFall));
+        assert!(!agrees("rustc 1\nsim\t949", ForbiddenChange::RiseOrFall));
     }
 
     #[test]
     fn measurement_missing_from_the_baseline_fails_the_check() {
-        assert!(!agrees("rustc 1\nsim\t1000\nnew\t1", CheckedDirection::Rise));
+        assert!(!agrees("rustc 1\nsim\t1000\nnew\t1", ForbiddenChange::Rise));
     }
 
     #[test]
     fn baseline_from_another_toolchain_is_not_enforced() {
-        assert!(agrees("rustc 2\nsim\t2000", CheckedDirection::Rise));
+        assert!(agrees("rustc 2\nsim\t2000", ForbiddenChange::Rise));
     }
 
     #[test]

@@ -7,13 +7,13 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
-use super::record::MeasurementsByName;
+use super::record::Measurements;
 use crate::process::output;
 use crate::release;
 
 /// Builds the release binary, and returns the bytes of code in each workspace crate that it links.
-pub(super) fn measure(root: &Path) -> io::Result<MeasurementsByName> {
-    let mut sizes = MeasurementsByName::new();
+pub(super) fn measure(root: &Path) -> io::Result<Measurements> {
+    let mut sizes = Measurements::new();
     for (name, rlib) in release::libraries(root)? {
         // `size` is part of GNU binutils.
         let sections = output(Command::new("size").args(["--format=sysv", "--radix=10"]).arg(rlib))?;

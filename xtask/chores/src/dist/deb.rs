@@ -21,7 +21,7 @@ impl<'a> Package<'a> {
             Some("riscv64gc") => "riscv64",
             _ => return Err(io::Error::other(format!("{}: no architecture of Debian", release.target))),
         };
-        // `~` sorts a pre-release before its release (Debian Policy 5.6.12).
+        // Debian sorts a version such as `1.0~rc1` before `1.0`, so mark a pre-release with `~` (Debian Policy 5.6.12).
         let version = format!("{}-1", release.version.replacen('-', "~", 1));
         Ok(Self { version, architecture, maintainer })
     }

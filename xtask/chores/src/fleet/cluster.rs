@@ -49,7 +49,7 @@ pub(super) fn prepare(sandbox: &Sandbox) -> io::Result<Daemon> {
     ensure(is_ready, "this needs root, and Debian's slurmctld, slurmd, slurm-client and munge")?;
     let (folder, host) = (sandbox.folder.path().display(), sandbox.output("hostname -s")?);
     // Slurm is configured with `NoInAddrAny`, so its daemons listen on the address that the hostname resolves to.
-    // Require that address to be loopback.
+    // Require a loopback address, so that other machines cannot reach the daemons.
     let addresses = std::net::ToSocketAddrs::to_socket_addrs(&(sandbox.output("hostname")?, 0))?;
     let address = addresses.map(|address| address.ip()).find(|ip| ip.is_ipv4()).filter(|ip| ip.is_loopback());
     let address =

@@ -109,8 +109,8 @@ fn filter(expected: usize, bits: usize) -> MeasuredProperty {
         write_all(&store, 0..ROWS, 0).await;
         store.sync().await.expect("syncing the store should succeed");
         drop(store);
-        // Reopening the store flushes the write-ahead log into an SSTable, which builds the Bloom filter under
-        // test.
+        // Reopening the store flushes the write-ahead log into an SSTable. This test measures that SSTable's Bloom
+        // filter.
         let store = Lsm::open(&fs, "store", &options).await.expect("the store should open");
         for row in ROWS..ROWS + ASKED {
             assert_eq!(store.get(&key(row)).await.expect("reading a row should succeed"), None);
@@ -189,8 +189,8 @@ fn leveled(fanout: u64) -> Vec<MeasuredProperty> {
             measured: grown.replacing,
         },
     ];
-    // The expected space amplification, T/(T-1), ignores level 0 and the SSTables' metadata. A 5 % tolerance allows
-    // for both.
+    // The expected space amplification is T/(T-1), where T is the fanout. The formula ignores level 0 and the SSTables'
+    // metadata, so allow a 5 % tolerance.
     let t = fanout as f64;
     for (n_over_m, space) in [(1000, grown.space), (300, grow(options, 300, 1).space)] {
         laws.push(MeasuredProperty {
@@ -211,7 +211,8 @@ fn tiered(compaction: Compaction) -> MeasuredProperty {
         compaction,
         ..LsmOptions::default()
     };
-    // Write only 995 memtables' worth of data. Flushing the 1000th memtable would merge all sorted runs into one.
+    // Write only 995 memtables' worth of data. The 1000th flush would merge all sorted runs into one, and that extra
+    // rewrite would raise the write amplification.
     let grown = grow(options, 995, 0);
     MeasuredProperty {
         name: "LSM tiered, T = 10, N/M just below 1000: writes, L (+1 for the log)".to_owned(),
@@ -387,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn leveled_compaction_exceeds_the_write_amplification_expected_of_tiered() {
+    fn leveled_compaction_has_higher_write_amplification_than_tiered() {
         assert!(tiered(Compaction::Tiered).holds());
         assert!(!tiered(Compaction::Leveled).holds());
     }

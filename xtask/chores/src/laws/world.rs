@@ -85,7 +85,7 @@ fn random_reads(disk: DiskConfig, files: u64) -> f64 {
                 .expect("creating the file should succeed");
             file.write_at(0, vec![1; 4096]).await.0.expect("writing a page should succeed");
         }
-        // The test later cuts the power to empty the page cache. Sync every file first, so that it survives.
+        // The test later cuts the power to empty the page cache. Sync the files first, so that their data survives.
         for number in 0..files {
             let file = fs
                 .open(&format!("f{number}"), OpenMode::Existing)
@@ -339,8 +339,8 @@ fn percentiles() -> Vec<MeasuredProperty> {
     let table =
         Quantiles::new(&[(0.0, micros(100)), (0.5, micros(200)), (0.9, micros(1000)), (1.0, micros(9000))])
             .expect("the quantiles should be in ascending order");
-    // Each case lists its expected p50, p90 and p99 in microseconds. A log-normal's percentile with the standard
-    // score z is median · (p99/median)^(z/z99), where z99 is the standard score of p99.
+    // Each case lists its expected p50, p90 and p99 in microseconds. For the log-normal case, a percentile equals
+    // median · (p99/median)^(z/z99). Here z is the z-score of that percentile, and z99 is the z-score of p99.
     let cases: [(&str, Latency, [f64; 3]); 5] = [
         ("constant", Latency::Constant(micros(300)), [300.0, 300.0, 300.0]),
         ("uniform", Latency::Uniform { min: micros(100), max: micros(1100) }, [600.0, 1000.0, 1090.0]),

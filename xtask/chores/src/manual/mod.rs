@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use crate::release::build;
-use session::Session;
+use session::ShellSession;
 
 #[derive(clap::Args)]
 pub(crate) struct ManualArgs {
@@ -52,7 +52,7 @@ fn pages(root: &Path) -> io::Result<Vec<PathBuf>> {
 
 fn check(root: &Path, page: &Path, program: &Path, write: bool) -> io::Result<()> {
     let old = fs::read_to_string(page)?;
-    let new = updated(root, &old, Session::new(program, root.join("target/manual"))?)?;
+    let new = updated(root, &old, ShellSession::new(program, root.join("target/manual"))?)?;
     if write {
         fs::write(page, &new)?;
     } else if new != old {
@@ -63,7 +63,7 @@ fn check(root: &Path, page: &Path, program: &Path, write: bool) -> io::Result<()
 }
 
 /// The page with current outputs and tables.
-fn updated(root: &Path, page: &str, mut session: Session) -> io::Result<String> {
+fn updated(root: &Path, page: &str, mut session: ShellSession) -> io::Result<String> {
     let (mut new, mut rest) = (String::new(), page);
     while let Some((line, after)) = rest.split_once('\n') {
         new += &format!("{line}\n");
@@ -81,7 +81,7 @@ fn updated(root: &Path, page: &str, mut session: Session) -> io::Result<String> 
     Ok(new + rest)
 }
 
-fn block(root: &Path, info: &str, body: &str, session: &mut Session) -> io::Result<String> {
+fn block(root: &Path, info: &str, body: &str, session: &mut ShellSession) -> io::Result<String> {
     match info {
         "console" => return session.run(body),
         _ if let Some(name) = info.strip_prefix("table:") => return tables::named(root, name),
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     fn update(page: &str) -> Result<String, String> {
-        let session = Session::new(Path::new("/bin/sh"), PathBuf::new())
+        let session = ShellSession::new(Path::new("/bin/sh"), PathBuf::new())
             .expect("creating a temporary folder should succeed");
         updated(crate::root(), page, session).map_err(|error| error.to_string())
     }
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_in_the_manual_that_fail_or_are_never_run_are_reported() {
+    fn failing_or_untested_commands_in_the_manual_are_reported() {
         for (page, why) in [
             ("```console\n$ false\n```\n", "expected exit code 0"),
             ("```console\n$ true   # exits with 1\n```\n", "expected exit code 1"),

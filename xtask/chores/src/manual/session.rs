@@ -12,7 +12,7 @@ use snapbox::Data;
 use snapbox::filter::NormalizeToExpected;
 use tempfile::TempDir;
 
-pub(super) struct Session {
+pub(super) struct ShellSession {
     _home: TempDir,
     folder: PathBuf,
     path: OsString,
@@ -20,7 +20,7 @@ pub(super) struct Session {
     target: PathBuf,
 }
 
-impl Session {
+impl ShellSession {
     pub(super) fn new(program: &Path, target: PathBuf) -> io::Result<Self> {
         let home = TempDir::new()?;
         let inherited = env::var_os("PATH").unwrap_or_default();

@@ -27,7 +27,7 @@ pub(crate) struct BugSearchArgs {
 }
 
 /// A planted bug, and the general swarm that runs its code.
-struct BugSearchTarget {
+struct BugToFind {
     program: PathBuf,
     bug: String,
     /// A built-in scenario, and its row.
@@ -44,7 +44,7 @@ struct SearchResult {
 }
 
 impl BugSearchArgs {
-    fn targets(&self, root: &Path) -> io::Result<Vec<BugSearchTarget>> {
+    fn targets(&self, root: &Path) -> io::Result<Vec<BugToFind>> {
         let program =
             self.program.as_ref().map_or_else(|| crate::release::build(root), std::fs::canonicalize)?;
         let bugs = crate::process::output(Command::new(&program).args(["list", "bugs"]))?;
@@ -58,13 +58,13 @@ impl BugSearchArgs {
                 _ => "raft/swarm".to_owned(),
             };
             let is_wanted = self.only.is_empty() || self.only.iter().any(|part| bug.contains(part));
-            is_wanted.then(|| BugSearchTarget { program: program.clone(), bug: bug.to_owned(), swarm })
+            is_wanted.then(|| BugToFind { program: program.clone(), bug: bug.to_owned(), swarm })
         };
         Ok(bugs.lines().filter_map(target).collect())
     }
 }
 
-impl BugSearchTarget {
+impl BugToFind {
     /// How many of its runs take about as long as so many runs without transactions.
     fn affords(&self, runs: u64) -> u64 {
         if self.swarm.starts_with("percolator") { runs.div_ceil(TRANSACTION_COST) } else { runs }

@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use super::median::Median;
-use super::{BugSearchTarget, SearchResult};
+use super::{BugToFind, SearchResult};
 
 /// Bugs for which sweeps needed over 300 seeds in the median, or found nothing. Those that no general swarm can show are
 /// left out: they need an expectation, a single step by hand, or the restart of a node whose disk is damaged.
@@ -44,7 +44,7 @@ const BEYOND: f64 = 300.0;
 const ENOUGH: usize = 20;
 
 #[derive(clap::Args)]
-pub(crate) struct SearchComparisonArgs {
+pub(crate) struct SweepVersusHuntArgs {
     /// How often each bug is searched in each way.
     #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u64).range(6..=1000))]
     repetitions: u64,
@@ -58,7 +58,7 @@ pub(crate) struct SearchComparisonArgs {
     subject: super::BugSearchArgs,
 }
 
-impl SearchComparisonArgs {
+impl SweepVersusHuntArgs {
     /// Returns whether the hunt takes at most a fifth in the median of enough rare bugs, and is clearly slower for no bug.
     pub(crate) fn run(&self, root: &Path) -> io::Result<bool> {
         let mut targets = self.subject.targets(root)?;
@@ -75,8 +75,8 @@ impl SearchComparisonArgs {
             let uniform = Median::pooled(sweeps.iter().map(|it| (it.found, it.seconds)));
             let hunt =
                 Median::ranked(hunts.iter().map(|it| (it.found, it.seconds)), self.repetitions as usize);
-            // `ratio` is the time that `hunt` needs to find the bug, divided by the time that `sweep` needs. If
-            // most hunts gave up without finding the bug, count the ratio as infinite, however the sweeps did.
+            // `ratio` is the time that `hunt` needs to find the bug, divided by the time that `sweep` needs. If most
+            // hunts gave up without finding the bug, the ratio is infinite, regardless of the sweeps' results.
             let ratio = if hunt.is_bound { f64::INFINITY } else { hunt.value / uniform.value };
             let shown = match (hunt.is_bound, uniform.is_bound) {
                 (true, _) => "–".to_owned(),
@@ -107,7 +107,7 @@ impl SearchComparisonArgs {
 
     /// The two take turns, so that a drift in the machine's speed affects both. Hunts end early if further ones could
     /// change neither their median nor its interval.
-    fn search(&self, target: &BugSearchTarget) -> io::Result<(Vec<SearchResult>, Vec<SearchResult>)> {
+    fn search(&self, target: &BugToFind) -> io::Result<(Vec<SearchResult>, Vec<SearchResult>)> {
         let search = |command: String| {
             let searched = target.search(&command)?;
             searched.ok_or_else(|| io::Error::other(format!("{} cannot reach {}", target.swarm, target.bug)))

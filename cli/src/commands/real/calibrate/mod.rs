@@ -14,7 +14,7 @@ use super::{ServerOptions, scratch};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
-use crate::term::{Out, Term};
+use crate::term::{OutputStream, Terminal};
 use crate::text::{short, span, table};
 use crate::values::duration;
 
@@ -58,7 +58,7 @@ fn length(text: &str) -> Result<Duration, String> {
     Some(duration(text)?).filter(|time| allowed.contains(time)).ok_or_else(|| "give 100ms to 60s".to_owned())
 }
 
-pub(crate) fn run(args: &CalibrateArgs, term: &Term) -> Result<Exit, Problem> {
+pub(crate) fn run(args: &CalibrateArgs, term: &Terminal) -> Result<Exit, Problem> {
     let unwritable = |error| Problem::Write(args.out.clone(), error);
     tempfile::tempfile_in(args.out.with_file_name(".")).map_err(unwritable)?;
     let stop = stop_on_interrupt();
@@ -69,7 +69,7 @@ pub(crate) fn run(args: &CalibrateArgs, term: &Term) -> Result<Exit, Problem> {
     }
     let (mut rounds, began) = (Vec::new(), CpuTicks::now());
     for round in 1..=args.runs {
-        term.write(Out::Stderr, &format!("measuring, round {round} of {}\n", args.runs));
+        term.write(OutputStream::Stderr, &format!("measuring, round {round} of {}\n", args.runs));
         let folder = scratch(&args.data, "calibrate-")?;
         match rig::block_on(Round::measure(folder.path(), &cases, args.time, &stop)) {
             Ok(round) => rounds.push(round),
@@ -84,20 +84,20 @@ pub(crate) fn run(args: &CalibrateArgs, term: &Term) -> Result<Exit, Problem> {
     }
     let stolen = CpuTicks::now().stolen_since(began);
     if stolen > STOLEN_MAX {
-        term.write(Out::Stderr, "warning: the hypervisor was busy; measure again later\n");
+        term.write(OutputStream::Stderr, "warning: the hypervisor was busy; measure again later\n");
     }
-    term.write(Out::Stderr, "fitting\n");
+    term.write(OutputStream::Stderr, "fitting\n");
     let simulated = SIMULATED_MAX.min(2 * args.time);
     let profile = Profile::fit(&rounds, simulated, scenario::simulate)?;
     for (name, value) in
         summary(&profile).into_iter().chain([("stolen time", format!("{:.0} %", stolen * 100.0))])
     {
-        term.write(Out::Stdout, &format!("{name:<17}{value}\n"));
+        term.write(OutputStream::Stdout, &format!("{name:<17}{value}\n"));
     }
     fs::write(&args.out, scenario::text(&profile)).map_err(unwritable)?;
-    term.write(Out::Stdout, &format!("wrote {}\n", args.out.display()));
+    term.write(OutputStream::Stdout, &format!("wrote {}\n", args.out.display()));
     if args.compare {
-        term.write(Out::Stdout, &compare(&profile, &rounds, 2 * simulated)?);
+        term.write(OutputStream::Stdout, &compare(&profile, &rounds, 2 * simulated)?);
     }
     Ok(Exit::Holds)
 }
