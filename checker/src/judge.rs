@@ -342,8 +342,8 @@ impl<S: Spec> HistoryPartChecker<'_, '_, S> {
                 let (failing, placed) = (self.attempt.front(), self.longest());
                 TimeSliceResult::Violation(Box::new(self.violation(failing, &placed, None)))
             }
-            // The search is unfinished, but the fast register check proves a violation. Report it, even though
-            // finishing the search might find an earlier one.
+            // The search is unfinished, but the fast register check proves a violation. Report this violation now, even
+            // though the search might find one earlier in the history.
             Status::Paused
                 if let Some(RegisterRefutation { failing, placed }) = self.refute_without_guesses() =>
             {

@@ -154,8 +154,8 @@ fn violation_blames_the_first_unexplainable_return() {
         let Ok(Verdict::Violation(violation)) = judge(&history, &Kv::default(), Budget::default()) else {
             continue;
         };
-        // Skip histories in which a cas or a decide was refused. Cutting a history can remove the refusal, and the
-        // operation then counts as possibly successful, so the prefix may be valid when the history is not.
+        // Skip histories in which a cas or a decide was refused. The test cuts the history at the blamed return, which
+        // can remove the refusal. The operation then counts as possibly successful, which can hide the violation.
         let lost = |id, decided: &Option<Bytes>| {
             let is_it = |event: &&contract::Event<Op, Ret>| event.op == id;
             let event =

@@ -243,7 +243,7 @@ fn transaction_events_parse_without_process_and_function_fields() {
 }
 
 #[test]
-fn completion_without_an_invocation_is_assumed_to_start_as_early_as_possible() {
+fn missing_invocation_is_inferred_at_the_earliest_possible_time() {
     let text = "\
 {:process 0, :type :ok, :f :write, :value 1}
 {:process 1, :type :ok, :f :write, :value 2}

@@ -288,7 +288,7 @@ fn isolation_levels_are_reported_undecided_when_the_budget_runs_out() {
 }
 
 #[test]
-fn level_violated_with_registers_is_also_violated_with_lists() {
+fn violations_found_by_the_register_checker_are_confirmed_by_the_list_checker() {
     let levels = [
         Isolation::ReadUncommitted,
         Isolation::ReadCommitted,

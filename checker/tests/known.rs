@@ -164,7 +164,7 @@ fn read_of_a_future_write_is_reported() {
 }
 
 #[test]
-fn cas_that_swapped_a_stale_value_is_reported() {
+fn cas_that_succeeded_on_a_stale_value_is_reported() {
     assert_reason(
         &[
             (1, 1, 2, put("k", "a"), DONE),
@@ -178,7 +178,7 @@ fn cas_that_swapped_a_stale_value_is_reported() {
 }
 
 #[test]
-fn cas_that_refused_the_current_value_is_reported() {
+fn cas_that_failed_despite_a_matching_value_is_reported() {
     let mut lines = vec![
         (1, 1, 2, put("k", "a"), DONE),
         (3, 3, 9, put("l", "z"), DONE),
@@ -253,7 +253,7 @@ fn violation_without_a_specific_cause_gets_a_generic_description() {
 
 /// A reason proves a violation, so no operation of a linearizable history may have one.
 #[test]
-fn no_violation_cause_is_found_in_linearizable_kv_histories() {
+fn explainer_blames_no_operation_in_linearizable_kv_histories() {
     let mut judged = 0;
     for seed in 0..3_000 {
         let mut draw = Draw(seed);

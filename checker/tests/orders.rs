@@ -14,14 +14,14 @@ const KEYS: u64 = 2;
 
 /// What keys hold: lists, or registers, which keep the last element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum ValueRetention {
+enum KeptValues {
     All,
     Last,
 }
 
 type DatabaseState = Vec<Vec<u64>>;
 
-impl ValueRetention {
+impl KeptValues {
     fn write(self, state: &mut DatabaseState, key: u64, value: u64) {
         if self == Self::Last {
             state[key as usize].clear();
@@ -73,7 +73,7 @@ impl OrderingConstraint {
 /// writers of a key. With `at_once`, each commit directly follows its start.
 fn has_order(
     history: &[&Transaction<Action>],
-    keep: ValueRetention,
+    keep: KeptValues,
     time: OrderingConstraint,
     at_once: bool,
 ) -> bool {
@@ -164,7 +164,7 @@ fn writer(history: &[Transaction<Action>], key: u64, value: u64) -> Option<usize
 fn is_ordered(
     history: &[Transaction<Action>],
     taken: &[bool],
-    keep: ValueRetention,
+    keep: KeptValues,
     committed_only: bool,
 ) -> bool {
     let exists = reads(history).all(|(reader, own, key, values)| {
@@ -204,7 +204,7 @@ fn is_ordered(
                         return false;
                     }
                 }
-                if keep == ValueRetention::Last {
+                if keep == KeptValues::Last {
                     return true;
                 }
                 // Ignore elements whose transaction has an unknown outcome and is not in this order. Among the rest, no
@@ -223,7 +223,7 @@ fn is_ordered(
 }
 
 /// Whether a history satisfies a level, by brute force.
-fn keeps(history: &[Transaction<Action>], keep: ValueRetention, level: Level) -> bool {
+fn keeps(history: &[Transaction<Action>], keep: KeptValues, level: Level) -> bool {
     let unknown: Vec<usize> =
         (0..history.len()).filter(|at| history[*at].outcome == Outcome::Unknown).collect();
     (0..1 << unknown.len()).any(|chosen: u32| {
@@ -331,7 +331,7 @@ fn history_text(history: &[Transaction<Action>]) -> String {
     history.iter().map(line).collect()
 }
 
-fn compare(keep: ValueRetention, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
+fn compare(keep: KeptValues, decide: impl Fn(&[Transaction<Action>]) -> Decision) {
     let count: u64 =
         std::env::var("HISTORIES").map_or(3_000, |text| text.parse().expect("HISTORIES should be a number"));
     let databases = [
@@ -355,7 +355,7 @@ fn compare(keep: ValueRetention, decide: impl Fn(&[Transaction<Action>]) -> Deci
             }
             _ => random(&mut draw),
         };
-        if keep == ValueRetention::Last {
+        if keep == KeptValues::Last {
             for action in history.iter_mut().flat_map(|transaction| &mut transaction.actions) {
                 let Action::Read { values, .. } = action else { continue };
                 *values = values.last().copied().into_iter().collect();
@@ -375,7 +375,7 @@ fn compare(keep: ValueRetention, decide: impl Fn(&[Transaction<Action>]) -> Deci
         }
     }
     for (kept, level) in kept.iter().zip(Level::ALL) {
-        let is_always = keep == ValueRetention::Last && level == Level::ReadUncommitted;
+        let is_always = keep == KeptValues::Last && level == Level::ReadUncommitted;
         assert!(
             (count / 20..count).contains(kept) || is_always,
             "unbalanced sample: {kept} of {count} histories satisfy {level}"
@@ -385,7 +385,7 @@ fn compare(keep: ValueRetention, decide: impl Fn(&[Transaction<Action>]) -> Deci
 
 #[test]
 fn isolation_verdicts_on_registers_match_the_definitions_of_the_levels() {
-    compare(ValueRetention::Last, |history| {
+    compare(KeptValues::Last, |history| {
         registers::decide(&as_registers(history), Budget::default())
             .expect("the history should be well formed")
     });
@@ -393,7 +393,7 @@ fn isolation_verdicts_on_registers_match_the_definitions_of_the_levels() {
 
 #[test]
 fn isolation_verdicts_on_lists_match_the_definitions_of_the_levels() {
-    compare(ValueRetention::All, |history| {
+    compare(KeptValues::All, |history| {
         lists::decide(history, Budget::default()).expect("the history should be well formed")
     });
 }

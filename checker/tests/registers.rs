@@ -106,7 +106,7 @@ fn as_register(history: &History<kv::Op, kv::Ret>) -> History<Op, Ret> {
 
 /// A reason proves a violation, so no operation of a linearizable history may have one.
 #[test]
-fn no_violation_cause_is_found_in_linearizable_register_histories() {
+fn explainer_blames_no_operation_in_linearizable_register_histories() {
     let (mut judged, mut swapped) = (0, 0);
     for seed in 0..3_000 {
         let workload = Workload {

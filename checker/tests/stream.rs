@@ -165,7 +165,7 @@ fn unseen(last: &str) -> History<Op, Ret> {
 /// The number of ways to choose the effective writes keeps growing. One exact configuration proves an order, but only
 /// all of them together refute it.
 #[test]
-fn merging_configurations_keeps_many_unanswered_writes_within_budget() {
+fn merging_configurations_lets_a_stream_with_many_unanswered_writes_finish_within_budget() {
     let judged = |last: &str, configurations: usize| {
         let stream = Stream::by_key(Kv::default(), Budget { steps: 100_000 }).with_stretch(4);
         let (verdict, most) = streamed(&unseen(last), stream.with_configurations(configurations));

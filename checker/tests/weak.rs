@@ -443,7 +443,7 @@ fn sequential_consistency_violation_names_the_operation_that_cannot_be_ordered()
 /// Three clients read from lagging replicas. The history is sequentially consistent but not linearizable, and the
 /// search needs no backtracking.
 #[test]
-fn long_history_of_lagging_replicas_is_sequentially_ordered_in_few_steps() {
+fn sequential_consistency_of_lagging_replicas_is_verified_in_few_steps() {
     let mut draw = Draw(7);
     let mut history = History::default();
     let mut past: Vec<Option<Bytes>> = vec![None];

@@ -163,7 +163,8 @@ fn observed(touches: &KeyEffects<'_, '_>, value: &Bytes) -> bool {
 fn had_read(touches: &KeyEffects<'_, '_>, value: &Bytes, before: &Bytes) -> bool {
     let Some(at) = touches.iter().position(|(_, (_, wrote))| *wrote == Some(value)) else { return false };
     let writer = touches[at].0.client;
-    // Match on the client id alone, so that a client's reads count even across an operation of unknown outcome.
+    // Count all earlier reads by the same client, even if an operation of unknown outcome lies between the read and the
+    // write.
     touches[..at]
         .iter()
         .any(|(o, (saw, _))| o.client == writer && o.ret.is_some() && saw.as_ref() == Some(before))

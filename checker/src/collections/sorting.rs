@@ -30,8 +30,7 @@ pub(crate) fn sorted(keys: &[u32]) -> Vec<u32> {
         sorted[*next as usize] = index;
         *next += 1;
     }
-    // The loop above incremented each entry of `starts` past its bucket, so `starts` holds the bucket ends from here
-    // on.
+    // The loop above moved each entry of `starts` to the end of its bucket.
     let mut from = 0;
     for end in &starts[..count] {
         let end = *end as usize;
@@ -119,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn sort_for_cold_paths_matches_the_standard_stable_sort() {
+    fn cold_sort_matches_the_standard_stable_sort() {
         let mut draw = Draw(2);
         for count in 0..100 {
             let mut items: Vec<(u32, u32)> = (0..count).map(|index| (draw.below(5), index)).collect();

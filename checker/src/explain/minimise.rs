@@ -324,9 +324,9 @@ fn check<S: Spec>(part: &Part<'_, S>, initial: &S, steps: &mut u64) -> Lineariza
         Some(Decided::Refuted { .. }) => return LinearizabilityResult::Refuted,
         None => {}
     }
-    // Try a cheaper search first, in which a write of unknown outcome may take effect many times. If it finds no order,
-    // none exists. If it finds one, that order usually works without the repeats. Only registers use this search:
-    // repeated writes would give a list or a queue ever more states.
+    // Try a cheaper search first, in which a write of unknown outcome may take effect many times. If that search finds
+    // no order, none exists. If it finds an order, the order is usually valid without the repeated writes. Only
+    // registers use this search, because repeated writes give a list or a queue an unbounded number of states.
     let is_bounded = part.keys.iter().all(|key| initial.register(key).is_some());
     if is_bounded {
         match searched(Search::with_repeats(part, initial), REPEATS_STEPS, steps) {

@@ -72,8 +72,8 @@ impl Violation {
         let interned =
             InternedRegister::part(interned.map(|index| (&intervals[index], &register.operations[index])));
         let failing_here = neighbourhood.indices.partition_point(|index| (*index as usize) < failing);
-        // If the failing operation observed a value and the neighbourhood holds every writer of that value, the
-        // neighbourhood is enough to explain the failure. Otherwise the explanation must consider all operations.
+        // `neighbourhood` holds the operations near the failure. They are enough to explain it if the failing operation
+        // observed a value and they include every writer of that value. Otherwise consider all operations.
         let is_enough = neighbourhood.has_all_sources && register.operations[failing].observed().is_some();
         let reason = reason.or_else(|| match is_enough {
             true => S::reason(&part, initial, failing_here),
@@ -307,7 +307,7 @@ mod tests {
         let near = by_distance(&parts[0], 150, &[OpId(3)]);
         let expected: Vec<usize> = [150, 3, 200].into_iter().chain((0..150).rev()).take(NEAR_MAX).collect();
         assert_eq!(near, expected);
-        // Operation 5 has fewer than `NEAR_MAX` candidates, so none is cut off. They are sorted by the same rule.
+        // Fewer than `NEAR_MAX` operations are near operation 5, so the result lists them all.
         let few = by_distance(&parts[0], 5, &[OpId(9)]);
         assert_eq!(few, [5, 9, 4, 3, 2, 1, 0]);
     }

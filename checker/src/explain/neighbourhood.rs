@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn no_neighbourhood_is_built_when_it_needs_too_many_operations() {
+    fn selecting_operations_near_a_failure_gives_up_if_there_are_too_many() {
         // The history ends with `NEAR_MAX` reads of distinct values. Each value is written `makers` times.
         let history = |makers: usize| {
             let writes = (0..NEAR_MAX).flat_map(move |value| std::iter::repeat_n(write(value), makers));

@@ -49,8 +49,8 @@ pub fn write(recording: &Recording) -> String {
         };
         let (kind, value, more) = match (record.kind, &record.value) {
             (Kind::Invoke, value) => ("invoke", value, ""),
-            // Jepsen records a cas that did not swap as `:fail`. The extra field `:swapped false` distinguishes it from
-            // a request that failed.
+            // Jepsen records `:fail` both for a cas that did not swap and for a request that failed. The extra field
+            // `:swapped false` marks the first case.
             (Kind::Ok, Value::Bool(false)) if f == "cas" => ("fail", asked, ", :swapped false"),
             (Kind::Ok, Value::Bool(true)) if f == "cas" => ("ok", asked, ""),
             (Kind::Ok, Value::Null) => ("ok", if f == "read" { &Value::Null } else { asked }, ""),

@@ -197,16 +197,16 @@ impl RecordingBuilder {
         let completed = std::mem::take(&mut self.completed);
         match &completed[..] {
             [] => return Ok(()),
-            // A file with only one return is more likely a truncated history than a list of completed operations, so
-            // reject it.
+            // The file has exactly one return without an invocation. Reject the file: it is more likely truncated than
+            // written as a list of completed operations.
             [Record { line, process, .. }] => {
                 return Err(FormatError::NotInvoked { line: *line, process: *process });
             }
             _ => {}
         }
         let first = completed.iter().map(|record| record.time).min().unwrap_or_default();
-        // `next[i]` is the index of the same process's next operation after `i`. After the loop, `earliest` holds the
-        // index of each process's first operation.
+        // `next[i]` is the index of the operation that follows operation `i` in the same process. After the loop,
+        // `earliest` holds the index of each process's first operation.
         let mut next = vec![None; completed.len()];
         let mut earliest: SortedMap<u64, Option<usize>> = SortedMap::default();
         for (index, record) in completed.iter().enumerate().rev() {

@@ -102,12 +102,12 @@ impl<'de> Deserialize<'de> for LenientEvent {
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<LenientEvent, A::Error> {
                 let mut read = LenientEvent::default();
-                while let Some(EventFieldKey(field)) = map.next_key()? {
+                while let Some(FieldName(field)) = map.next_key()? {
                     match field {
                         EventField::Id => read.id = map.next_value()?,
                         EventField::Client => read.client = map.next_value()?,
                         EventField::Process => read.process = map.next_value()?,
-                        EventField::Type => read.kind = Some(map.next_value::<EventTypeValue>()?.0),
+                        EventField::Type => read.kind = Some(map.next_value::<ParsedEventType>()?.0),
                         EventField::F => read.f = map.next_value()?,
                         EventField::Key => read.key = map.next_value()?,
                         EventField::Value => read.value = map.next_value()?,
@@ -135,10 +135,10 @@ enum EventField {
 }
 
 /// The name of a field.
-struct EventFieldKey(EventField);
+struct FieldName(EventField);
 
 /// The value of `type`.
-struct EventTypeValue(Kind);
+struct ParsedEventType(Kind);
 
 /// Reads a text without keeping it.
 struct StrVisitor<T>(fn(&str) -> Result<T, String>);
@@ -155,7 +155,7 @@ impl<T> Visitor<'_> for StrVisitor<T> {
     }
 }
 
-impl<'de> Deserialize<'de> for EventFieldKey {
+impl<'de> Deserialize<'de> for FieldName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let field = |name: &str| {
             Ok(Self(match name.strip_prefix(':').unwrap_or(name) {
@@ -174,7 +174,7 @@ impl<'de> Deserialize<'de> for EventFieldKey {
     }
 }
 
-impl<'de> Deserialize<'de> for EventTypeValue {
+impl<'de> Deserialize<'de> for ParsedEventType {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let of = |name: &str| {
             let unknown =
@@ -286,7 +286,8 @@ fn record(event: NativeEvent, line: usize, recorder: &mut Recorder) -> Result<()
     if kind == Kind::Invoke && f.is_none() {
         return Err(line_error(line, "`f`, the operation's name"));
     }
-    // An event without a time gets one from its line number, raised if necessary to the time of the previous event.
+    // If an event has no time, derive one from its line number. The derived time is never earlier than the previous
+    // event's time.
     let time = event.time.map_or_else(|| time_of_line(line).max(recorder.now()), Time);
     let value = if matches!(kind, Kind::Invoke | Kind::Ok) { event.value } else { Value::Null };
     let (process, f, key) = (event.client, f.unwrap_or_default(), event.key);

@@ -30,8 +30,8 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
         let value = string(":value ");
         let some_value = || value.ok_or_else(|| line_error(line, ":value and a string"));
         let (kind, f) = (field(":type ").unwrap_or_default(), field(":f ").unwrap_or_default());
-        // Returns of writes get an empty name, so that the recorder copies the name from the invocation. The invocation
-        // may have been renamed: a put of "" is recorded as a delete.
+        // Leave the operation name empty when a write returns, so that the recorder copies the name from the
+        // invocation. That name can differ from the one in the file: a put of "" is recorded as a delete.
         let (kind, f, value) = match (kind, f) {
             (_, ":append") if value == Some("") => continue,
             (":invoke", ":get") => (Kind::Invoke, "get", Value::Null),

@@ -116,7 +116,7 @@ pub(crate) fn outlines<'h, S: Spec>(
 }
 
 /// The operations that touch only one given key.
-struct KeyOperations<'h, S: Spec> {
+struct SingleKeyOperations<'h, S: Spec> {
     key: &'h S::Key,
     hash: u64,
     intervals: Vec<Interval>,
@@ -125,7 +125,7 @@ struct KeyOperations<'h, S: Spec> {
 
 struct OperationsByKey<'h, S: Spec> {
     table: IndexTable,
-    all: Vec<KeyOperations<'h, S>>,
+    all: Vec<SingleKeyOperations<'h, S>>,
     /// The operations that touch several keys.
     several: Vec<(Keys<&'h S::Key>, Interval)>,
     initial: &'h S,
@@ -154,17 +154,17 @@ impl<'h, S: Spec> OperationsByKey<'h, S> {
         }
     }
 
-    fn of(&mut self, key: &'h S::Key) -> &mut KeyOperations<'h, S> {
+    fn of(&mut self, key: &'h S::Key) -> &mut SingleKeyOperations<'h, S> {
         let mut hasher = WordHasher::default();
         key.hash(&mut hasher);
         let hash = hasher.finish();
-        let is_it = |column: &KeyOperations<'h, S>| column.hash == hash && column.key == key;
+        let is_it = |column: &SingleKeyOperations<'h, S>| column.hash == hash && column.key == key;
         let known = self.table.find(hash, |number| is_it(&self.all[number as usize]));
         let number = known.unwrap_or_else(|| {
             let number = u32::try_from(self.all.len()).expect("a history has fewer than 2^32 keys");
             self.table.add(hash, number, |number| self.all[number as usize].hash);
             let register = self.initial.register(key).map(RegisterHistory::new);
-            self.all.push(KeyOperations { key, hash, intervals: Vec::new(), register });
+            self.all.push(SingleKeyOperations { key, hash, intervals: Vec::new(), register });
             number
         });
         &mut self.all[number as usize]
@@ -173,7 +173,7 @@ impl<'h, S: Spec> OperationsByKey<'h, S> {
 
 /// Joins the columns that operations on several keys touch together.
 fn joined<'h, S: Spec>(
-    columns: Vec<KeyOperations<'h, S>>,
+    columns: Vec<SingleKeyOperations<'h, S>>,
     several: &[(Keys<&'h S::Key>, Interval)],
     events: &'h [Event<S::Op, S::Ret>],
 ) -> Vec<HistoryPartSummary<'h, S>> {
@@ -186,8 +186,8 @@ fn joined<'h, S: Spec>(
     let columns = sorting::permuted(columns, &order);
     let mut groups = UnionFind::new(columns.len());
     let mut touched = Vec::with_capacity(several.len());
-    // `reach[i]` is the largest end of any multi-key operation's key range that starts at key `i`. With it, one pass
-    // over the keys merges all overlapping ranges.
+    // A multi-key operation covers a range of keys. `reach[i]` is the end of the longest range that starts at key `i`.
+    // One pass over `reach` then merges all overlapping ranges.
     let mut reach: Vec<usize> = (1..=columns.len()).collect();
     for (keys_of_one, _) in several {
         let range = keys_of_one.indices(&keys);
@@ -213,7 +213,7 @@ fn joined<'h, S: Spec>(
     };
     let mut outlines: Vec<HistoryPartSummary<'h, S>> = Vec::new();
     let mut outline_of: Vec<Option<usize>> = vec![None; columns.len()];
-    for (at, KeyOperations { key, intervals, register, .. }) in columns.into_iter().enumerate() {
+    for (at, SingleKeyOperations { key, intervals, register, .. }) in columns.into_iter().enumerate() {
         match outline_of[groups.root(at)] {
             Some(first) => {
                 let first: &mut HistoryPartSummary<'h, S> = &mut outlines[first];

@@ -268,7 +268,7 @@ mod tests {
         let stale = Workload { flaw: Flaw::StaleRead { from: 100 }, ..unique };
         let digest = |workload: Workload| {
             let lines: Vec<String> = kv(&workload, 1).events().iter().map(ToString::to_string).collect();
-            // FNV-1a.
+            // Hash the events with FNV-1a.
             lines.concat().bytes().fold(0xcbf2_9ce4_8422_2325_u64, |digest, byte| {
                 (digest ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)
             })

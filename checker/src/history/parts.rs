@@ -198,8 +198,8 @@ impl<'h, S: Spec> Part<'h, S> {
     /// The failed operations, in return order. They belong to no order, but can explain a value that nothing else
     /// wrote.
     pub(crate) fn failed(&self) -> Vec<Operation<'h, S::Op, S::Ret>> {
-        // `self.keys` can lack a key that only failed writes and multi-key reads touch. To find those failed writes,
-        // also match against the key ranges of multi-key operations.
+        // `self.keys` can lack a key that only failed writes and multi-key reads touch. A failed write therefore also
+        // counts if its key lies in the range of a multi-key operation.
         let wide = self.operations.iter().map(|operation| S::keys(operation.op));
         let wide: Vec<Keys<&S::Key>> = wide.filter(|keys| !matches!(keys, Keys::One(_))).collect();
         let is_here = |op: &S::Op| match S::keys(op) {

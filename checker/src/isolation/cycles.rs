@@ -49,8 +49,8 @@ impl CycleQuery {
     /// The vertex that an edge leads to, if the query allows the edge from `vertex`.
     fn step(&self, vertex: u32, edge: &Edge) -> Option<u32> {
         if edge.why.kind() == DependencyKinds::ON {
-            // This edge leaves an auxiliary node (see `FanOut`) and only continues the previous dependency. Carry over
-            // the vertex's low bit, which records whether the path has taken an anti-dependency (`rw`).
+            // This edge leaves an auxiliary node (see `FanOut`), so it is the rest of the previous dependency and not a
+            // new one. Keep the vertex's low bit, which tracks anti-dependencies (`rw`) on the path.
             return Some(2 * edge.to + vertex % 2);
         }
         if !self.kinds.has(edge.why.kind()) {
@@ -70,8 +70,9 @@ impl CycleQuery {
 
 /// The shortest cycle of each cyclic component among `members`, within the work limit.
 pub(super) fn shortest_cycles(graph: &DependencyGraph, query: CycleQuery, members: &[u32]) -> Vec<Vec<Edge>> {
-    // Under `Single`, a path that takes an anti-dependency (`rw`) moves to the odd vertices for good, so no such cycle
-    // shows up as a strongly connected component. Compute the components under the looser `Apart` instead.
+    // `Single` allows one anti-dependency (`rw`): a path starts at even vertices, and stays on odd vertices after its
+    // `rw` edge. The path never returns to its first vertex, so it forms no strongly connected component. Compute the
+    // components under the looser constraint `Apart` instead.
     let loose = match query.reads {
         RwConstraint::Single => CycleQuery { reads: RwConstraint::Apart, ..query },
         RwConstraint::Free | RwConstraint::Apart => query,
@@ -223,7 +224,7 @@ impl CycleSearch<'_> {
                     && match self.query.reads {
                         RwConstraint::Free => true,
                         // The cycle's last edge is adjacent to its first edge, `pivot`, so they must not both be
-                        // anti-dependencies (`rw`). An odd `to` means that the last one is.
+                        // anti-dependencies (`rw`). `to` is odd if the last edge is an anti-dependency.
                         RwConstraint::Apart => !(pivot_is_rw && to % 2 == 1),
                         RwConstraint::Single => !(pivot_is_rw && DependencyKinds::READS.has(edge.why.kind())),
                     };

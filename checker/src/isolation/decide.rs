@@ -96,8 +96,8 @@ pub(super) fn decide(
         known.push((promise, answer));
         match answer {
             OrderSearchResult::Order => holding.push(promise),
-            // The early try of the strictest level did not succeed. Report nothing yet: the loop goes on from the
-            // weakest level, and reaches the strictest again at the end.
+            // The first attempt, at the strictest level, found no order. Report nothing yet: the loop continues from
+            // the weakest level, and reaches the strictest again at the end.
             _ if is_first => {}
             OrderSearchResult::Unknown { placed: linearized } => {
                 undecided.push(level);

@@ -73,7 +73,8 @@ impl IsolationLevel {
     /// Whether it forbids every anomaly that `other` forbids.
     #[must_use]
     pub fn includes(self, other: Self) -> bool {
-        // A later level forbids at least as much, provided that it covers the same orders.
+        // Levels are declared from weak to strong, but the comparison alone is not enough. If `other` enforces process
+        // order or real-time order, `self` must enforce that order too.
         self >= other && self.order() >= other.order()
     }
 

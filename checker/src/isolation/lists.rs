@@ -53,8 +53,9 @@ pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<De
     lists.check_reads();
     let edges = lists.dependencies();
     let report = lists.findings.report(edges, WROTE);
-    // The reads fix the order of all appends except those that nobody read. Only snapshot isolation can depend on the
-    // order of those, so search only if there are such appends and serializability has already failed.
+    // The reads determine the order of the appends that they show. The order of unread appends matters only for
+    // snapshot isolation, which holds anyway if there is no anomaly. So search only if there are both anomalies and
+    // unread appends.
     if report.anomalies.is_empty() || !lists.has_open_order() {
         return Ok(Decision { report, ..Decision::default() });
     }
@@ -94,7 +95,7 @@ struct ExternalRead<'h> {
 type ListRead<'h> = (u64, u32, &'h [u64]);
 
 /// A transaction's own view of one list.
-struct TransactionListView<'h> {
+struct ListSeenByTransaction<'h> {
     key: u64,
     /// What it read last.
     read: Option<&'h [u64]>,
@@ -158,11 +159,11 @@ impl<'h> ListAnalysis<'h> {
             if transaction.outcome != Outcome::Committed {
                 continue;
             }
-            let mut known: Vec<TransactionListView<'h>> = Vec::new();
+            let mut known: Vec<ListSeenByTransaction<'h>> = Vec::new();
             for (position, action) in transaction.actions.iter().enumerate() {
                 let (Action::Append { key, .. } | Action::Read { key, .. }) = *action;
                 let at = known.iter().position(|other| other.key == key).unwrap_or_else(|| {
-                    known.push(TransactionListView {
+                    known.push(ListSeenByTransaction {
                         key,
                         read: None,
                         own: Vec::new(),
@@ -170,7 +171,7 @@ impl<'h> ListAnalysis<'h> {
                     });
                     known.len() - 1
                 });
-                let TransactionListView { read, own, own_before, .. } = &mut known[at];
+                let ListSeenByTransaction { read, own, own_before, .. } = &mut known[at];
                 match action {
                     Action::Append { value, .. } => {
                         let shows = |action: &Action| matches!(action, Action::Read { key: other, values } if *other == key && values.contains(value));
@@ -337,8 +338,8 @@ impl<'h> ListAnalysis<'h> {
                     let sentence = format!(
                         "T{reader} read {value} of {key} without {before}, which T{writer} had appended before"
                     );
-                    // The read shows a transaction's later append without its earlier one. If that transaction may have
-                    // aborted, it may have been half rolled back, so report only a dirty read (G1a).
+                    // The read shows the writer's later append without its earlier one. If the writer may have aborted,
+                    // the read may have seen a partial rollback. In that case, report only a dirty read (G1a).
                     let is_certain = self.findings.is_certain(writer);
                     let kind = if is_certain { AnomalyKind::IncompatibleOrder } else { AnomalyKind::G1a };
                     self.findings.found(kind, vec![writer, reader], sentence);

@@ -98,8 +98,8 @@ fn cycle_anomalies(graph: &DependencyGraph, is_certain: &[bool], wrote: &str) ->
             found.push(anomaly);
         }
     };
-    // Under read uncommitted, reading a write does not prove that its transaction committed. So look for write cycles
-    // (G0) separately, among only the transactions known to have committed.
+    // Under read uncommitted, a transaction may have aborted even though its write was read. So search separately for
+    // write cycles (G0) among the transactions that are known to have committed.
     let takes_part = |node: &u32| is_certain.get(*node as usize).is_none_or(|is_certain| *is_certain);
     let certain: Vec<u32> = members.iter().copied().filter(takes_part).collect();
     if certain.len() < members.len() {

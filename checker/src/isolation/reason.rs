@@ -29,8 +29,8 @@ pub(super) fn of(
     }
     known.orders(core, spans);
     known.data(core);
-    // Keep ordering pairs of writes that have only one possible order, until a cycle appears. Try first without using
-    // the readers of those writes, which gives a simpler explanation.
+    // Some pairs of writes have only one possible order. Add those orders one at a time, until a cycle appears. Prefer
+    // an order that follows from the writes alone, without their readers, because it is simpler to explain.
     while !known.has_cycle() && (known.choose(core, false) || known.choose(core, true)) {}
     let transactions = (0..count as u32).collect::<Vec<_>>();
     let all = DependencyKinds::WW

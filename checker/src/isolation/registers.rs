@@ -143,8 +143,9 @@ impl<'h> RegisterAnalysis<'h> {
         versions.sort_by_key(|version| (version.key, version.value));
         history::written_once(versions.iter().map(|version| (version.key, version.value, version.writer)))?;
         let mut findings = AnomalyCollector::new(transactions);
-        // The order of register writes is inferred from reads, and read uncommitted promises nothing about reads. Mark
-        // all transactions as uncertain, so that no cycle counts as a violation of that level.
+        // Only reads reveal the order of register writes, but the read-uncommitted level allows any read result. A
+        // write cycle therefore cannot prove a violation of that level. The call below makes such cycles count as G1c,
+        // not G0.
         findings.mark_all_uncertain();
         Ok(Self { transactions, findings, versions, seen: Vec::new(), start: InitialState::Empty })
     }

@@ -115,7 +115,7 @@ impl<T> PerTransactionLists<T> {
     }
 }
 
-struct VersionWrite {
+struct WrittenVersion {
     key: u32,
     version: u32,
     /// Its position among the problem's ordered writes of the key. `NONE` if it follows them all.
@@ -137,7 +137,7 @@ struct OrderSearch<'s> {
     promise: OrderConstraints,
     /// Per transaction the keys and versions that it read.
     reads: PerTransactionLists<(u32, u32)>,
-    writes: PerTransactionLists<VersionWrite>,
+    writes: PerTransactionLists<WrittenVersion>,
     /// Per transaction the one of its process that had returned before it, or none.
     before: Vec<u32>,
     /// The transactions that returned, by return time.
@@ -173,7 +173,7 @@ impl<'s> OrderSearch<'s> {
         let spans: Vec<&TransactionSpan> =
             problem.accesses.iter().map(|accesses| &spans[accesses.number as usize]).collect();
         assert!(spans.is_sorted_by_key(|span| span.invoked), "transactions must be sorted by invocation");
-        let names = KeyVersionIds::new(problem);
+        let names = KeyAndVersionIds::new(problem);
         let (reads, writes) = (names.reads(problem), names.writes(problem));
         let mut readers_left = vec![0; names.versions()];
         reads.all.iter().for_each(|(_, version)| readers_left[*version as usize] += 1);
@@ -227,8 +227,8 @@ impl<'s> OrderSearch<'s> {
             }
             if let Some(next) = self.choose(from, is_new, steps) {
                 self.make(next);
-                // The search has been in this state (the same transactions begun and committed) before and failed, so
-                // try the next transaction.
+                // Skip a state that the search has already tried without success. Two states are equal if the same
+                // transactions have begun and committed.
                 if !next.is_safe && !self.visited.add(self.sum) {
                     self.undo(next);
                     (from, is_new) = (self.next[next.transaction as usize], false);
@@ -302,7 +302,7 @@ impl<'s> OrderSearch<'s> {
         }
         let reads = &self.reads.all[self.reads.of(transaction)];
         let writes = &self.writes.all[self.writes.of(transaction)];
-        let is_free = |write: &VersionWrite| {
+        let is_free = |write: &WrittenVersion| {
             let (there, all) = self.placed[write.key as usize];
             !self.is_locked[write.key as usize]
                 && there == if write.position == NONE { all } else { write.position }
@@ -316,7 +316,7 @@ impl<'s> OrderSearch<'s> {
         if !commits && self.promise.is_serial {
             return None;
         }
-        let is_harmless = |write: &VersionWrite| {
+        let is_harmless = |write: &WrittenVersion| {
             self.writers_left[write.key as usize] == 1
                 || (commits && self.readers_left[write.version as usize] == 0)
         };
@@ -355,7 +355,7 @@ impl<'s> OrderSearch<'s> {
                 self.lock(next.transaction, false);
             }
             for write in self.writes.of(next.transaction) {
-                let VersionWrite { key, version, position } = self.writes.all[write];
+                let WrittenVersion { key, version, position } = self.writes.all[write];
                 self.replaced.push(std::mem::replace(&mut self.newest[key as usize], version));
                 self.writers_left[key as usize] -= 1;
                 self.placed[key as usize].0 += u32::from(position != NONE);
@@ -374,7 +374,7 @@ impl<'s> OrderSearch<'s> {
         let t = last.transaction as usize;
         if last.commits {
             for write in self.writes.of(last.transaction).rev() {
-                let VersionWrite { key, position, .. } = self.writes.all[write];
+                let WrittenVersion { key, position, .. } = self.writes.all[write];
                 self.newest[key as usize] = self
                     .replaced
                     .pop()
@@ -440,12 +440,12 @@ fn in_processes(spans: &[&TransactionSpan]) -> Vec<u32> {
 }
 
 /// Dense numbers for keys and versions. The initial versions come first, one per key.
-struct KeyVersionIds {
+struct KeyAndVersionIds {
     keys: Vec<u64>,
     versions: Vec<(u64, u64)>,
 }
 
-impl KeyVersionIds {
+impl KeyAndVersionIds {
     fn new(problem: &TransactionsToOrder) -> Self {
         let accesses = || problem.accesses.iter();
         let read = accesses().flat_map(|accesses| accesses.reads.iter().map(|(key, _)| *key));
@@ -491,9 +491,9 @@ impl KeyVersionIds {
         })
     }
 
-    fn writes(&self, problem: &TransactionsToOrder) -> PerTransactionLists<VersionWrite> {
-        // Each write's position in its key's version order must be free of gaps. The problem may hold only some of the
-        // history's transactions, so renumber the positions.
+    fn writes(&self, problem: &TransactionsToOrder) -> PerTransactionLists<WrittenVersion> {
+        // The positions in a key's version order must be consecutive. `problem` may omit some of the history's
+        // transactions, which leaves gaps, so renumber the positions.
         let mut placed: Vec<(u64, u32)> = Vec::new();
         for accesses in &problem.accesses {
             placed.extend(accesses.writes.iter().filter_map(|(key, _, position)| Some((*key, (*position)?))));
@@ -504,7 +504,7 @@ impl KeyVersionIds {
             (placed.partition_point(|other| *other < (key, position)) - first) as u32
         };
         flat_lists(problem, |accesses| {
-            let write = |(key, version, position): &(u64, u64, Option<u32>)| VersionWrite {
+            let write = |(key, version, position): &(u64, u64, Option<u32>)| WrittenVersion {
                 key: self.key(*key),
                 version: self.version(*key, Some(*version)),
                 position: position.map_or(NONE, |position| count(*key, position)),

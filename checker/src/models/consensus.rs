@@ -47,8 +47,8 @@ impl Spec for Consensus {
     }
 
     fn is_read(op: &Op, ret: Option<&Answer>) -> bool {
-        // A write that is refused, or a proposal that returns another value, found a value already decided. It changed
-        // nothing, so it counts as a read.
+        // If a write is refused or a proposal returns another value, a value was already decided. Such an operation
+        // changes nothing, so it counts as a read.
         match (op, ret) {
             (Op::Read, _) | (Op::Write(_), Some(Answer::Flag(false))) => true,
             (Op::Propose(value), Some(Answer::Value(Some(decided)))) => value != decided,

@@ -217,8 +217,8 @@ pub(super) fn blind(part: &Part<'_, Kv>) -> Vec<bool> {
     let is_blind = |write: &KvOperation<'_>| match write.op {
         Op::Put { key, value } | Op::Append { key, value } | Op::Cas { key, value, .. } => {
             let is_piece = |goal: &(&Bytes, Content<'_>)| matches!(goal, (other, Content::Bytes(goal)) if *other == key && contains(goal, value));
-            // The search may move or drop a "blind" write, one whose value no operation observed. Moving a cas can
-            // change whether it swaps, so a cas qualifies only if no cas on its key failed to swap.
+            // A write is "blind" if no operation observed its value. The search may move or drop such a write. Moving a
+            // cas can change whether it swaps, so a cas is blind only if no cas on the same key was refused.
             let may_move = !matches!(write.op, Op::Cas { .. }) || !goals.refused.contains(&key);
             may_move && !value.is_empty() && !goals.found.iter().any(is_piece)
         }

@@ -190,7 +190,7 @@ fn reordered<'l, 'h>(
     let mut first: Option<&LogOperation<'h>> = None;
     for item in items.iter().rev() {
         let low = there.partition_point(|(element, _)| *element < item);
-        // Skip an element that was appended more than once, because it is unknown which append this copy came from.
+        // Skip an element that was appended more than once: any of those appends may have added this copy.
         let [(_, Some(append))] = there[low..].chunk_by(|(a, _), (b, _)| a == b).next()? else { continue };
         if *there[low].0 != *item {
             continue;

@@ -11,7 +11,7 @@ pub(super) fn helpers<S: Spec>(part: &Part<'_, S>, target: usize) -> Helpers {
         // No operation clears the register, so no earlier write can explain a read that found it empty.
         Some(RegisterOp::Read(Content::Nothing)) => Vec::new(),
         Some(RegisterOp::Read(seen) | RegisterOp::Swap { old: seen, .. }) => towards(part, seen),
-        // A write succeeds in any state and overwrites it, so nothing needs to be tried before it.
+        // A write succeeds in any state and replaces that state, so no other operation needs to be tried first.
         Some(RegisterOp::Write(_)) => Vec::new(),
         // Any earlier write could affect this operation's result, so try every operation of unknown outcome.
         Some(RegisterOp::Refused { .. } | RegisterOp::Append(_)) | None => return Helpers::all(part),

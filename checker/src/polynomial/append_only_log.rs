@@ -171,8 +171,9 @@ impl<'r> LogHistory<'r> {
             LogOp::Read(_) | LogOp::ReadAt(..) => None,
         }));
 
-        // The element at offset `i` must be appended between the events `from[i]` and `until[i]`, counted from 1. Both
-        // vectors have one extra slot, for the offset just past the end of the log.
+        // The element at offset `i` must be appended between the times `from[i]` and `until[i]`. An event's time is its
+        // index plus 1, so time 0 precedes all events. Both vectors have an extra slot for the offset just past the end
+        // of the log.
         let mut from = vec![0; elements.len() + 1];
         let mut until = vec![NONE; elements.len() + 1];
         for (at, element) in elements.iter().enumerate().skip(self.initial as usize) {

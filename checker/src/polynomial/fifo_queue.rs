@@ -64,14 +64,14 @@ pub(crate) struct QueueHistory<'r> {
     operations: &'r [QueueOp],
     /// The initial elements.
     initial: &'r [u32],
-    elements: Vec<ElementOperations>,
+    elements: Vec<EnqueueAndDequeue>,
     /// The first dequeue whose element was never enqueued or already dequeued.
     unmatched: Option<(usize, QueueViolation)>,
     has_duplicates: bool,
 }
 
 /// The enqueue and dequeue of an element.
-struct ElementOperations {
+struct EnqueueAndDequeue {
     /// For an initial element, `Err` with its index among them.
     enqueue: Result<u32, u32>,
     dequeue: Option<u32>,
@@ -104,13 +104,14 @@ impl<'r> QueueHistory<'r> {
             QueueOp::Enqueue(value) => Some((*value, Ok(index))),
             _ => None,
         });
-        let mut elements: Vec<ElementOperations> = Vec::new();
-        // For each value, `there` holds the queued elements with that value, and `taken` its latest dequeue.
+        let mut elements: Vec<EnqueueAndDequeue> = Vec::new();
+        // For each value, `there` holds the queued elements with that value, and `taken` holds the value's latest
+        // dequeue.
         let mut there: Vec<VecDeque<u32>> = vec![VecDeque::new(); values];
         let mut taken: Vec<Option<u32>> = vec![None; values];
         for (value, enqueue) in start.chain(came) {
             there[value as usize].push_back(elements.len() as u32);
-            elements.push(ElementOperations { enqueue, dequeue: None });
+            elements.push(EnqueueAndDequeue { enqueue, dequeue: None });
         }
         let has_duplicates = there.iter().any(|those| those.len() > 1);
         let mut unmatched = None;
@@ -179,7 +180,7 @@ impl<'r> QueueHistory<'r> {
     fn lifetimes(&self, certain: usize) -> Result<Vec<ElementLifetime>, QueueViolation> {
         let is_certain = |index: u32| (index as usize) < certain;
         let mut lifetimes = Vec::with_capacity(self.elements.len());
-        for (element, ElementOperations { enqueue, dequeue }) in (0..).zip(&self.elements) {
+        for (element, EnqueueAndDequeue { enqueue, dequeue }) in (0..).zip(&self.elements) {
             let dequeue = dequeue.filter(|index| is_certain(*index));
             // If an enqueue's outcome is unknown and no dequeue returned its element, assume that the enqueue never
             // happened.

@@ -91,7 +91,8 @@ impl SetHistory<'_> {
         });
         let mut reads: Vec<_> = reads.collect();
         sorting::cold_sort_by_key(&mut reads, |(count, call, index, _)| (*count, *call, *index));
-        // For each element, the rank of the first read whose result contains it.
+        // For each element, the number of the first read in `reads` that contains the element. Reads are numbered from
+        // 1, and 0 marks an initial element.
         let mut since: Vec<u32> = vec![NOBODY; self.elements];
         since[..self.initial].fill(0);
         let (mut now, mut shown_before) = (0, self.initial);
@@ -111,8 +112,8 @@ impl SetHistory<'_> {
                 }
                 now = now.max(self.call(add));
             }
-            // The set only grows, so this read must contain every element of the smaller reads. It must also return
-            // after the earliest time at which it can take effect. Otherwise no order exists.
+            // The set only grows, so this read must contain every element of the reads with smaller results. The read
+            // must also return after `now`, the earliest time at which it can take effect. Otherwise no order exists.
             if again != shown_before || now >= self.end(*index) {
                 return None;
             }

@@ -205,7 +205,7 @@ mod tests {
 
     /// Also checks that a write of unknown outcome is blind if no operation observed its content.
     #[test]
-    fn key_converts_to_an_interned_register_unless_it_has_appends() {
+    fn history_of_a_key_is_treated_as_a_register_unless_it_has_appends() {
         let (initial, history, appended) = (Kv::default(), history(false), history(true));
         let all = outlines(&history, &initial).expect("the history should be well formed");
         let part =

@@ -270,7 +270,7 @@ struct ValueProducerFinder {
     /// The distinct lengths of the appended values, sorted.
     lengths: Vec<usize>,
     /// Per content, the number of ways to produce it (two means two or more), computed on demand.
-    ways: Vec<Option<ValueProducerCount>>,
+    ways: Vec<Option<PossibleProducers>>,
     /// How many bytes of contents were examined.
     examined: u64,
 }
@@ -279,7 +279,7 @@ struct ValueProducerFinder {
 const BYTES_MAX: u64 = 1 << 32;
 
 #[derive(Clone, Copy)]
-struct ValueProducerCount {
+struct PossibleProducers {
     count: u32,
     writer: ValueProducer,
 }
@@ -295,9 +295,9 @@ impl RegisterEffects<'_, '_> {
     }
 
     /// In how many ways a content can have been written.
-    fn direct(&self, value: u32) -> ValueProducerCount {
+    fn direct(&self, value: u32) -> PossibleProducers {
         let ValueUsage { maker, makers, .. } = self.usage.get(value as usize).copied().unwrap_or(UNUSED);
-        ValueProducerCount { count: makers, writer: self.made_by(maker) }
+        PossibleProducers { count: makers, writer: self.made_by(maker) }
     }
 }
 
@@ -331,7 +331,7 @@ impl ValueProducerFinder {
     }
 
     /// Explores each decomposition of the content once, from its end to its start.
-    fn ways(&mut self, value: u32, claims: &mut RegisterEffects<'_, '_>) -> Option<ValueProducerCount> {
+    fn ways(&mut self, value: u32, claims: &mut RegisterEffects<'_, '_>) -> Option<PossibleProducers> {
         let mut open = vec![value];
         while let Some(&value) = open.last() {
             self.ways.resize(claims.values.len(), None);
@@ -355,7 +355,7 @@ impl ValueProducerFinder {
                 if self.ways[before as usize].is_some_and(|ways| ways.count > 0) {
                     let (operation, count) = self.appends[append as usize];
                     let writer = ValueProducer { operation: Some(operation), before: Some(before) };
-                    ways = ValueProducerCount { count: ways.count + count, writer };
+                    ways = PossibleProducers { count: ways.count + count, writer };
                 }
             }
             self.ways[value as usize] = Some(ways);

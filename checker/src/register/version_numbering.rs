@@ -115,8 +115,8 @@ impl VersionNumbering {
             claims.operations.to_mut()[at] =
                 new.map_or(InternedOp::Read(seen), |new| InternedOp::Swap { old: seen, new });
         }
-        // If the source write had to be guessed for over half of these reads, some guess is probably wrong. Give up, so
-        // that the general search decides.
+        // `asked` counts the reads of values that have several writers. If the writer was guessed for over half of
+        // them, some guess is probably wrong. Give up, so that the general search decides.
         if 2 * numbering.guesses.len() > asked {
             return None;
         }

@@ -66,21 +66,21 @@ pub(crate) struct RegisterChecker<'r, 'a> {
 /// What the blocks say about the answered operations up to some return.
 enum PrefixVerdict {
     /// They have an order.
-    Ordered(OperationBlockOrder),
+    Ordered(OrderedBlocks),
     /// They have no order. The prefix up to this moment probably has none either.
     Refuted(LogicalTime),
 }
 
 /// Blocks in order.
-struct OperationBlockOrder {
-    order: Vec<OperationBlockStart>,
+struct OrderedBlocks {
+    order: Vec<BlockStart>,
     /// Per node the one that was made from it.
     next: Vec<u32>,
 }
 
 /// The start of a block.
 #[derive(Clone, Copy)]
-enum OperationBlockStart {
+enum BlockStart {
     Node(u32),
     /// An operation that nobody observed.
     Alone(u32),
@@ -89,7 +89,7 @@ enum OperationBlockStart {
 /// A write and the operations that must directly follow it in every order, with their time bounds.
 #[derive(Clone, Copy)]
 struct OperationBlock {
-    root: OperationBlockStart,
+    root: BlockStart,
     first_return: LogicalTime,
     last_call: LogicalTime,
     /// The moment by which the last invoked operation certainly took effect.
@@ -181,10 +181,10 @@ impl<'r, 'a> RegisterChecker<'r, 'a> {
 
     /// The length and blocks of the longest prefix of answered operations that has an order. The whole has none, and
     /// `until` is a guess at where it fails.
-    fn last_ordered(&self, until: LogicalTime) -> (usize, OperationBlockOrder) {
+    fn last_ordered(&self, until: LogicalTime) -> (usize, OrderedBlocks) {
         let count = |until: LogicalTime| self.intervals[..self.answered].partition_point(|o| o.end < until);
         let (mut low, mut high, mut guess) = (0, self.answered, count(until));
-        let mut ordered = OperationBlockOrder { order: Vec::new(), next: vec![NONE; self.nodes.len()] };
+        let mut ordered = OrderedBlocks { order: Vec::new(), next: vec![NONE; self.nodes.len()] };
         // This is a binary search, but `guess` is nearly always close to the answer. The first three probes therefore
         // use `guess` or the upper end instead of the midpoint.
         for is_guess in [true, true, true, false].into_iter().chain(std::iter::repeat(false)) {
@@ -249,8 +249,8 @@ impl<'r, 'a> RegisterChecker<'r, 'a> {
             reads.evidence = reads.evidence.min(end);
             reads.is_kept = true;
         }
-        // If a swap took effect, the value that it replaced was also written. Follow each chain of swaps backwards and
-        // mark those values as needed.
+        // If a swap took effect, the value that it replaced must have been written earlier. Follow each chain of swaps
+        // backwards, and mark the replaced values as needed (`is_kept`).
         for node in 0..if self.made.is_empty() { 0 } else { self.nodes.len() } {
             let mut node = node;
             while let (true, Some(before)) = (reads[node].is_kept, self.nodes[node].before) {
@@ -293,7 +293,7 @@ impl<'r, 'a> RegisterChecker<'r, 'a> {
             kept += 1;
             match writer.operation {
                 Some(maker) if self.intervals[maker as usize].call + 1 > limit => return Err(evidence),
-                // Fail if two values both need this append as their writer, because an append takes effect only once.
+                // An append takes effect only once, so it cannot have produced two different values.
                 Some(maker)
                     if self.claims.has_appends && std::mem::replace(&mut is_used[maker as usize], true) =>
                 {
@@ -315,7 +315,8 @@ impl<'r, 'a> RegisterChecker<'r, 'a> {
             }
         }
         if kept > 0 {
-            // Some needed values were not reached from any plain write, so the swaps that produce them form a cycle.
+            // Every chain of swaps must start at a plain write. Some observed values are on no such chain, so the swaps
+            // that produce them form a cycle.
             return Err(NEVER);
         }
         if self.claims.has_appends {
@@ -337,12 +338,8 @@ impl<'r, 'a> RegisterChecker<'r, 'a> {
         next: &[u32],
         left: &mut usize,
     ) -> Result<OperationBlock, LogicalTime> {
-        let mut block = OperationBlock {
-            root: OperationBlockStart::Node(root),
-            first_return: NEVER,
-            last_call: 0,
-            until: 0,
-        };
+        let mut block =
+            OperationBlock { root: BlockStart::Node(root), first_return: NEVER, last_call: 0, until: 0 };
         let mut node = root;
         while node != NONE {
             *left -= 1;
@@ -369,7 +366,7 @@ impl<'r, 'a> RegisterChecker<'r, 'a> {
     }
 
     /// The operations in the order of their blocks.
-    fn linearization(&self, answered: usize, blocks: &OperationBlockOrder) -> Vec<u32> {
+    fn linearization(&self, answered: usize, blocks: &OrderedBlocks) -> Vec<u32> {
         let mut starts = vec![0_u32; self.nodes.len() + 1];
         let read = |at: usize| match self.claims.operations[at] {
             InternedOp::Read(value) => Some(value as usize),
@@ -392,8 +389,8 @@ impl<'r, 'a> RegisterChecker<'r, 'a> {
         let mut order = Vec::with_capacity(answered);
         for root in &blocks.order {
             let mut node = match *root {
-                OperationBlockStart::Node(node) => node,
-                OperationBlockStart::Alone(operation) => {
+                BlockStart::Node(node) => node,
+                BlockStart::Alone(operation) => {
                     order.push(operation);
                     continue;
                 }
@@ -424,7 +421,7 @@ impl<'r, 'a> RegisterChecker<'r, 'a> {
                 InternedOp::Read(_) | InternedOp::Refused(_) => contents[position],
             });
         }
-        // `behind[n]` is the first position in the order that comes after the `n` operations that returned first.
+        // Take the `n` operations that returned first. `behind[n]` is the first position in `order` after all of them.
         let mut behind = vec![0];
         let mut inserted: Vec<(u32, u32)> = Vec::new();
         for (at, operation) in known.iter().enumerate() {
@@ -476,12 +473,7 @@ impl OperationBlock {
 }
 
 fn alone(at: usize, call: LogicalTime, end: LogicalTime) -> OperationBlock {
-    OperationBlock {
-        root: OperationBlockStart::Alone(at as u32),
-        first_return: end,
-        last_call: call,
-        until: end,
-    }
+    OperationBlock { root: BlockStart::Alone(at as u32), first_return: end, last_call: call, until: end }
 }
 
 /// Orders the blocks, unless two must precede each other.
@@ -501,5 +493,5 @@ fn in_order(blocks: &[OperationBlock], next: Vec<u32>) -> PrefixVerdict {
         }
         order.push(block.root);
     }
-    PrefixVerdict::Ordered(OperationBlockOrder { order, next })
+    PrefixVerdict::Ordered(OrderedBlocks { order, next })
 }

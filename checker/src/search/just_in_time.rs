@@ -114,8 +114,8 @@ impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
             }
             self.front = front;
             let Some(words) = layer.found.get(layer.done * length..(layer.done + 1) * length) else {
-                // This layer has no configuration left to expand. If no other layer remains, no order exists. The layer
-                // is then kept, because it records how far the search got.
+                // This layer has no configuration left to expand. If it is the only layer, no order exists. Keep the
+                // layer in that case, because it records how far the search got.
                 if self.layers.len() == 1 {
                     return Status::Refuted;
                 }
@@ -199,8 +199,9 @@ impl<'p, 'h, S: Spec> JustInTimeSearch<'p, 'h, S> {
     fn advance(&mut self, open: &DecodedConfiguration) {
         let front = open.front as usize;
         if let Some(target) = open.target {
-            // Unanswered writes were placed to make `target` valid. Try `target` itself, and also try more such writes.
-            // If `target` is a read and is valid already, skip the writes: they can go after it.
+            // The search has just placed writes of unknown outcome to explain the answer of `target`. Try `target`
+            // next, and then try further writes. If `target` is a read that already matches the state, skip the further
+            // writes: they can go after the read.
             if !(self.place(open, target as usize, None) && self.is_read[target as usize]) {
                 self.help(open, target);
             }

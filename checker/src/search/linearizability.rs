@@ -140,8 +140,9 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     pub fn new(part: &'p Part<'h, S>, initial: &S) -> Self {
         let windows = ConcurrencyWindows::new(part);
         let optional = part.operations.len() - part.answered;
-        // Count the 64-bit words of an encoded configuration: one for the first unplaced operation and the state, one
-        // for `target` if any outcome is unknown, and one bit for each other concurrent operation.
+        // `width` is the number of 64-bit words in an encoded configuration. One word holds the first unplaced
+        // operation and the state. Another holds `target`, if any outcome is unknown. The rest hold one bit per
+        // operation that is concurrent with the first unplaced one.
         let width = 1 + windows.widest().saturating_sub(1).div_ceil(64) + usize::from(optional > 0);
         let mut states = StateStore::new();
         let state = states.start(initial.clone(), 0);
@@ -282,8 +283,8 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn helper(&mut self, target: u32, from: u32) -> Option<(usize, u32)> {
         let invoked = self.part.answered + self.windows.optional(self.at.front as usize);
         let (part, windows, placed) = (self.part, &self.windows, &self.placed);
-        // Identical operations of unknown outcome are interchangeable. Allow one only if the identical operation before
-        // it is already placed, so that their permutations are not searched.
+        // Identical operations of unknown outcome are interchangeable. Place them only in invocation order, so that the
+        // search does not try their permutations.
         let is_possible = |helper: usize| {
             let is_next = |previous_equal: usize| placed[part.answered + previous_equal];
             helper < invoked
@@ -367,7 +368,7 @@ impl<'p, 'h, S: Spec> Search<'p, 'h, S> {
     fn visit(&mut self) -> bool {
         self.describe(u64::from(self.at.front) << 32 | u64::from(self.at.state), self.at.target);
         let visit = self.visited.visit(&self.words, &self.used);
-        // Also charge the budget for scanning the concurrent operations for the next candidate.
+        // Charge the budget for the lookup, and for the scan of concurrent operations that finds the next candidate.
         let open = self.windows.open(self.at.front as usize).len() as u64;
         self.steps += visit.steps() + open / (2 * ELEMENTS_PER_STEP);
         visit.is_new

@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn search_skips_a_configuration_that_used_a_superset_of_visited_operations() {
+    fn configuration_is_skipped_if_already_reached_with_a_subset_of_its_operations() {
         let mut visited = VisitedConfigurations::new(2, 1);
         let mut visit = |words: [u64; 2], set: u64| {
             let visit = visited.visit(&words, &[set]);

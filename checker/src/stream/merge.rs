@@ -16,9 +16,9 @@ pub(crate) fn merge_configurations<S: Spec>(
     mut reached: Vec<PrefixConfiguration<S>>,
     most: usize,
 ) -> Vec<PrefixConfiguration<S>> {
-    // Sort by the bit set `used`, read as one large number, so that a subset comes before its supersets. The sort also
-    // puts first the configurations that used only old writes of unknown outcome. Those are the best to keep, because
-    // later reads are more likely to need the recent writes.
+    // Sort by the bit set `used`, read as one large number, so that a subset comes before its supersets. Higher bits
+    // stand for newer writes of unknown outcome, so configurations that used only old writes come first. They are the
+    // best to keep, because later reads are more likely to need the newer writes.
     reached.sort_by(|a, b| {
         let newest_first = || a.used.iter().rev().cmp(b.used.iter().rev());
         a.is_merged.cmp(&b.is_merged).then_with(newest_first)
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn merging_already_merged_configurations_keeps_them_marked_as_merged() {
+    fn merged_flag_survives_a_second_merge() {
         let kept = merge_configurations(vec![reached("a", 0b11, true), reached("a", 0b110, true)], 16);
         assert_eq!(kept, [reached("a", 0b10, true)]);
         // A merged configuration is dropped if an unmerged one has the same state and used a subset of its operations.

@@ -81,7 +81,7 @@ pub struct Stream<S: Spec> {
     configurations: usize,
     is_whole: bool,
     /// One channel per key, or a single one under `None` if all keys are judged together.
-    channels: BTreeMap<Option<S::Key>, KeyStreamState<S>>,
+    channels: BTreeMap<Option<S::Key>, PerKeyState<S>>,
     /// Per client, its open operation and that operation's key.
     awaited: BTreeMap<ClientId, (OpId, Option<S::Key>)>,
     events: u64,
@@ -92,7 +92,7 @@ pub struct Stream<S: Spec> {
 }
 
 /// The stream's state for one key.
-struct KeyStreamState<S: Spec> {
+struct PerKeyState<S: Spec> {
     /// In order of return.
     answered: Vec<BufferedOperation<S>>,
     /// The operations of unknown outcome, in invocation order.
@@ -208,7 +208,7 @@ where
                 };
                 let (initial, due) = (&self.initial, self.stretch);
                 let channel =
-                    self.channels.entry(key.clone()).or_insert_with(|| KeyStreamState::new(initial, due));
+                    self.channels.entry(key.clone()).or_insert_with(|| PerKeyState::new(initial, due));
                 channel.open.insert(op, recorded);
                 self.awaited.insert(client, (op, key));
                 Ok(None)
@@ -309,7 +309,7 @@ enum StopReason {
     Exhausted { steps: u64, linearized: usize },
 }
 
-impl<S: Spec> KeyStreamState<S>
+impl<S: Spec> PerKeyState<S>
 where
     S::Op: Clone,
     S::Ret: Clone,
@@ -368,8 +368,8 @@ where
         let last =
             self.answered[..complete].iter().filter(shows_or_replaces).map(|recorded| recorded.call).max();
         let settled = last.map_or(0, |call| self.answered.partition_point(|recorded| recorded.end < call));
-        // If that cut would cover less than half of the `complete` operations, check all of them instead. The check
-        // must then allow for later reads of their writes (`HistoryContinuation::Open`).
+        // If `settled` covers less than half of the `complete` operations, check all `complete` operations instead.
+        // Later reads may then still observe the checked writes (`HistoryContinuation::Open`).
         if settled * 2 < complete {
             (complete, HistoryContinuation::Open)
         } else {
@@ -422,7 +422,7 @@ where
         let base = self.answered.iter().map(|recorded| recorded.call).min().unwrap_or(0);
         let near = |moment: u64| match moment {
             u64::MAX => NEVER,
-            // Renumber events relative to `base`, from 1. Every event before `base` gets the number 0.
+            // Renumber the events so that `base` becomes 1. Every event before `base` becomes 0.
             _ => u32::try_from((moment + 1).saturating_sub(base))
                 .expect("the buffered operations should span fewer than 2^32 events"),
         };

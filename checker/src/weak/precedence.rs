@@ -164,8 +164,8 @@ fn facts(
     let mut is_certain: Vec<bool> = (0..lines.positions.len()).map(is_answered).collect();
     let source =
         |accesses: &KeyAccesses, saw: u32| (saw != START).then(|| accesses.list[saw as usize - 1].at as u32);
-    // An operation of unknown outcome must have happened if its write was observed by an operation that is known to
-    // have happened. Apply this rule transitively.
+    // An operation of unknown outcome must have happened if an answered operation observed its write. So must any write
+    // that it observed in turn.
     for accesses in keys {
         let mut open: Vec<usize> =
             (0..accesses.list.len()).filter(|index| is_answered(accesses.list[*index].at)).collect();

@@ -334,8 +334,8 @@ impl<'p, 'h, S: Spec> SequentialOrderSearch<'p, 'h, S> {
     fn place(&mut self, operation: u32, target: Option<u32>) {
         self.steps += 1;
         let after = self.states.after(self.at.state, operation, &self.part.operations[operation as usize]);
-        // Charge the budget for finding this operation. That took a check of every client's next operation and, with
-        // vector clocks, of each one's predecessors.
+        // Charge the budget for finding this operation. The search examined every client's next operation. If there are
+        // vector clocks, it also examined the predecessors of those operations.
         let clients = self.lines.clients as u64;
         let asked = clients * if self.clocks.is_some() { clients } else { 1 };
         self.steps += self.states.extra_steps() + asked / (8 * ELEMENTS_PER_STEP);

@@ -243,8 +243,8 @@ impl<'h> SessionCheck<'_, 'h> {
                 first_read[saw as usize].get_or_default(client).get_or_insert(index);
             }
         }
-        // For each pair of a reading and a writing client: the latest write of the writer that the reader has seen, and
-        // the index of the read that saw it.
+        // `seen[reader][writer]` holds the writer's latest write that the reader has seen, and the index of the read
+        // that saw that write.
         let mut seen: SortedMap<ClientId, SortedMap<ClientId, Option<(usize, usize)>>> = SortedMap::default();
         for (index, saw) in self.reads() {
             let seen = seen.get_or_default(self.operation(index).client);

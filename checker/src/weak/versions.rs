@@ -152,8 +152,8 @@ fn made(
     let (mut is_asked, mut is_possible) = (vec![false; sources.len()], vec![true; sources.len()]);
     for (_, operation) in touches.iter().zip(operations).filter(|(touch, _)| touch.is_answered) {
         let (InternedOp::Read(seen) | InternedOp::Swap { old: seen, .. }) = *operation else { continue };
-        // Follow the values that this value was derived from, back to the initial value. Stop early at a value that an
-        // earlier iteration has visited.
+        // Follow the chain of earlier values from which this value was derived, back to the initial value. Stop early
+        // at a value that was already visited.
         let (mut contents, mut next) = (Vec::new(), Some(seen));
         while let Some(content) = next.filter(|content| !is_asked[*content as usize]) {
             is_asked[content as usize] = true;
