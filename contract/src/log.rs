@@ -134,9 +134,10 @@ impl LogBuilder {
 
     fn put(&mut self, entry: &Entry) {
         let before = entry.mark.index.prev();
-        // Purging deletes the journal's oldest records, so this entry may not connect to the entries read so far.
-        // Restart the log at this entry if the log is empty and a gap precedes the entry, or if the entry lies before a
-        // log start that no record has confirmed.
+        // A purge deletes the journal's oldest records, so this entry may not connect to the entries read so far.
+        // Restart the log at this entry in two cases:
+        // - The log is empty, and the entry's predecessors were purged.
+        // - The entry precedes the log's start, and that start was only inferred from the first surviving entry.
         let follows_purged = self.entries.is_empty() && before > self.start;
         if follows_purged || (before < self.start && self.epoch.is_none()) {
             self.entries.clear();
@@ -157,8 +158,8 @@ impl LogBuilder {
             )
         }) as usize;
         let applied_epoch_in_log = match covered {
-            // The applied entry is just before the log's first entry. If no record gave the epoch at that index, assume
-            // the applied entry's epoch, unless the first entry's epoch is lower: epochs never decrease along a log.
+            // The last applied entry is at the log's start index, whose epoch may be unknown after a purge.
+            // Assume that the epochs match, unless the log's first entry has a lower epoch than the applied entry.
             0 => self.epoch.or_else(|| {
                 let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
                 follows.then_some(applied.epoch)

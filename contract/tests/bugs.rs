@@ -47,7 +47,7 @@ fn bugs_serialize_as_their_plain_names() {
 }
 
 #[test]
-fn checking_for_a_bug_is_recorded_only_if_that_bug_is_enabled() {
+fn bug_is_marked_as_consulted_only_when_queried_while_enabled() {
     let (planted, other) = (declare("planted"), declare("not-planted"));
     let bugs = Bugs(Some(planted));
     assert!(!bugs.has(other) && !bugs.has(Bug::AckBeforeFsync) && !Bugs::NONE.has(planted));

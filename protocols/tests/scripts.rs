@@ -66,8 +66,8 @@ fn builtin_script_runner_matches_goldenscript_on_every_syntax_form() {
         for ending in ["---", "---\nstale", "---\nstale\n\n# trailing comment"] {
             let script = format!("cluster nodes=1\n{commands}\n{ending}");
             assert!(assert_play_matches_goldenscript(&script), "the script should run: {script:?}");
-            // Test CRLF line endings only on scripts without labels. With both, goldenscript prints a stray empty line
-            // and `play` does not.
+            // Skip the CRLF check for scripts with labels. On a CRLF script with a label, goldenscript prints a stray
+            // empty line and `play` does not.
             if !commands.contains("label:") {
                 assert_play_matches_goldenscript(&script.replace('\n', "\r\n"));
             }

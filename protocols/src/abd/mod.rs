@@ -122,7 +122,7 @@ impl Abd {
             Op::Put { key, value } => (key, Some(value)),
             other => unreachable!("ABD does not support the operation {}", other.name()),
         };
-        // All operations share one resend timer, which runs while any of them is open.
+        // All operations share one resend timer, which runs while any operation is in flight.
         if self.open.is_empty() {
             self.arm_timer(fx);
         }
@@ -164,8 +164,7 @@ impl Abd {
         }
         let skip = bugs::skips_write_back(self.cluster.bugs, open);
         match answered {
-            // A get also runs the store round. Writing the value back to a majority ensures that no later get returns
-            // an older value.
+            // A get writes the value that it read back to a majority, so that no later get returns an older value.
             OperationPhase::Query if !skip => self.begin_storing(operation, fx),
             OperationPhase::Query | OperationPhase::Store => {
                 let PendingOperation { request, put, register, .. } = self
@@ -187,8 +186,8 @@ impl Abd {
         if open.put.is_none() {
             return self.ask(operation, None, fx);
         }
-        // A concurrent put on this node may have stored a higher tag than the query found. The new tag must be higher
-        // than both.
+        // The new tag must exceed both the highest tag that the query found and this node's own tag.
+        // A concurrent put on this node may have raised the local tag since the query.
         let own = self.registers.get(&open.key).map(|held| held.tag).unwrap_or_default();
         let tag = Tag { number: open.register.tag.max(own).number + 1, node: self.cluster.me };
         open.register = Register { tag, value: open.put.clone() };
@@ -269,7 +268,7 @@ impl Replica for Abd {
 
     fn on_timer(&mut self, _: Timer, fx: &mut Effects<Self>) {
         for operation in self.open.keys() {
-            // A resend waits for the journal too, because a put's tag may not be durable yet.
+            // Resend only after the latest journal write is durable, because that write may hold a put's new tag.
             self.ask(*operation, self.journal.writing(), fx);
         }
         if !self.open.is_empty() {

@@ -44,20 +44,20 @@ macro_rules! transparent {
 
 /// How the enum stores a message. Each message is as large as the largest variant and is moved several times, so large
 /// ones are boxed.
-trait MessageStorage<M>: From<M> {
+trait StoredMessage<M>: From<M> {
     fn into_message(self) -> M;
 }
 
 type InlineMessage<M> = M;
 
-impl<M> MessageStorage<M> for InlineMessage<M> {
+impl<M> StoredMessage<M> for InlineMessage<M> {
     #[inline]
     fn into_message(self) -> M {
         self
     }
 }
 
-impl<M> MessageStorage<M> for Box<M> {
+impl<M> StoredMessage<M> for Box<M> {
     #[inline]
     fn into_message(self) -> M {
         *self
@@ -189,8 +189,8 @@ macro_rules! define_wrappers {
         }
 
         impl Replica for AnyReplica {
-            // These constants differ between protocols, so `AnyReplica` cannot define them. Using one is a compile
-            // error. Call `profile` to get the values at run time.
+            // These constants differ between protocols, so `AnyReplica` has no single value for them. The `panic!`
+            // turns any use into a compile error. Call `profile` to get the values at run time.
             const NAME: &'static str = panic!("AnyReplica has no NAME: it depends on the wrapped protocol");
             const CHANNEL: Channel = panic!("AnyReplica has no CHANNEL: call `profile`");
             const FAILURES: FailureModel = panic!("AnyReplica has no FAILURES: call `profile`");
@@ -347,7 +347,7 @@ impl<R: Replica> fmt::Debug for Acting<R> {
     }
 }
 
-/// An input to a replica that has the same type for all protocols.
+/// A replica input whose type does not depend on the protocol.
 enum ReplicaInput {
     Disconnect(NodeId),
     Durable(Token),

@@ -102,7 +102,7 @@ impl MultiPaxos {
         if ballot.owner() != Some(from) {
             return self.report_violation(Law::BallotsAreUnique);
         }
-        // The acceptor may have missed this ballot's Phase 1. Accepting in a ballot implies promising it.
+        // Accepting a proposal implies promising its ballot. Promise it now, in case this acceptor missed Phase 1.
         let rises = ballot > self.promised;
         if rises {
             self.promise(ballot, fx);
@@ -113,7 +113,7 @@ impl MultiPaxos {
         }
         let Some(slots) = self.accept(entries, fx) else { return };
         self.advance(fx);
-        // A new promise or acceptance must be durable before the answer. A plain heartbeat is answered at once.
+        // Reply only once any new promise or accepted value is durable. A heartbeat that changes neither need not wait.
         let after = if rises || !slots.is_empty() { self.writing } else { None };
         fx.send(from, Message::Accepted { ballot, slots, commit: self.commit, round }, after);
         self.catch_up_to(from, commit, fx);

@@ -23,8 +23,8 @@ impl MultiPaxos {
         if !self.votes() {
             self.announce(fx);
         } else if self.incoming.is_none() {
-            // Start a pre-election only if no snapshot is being received. A replica that still needs a snapshot could
-            // not complete Phase 1.
+            // Ask the voters whether they would support a campaign, as in Raft's pre-vote. A replica that is receiving
+            // a snapshot skips this step, because it could not complete Phase 1.
             self.probe(fx);
         }
     }
@@ -62,7 +62,7 @@ impl MultiPaxos {
         (promised, commit): (Epoch, Index),
         fx: &mut Effects<Self>,
     ) {
-        // Remember the highest ballot even from a refusal, so that the next campaign starts above it.
+        // Remember the voter's promised ballot even if the voter refused. The next campaign must use a higher ballot.
         self.seen = promised.max(self.seen);
         if let RoleState::Prober { supporters } = &mut self.role
             && ballot == self.promised
@@ -151,8 +151,8 @@ impl MultiPaxos {
             return;
         }
         if start > here && first <= start {
-            // The acceptor has compacted decided slots that this proposer lacks, so its report cannot count. Unless
-            // other acceptors have completed Phase 1, step down and fetch a snapshot.
+            // The acceptor has compacted decided slots that this proposer lacks, so its reply is incomplete.
+            // Step down and fetch a snapshot, unless the other acceptors already form a Phase 1 quorum.
             if !self.has_phase_one() {
                 self.follow(None, false, fx);
                 self.begin_pull(from, fx);
@@ -179,14 +179,14 @@ impl MultiPaxos {
     /// P2c). Also learns the decided entries.
     pub(super) fn adopt_reported(&mut self, entries: Vec<Entry>, commit: Index, fx: &mut Effects<Self>) {
         let (ballot, next) = (self.promised, self.next_slot());
-        // Two kinds of reported entry are impossible: one from a ballot above the one just promised, and one from this
-        // ballot in a slot that this proposer has not proposed yet.
+        // An acceptor that just promised this ballot cannot hold an entry from a higher one. Nor can it hold an entry
+        // of this ballot in a slot that this proposer has not used yet.
         let is_impossible = |mark: Mark| mark.epoch > ballot || mark.epoch == ballot && mark.index >= next;
         if entries.iter().any(|entry| is_impossible(entry.mark)) {
             return self.report_violation(Law::BallotsAreUnique);
         }
-        // If this proposer has no proposal in flight, it learns the entries that the acceptor reports as committed,
-        // instead of proposing them again.
+        // Entries that the acceptor has committed are already decided, so they need no new proposal.
+        // Learn them directly, but only if this proposer has no proposal in flight.
         if next == self.commit.next() {
             self.learn(entries.iter().filter(|entry| entry.mark.index <= commit).cloned().collect(), fx);
         }
@@ -209,7 +209,7 @@ impl MultiPaxos {
         tracing::debug!(target: "multi-paxos", %ballot, %promised, "is refused");
         self.seen = promised.max(self.seen);
         let is_mine = ballot == self.promised && matches!(self.role, RoleState::Proposer(_));
-        // A higher ballot is in use. Step down instead of duelling with its owner (Paxos Made Simple, §2.4).
+        // Another proposer has a higher ballot. Step down instead of competing with it (Paxos Made Simple, §2.4).
         if is_mine && promised > ballot {
             self.follow(None, false, fx);
         }

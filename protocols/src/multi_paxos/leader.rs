@@ -34,7 +34,7 @@ impl MultiPaxos {
             let entries = self.unanswered(peer);
             fx.send(peer, Message::Accept { ballot, entries, commit, round }, None);
         }
-        // Mark the undecided slots, so that the next heartbeat resends those that are still unacknowledged.
+        // Mark the slots now in flight as old. The next heartbeat resends the old slots that are still unacknowledged.
         self.proposer().open.iter_mut().for_each(|open| open.is_old = true);
     }
 

@@ -32,7 +32,7 @@ pub(super) struct CatchUpRequest {
 impl MultiPaxos {
     /// Commits decided slots in order, up to the first gap.
     pub(super) fn advance(&mut self, fx: &mut Effects<Self>) {
-        // Commits pause while a decided membership is being written, or a snapshot is being installed.
+        // Commit nothing while a decided membership change is being journaled, or while a snapshot is being installed.
         if self.pending_membership.is_some() || self.is_installing() {
             return;
         }
@@ -124,8 +124,8 @@ impl MultiPaxos {
         }
         match &mut self.catch_up {
             Some(catch_up) => catch_up.goal = commit.max(catch_up.goal),
-            // Do not start a catch-up while a membership is being written. The write pauses commits, so this replica
-            // may only appear to be behind.
+            // Commits pause while a membership change is being journaled. This replica may then already hold the slots
+            // that it seems to lack, so do not start a catch-up.
             None if self.pending_membership.is_some() => {}
             None => self.ask(peer, commit, fx),
         }
@@ -190,8 +190,8 @@ impl MultiPaxos {
         (start, commit): (Index, Index),
         fx: &mut Effects<Self>,
     ) {
-        // Ignore these decided entries in two cases. A proposer gets them through Phase 1 instead. A replica that is
-        // receiving a snapshot may get them in the snapshot.
+        // A proposer ignores this catch-up reply, because it gets the decided entries through Phase 1.
+        // A replica that is receiving a snapshot ignores the reply too, because the snapshot may cover the entries.
         if matches!(self.role, RoleState::Proposer(_)) || self.incoming.is_some() {
             return;
         }

@@ -286,7 +286,8 @@ impl Replica for MultiPaxos {
                 self.on_accept(from, ballot, entries, (commit, round), fx);
             }
             Message::Accepted { ballot, slots, commit, round } => {
-                // Acceptances decide a value only if all are in the same ballot.
+                // Count only acceptances of the current ballot: a quorum must accept a value in one and the same
+                // ballot.
                 if proposes && ballot == self.promised {
                     self.on_accepted(from, &slots, (commit, round), fx);
                 }
@@ -346,7 +347,7 @@ impl Replica for MultiPaxos {
     }
 
     fn on_applied(&mut self, applied: Index, durable: Mark, fx: &mut Effects<Self>) {
-        // Skip compaction: the journal has failed, or a snapshot is about to replace the applied state.
+        // Skip compaction if the journal has failed, or if a snapshot is about to replace the applied state.
         if self.failed || self.is_installing() {
             return;
         }
@@ -457,6 +458,8 @@ impl MultiPaxos {
     fn assert_invariants(&self) {
         assert!(self.commit >= self.slots.start().index, "an undecided slot was compacted");
         assert!(self.commit <= self.slots.last().index, "the commit index is past the last slot");
+        // `base` is the membership at the log's start, and `config` is the membership at the commit index.
+        // `since` is the slot that introduced a membership.
         assert!(
             self.base.since <= self.slots.start().index && self.config.since <= self.commit,
             "the base membership must be from a compacted slot, the current one from a committed slot"

@@ -89,8 +89,8 @@ impl MultiPaxos {
 
     fn appoint(&mut self, to: NodeId, fx: &mut Effects<Self>) {
         let ballot = self.promised;
-        // Followers will promise the successor's ballot even during this leader's lease, and the `Stand` message may
-        // arrive at any later time. So stop using leases for the rest of this ballot.
+        // The `Stand` message tells the successor to campaign, and followers support that campaign even during this
+        // leader's lease. The message may be delayed indefinitely, so stop using leases for the rest of this ballot.
         let lease = &mut self.proposer().lease;
         lease.drop_lease();
         lease.given_up = true;

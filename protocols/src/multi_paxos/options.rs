@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn omitted_phase_quorum_size_is_derived_from_the_configured_one() {
+    fn omitted_quorum_size_is_derived_from_the_other_phase() {
         let quorums = |first, second, voters| flexible(first, second).quorums(voters);
         assert_eq!(quorums(None, None, 5), Ok(QuorumSizes { first: 3, second: 3 }));
         assert_eq!(quorums(None, Some(2), 5), Ok(QuorumSizes { first: 4, second: 2 }));

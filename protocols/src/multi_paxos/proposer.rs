@@ -137,7 +137,7 @@ impl MultiPaxos {
     /// Becomes leader, proposes values and starts reads, if their conditions are met.
     pub(super) fn proceed(&mut self, fx: &mut Effects<Self>) {
         let RoleState::Proposer(proposer) = &self.role else { return };
-        // Do not become leader while a decided membership is being written, because the new membership will change the
+        // Do not become leader while a decided membership change is being journaled. That change will alter the
         // quorums.
         if !proposer.leads && self.has_phase_one() && self.pending_membership.is_none() {
             self.lead(fx);
@@ -190,7 +190,7 @@ impl MultiPaxos {
         let slot = self.next_slot();
         let before = if slot.prev() > self.commit { self.slots.get(slot.prev()) } else { None };
         if before.is_some_and(|before| matches!(before.entry.payload, Payload::Membership(_))) {
-            // The previous slot holds an undecided membership, so the voters for this slot are not known yet.
+            // The previous slot holds an uncommitted membership change, so this slot's voters are not known yet.
             return None;
         }
         let window = self.cluster.options.window;
@@ -198,13 +198,14 @@ impl MultiPaxos {
         if proposer.open.len() as u64 >= window {
             return None;
         }
-        // An earlier ballot may have decided this value, so it takes priority over client commands (P2c).
+        // An acceptor reported a value for this slot in Phase 1. An earlier ballot may have decided that value, so
+        // propose it instead of a client command (P2c).
         if let Some(entry) = proposer.adopted.remove(&slot) {
             return Some((None, entry.payload));
         }
         if !proposer.adopted.is_empty() {
-            // No acceptor in the quorum reported this slot, so it is undecided. Fill the gap with a no-op (Paxos Made
-            // Simple, §3).
+            // Phase 1 found values for later slots but none for this one, so this slot is undecided. Fill the gap with
+            // a no-op (Paxos Made Simple, §3).
             return Some((None, Payload::Noop));
         }
         proposer.queue.pop_front().map(|(request, payload)| (Some(request), payload))
@@ -277,8 +278,8 @@ impl MultiPaxos {
         let RoleState::Proposer(proposer) = &mut self.role else { return };
         if proposer.promise.is_some_and(|promise| promise <= token) {
             proposer.promise = None;
-            // The proposer's own promise is now durable. Process its own accepted entries like any other acceptor's
-            // Phase 1 reply.
+            // The proposer is an acceptor too, and its own promise is now durable. Treat the entries that it has
+            // accepted as its Phase 1 reply.
             let own = self.slots.from(self.commit.next()).map(|slot| slot.entry.clone()).collect();
             self.adopt_reported(own, self.commit, fx);
         }

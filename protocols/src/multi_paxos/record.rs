@@ -131,8 +131,8 @@ pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -
                 held.insert(entry.mark.index, entry);
             }
             Record::Chosen(entry) => {
-                // A decided entry also raises the promised ballot: a quorum has accepted its ballot, so lower ballots
-                // can no longer succeed.
+                // Treat a decided entry's ballot as promised. A quorum has accepted that ballot, so no lower ballot can
+                // succeed.
                 promised = entry.mark.epoch.max(promised);
                 held.insert(entry.mark.index, entry);
             }
@@ -165,9 +165,9 @@ pub(super) fn fold(records: Vec<Record>, applied: Mark, founders: &Membership) -
     let mut commit = decided_after(start.index);
     let start_moved = applied.index > commit;
     if start_moved {
-        // The service applied slots before the journal recorded them as decided, so the journal may hold stale values
-        // for them. Start the log at the applied slot. This loses no membership change, because a change is durable
-        // before it is applied.
+        // The service applied slots that the journal has not recorded as decided. The journal may hold stale values for
+        // those slots, so start the log after the last applied slot. No membership change is lost, because each change
+        // is journaled before it is applied.
         apply_memberships(&mut base, start.index, decided.min(applied.index));
         (start, commit) = (applied, decided_after(applied.index));
     }
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn recovery_does_not_commit_merely_accepted_slots() {
+    fn recovery_does_not_commit_accepted_but_undecided_slots() {
         let journal = [accepted(1, 2), accepted(2, 2), Record::Decided { upto: Index(1) }, accepted(4, 2)];
         let found = recover(&journal, Mark::ZERO);
         assert_eq!((found.commit, found.slots.last(), found.start_moved), (Index(1), mark(4, 2), false));
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn recovery_moves_log_start_forward_if_service_applied_more_than_journal() {
+    fn recovery_advances_log_start_when_the_service_is_ahead_of_the_journal() {
         let journal = [accepted(1, 2), accepted(2, 2), Record::Decided { upto: Index(1) }, accepted(4, 2)];
         let found = recover(&journal, mark(2, 3));
         assert_eq!((found.commit, found.slots.start(), found.start_moved), (Index(2), mark(2, 3), true));

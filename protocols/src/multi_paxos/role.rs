@@ -61,8 +61,8 @@ impl MultiPaxos {
         }
         if trusts {
             self.arm_trust_timer(fx);
-            // While a follower considers its leader alive, only the trust timer runs. When that expires,
-            // `on_trust_timer` starts the election timer again.
+            // The trust timer measures how long a follower assumes that its leader is alive. The election timer stays
+            // off for that time, and `on_trust_timer` restarts it.
             if !trusted {
                 fx.push(Effect::CancelTimer(Timer::Election));
             }

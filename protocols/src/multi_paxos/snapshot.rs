@@ -166,8 +166,8 @@ impl MultiPaxos {
             incoming.snapshot.expect("a fully received snapshot must have a mark and a membership");
         assert!(mark.index > self.commit, "an installed snapshot must be past the commit index");
         if config.since < self.config.since {
-            // The snapshot is past the commit index, yet its membership is older than the one committed here. The two
-            // replicas must have decided different values in the membership's slot.
+            // The snapshot covers every slot committed here, yet it lacks the latest membership change committed here.
+            // So the sender and this replica decided different values in that change's slot.
             self.report_violation(Law::Agreement);
         }
         self.slots.start_after(mark);

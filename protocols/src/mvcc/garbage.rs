@@ -53,15 +53,15 @@ impl GarbageCollection {
                 split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
             self.next = [&encoded[..], &[0]].concat();
             if self.current_key.as_ref() != Some(&key) {
-                // The scan has moved on to a new key, so the previous key's tombstone can be removed. The older
-                // versions that it hid are removed in this batch or an earlier one.
+                // The scan has left the previous key, so that key's tombstone can be removed. Removing the tombstone
+                // exposes nothing: the key's older versions are removed in this batch or an earlier one.
                 garbage.extend(self.deletion.take());
             }
             if written > self.safepoint {
                 continue;
             }
-            // At or below the safepoint, readers need only each key's newest version. Older versions are garbage, and
-            // so are versions that carry no value for readers, such as rollback records.
+            // Of a key's versions at or below the safepoint, readers need only the newest. The older ones are garbage.
+            // Records that readers skip, such as rollback records, are garbage too.
             if self.current_key.as_ref() == Some(&key) || is_mark(&value)? {
                 garbage.push((encoded, value));
             } else {

@@ -245,9 +245,14 @@ impl<'a, S: ReadStore> Versions<'a, S> {
     }
 
     /// Reads the next versions in a range of store keys, each as user key, timestamp and value.
-    async fn chunk(&self, from: &[u8], to: Option<&[u8]>, order: Order) -> Result<VersionBatch, EngineError> {
+    async fn chunk(
+        &self,
+        from: &[u8],
+        to: Option<&[u8]>,
+        order: Order,
+    ) -> Result<ScannedVersions, EngineError> {
         let range = Range { family: self.family, from, to, order };
-        let mut chunk = VersionBatch::new();
+        let mut chunk = ScannedVersions::new();
         for (encoded, value) in self.store.scan(range, CHUNK).await? {
             let split = split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
             chunk.push((split, value));
@@ -277,8 +282,8 @@ impl<'a, S: ReadStore> Versions<'a, S> {
                 }
             }
             let Some(last) = last.filter(|_| more) else { break };
-            // Start the next chunk after the versions that are newer than the read timestamp, or older than the version
-            // already found. This avoids scanning a key's whole history.
+            // Seek past the last key's irrelevant versions, to avoid scanning its whole history. A version is
+            // irrelevant if it is newer than the read timestamp, or if the key's visible version was already found.
             from = match last {
                 (key, _) if found.as_ref() == Some(&key) => behind(&key),
                 (key, written) if written > at => version_key(&key, at),
@@ -296,7 +301,8 @@ impl<'a, S: ReadStore> Versions<'a, S> {
         limit: usize,
     ) -> Result<Vec<Pair>, EngineError> {
         let mut pairs = Vec::new();
-        // A descending scan meets a key's oldest version first, so keep the newest visible one until the key changes.
+        // A descending scan visits each key's versions from oldest to newest. `candidate` holds the newest visible
+        // version so far, and is emitted when the scan reaches another key.
         let mut candidate: Option<(Vec<u8>, Vec<u8>)> = None;
         let emit = |candidate: Option<(Vec<u8>, Vec<u8>)>| match candidate {
             Some((key, value)) => Ok(decode_value(value)?.map(|value| (key, value))),
@@ -324,7 +330,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
     }
 }
 
-type VersionBatch = Vec<((Vec<u8>, Timestamp), Vec<u8>)>;
+type ScannedVersions = Vec<((Vec<u8>, Timestamp), Vec<u8>)>;
 
 #[cfg(test)]
 mod tests {

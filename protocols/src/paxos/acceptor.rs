@@ -57,7 +57,7 @@ impl Paxos {
         let ballot = proposal.ballot;
         match self.promise(&key, ballot, Some(&proposal), fx) {
             Err(promised) => fx.send(from, Message::Refused { key, ballot, promised }, None),
-            // Every voter is a learner (§2.3). The announcement waits until the acceptance is durable.
+            // Every voter is a learner (§2.3), so broadcast the acceptance once it is durable.
             Ok(()) => self.broadcast(&Message::Accepted { key, proposal }, self.journal.writing(), fx),
         }
     }

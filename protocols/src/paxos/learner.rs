@@ -44,7 +44,7 @@ impl Paxos {
                 return;
             }
         };
-        // Messages may be reordered, so keep each acceptor's highest ballot.
+        // Messages may be reordered, so keep only the highest-ballot acceptance from each acceptor.
         if acceptances.get(&from).is_none_or(|last| last.ballot < proposal.ballot) {
             acceptances.insert(from, proposal.clone());
         }

@@ -54,8 +54,8 @@ impl Paxos {
     /// Phase 1a, with a ballot above every ballot that this node has seen for the key.
     fn prepare(&mut self, key: &Bytes, fx: &mut Effects<Self>) {
         tracing::debug!(target: "paxos", %key, "begins phase 1");
-        // This node durably promises each of its own ballots before sending it. So any ballot above its local promise
-        // is one that it has never used, even before a restart.
+        // This node's own acceptor durably promises each ballot before the node uses it. So a ballot above that promise
+        // has never been used by this node, even before a restart.
         let promised = self.acceptors.get(key).map(|acceptor| acceptor.promised).unwrap_or_default();
         let promised = bugs::ballot_to_exceed(self.cluster.bugs, promised);
         let proposer = self.proposers.get_mut(key).expect("prepare called for a key without a proposer");

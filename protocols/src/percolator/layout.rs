@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn write_record_scan_range_ends_exactly_at_the_given_oldest_timestamp() {
+    fn scan_range_includes_the_given_timestamp_and_excludes_older_records() {
         let (from, to) = records_from(b"k", Timestamp(5));
         let key_at = |at| version_key(b"k", Timestamp(at));
         assert!(from <= key_at(u64::MAX) && key_at(5) < to && to <= key_at(4));

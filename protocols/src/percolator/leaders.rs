@@ -48,8 +48,9 @@ impl LeaderTable {
         if is_stale && !bugs::believes_old_leader(bugs) {
             return None;
         }
-        // A requested leader transfer records its target as the group's leader in advance. If the old leader reports
-        // again in the same epoch, the transfer failed. Treat the target as down until the target itself reports.
+        // When the scheduler requests a leadership transfer, it records the target as leader in advance.
+        // A report from the old leader in the same epoch therefore means that the transfer failed.
+        // Treat the target as down until its next report.
         let noted = self.of.insert(group, (epoch, leader));
         if let Some((_, target)) = noted.filter(|(noted, target)| *noted == epoch && *target != leader) {
             self.silent_for.remove(&target);
@@ -57,8 +58,8 @@ impl LeaderTable {
         let led = |server: NodeId| self.of.values().filter(|(_, leader)| *leader == server).count();
         let lives = |server: &&NodeId| self.is_alive(**server) || bugs::hands_over_to_dead(bugs);
         let to = candidates.iter().filter(lives).copied().min_by_key(|server| (led(*server), *server))?;
-        // Transfer leadership only if the leader's server leads at least two more groups than the target. With a
-        // difference of one, a transfer would only reverse the imbalance.
+        // Transfer leadership only if the current server leads at least two more groups than the target server does.
+        // With a difference of one, a transfer would only reverse the imbalance.
         if led(leader) < led(to) + 2 || bugs::never_balances_leaders(bugs) {
             return None;
         }

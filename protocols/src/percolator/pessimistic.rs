@@ -32,8 +32,8 @@ impl<S: ReadStore> StoreView<'_, S> {
                 Some(lock) if lock.start != by.start => {
                     return Err(Refusal::Answer(Ret::Locked(self.lock_info(key, &lock))));
                 }
-                // The transaction already holds this lock, so the request is a retry. Keep the lock, and at most extend
-                // its expiry time.
+                // The transaction already holds this lock, so the request is a retry. Keep the lock, and use the later
+                // of the two expiry times.
                 Some(lock) => Lock { expires: lock.expires.max(expires), ..lock },
                 None => {
                     self.check_lockable(key, by.start, by.for_update).await?;

@@ -33,14 +33,14 @@ pub(super) struct RegionReports {
 }
 
 /// How regions are weighed.
-enum RegionLoadMetric<'a> {
+enum RegionWeighting<'a> {
     /// By pair count, when every region has been reported.
     Pairs(&'a BTreeMap<Span, u64>),
     /// Equally, when no region has been reported.
     Regions,
 }
 
-impl RegionLoadMetric<'_> {
+impl RegionWeighting<'_> {
     fn of(&self, region: &Region) -> u64 {
         match self {
             Self::Pairs(sizes) => sizes[&region.span],
@@ -86,11 +86,11 @@ impl RegionReports {
     }
 
     /// Returns `None` while only some regions are reported, because pair counts and region counts cannot be added.
-    fn measure(&self, regions: &[Region]) -> Option<RegionLoadMetric<'_>> {
+    fn measure(&self, regions: &[Region]) -> Option<RegionWeighting<'_>> {
         let reported = regions.iter().filter(|region| self.sizes.contains_key(&region.span)).count();
         match reported {
-            0 => Some(RegionLoadMetric::Regions),
-            all if all == regions.len() => Some(RegionLoadMetric::Pairs(&self.sizes)),
+            0 => Some(RegionWeighting::Regions),
+            all if all == regions.len() => Some(RegionWeighting::Pairs(&self.sizes)),
             _ => None,
         }
     }

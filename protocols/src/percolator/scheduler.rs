@@ -56,8 +56,8 @@ fn split(regions: &mut Vec<Region>, at: &Bytes, to: GroupId, bugs: Bugs) -> bool
         .position(|region| region.span.contains(at))
         .expect("the region map must cover every key");
     let region = &regions[index];
-    // Allow only one move out of a group at a time. After a split, the group learns the new version of the part that it
-    // keeps only when it freezes the part that moves.
+    // Allow only one move out of a group at a time. A split gives both halves a new version, but the source group
+    // learns that version only when it freezes the moving half.
     let is_busy = regions.iter().any(|other| other.moving_from == Some(region.group));
     if region.moving_from.is_some() || is_busy || region.group == to || to == SCHEDULER {
         return false;

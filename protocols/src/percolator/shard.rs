@@ -191,8 +191,8 @@ impl Shard {
         let mut span_table = self.span_table(store).await?;
         let mut changes = Batch::default();
         let answer = if self.serves(&span_table, version, &op) {
-            // Record the timestamp of a read that asks for it. Async and one-phase commits choose their commit
-            // timestamps above the highest recorded read.
+            // Track the highest timestamp among reads that have `noted` set. Async and one-phase commits choose a
+            // commit timestamp above it, so that they cannot change what those reads saw.
             clocks.noted = clocks.noted.max(noted_by(&op).unwrap_or_default());
             let view = StoreView { store, bugs: self.bugs, clocks };
             match op {

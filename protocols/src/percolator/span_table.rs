@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "a span's version or state must advance")]
-    fn serving_a_released_key_range_again_without_a_new_version_panics() {
+    fn reacquiring_a_key_range_panics_unless_its_version_increases() {
         let mut span_table = SpanTable(vec![entry("a", "", 3, SpanState::Gone)]);
         span_table.set(entry("b", "", 3, SpanState::Held), false);
     }

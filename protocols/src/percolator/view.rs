@@ -157,7 +157,7 @@ impl<S: ReadStore> StoreView<'_, S> {
         let range = Range { from, to: span.end.as_deref(), ..Range::all() };
         let versions = Versions::new(self.store, WRITES);
         let found = versions.scan(range, bugs::read_timestamp(self.bugs, at), limit).await?;
-        // If the scan reached its limit, only locks up to its last key can change the result.
+        // If the scan reached its limit, locks after the last returned key cannot change the result. Skip them.
         let enough = found.len() == limit;
         let last = found.last().map(|(key, _)| [key, &[0][..]].concat());
         let to = if enough { last.as_deref().or(Some(range.from)) } else { range.to };

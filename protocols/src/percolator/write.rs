@@ -33,7 +33,7 @@ impl<S: ReadStore> StoreView<'_, S> {
             let lock = self.lock(&mutation.key).await?;
             let lock = lock.filter(|lock| !bugs::overlooks_lock(self.bugs, lock, start));
             match &lock {
-                // Another transaction's lock blocks the prewrite, whatever its timestamp (Fig. 6).
+                // Another transaction's lock blocks the prewrite, whether that transaction is older or newer (Fig. 6).
                 Some(lock) if lock.start != start => {
                     return refuse(Ret::Locked(self.lock_info(&mutation.key, lock)));
                 }
@@ -109,7 +109,8 @@ impl<S: ReadStore> StoreView<'_, S> {
         let answer = match records.status(start) {
             TransactionStatus::Committed(commit) => Ret::Committed { commit },
             TransactionStatus::RolledBack => Ret::RolledBack,
-            // The transaction started below the safepoint, so its rollback record may have been collected.
+            // The transaction started before the safepoint, so garbage collection may have removed its rollback record.
+            // Assume that it was rolled back.
             TransactionStatus::Unknown if start < self.clocks.safepoint => Ret::RolledBack,
             // Check for a write-write conflict. If another transaction committed this key after this transaction's
             // snapshot, overwriting it would lose that update (Fig. 6).
@@ -216,8 +217,8 @@ impl<S: ReadStore> StoreView<'_, S> {
         // it if the prewrite may still arrive, or if this key is the primary.
         let protected = lock.is_none_or(|lock| !lock.is_prewritten() || *lock.primary == *key);
         let record = match self.record_at(key, start).await? {
-            // A record already exists at this timestamp. If it is another transaction's commit, keep it, and record the
-            // rollback as a flag on it.
+            // A write record already exists at this timestamp. If that record is another transaction's commit, do not
+            // overwrite it. Set its `overlaps_rollback` flag instead.
             Some(other) => WriteRecord { overlaps_rollback: !other.is_rollback(), ..other },
             None => WriteRecord { kind: WriteKind::Rollback { protected }, start, overlaps_rollback: false },
         };
@@ -259,9 +260,10 @@ impl<S: ReadStore> StoreView<'_, S> {
         match &lock {
             Some(lock) => {
                 let over = self.has_expired(lock) || bugs::ignores_ttl(self.bugs);
-                // Do not roll back an unexpired lock. Do not roll back an expired one either if it belongs to an async
-                // commit, whose outcome depends on its secondary locks, or if its transaction has a different primary
-                // key.
+                // Leave the lock in place in three cases:
+                // - The lock has not expired.
+                // - The lock belongs to an async commit, whose outcome depends on its secondary locks.
+                // - The lock names a different key as the transaction's primary.
                 if !over || lock.secondaries.is_some() || lock.primary != *primary {
                     return refuse(Ret::Locked(self.lock_info(primary, lock)));
                 }

@@ -106,7 +106,7 @@ impl Raft {
         self.term = self.term.next();
         self.vote = Some(self.cluster.me);
         self.unsaved = true;
-        // The candidate's own vote is added in `on_durable`, once it would survive a crash.
+        // The candidate's own vote does not count yet. `on_durable` adds that vote once it is durable.
         self.role = RoleState::Candidate { votes: BTreeSet::new() };
         self.arm_election_timer(fx);
         // Persist the new term and vote. Writes become durable in order, so once this write is durable, the whole log
@@ -141,7 +141,7 @@ impl Raft {
         }
         match self.role {
             RoleState::Follower { loyal, .. } => loyal,
-            // The leader is part of the quorum that backs its lease, so it must ignore vote requests just as its
+            // A leader is a member of the quorum that grants its lease. It must therefore ignore vote requests, as its
             // followers do.
             RoleState::Leader(_) => self.cluster.options.pre_vote,
             // A replica that is campaigning has already given up on its leader.
@@ -259,8 +259,8 @@ impl Raft {
     pub(super) fn arm_election_timer(&self, fx: &mut Effects<Self>) {
         let loyal = matches!(self.role, RoleState::Follower { loyal: true, .. });
         let least = self.cluster.options.election_timeout.0;
-        // A follower that has just heard from its leader ignores vote requests for exactly the minimum timeout. Time
-        // that period first. The random remainder is timed when it ends.
+        // A follower ignores vote requests for the minimum election timeout after it hears from its leader.
+        // Set the timer for that fixed period first. When the timer fires, it is set again for the random remainder.
         let (min, max) = if loyal { (least, least) } else { self.election_timeout() };
         fx.push(Effect::SetTimer { timer: Timer::Election, within: min..=max });
     }

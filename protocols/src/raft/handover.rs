@@ -52,8 +52,8 @@ impl Raft {
     pub(super) fn hand_over_to(&mut self, peer: NodeId, fx: &mut Effects<Self>) {
         let RoleState::Leader(leading) = &self.role else { return };
         let chosen = leading.handover.as_ref().is_some_and(|handover| handover.to == peer);
-        // Proceed if the peer is the requested successor. A leader without service state, such as a witness, also hands
-        // over unasked, to the first non-witness voter that catches up.
+        // Hand over if this peer is the requested successor. A leader without service state, such as a witness, needs
+        // no request: it hands over to the first non-witness voter that catches up.
         if !(chosen || self.keeps_no_state() && self.may_lead(peer)) {
             return;
         }

@@ -70,8 +70,8 @@ impl Lease {
         let Some(latest) = latest.max() else { return };
         for (slot, held) in (0..).zip(&mut self.rounds) {
             match *held {
-                // A quorum has confirmed this heartbeat round, so it becomes the lease. Its timer keeps running, so the
-                // lease is measured from when the heartbeats were sent.
+                // A quorum has confirmed this heartbeat round, so the leader holds a lease. The round's timer keeps
+                // running, because the lease counts from when the heartbeats were sent.
                 LeaseRound::Asked(asked) if asked == latest => *held = LeaseRound::Held,
                 // A newer round still waits for its quorum.
                 LeaseRound::Asked(asked) if asked > latest => {}
@@ -95,8 +95,8 @@ impl Raft {
             panic!("begin_lease_round called on a non-leader")
         };
         let free = leading.lease.rounds.iter().position(|round| *round == LeaseRound::None);
-        // Start a lease round only if one of the two lease timers is free and no leadership transfer has given up the
-        // lease.
+        // Each lease round needs one of the two lease timers. Start no round if both are in use, or if this leader gave
+        // up its lease for a leadership transfer.
         if let Some(slot) = free.filter(|_| !leading.lease.given_up) {
             leading.lease.rounds[slot] = LeaseRound::Asked(leading.reads.next_round());
             fx.push(Effect::SetTimer { timer: Timer::Lease(slot as u8), within: duration..=duration });

@@ -104,7 +104,7 @@ impl Log {
     pub(super) fn epoch_at(&self, index: Index) -> Option<Epoch> {
         match self.offset(index) {
             Some(offset) => self.entries.get(offset).map(|entry| entry.mark.epoch),
-            // The last compacted entry keeps its term, because the next append's consistency check needs it (§7).
+            // The log remembers the term of the last compacted entry, for the next append's consistency check (§7).
             None => (index == self.start.index).then_some(self.start.epoch),
         }
     }
@@ -193,7 +193,8 @@ impl Log {
                 self.writes.push_back((token, entry.mark.index));
             }
         }
-        // This write changes the membership if it adds a membership entry, or overwrites one that was truncated.
+        // Remember this write if it changes the membership on disk. It does so by adding a membership entry, or by
+        // overwriting a truncated one.
         self.membership_changed |= note_membership(&mut self.memberships, &entry);
         if std::mem::take(&mut self.membership_changed) {
             self.membership_write = Some(token);
@@ -246,7 +247,7 @@ impl Log {
         assert!(mark.index > self.start.index, "a compaction must remove at least one entry");
         assert!(self.holds(mark), "the compaction point must be in the log");
         self.entries.drain(..(mark.index.0 - self.start.index.0) as usize);
-        // Keep the membership in force at `mark`, although its entry is dropped.
+        // Keep the membership that applies at `mark`, even though compaction drops the entry that introduced it.
         let outdated = self.memberships.iter().rposition(|(from, _)| *from <= mark.index);
         self.memberships.drain(..outdated.expect("a membership must be known at the log's start index"));
         self.memberships[0].0 = mark.index;
@@ -294,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn late_write_of_truncated_entry_does_not_make_its_replacement_durable() {
+    fn replacement_entry_is_not_durable_until_its_own_write_completes() {
         let mut log = log(&[1, 1]);
         log.append(entry(3, 1), Token(1));
         log.append(entry(4, 1), Token(2));
@@ -310,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn search_for_last_matching_entry_skips_terms_the_other_log_lacks() {
+    fn match_point_skips_terms_that_the_other_log_lacks() {
         let log = log(&[1, 1, 3, 3, 5]);
         let match_point = |index, epoch| log.match_point(Mark { epoch: Epoch(epoch), index: Index(index) });
         assert_eq!(
@@ -329,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn search_for_last_matching_entry_finds_nothing_if_it_was_compacted() {
+    fn match_point_is_none_when_the_matching_entry_was_compacted() {
         let mut log = log(&[1, 2, 2]);
         log.compact(log.mark_at(Index(2)));
         assert_eq!(log.match_point(Mark { epoch: Epoch(2), index: Index(1) }), None);

@@ -308,15 +308,15 @@ impl Replica for Raft {
     }
 
     fn on_applied(&mut self, applied: Index, durable: Mark, fx: &mut Effects<Self>) {
-        // Skip compaction: the journal has failed, or a snapshot is about to replace the applied state.
+        // Skip compaction if the journal has failed, or if a snapshot is about to replace the applied state.
         if self.failed || self.is_installing() {
             return;
         }
         assert!(applied <= self.handed, "the service applied an entry that it was never given");
         assert!(durable.index <= applied, "the service's durable index exceeds its applied index");
         (self.applied, self.durable) = (applied, durable);
-        // Only a replica with service state compacts here. A witness could not send a snapshot in place of the dropped
-        // entries.
+        // A replica without service state, such as a witness, must not compact here. It has no snapshot to send to a
+        // follower that needs the dropped entries.
         if !self.keeps_no_state() {
             self.compact(durable, fx);
         }
@@ -332,8 +332,8 @@ impl Replica for Raft {
             return fx.push(Effect::Reject { request, reason });
         }
         let mark = self.append_own(Payload::Command(command), fx);
-        // A later leader may overwrite this entry. The host detects that by comparing this term and index with the
-        // entry that commits at the index.
+        // A later leader may overwrite this entry. To detect that, the host compares `mark` with the term of the entry
+        // that eventually commits at this index.
         fx.push(Effect::Proposed { request, mark });
         self.assert_invariants();
     }

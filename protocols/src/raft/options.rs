@@ -157,8 +157,8 @@ impl ProtocolOptions for Options {
         ("heartbeat-interval", r#"["20ms", "40ms"]"#),
         ("max-append-entries", "[1, 2, 8]"),
         ("max-append-bytes", "[64, 1024]"),
-        // Do not go below 4 appends in flight: on a slow network, client retries would then arrive faster than the
-        // leader replicates them.
+        // Allow at least 4 appends in flight. With fewer, client retries on a slow network arrive faster than the
+        // leader can replicate them.
         ("max-inflight", "[4, 64]"),
         ("max-inflight-bytes", "[1024, 8192]"),
         ("max-uncommitted", "[2, 16]"),
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn intermediate_memberships_are_listed_in_single_server_mode_but_not_joint_mode() {
+    fn membership_change_is_split_into_steps_only_in_single_server_mode() {
         let group = |nodes: &[u16]| Membership::of(nodes.iter().copied().map(NodeId));
         let (from, to) = (group(&[1, 2, 3]), group(&[2, 3, 4]));
         let steps = |membership_change, to: &Membership| {

@@ -141,8 +141,8 @@ impl FollowerProgress {
             ReplicationMode::Probe { .. } => self.replicate(),
             ReplicationMode::Replicate(window) => window.free_up_to(matched),
             ReplicationMode::Snapshot(transfer) => {
-                // End the snapshot transfer once the follower has service state, and its match index has reached either
-                // the snapshot's index or the start of the leader's log.
+                // End the snapshot transfer once the follower has the service state and appends can take over.
+                // Appends can take over when the match index reaches the snapshot's index or the leader's log start.
                 let arrived = transfer.snapshot.map_or(log_start, |mark| mark.index.min(log_start));
                 if self.matched >= arrived && self.lacks.is_none() {
                     self.replicate();

@@ -13,7 +13,7 @@ pub(super) fn quorum_value<T: Copy + Ord>(membership: &Membership, reached: impl
         values.get(values.len().saturating_sub(1) / 2).copied()
     };
     let quorum_value = by_majority(&membership.voters).expect("a leader's membership must have a voter");
-    // During joint consensus, the old voters must agree too (§6). Otherwise `outgoing` is empty.
+    // Joint consensus also needs a majority of the old voters (§6). Outside joint consensus, `outgoing` is empty.
     by_majority(&membership.outgoing).map_or(quorum_value, |outgoing| outgoing.min(quorum_value))
 }
 

@@ -58,7 +58,7 @@ fn leave_joint(joint: &Membership) -> Membership {
 pub(super) fn single_server_change(from: &Membership, to: &Membership, me: NodeId) -> Membership {
     let mut next = from.clone();
     let removed = || from.voters.difference(&to.voters).copied();
-    // Add voters before removing any, so that the group never shrinks below its target size.
+    // Add voters before removing any, so that the group has as many voters as possible during the change.
     if let Some(added) = to.voters.difference(&from.voters).next() {
         next.voters.insert(*added);
         next.learners.remove(added);
@@ -66,7 +66,7 @@ pub(super) fn single_server_change(from: &Membership, to: &Membership, me: NodeI
             next.witnesses.insert(*added);
         }
     } else if let Some(removed) = removed().find(|node| *node != me).or_else(|| removed().next()) {
-        // Remove the leader last. It steps down once removed, and no other replica would finish the remaining changes.
+        // Remove the leader last. A removed leader steps down, and its successor would not know the remaining changes.
         next.voters.remove(&removed);
         next.witnesses.remove(&removed);
         if to.learners.contains(&removed) {
@@ -91,7 +91,8 @@ impl Raft {
     fn refusal_of_change(&self, to: &Membership) -> Option<Rejection> {
         let (leading, membership) = (self.leading(), self.log.membership());
         let busy = leading.change.is_some() || leading.handover.is_some();
-        // Until an entry of this term commits, an earlier leader's uncommitted change could still take effect.
+        // Wait until an entry of this term commits. Before that, an earlier leader's uncommitted membership change
+        // could still take effect.
         let early = self.commit < leading.first && !bugs::changes_before_own_commit(self);
         if !is_valid_target(to) {
             return Some(Rejection::Unsupported);
@@ -123,8 +124,8 @@ impl Raft {
             return true;
         }
         let keeps = |group: &Membership, node| group.votes(node) && !group.is_witness(node);
-        // Whether a node holds the service state. A current witness never counts, even if it has state from an earlier
-        // role, because it can still discard log entries without applying them.
+        // `has` tells whether a node holds the service state. A witness never counts, even if it has state from an
+        // earlier role, because a witness may discard log entries without applying them.
         let has = |node: NodeId| match leading.slot_of(node) {
             _ if from.is_witness(node) => false,
             _ if node == self.cluster.me => !self.lacks_state(),
@@ -133,8 +134,9 @@ impl Raft {
             None => false,
         };
         let gives_up = from.all().any(|node| keeps(from, node) && !keeps(to, node));
-        // The new membership needs a non-witness voter that holds the service state. If the change removes or demotes a
-        // non-witness voter, it also needs a quorum in which every non-witness holds that state.
+        // At least one non-witness voter of the new membership must hold the service state.
+        // Removing or demoting a non-witness voter has a second condition: the witnesses and the nodes that hold the
+        // state must together form a quorum of the new membership.
         to.all().any(|node| keeps(to, node) && has(node))
             && (!gives_up || to.is_quorum(|node| to.is_witness(node) || has(node)))
     }
@@ -186,8 +188,8 @@ impl Raft {
         let (me, last) = (self.cluster.me, self.log.last().index);
         let now = Arc::clone(self.log.membership());
         let leading = self.leading_mut();
-        // Drop the progress of removed members. Also reset it for a witness that became a regular member: its match
-        // index does not show that it still lacks the service state.
+        // Drop the progress records of removed members and of former witnesses. A former witness gets a fresh record
+        // below, because its old match index would wrongly suggest that it has the service state.
         let stays = |peer| now.contains(peer) && (!before.is_witness(peer) || now.is_witness(peer));
         leading.peers.retain(|progress| stays(progress.peer));
         for peer in now.all().filter(|peer| *peer != me) {

@@ -143,8 +143,8 @@ impl JournalReplay {
                 (self.term, self.vote) = (term, vote);
             }
             Record::Entry(entry) => self.replace_from(entry),
-            // This compaction record is outdated: a later purge removed the entries that followed it. Skip it, because
-            // a later record gives the log's real start.
+            // This compaction record starts the log before entries that have since been purged. Skip it: a later record
+            // gives the log's real start.
             Record::Compacted(Start { mark, .. }) if mark.index < self.start => {
                 assert!(self.start_epoch.is_none(), "the journal moves the log's start backwards");
             }
@@ -197,11 +197,11 @@ impl JournalReplay {
     }
 
     fn reconcile(mut self, applied: Mark) -> RecoveredState {
-        // A start of 0 is the default, and does not prove that a start record was read. A disk that drops acknowledged
-        // writes may have lost that record.
+        // Index 0 is the default log start, so it does not prove that the journal recorded a start. A disk that drops
+        // acknowledged writes may have lost that record.
         let start_was_recorded = self.start > Index::ZERO && self.start_epoch.is_some();
-        // The record with the term at the log's start may have been purged. If the service's last applied entry is at
-        // that same index, use that entry's term.
+        // A purge may have removed the record that gives the term at the log's start index. If the service's last
+        // applied entry has that index, use that entry's term.
         let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
         if self.start_epoch.is_none() && applied.index == self.start && follows {
             self.start_epoch = Some(applied.epoch);
@@ -210,7 +210,7 @@ impl JournalReplay {
         let held = match applied.index.0.checked_sub(self.start.0) {
             Some(0) => self.start_epoch,
             Some(offset) => self.entries.get(offset as usize - 1).map(|entry| entry.mark.epoch),
-            // A witness drops entries without applying them, so its service may trail the log's start.
+            // A witness drops entries without applying them, so its applied index may be below the log's start.
             None if !self.served => Some(applied.epoch),
             None => panic!(
                 "the service lost compacted entries: the log starts after {}, but the service is at {applied}",
@@ -237,8 +237,8 @@ impl JournalReplay {
             !term_was_recorded || self.term >= log.last().epoch,
             "the journal holds an entry from a term after its saved term"
         );
-        // The log ends in a term above the saved term, so the record of that term was lost. Votes wait for that record,
-        // so none was sent. Adopt the term without a vote.
+        // If the log ends in a term above the saved term, the record of the newer term was lost. A vote is sent only
+        // after that record is durable, so this replica has not voted in the newer term. Adopt that term with no vote.
         if log.last().epoch > self.term {
             (self.term, self.vote) = (log.last().epoch, None);
         }
@@ -258,8 +258,8 @@ impl JournalReplay {
         });
         let installed = self.installing.take().filter(|(mark, _)| *mark == applied);
         let installed = installed.map(|(_, membership)| membership);
-        // Take the membership from the installed snapshot if there is one. Otherwise use the last membership entry that
-        // was dropped, or else keep the membership of the previous start.
+        // Use the first of these that exists: the installed snapshot's membership, the last membership among the
+        // dropped entries, or the membership at the old log start.
         let membership = installed.or(from_entries).unwrap_or_else(|| self.membership.clone());
         self.start_after(Start { mark: applied, membership, served: true });
     }
@@ -310,7 +310,7 @@ mod tests {
         let journal =
             [entry(5, 1), entry(6, 1), entry(5, 2), entry(6, 2), entry(7, 2), state(2), compacted(6, 2)];
         assert_eq!(recover(&journal, mark(7, 2)), (mark(6, 2), vec![2], 2, false));
-        // The first surviving entry, 9, was later truncated by a new entry 5.
+        // The journal's first remaining record is entry 9. A new leader then overwrote the log from index 5.
         let journal = [entry(9, 1), entry(5, 2), entry(6, 2), state(2), compacted(5, 2)];
         assert_eq!(recover(&journal, mark(5, 2)), (mark(5, 2), vec![2], 2, false));
     }

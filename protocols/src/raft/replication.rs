@@ -105,7 +105,8 @@ impl Raft {
             return;
         }
         self.arm_heartbeat_timer(fx);
-        // Start the lease timer before the heartbeats leave, so that the lease ends before any follower's loyalty.
+        // Start the lease timer before sending the heartbeats. The lease then expires before any follower becomes free
+        // to vote for another candidate.
         self.begin_lease_round(fx);
         self.tick_snapshots(fx);
         self.broadcast_heartbeat(fx);
@@ -164,8 +165,8 @@ impl Raft {
         if bugs::probes_instead_of_snapshot(self, from, match_point, round, fx) {
             return;
         }
-        // If the logs can match only at compacted entries, move `next` back to the log's start, which triggers a
-        // snapshot.
+        // There is no match point if the two logs can agree only on entries that this leader has compacted.
+        // In that case, move `next` back to the log's start, so that the follower gets a snapshot.
         let match_point = match_point.unwrap_or(Index(self.log.start().index.0.saturating_sub(1)));
         let Some((slot, leading)) = self.heard_from(from, round) else { return };
         leading.peers[slot].rejected(rejected, match_point);
@@ -233,8 +234,8 @@ impl Raft {
         if self.contradicts_commit(prev, &entries) {
             return self.report_violation(Law::LeaderCompleteness);
         }
-        // Reject the append unless this log holds `prev` (§5.3). Skip the check for a committed `prev`: it must match
-        // the leader's log (§5.4.3), and may have been compacted.
+        // Reject the append unless this log holds `prev` (§5.3). A committed `prev` needs no check, because committed
+        // entries always match the leader's log (§5.4.3). It may also have been compacted here.
         if prev.index > self.commit && !self.log.holds(prev) {
             // The hint lets the leader skip whole terms instead of one entry per round trip.
             let hint = self.log.match_point(prev).unwrap_or(self.log.start());
@@ -243,7 +244,7 @@ impl Raft {
             let message = Message::AppendReject { term, rejected: prev.index, hint, round };
             return fx.send(from, message, None);
         }
-        // This log matches the leader's up to the end of the append, and up to the local commit index.
+        // This log matches the leader's up to the end of the append or the local commit index, whichever is higher.
         let reached = entries.last().map_or(prev, |entry| entry.mark).index.max(self.commit);
         self.store(prev, entries, fx);
         bugs::truncate_after_append(self, reached, fx);
@@ -268,7 +269,8 @@ impl Raft {
     /// Stores the missing entries. Only a conflict truncates the log, because later appends may have overtaken this
     /// one.
     fn store(&mut self, prev: Mark, mut entries: Vec<Entry>, fx: &mut Effects<Self>) {
-        // Skip committed entries without a lookup: they must match, and may have been compacted.
+        // Treat committed entries as present without looking them up. They always match the leader's, and may have been
+        // compacted here.
         let lacks = |entry: &Entry| entry.mark.index > self.commit && !self.log.holds(entry.mark);
         // A duplicate or delayed append holds no new entry, and must leave the log unchanged.
         let Some(first) = entries.iter().position(lacks) else { return };
@@ -295,7 +297,8 @@ impl Raft {
     pub(super) fn acknowledge(&mut self, to: NodeId, matched: Index, round: u64, fx: &mut Effects<Self>) {
         assert!(matched <= self.log.last().index, "cannot acknowledge past the end of the log");
         self.save(fx);
-        // The leader may commit on this acknowledgement, so the entries and the term must survive a crash (Fig. 2).
+        // The leader may commit as soon as it gets this acknowledgement. So send it only once the entries and the term
+        // are durable (Fig. 2).
         let after = self.log.write_of(matched).max(self.saving);
         let after = bugs::ack_waits_for(self, after);
         // A former witness has a log but lacks the service state. It reports its log's start index, so that the leader

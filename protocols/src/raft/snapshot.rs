@@ -73,8 +73,8 @@ impl Raft {
                 // Reading a snapshot is costly, so skip a follower that may be down.
                 _ if !peer.active => {}
                 ReplicationMode::Snapshot(transfer) => {
-                    // The last snapshot chunk or its acknowledgement may have been lost. Wait a few heartbeats before
-                    // resending, because it may also still be in flight.
+                    // The latest chunk is unacknowledged. The chunk or its acknowledgement may be lost, or merely slow,
+                    // so wait a few heartbeats before resending.
                     transfer.idle_heartbeats += 1;
                     if transfer.idle_heartbeats >= IDLE_HEARTBEATS {
                         transfer.idle_heartbeats = 0;
@@ -118,8 +118,8 @@ impl Raft {
             transfer.end = Some(chunk.offset + chunk.data.len() as u64);
         }
         transfer.idle_heartbeats = 0;
-        // The snapshot does not contain the membership, so send the membership as of the snapshot's last entry with it
-        // (§7).
+        // The snapshot data does not include the membership. So each message carries the membership that applied at the
+        // snapshot's last entry (§7).
         let membership = Arc::clone(self.log.membership_at(chunk.snapshot.index));
         let round = leading.reads.round;
         fx.send(to, Message::InstallSnapshot { term, chunk, membership, round }, None);
@@ -134,12 +134,13 @@ impl Raft {
         fx: &mut Effects<Self>,
     ) {
         let Some((slot, leading)) = self.heard_from(from, round) else { return };
-        // Ignore an unchanged offset. Otherwise each duplicate answer would send one more part.
+        // Ignore an acknowledgement that repeats the current offset. Otherwise each duplicate would trigger another
+        // chunk.
         if let ReplicationMode::Snapshot(transfer) = &mut leading.peers[slot].mode
             && transfer.snapshot == Some(snapshot)
             && transfer.offset != offset
         {
-            // The offset may also move back, because a restarted follower has lost its staged parts.
+            // The offset may decrease: a follower that restarts loses the chunks that it has received.
             transfer.offset = offset;
             transfer.idle_heartbeats = 0;
             // After the last part, wait for the `AppendAck` that follows the installation.
@@ -147,7 +148,7 @@ impl Raft {
                 fx.push(Effect::ReadChunk { to: from, snapshot: Some(snapshot), offset });
             }
         }
-        // A follower that is receiving a snapshot still counts for reads and leases.
+        // A reply to a snapshot chunk also confirms this leader, so it counts towards the quorum for reads and leases.
         self.confirm_rounds(fx);
     }
 }
@@ -164,7 +165,7 @@ impl Raft {
     ) {
         let term = self.term;
         if let Some(incoming) = self.incoming.as_ref().filter(|incoming| incoming.is_installing()) {
-            // Finish the current installation before staging anything else.
+            // A snapshot is being installed, so accept no new chunks until that finishes.
             return fx.send(from, incoming.ack(term, round), None);
         }
         if chunk.snapshot.index <= self.handed || chunk.snapshot.index < self.log.start().index {
@@ -183,7 +184,7 @@ impl Raft {
         // encode the same snapshot as different bytes.
         let known = self.incoming.take().filter(|held| (held.term, held.snapshot) == (term, snapshot));
         let mut incoming = known.unwrap_or(fresh);
-        // Stage parts in order only. For any other part, the answer reports the offset to resend from.
+        // Accept chunks only in order. The reply to an out-of-order chunk tells the leader which offset to resend from.
         if chunk.offset == incoming.next {
             incoming.next += chunk.data.len() as u64;
             let last = chunk.last;
@@ -231,8 +232,8 @@ impl Raft {
         assert!(mark.epoch <= self.term, "the snapshot's term exceeds the current term");
         bugs::adopt_snapshot_term(self, mark);
         (self.handed, self.applied, self.durable) = (mark.index, mark.index, mark);
-        // Everything in a snapshot is committed. Never lower the commit index, though: a former witness commits without
-        // applying, so it can be ahead of the snapshot.
+        // Every entry in a snapshot is committed. The commit index may already be higher on a former witness, which
+        // committed entries without applying them.
         self.commit = self.commit.max(mark.index);
         let token = self.move_log_to(mark, membership, fx);
         // A former witness may have committed entries after the snapshot. The service can apply them now.
@@ -241,7 +242,7 @@ impl Raft {
             // This acknowledgement is not a reply to a heartbeat. It carries round 0, so that the leader does not count
             // it towards confirming a read.
             let message = Message::AppendAck { term: self.term, matched: mark.index, round: 0, lacks: None };
-            // Like any acknowledgement, this one waits until the log's new start is durable.
+            // Send the acknowledgement only once the record of the log's new start is durable.
             fx.send(leader, message, Some(token));
         }
     }

@@ -41,8 +41,8 @@ impl Raft {
         // A vote binds the replica for one term only (§5.2).
         (self.term, self.vote, self.unsaved) = (term, None, true);
         self.step_down(None, fx);
-        // A witness has a longer election timeout than other voters. Their failed elections must not keep resetting it,
-        // because the witness may be the only replica whose log is recent enough to win.
+        // A witness has a longer election timeout than the other voters, so their failed elections must not reset its
+        // timer. Otherwise the witness would never campaign, although it may have the only log that can win.
         let waits_longer = self.keeps_no_state();
         // For a former leader, `step_down` has already armed the timer.
         if self.cluster.options.timer_rule == TimerRule::HigherTerm && !led && !waits_longer {
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn refusing_a_vote_resets_election_timer_only_if_configured_for_higher_terms() {
+    fn refusing_a_vote_resets_the_election_timer_only_under_the_higher_term_rule() {
         assert!(
             resets_timer(TimerRule::GrantedVote, false, true)
                 && resets_timer(TimerRule::HigherTerm, false, true)

@@ -45,8 +45,8 @@ impl Raft {
     pub(super) fn apply_committed(&mut self, fx: &mut Effects<Self>) {
         let installing = bugs::installing(self, self.is_installing());
         let to = self.log.apply_limit(self.commit);
-        // Apply nothing if this replica keeps no service state, as on a witness, or if a snapshot is about to replace
-        // that state.
+        // Apply nothing on a replica without service state, such as a witness. Also apply nothing while a snapshot is
+        // about to replace the service state.
         if self.handed >= to || self.keeps_no_state() || installing {
             return;
         }
@@ -94,7 +94,7 @@ impl Raft {
             membership.all().filter(|node| membership.votes(*node) && !membership.is_witness(*node));
         // A witness cannot send snapshots, so it must keep each entry until all non-witness voters have it.
         let index = full_voters.map(held).min().unwrap_or_default().min(self.applied);
-        // Let witnesses trim their logs only in large batches, at the same interval at which other voters compact.
+        // Trim witness logs only once every `snapshot_entries` entries, which is how often other voters compact.
         if index.0 < leading.trimmed.0 + every {
             return;
         }
@@ -156,8 +156,8 @@ impl Raft {
         let settled = self.log.membership_index() <= self.commit;
         // Entries after the local commit index may still differ from the leader's, so keep them.
         let index = index.min(self.commit);
-        // Do not trim entries that the service has applied but not yet made durable. After a crash they could not be
-        // applied again, although the leader assumes that this node has that state.
+        // A node that recently became a witness may have applied entries whose effects are not durable yet.
+        // Keep those entries. The leader assumes that this node has their effects, so a restart must replay them.
         let start = Index(index.0.saturating_sub(self.cluster.options.keep_entries));
         let is_premature = self.durable.index < start && start <= self.handed;
         let is_free = self.is_witness() && settled && !self.is_installing();

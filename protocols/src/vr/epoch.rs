@@ -69,8 +69,8 @@ impl Vr {
         self.group = group;
         (self.view, self.last_normal) = (first, first);
         if is_member && view > first {
-            // The new epoch has already moved beyond its first view, and this replica lacks the current view's log. It
-            // gets that log by joining through a view change.
+            // The new epoch is already past its first view, and this replica lacks the current view's log. Start a view
+            // change to the current view in order to get that log.
             self.enter(Status::Backup, fx);
             self.start_view_change(view, fx);
         } else if is_member {

@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn replies_required_for_recovery_intersect_every_quorum() {
+    fn recovery_waits_for_enough_replies_to_intersect_every_quorum() {
         for nodes in 1..=9 {
             let group = group(nodes);
             let (others, quorum) = (usize::from(nodes) - 1, group.quorum());

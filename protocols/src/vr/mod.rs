@@ -204,8 +204,8 @@ impl Replica for Vr {
                 Record::Group(next) => group = next,
             }
         }
-        // Each start is recorded in the journal before the replica sends any message. With no such record and nothing
-        // applied, the replica has never taken part and has nothing to recover.
+        // A replica journals every startup before it sends any message. If the journal has no startup record and the
+        // service has applied nothing, this is the first startup, and there is nothing to recover.
         let fresh = number == 0 && applied == Mark::ZERO;
         number += 1;
         let status = if group.contains(cluster.me) {

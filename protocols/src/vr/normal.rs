@@ -200,14 +200,14 @@ impl Vr {
             }
             _ => None,
         });
-        // Withhold a reconfiguration and all later entries from the service until the new group is durable.
+        // Do not pass a reconfiguration or any later entry to the service until the new membership is durable.
         if ends.is_none() && self.withheld.is_empty() {
             fx.push(Effect::Commit(entries));
         } else {
             self.withheld.extend(entries);
         }
         self.commit = index;
-        // Cancel a checkpoint transfer if the commit-number has reached the checkpoint, which is then useless.
+        // Cancel a checkpoint transfer once this replica has committed everything that the checkpoint covers.
         self.fetch = self.fetch.take().filter(|fetch| fetch.is_beyond(index));
         if let Some((members, since)) = ends {
             self.end_epoch(members, since, fx);

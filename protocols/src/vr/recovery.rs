@@ -81,7 +81,7 @@ impl Vr {
         if nonce != asked || recovery.answers.get(&from).is_some_and(|answer| answer.view > view) {
             return;
         }
-        // Ignore a delayed answer whose log is older than the checkpoint installed since the request.
+        // Ignore a delayed reply whose log is older than the checkpoint that this recovery has already installed.
         if recovery.has_checkpoint
             && log.as_ref().is_some_and(|(log, _)| view < self.view || log.last().index < self.commit)
         {

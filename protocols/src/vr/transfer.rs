@@ -56,9 +56,9 @@ impl Vr {
             return;
         }
         bugs::truncate_before_transfer(self, view);
-        // If the log is from another view, request everything after the commit-number, because uncommitted entries may
-        // differ there (§5.2). Do not truncate them yet: this replica has acknowledged them, and a view change may need
-        // them.
+        // If the local log is from an earlier view, its uncommitted entries may differ from those of `view`.
+        // So request everything after the commit-number (§5.2). Keep the uncommitted entries until the reply arrives:
+        // this replica has acknowledged them, and a view change may need them.
         let after = if self.last_normal == view { self.log.last().index } else { self.commit };
         self.send(from, Message::GetState { view, after }, fx);
     }
@@ -89,8 +89,8 @@ impl Vr {
                 return;
             }
             if self.group.primary(view) == self.cluster.me {
-                // The message comes from a running view whose primary would be this replica. This replica never started
-                // that view, so another replica must have acted as its primary.
+                // This replica is the designated primary of the sender's view, but never started that view.
+                // The view is running nonetheless, so another replica must have acted as its primary.
                 return self.record_violation(Law::OnePrimary);
             }
             if !self.adopt(from, log, fx) {

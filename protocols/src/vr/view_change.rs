@@ -173,8 +173,8 @@ impl Vr {
         if logs().count() < self.group.quorum() || !change.logs.contains_key(&self.cluster.me) {
             return;
         }
-        // Among the logs with the highest last-normal view, choose the longest. It holds every operation that may have
-        // committed (§4.2).
+        // Of the logs from the latest view that reached normal status, choose the longest. That log holds every
+        // operation that may have committed (§4.2).
         let best = logs().max_by_key(|(_, report)| (report.last_normal, report.log.last().index));
         let (node, ReportedLog { log, .. }) =
             best.expect("a view change quorum must have reported at least one log");

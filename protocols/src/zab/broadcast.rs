@@ -23,7 +23,7 @@ impl Zab {
         self.store(vec![entry.clone()], fx);
         let is_skipped = bugs::skipped_learners(self);
         for (node, learner) in &mut self.leading_mut().learners {
-            // Include followers that are still synchronising, or their histories would have a gap.
+            // Send the proposal even to followers that are still synchronising, or their histories would have a gap.
             if learner.is_forwarded() && !learner.observes && !is_skipped(learner) {
                 fx.send(*node, Message::Propose { entry: entry.clone() }, None);
                 learner.sent = mark.index;
@@ -128,7 +128,7 @@ impl Zab {
             return self.record_violation(Law::PrimaryOrder);
         }
         if let Some(token) = self.append_from_leader(vec![entry], fx) {
-            // The leader may commit on this ack, so send it only once the entry is durable.
+            // The leader may commit as soon as it gets this ack, so send it only once the entry is durable.
             fx.send(from, Message::Ack { index }, Some(token));
         }
     }

@@ -59,8 +59,8 @@ impl Zab {
                 }
                 self.advance(fx);
             }
-            // The sender has already elected this server, which is still in the election. Remember the sender's epoch
-            // in case this server becomes leader.
+            // The sender has already elected this server, but this server has not finished its own election.
+            // Remember the sender's epoch in case this server becomes leader.
             RoleState::Looking(_) => drop(self.early.insert(from, accepted)),
             // This server follows the sender, but the sender is trying to follow this server. Neither is leading, so
             // drop the CEPOCH message and return to the election.
@@ -106,7 +106,7 @@ impl Zab {
         if leading.stage > LeaderStage::Electing {
             return self.synchronise(from, fx);
         }
-        // A voter with a more recent history may hold commits that this leader lacks, so give up.
+        // A voter with a more recent history may hold committed entries that this leader lacks, so stop leading.
         if votes && promise.fresh && self.is_ahead(promise.summary, own) {
             return self.abandon(NextRole::Pause, fx);
         }
@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn follower_restarts_election_if_its_leader_tries_to_follow_it() {
+    fn follower_restarts_the_election_when_it_and_its_leader_follow_each_other() {
         let mut fx = Effects::default();
         let durable = Recovered { records: Vec::new(), applied: Mark::ZERO };
         let mut zab = Zab::start(&Cluster::new(NodeId(3), 3, Default::default()), durable, &mut fx);

@@ -179,8 +179,9 @@ impl Zab {
             return;
         }
         looking.heard.insert(from);
-        // Resend the vote to a peer that has reconnected. Each election timeout disconnects silent peers, so two
-        // servers with synchronised timers could otherwise keep losing each other's votes.
+        // Resend the vote to a peer whose connection was closed, since the vote may have been lost with the connection.
+        // Each election timeout disconnects silent peers. Without this resend, two servers that time out together could
+        // lose each other's votes for ever.
         if looking.cut_off.remove(&from) && state == PeerState::Looking && round == self.round {
             let notification = self.notification().expect("a server in an election must have a vote");
             fx.send(from, notification, None);
@@ -189,14 +190,14 @@ impl Zab {
             unreachable!("the server must still be in the election while it counts a vote")
         };
         match state {
-            // The sender is a non-voter that only wants to know the leader. There is no leader yet, so ignore it. It
-            // will ask again.
+            // The sender is a non-voter that asks who leads. There is no leader yet, so do not reply. The sender will
+            // ask again.
             PeerState::Asking => return,
             PeerState::Looking if !self.group.votes(self.cluster.me) => {
                 return self.answer_without_vote(from, round, vote, state, fx);
             }
-            // The sender is not a voter here, but may be one in a membership that this server has not seen yet. Support
-            // its candidate if that outranks this server's choice.
+            // The sender is not a voter in this server's membership, but may be a voter in a newer one.
+            // Support the sender's candidate if it outranks this server's current choice.
             PeerState::Looking if !self.group.votes(from) => {
                 let own = looking.vote;
                 if self.outranks(vote, own) {
@@ -204,8 +205,8 @@ impl Zab {
                 }
                 return;
             }
-            // The sender supports this vote but is not running an election itself. It will connect to the winner only
-            // if invited, so remember it.
+            // The sender supports this vote but is not running an election itself. Remember the sender, because it
+            // connects to the winner only if invited.
             PeerState::Resting => {
                 looking.settled.remove(&from);
                 if round == self.round && self.group.votes(from) {
@@ -292,8 +293,8 @@ impl Zab {
         let own = Vote { summary: self.summary(), leader: me };
         let RoleState::Looking(looking) = &self.role else { panic!("join_round called outside an election") };
         let later = round > self.round;
-        // Joining a later election round discards this server's current vote. The received vote then competes with a
-        // fresh vote for this server itself.
+        // In a later election round, this server starts again by voting for itself. The received vote is then compared
+        // with that new vote.
         let current = if later { own } else { looking.vote };
         let better = if self.outranks(vote, current) { vote } else { current };
         if !later && better == current {

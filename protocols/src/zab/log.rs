@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn late_write_of_truncated_entry_does_not_make_its_replacement_durable() {
+    fn replacement_entry_is_not_durable_until_its_own_write_completes() {
         let mut log = log(&[1, 1]);
         log.append(entry(3, 1), Token(1));
         log.append(entry(4, 1), Token(2));
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn search_for_last_common_entry_finds_nothing_if_it_was_compacted() {
+    fn no_common_entry_is_found_when_the_shared_prefix_was_compacted() {
         let mut log = log(&[1, 2, 2]);
         log.compact(log.mark_at(Index(2)));
         assert_eq!(log.agreement(Mark { epoch: Epoch(2), index: Index(1) }), None);

@@ -395,8 +395,7 @@ impl Zab {
             Message::Ack { index } => self.on_ack(from, index, fx),
             Message::Pong { round } => self.on_pong(from, round, fx),
             Message::Sync { number } => self.on_sync(from, number, fx),
-            // All other messages are sent only by leaders. This server is the leader, so receiving one means that there
-            // are two.
+            // Only a leader sends the remaining messages. This server leads too, so the sender is a second leader.
             _ => self.record_violation(Law::EpochUniqueness),
         }
     }

@@ -156,8 +156,8 @@ impl Zab {
         let commit = self.commit;
         let following = self.following_mut();
         match following.syncs.pop_front() {
-            // The connection is FIFO, so the leader's replies must arrive in request order, and after the commit of the
-            // index that they name.
+            // The connection is FIFO, so the leader's replies must arrive in request order. Each reply must also arrive
+            // after the commit message for its read index.
             Some((asked, request)) if asked == number && index <= commit => {
                 fx.push(Effect::ReadAt { request, index });
             }

@@ -110,7 +110,7 @@ impl Zab {
                 let synced = |node| learners.get(&node).is_some_and(Learner::is_synced);
                 // Wait until a quorum of the new voters is synced, or the change would stall all commits.
                 if to.is_quorum(|node| node == me || synced(node)) {
-                    // The membership entry needs a zxid, so an exhausted counter forces a new epoch first.
+                    // The membership entry needs a zxid. If this epoch has none left, step down to force a new epoch.
                     if exhausted {
                         return self.abandon(NextRole::Look, fx);
                     }
@@ -121,8 +121,8 @@ impl Zab {
             }
             GroupChangeKind::HandOver { to, asked } => {
                 let to = *to;
-                // Hand over only once the successor holds the whole history. Otherwise it would meet a voter with a
-                // more recent history during discovery, and give up.
+                // Hand over only once the successor holds the whole history. Otherwise the successor would find a voter
+                // with a more recent history during discovery, and stop leading.
                 let holds_all = leading.learners.get(&to).is_some_and(|l| l.is_synced() && l.acked >= last);
                 if holds_all && !*asked {
                     *asked = true;
@@ -219,20 +219,21 @@ impl Zab {
         }
         let is_of_this_epoch = epoch == Some(self.accepted);
         match &mut self.role {
-            // Accept an invitation of any epoch: discovery refuses a leader whose epoch is too old.
+            // Accept the invitation whatever its epoch. If that epoch is too old, discovery rejects the leader later.
             RoleState::Resting | RoleState::Looking(_) => {
                 self.abandon(NextRole::Follow(from), fx);
             }
-            // Follow the sender instead if the current leader has not answered yet, or if the invitation carries the
-            // current epoch, which means that the leader handed over to the sender.
+            // Switch to following the sender in two cases:
+            // - The current leader has not answered yet.
+            // - The invitation carries the current epoch, so the current leader has handed over to the sender.
             RoleState::Following(following)
                 if following.leader != from
                     && (following.phase == LearnerPhase::Discovery || is_of_this_epoch) =>
             {
                 self.abandon(NextRole::Follow(from), fx);
             }
-            // This server has not finished discovery as leader, and may itself have supported the sender in the
-            // election. Give up leading and follow the sender.
+            // This server is a prospective leader that has not finished discovery. It may even have voted for the
+            // sender, so it stops leading and follows the sender.
             RoleState::Leading(leading) if leading.stage < LeaderStage::Synchronisation => {
                 self.abandon(NextRole::Follow(from), fx);
             }

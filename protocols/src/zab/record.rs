@@ -137,8 +137,8 @@ impl JournalReplay {
             Record::Entry(entry) => self.replace_from(entry),
             Record::Truncated { last } => self.truncate(last),
             Record::Installing { mark, membership } => self.installing = Some((mark, membership)),
-            // This compaction record is outdated: a later purge removed the entries that followed it. Skip it, because
-            // a later record gives the log's real start and membership.
+            // This compaction record starts the log before entries that have since been purged. Skip it: a later record
+            // gives the log's real start and membership.
             Record::Compacted { mark, .. } if mark.index < self.start => {
                 assert!(self.membership.is_none(), "a compaction record is before the log's known start");
             }
@@ -195,8 +195,8 @@ impl JournalReplay {
 
     fn settle(mut self, applied: Mark, founders: &Membership) -> RecoveredState {
         let start_is_known = self.start_epoch.is_some();
-        // The record with the epoch at the log's start may have been purged. If the service's last applied entry is at
-        // that same index, use that entry's epoch.
+        // A purge may have removed the record that gives the epoch at the log's start index. If the service's last
+        // applied entry has that index, use that entry's epoch.
         let follows = self.entries.first().is_none_or(|first| first.mark.epoch >= applied.epoch);
         if self.start_epoch.is_none() && applied.index == self.start && follows {
             self.start_epoch = Some(applied.epoch);

@@ -110,7 +110,7 @@ impl Zab {
         });
         leading.uninvited += 1;
         let invites = leading.uninvited >= options.init_limit;
-        // A leader without a quorum cannot commit, and the others may already have elected another.
+        // A leader without a quorum cannot commit, and the other servers may already have elected a new leader.
         if self.serves_as_leader() && !self.has_quorum(Learner::is_synced) {
             return self.abandon(NextRole::Look, fx);
         }

@@ -102,7 +102,7 @@ impl Zab {
 impl Zab {
     /// The partly staged snapshot from the leader of `epoch`, and its next offset.
     pub(super) fn resumable(&mut self, epoch: Epoch) -> Option<(Mark, u64)> {
-        // Resume only with the same leader: another one may encode the state differently.
+        // Resume the transfer only with the same leader. Another leader may encode the snapshot as different bytes.
         self.incoming = self.incoming.take().filter(|incoming| incoming.epoch == epoch);
         self.incoming.as_ref().map(|incoming| (incoming.snapshot, incoming.next))
     }
@@ -132,8 +132,8 @@ impl Zab {
             let last = chunk.last;
             fx.push(Effect::Stage(chunk));
             if last {
-                // Persist the snapshot's membership before installing the snapshot. After a crash, recovery may find
-                // the membership nowhere else.
+                // Persist the snapshot's membership before installing the snapshot. Otherwise a crash could leave the
+                // new state with an outdated membership.
                 let membership = incoming.membership.clone();
                 let token = fx.persist(vec![Record::Installing { mark: snapshot, membership }]);
                 incoming.progress = InstallPhase::Recording(token);

@@ -140,8 +140,8 @@ impl Zab {
         // must not leave the new epoch without its history.
         self.current = epoch.max(self.current);
         let token = self.save_epochs(fx);
-        // The leader may commit its history on this ack, so send it only once both the history and `currentEpoch` are
-        // durable.
+        // The leader may commit its history as soon as it gets this ack. So send the ack only once both the history and
+        // `currentEpoch` are durable.
         let after = bugs::ack_leader_after(self, Some(token));
         fx.send(from, Message::AckLeader { epoch, last }, after);
     }

@@ -53,7 +53,7 @@ struct TestCluster {
     rolled_back: BTreeSet<u64>,
     seen: BTreeMap<(Bytes, Timestamp), Vec<u64>>,
     audited: ListsByKey,
-    // Activity counters, which show that the run exercised moves, balancing and garbage collection.
+    // These counters show whether the run exercised region moves, load balancing and garbage collection.
     moves: u64,
     balances: u64,
     collections: u64,
