@@ -106,7 +106,7 @@ async fn serve(node: Node, variant: Variant) -> io::Result<()> {
     let (log, machine) = (Log::open(variant != Variant::Minimal).await?, Machine::open().await?);
     let id = u64::from(node.number());
     let raft = Raft::new(id, config, Peers, log, machine.clone()).await.map_err(io::Error::other)?;
-    // Every node initialises the same membership. After a restart this returns a non-fatal error, which is ignored.
+    // Every node initialises the same membership. Ignore the non-fatal error that a restarted node gets.
     let members: BTreeMap<u64, EmptyNode> =
         (1..=u64::from(node.nodes())).map(|id| (id, EmptyNode {})).collect();
     if let Err(RaftError::Fatal(fatal)) = raft.initialize(members).await {

@@ -109,7 +109,7 @@ fn run_to_end(
     };
     let machines: Vec<Machine> = (1..=NODES).map(NodeId).map(start).collect();
     // Allow two simulated seconds per round, which is more than any request and reply take. The idle benchmark
-    // passes its duration in seconds as `rounds`, so it fits too.
+    // passes its duration in seconds as `rounds`, so it also ends before this deadline.
     let end = Time((rounds + 1) * 2_000_000_000);
     let next = || runtime.as_ref().map_or_else(|| world.next(end), |runtime| runtime.next(end));
     while let Some(event) = next() {

@@ -1,5 +1,6 @@
-// The time axis that all rows share. A message takes a millisecond and an election a second, so by default every moment at which
-// something happens gets the same room. `from` and `to` count those moments; in true time they are nanoseconds.
+// The time axis that all rows share. A message takes a millisecond but an election takes a second, so by default the
+// axis is not to scale: it spaces the moments evenly. A moment is a time at which something happens.
+// `from` and `to` bound the view. They are indices into `moments`, or nanoseconds if the axis shows true time.
 
 class Axis {
   constructor(run) {
@@ -29,7 +30,7 @@ class Axis {
     return this.to - this.from;
   }
 
-  // Where a time lies in the view, from 0 to 1; and the time at such a place.
+  // Converts a time to a fraction of the view's width, from 0 to 1. `timeAt` is the inverse.
   share(at) {
     return (this.position(at) - this.from) / this.span;
   }
@@ -38,7 +39,7 @@ class Axis {
     return this.time(this.from + share * this.span);
   }
 
-  // Moves the view, but not far beyond what there is.
+  // Sets the view's start and width, clamped to the run plus a small margin.
   set(from, span) {
     const [first, last] = [this.position(this.moments[0]), this.position(this.moments.at(-1))];
     const shown = Math.max(Math.min(span, (last - first) / 0.88), 4);
@@ -51,7 +52,7 @@ class Axis {
     this.set(this.position(from) - span * 0.04, span);
   }
 
-  // So many moments up to a time.
+  // Shows the given number of moments, ending at time `at`. Near the start of the run, the view extends past `at`.
   showBefore(at, moments) {
     const last = Math.min(Math.max(countUpTo(this.moments, at) - 1, moments), this.moments.length - 1);
     this.show(this.moments[Math.max(last - moments, 0)], this.moments[last]);

@@ -4,7 +4,7 @@ const GUTTER = 52;
 const OVERVIEW = 20;
 const LANES_TOP = 66;
 const PLOT = 50;
-// Of more events than this in view, a sample is drawn.
+// If more events than this are in view, only a sample is drawn.
 const DRAWN_MAX = 12000;
 
 class Diagram {
@@ -39,13 +39,13 @@ class Diagram {
     return (x - GUTTER) / (this.width - GUTTER);
   }
 
-  // The part of an interval that is in view: its left edge and its width.
+  // Returns the left edge and the width of the visible part of a time interval.
   extent(from, until) {
     const [left, right] = [from, until].map((at) => clamp(this.x(at), GUTTER - 4, this.width + 4));
     return [left, Math.max(right - left, 2)];
   }
 
-  // `past` is by lane the last event of the causal past to highlight, if there is one.
+  // `past` is the causal past to highlight, as returned by `Run.causalPast`, or null.
   draw({ cursor, past, group }) {
     const { run, axis, pen, canvas } = this;
     this.width = canvas.clientWidth;
@@ -110,7 +110,7 @@ class Diagram {
     this.line([barb(0.4), [x, y], barb(-0.4)], width);
   }
 
-  // Writes as much of a text as there is room for, and returns its width.
+  // Draws a text, truncated to `room` pixels, and returns the drawn width.
   label(text, x, y, name, room = Infinity, backing = null) {
     if (room < 24) return 0;
     const whole = this.pen.measureText(text).width;
@@ -120,7 +120,7 @@ class Diagram {
     return Math.min(whole, room);
   }
 
-  // The whole run in true time, with the view's place in it.
+  // Draws the overview strip: the whole run to scale, with the visible range highlighted.
   drawOverview() {
     const { overview, bands, end, blame } = this.run;
     const width = this.width - GUTTER;
@@ -175,7 +175,7 @@ class Diagram {
     this.box('accent', 0.25, x, this.y(lane) - 7, width, 14);
   }
 
-  // The events of a list that are in view, with the one before them.
+  // Returns those of `events` that are in view, plus the last one before the view.
   inView(events) {
     return events.slice(Math.max(countUpTo(events, this.first - 1) - 1, 0), countUpTo(events, this.end - 1));
   }
@@ -192,7 +192,7 @@ class Diagram {
     }
   }
 
-  // Its role and term above its lane, its commit index below.
+  // Draws a replica's role and term above its lane, and its commit index below.
   drawReplica(group, node) {
     const { run } = this;
     const { role, epoch, commit } = run.holdings;
@@ -230,7 +230,7 @@ class Diagram {
       const isPast = end > 0 && end <= past?.[run.lane[end]];
       this.drawMessage(send, end, isBold || isPast ? 1 : past ? 0.12 : usual, isBold ? 2.5 : 1.2);
     };
-    // What was sent before the view and ends behind it crosses all of it.
+    // Draw the messages that span the whole view. The next loop misses them, because neither end is in view.
     for (let send = 0; send < this.first; send++) if (run.fate[send] >= this.end) draw(send, run.fate[send]);
     for (let event = this.first; event < this.end; event += this.stride) {
       const [kind, send] = [run.kind[event], run.sendOf(event)];
@@ -245,7 +245,7 @@ class Diagram {
     }
   }
 
-  // `end` is its arrival or its loss, or 0 if it is still under way at the end.
+  // `end` is the event of the message's arrival or loss, or 0 if the message is still in flight when the timeline ends.
   drawMessage(send, end, alpha, width) {
     const { run } = this;
     const type = run.typeOfText[run.text[send]];
@@ -285,10 +285,10 @@ class Diagram {
       this.ink(name);
       if (width > 4) this.line([[x, top], [x + width, top], [x + width, bottom], [x, bottom], [x, top]], 1, isAnswered ? [] : [3, 2]);
       const text = `${run.call(place)} → ${run.result(place)}`;
-      // What the failure names is read first, so its text stands beside a bar that is too short.
+      // Operations involved in the failure need a readable label. If the bar is too short, put the label beside it.
       const wanted = name === 'dim' ? 0 : Math.min(this.pen.measureText(text).width, 220);
       if (!run.nodes && this.clientHeight >= 44) {
-        // Without messages there is room below a bar, up to the next one.
+        // A history without nodes has no message arrows, so the label fits below the bar, up to the next operation.
         this.label(text, x, y + 19, name, Math.min(nextOnLane.get(place), this.width) - x - 6, 'card');
       } else if (wanted > 0 && wanted > width - 20) {
         this.label(text, x - wanted - 12 > GUTTER ? x - wanted - 12 : x + width + 12, y, name, 220, 'card');
@@ -298,13 +298,14 @@ class Diagram {
     }
   }
 
-  // The longest linearization, and the cycle of an anomaly.
+  // Draws the longest linearization, and the dependency cycle of an isolation anomaly.
   drawOrder({ order: found, culprits, cycle }) {
     const { from, until, lane, outcome } = this.run.operations;
-    // What was still under way at the failure may or may not have taken effect, and says nothing at the end of the order.
+    // Drop trailing operations that were unanswered at the failure: they may or may not have taken effect.
     const order = found.slice(0, found.findLastIndex((place) => outcome[place] === OUTCOME.answered && until[place] <= this.run.blame.at) + 1);
     const middle = (place) => [(this.x(from[place]) + this.x(until[place])) / 2, this.y(lane[place])];
-    // Each takes effect between the latest invocation before it in the order and the earliest return from it on.
+    // Place each linearization point midway between two bounds: the latest invocation up to this operation in the
+    // order, and the earliest return from this operation onwards.
     let [earliest, latest] = [-Infinity, Infinity];
     const ends = [...order].reverse().map((place) => (latest = outcome[place] === OUTCOME.answered ? Math.min(latest, until[place]) : latest));
     const points = order.map((place) => {
@@ -323,7 +324,7 @@ class Diagram {
       const [next] = culprits[(number + 1) % culprits.length];
       const [a, b] = [place, next].map(middle);
       const down = Math.sign(b[1] - a[1]) || 1;
-      // Between two that overlap, the arrow stands upright.
+      // If the two operations overlap in time, draw the arrow vertically, in the middle of the overlap.
       const [left, right] = [Math.max(from[place], from[next]), Math.min(until[place], until[next])];
       if (left < right) a[0] = b[0] = (this.x(left) + this.x(right)) / 2;
       const ends = [[a[0] + 14 * down, a[1] + 8 * down], [b[0] + 14 * down, b[1] - 8 * down]];
@@ -355,13 +356,13 @@ class Diagram {
     });
   }
 
-  // The cursor, and the numbers of the story's steps.
+  // Draws the cursor, and a numbered badge for each step of the story.
   drawCursor(cursor) {
     const { story, at, lane } = this.run;
     this.box('accent', 0.9, this.x(at[cursor]) - 0.5, OVERVIEW + 24, 1, this.height);
     this.pen.textAlign = 'center';
     const badge = ({ event, breaks }, place) => {
-      // On a client's lane it would hide the operation.
+      // On a client's lane, raise the badge so that it does not hide the operation.
       const point = [this.x(at[event]), this.y(lane[event]) - (lane[event] < this.run.nodes ? 0 : 17)];
       this.ink('card');
       this.dot(...point, 9.5);
@@ -374,7 +375,8 @@ class Diagram {
     story.forEach((step, place) => step.event === cursor && badge(step, place));
   }
 
-  // What lies under a point. Areas, which have a `reach`, count only where no line or dot is near.
+  // Returns the hover or click target at a point, or null. A nearby line or dot wins over an area (a target with
+  // `reach`).
   targetAt(x, y) {
     let [best, nearest] = [null, 6];
     for (const target of x < GUTTER ? [] : this.targets) {

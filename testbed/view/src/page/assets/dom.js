@@ -1,4 +1,4 @@
-// Elements and numbers. Texts become text nodes here, and never markup.
+// Helpers that build elements and format numbers. Strings are inserted as text nodes, never as markup.
 
 function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
@@ -13,12 +13,12 @@ const el = (tag, attributes = {}, ...children) => fill(document.createElement(ta
 const svg = (tag, attributes = {}, ...children) =>
   fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
 
-// A sentence with what stands between backticks as code.
+// Renders a sentence. Text between backticks becomes a `code` element.
 const prose = (text) => text.split('`').map((part, place) => (place % 2 ? el('code', {}, part) : part));
 
 const section = (title, ...children) => el('section', {}, el('h2', {}, title), children);
 
-// A row is a list of cells, or an element already. What scrolls must take the focus, for those without a mouse.
+// Each row is an array of cells or a `tr` element. The scrolling box is focusable, so that a keyboard can scroll it.
 function table(name, head, rows) {
   const cell = (content) => el('td', { class: (content.textContent ?? String(content)).length < 40 ? 'short' : 'long' }, content);
   const row = (cells) => (Array.isArray(cells) ? el('tr', {}, cells.map(cell)) : cells);
@@ -28,27 +28,27 @@ function table(name, head, rows) {
       el('tbody', {}, rows.map(row))));
 }
 
-// The style has so many colours, `--c0` and on.
+// The number of palette colours in `page.css`: `--c0` to `--c6`.
 const COLOURS = 7;
 const colour = (place) => `c${place % COLOURS}`;
 
 const clamp = (value, least, most) => Math.min(Math.max(value, least), most);
 const range = (from, to) => Array.from({ length: Math.max(to - from, 0) }, (_, place) => from + place);
 
-// Three digits that count, and all before the point.
+// Rounds to three significant digits, but keeps every digit before the decimal point. Separates the thousands.
 function number(value) {
   if (value == null) return '–';
   const rounded = Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(3));
   return String(rounded).replace(/^-?\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, '\u202f')).replace('-', '−');
 }
 
-// The first round number that is no less: 1, 2, 5, 10 and so on.
+// Rounds up to 1, 2 or 5 times a power of ten.
 function roundUp(value) {
   const power = 10 ** Math.floor(Math.log10(value));
   return power * [1, 2, 5, 10].find((factor) => factor * power >= value);
 }
 
-// How many of the sorted values are no greater.
+// Counts the elements of `sorted` that are at most `value`, by binary search.
 function countUpTo(sorted, value) {
   let [low, high] = [0, sorted.length];
   while (low < high) {

@@ -1,4 +1,5 @@
-// Unpacks the chapters and shows one of them. `data-ready` of the body says after how many milliseconds it stood.
+// Unpacks the chapters and shows one of them. After rendering, the body's `data-ready` attribute holds the
+// milliseconds since the page began to load.
 
 const SIGN = { good: '✓', bad: '✗', open: '?' };
 const main = document.querySelector('main');
@@ -20,7 +21,7 @@ function header({ title, tone, verdict, reason, reproduce, facts }) {
       facts.map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, value)))));
 }
 
-// A cell that is the title of a chapter leads there.
+// A table cell whose text is a chapter's title becomes a link to that chapter.
 function sections({ evidence, sections }, chapters) {
   const places = new Map(chapters.map(({ title }, place) => [title, place + 1]));
   const cell = (text) => (places.has(text) ? el('a', { href: `#${places.get(text)}` }, text) : text);
@@ -60,7 +61,8 @@ async function start() {
 addEventListener('resize', () => player?.update());
 matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => player?.update());
 addEventListener('keydown', (press) => {
-  // Lists and wide tables have their own use for the arrows. Some keyboards need AltGr for brackets.
+  // Leave the keys to a focused drop-down or scrolling table, which needs the arrow keys itself.
+  // AltGr does not count as a modifier, because some keyboards need it to type brackets.
   const isChord = (press.ctrlKey || press.metaKey || press.altKey) && !press.getModifierState('AltGraph');
   if (!isChord && !press.target.closest('select, .scroll') && player?.press(press.key)) press.preventDefault();
 });

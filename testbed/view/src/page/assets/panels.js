@@ -1,10 +1,11 @@
-// The tables beside the diagram. They say in words what it shows.
+// The panels beside the diagram. They present the diagram's content as text.
 
 const LOG_COLUMNS = 10;
 const SUSPECTS = 4;
 const EVENTS_AROUND = 6;
 
-// The ends of all logs as ranges of indices. Within a range, no node's entries differ in term or state.
+// Splits the tail of the logs into index ranges, one per table column. Within a range, each node's entries have the
+// same term and the same state (committed, uncommitted or unwritten).
 function logColumns(run, held) {
   const { last, commit, written, log } = run.holdings;
   const end = Math.max(0, ...held.map((holding) => last[holding])) + 1;

@@ -1,6 +1,6 @@
-// The cursor in a run, and all that moves it: keys, buttons and the pointer.
+// The cursor in a run, and the controls that move it: keys, buttons and the pointer.
 
-// How many pixels a moment gets when the page opens, and how few if that brings the whole story into view.
+// Pixels per moment of the axis when the page opens. The view zooms out to the minimum if the whole story then fits.
 const MOMENT_PIXELS = 12;
 const MOMENT_PIXELS_MIN = 6;
 
@@ -16,7 +16,7 @@ class Player {
     this.listenToPointer();
   }
 
-  // Each has a key and a button.
+  // Each command has a key and a button.
   listCommands() {
     const { run, axis } = this;
     const zoom = (factor) => axis.zoom(factor, clamp(axis.share(run.at[this.cursor]), 0, 1));
@@ -83,7 +83,7 @@ class Player {
         + 'Drag to pan, Ctrl and wheel to zoom. Without true time, all moments at which something happens are evenly spaced.')));
   }
 
-  // The last event of an operation, if that is on the page.
+  // Returns an operation's return event, or else its invocation. Returns undefined if neither is on the page.
   endOf(operation) {
     const { kind, link } = this.run;
     const event = link.findLastIndex((own, place) => own === operation && (kind[place] === KIND.return || kind[place] === KIND.invoke));
@@ -98,7 +98,7 @@ class Player {
     this.axis.reveal(this.run.at[this.cursor]);
   }
 
-  // Shows the failure with as much of what leads to it as can be read.
+  // Moves to the failure, and shows as many earlier events as stay legible. Without a failure, moves to the first step.
   home() {
     const { run, axis } = this;
     const [width, end] = [this.diagram.canvas.clientWidth, run.at[this.start]];
@@ -109,7 +109,7 @@ class Player {
     this.move(this.start, false);
   }
 
-  // Whether the key means something.
+  // Runs the command bound to a key. Returns false if there is none.
   press(key) {
     const pan = (share) => () => {
       this.axis.pan(share);
@@ -182,7 +182,7 @@ class Player {
     this.nodes.replaceChildren(...nodesPanel(run, this.group, cursor));
     this.events.replaceChildren(...eventsPanel(run, cursor, past));
     [...story.children].forEach((item, place) => item.firstChild.setAttribute('aria-current', place === step && 'step'));
-    // `scrollIntoView` would move the whole page too.
+    // Scroll the story list by hand, because `scrollIntoView` would also scroll the page.
     const item = story.children[step];
     if (item) story.scrollTop = clamp(story.scrollTop, item.offsetTop + item.offsetHeight - story.clientHeight, item.offsetTop);
   }

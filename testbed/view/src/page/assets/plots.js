@@ -1,11 +1,11 @@
-// The plots of `chapter.rs`, and the cycle of an anomaly.
+// Draws the plots that `chapter.rs` defines, and the dependency cycle of an isolation anomaly.
 
-// A table with a dot and its interval in each row.
+// A table in which each row shows a value as a dot with an error bar.
 function marksPlot({ title, marks }) {
   const least = Math.min(0, ...marks.map((mark) => mark.value - mark.error));
   const most = Math.max(0, ...marks.map((mark) => mark.value + mark.error));
   const x = (value) => `${5 + (90 * (value - least)) / (most - least || 1)}%`;
-  // All numbers of a plot have the decimals that its largest one needs.
+  // Use the same number of decimals in every row: enough to give the largest value three significant digits.
   const decimals = clamp(2 - Math.floor(Math.log10(Math.max(most, -least) || 100)), 0, 6);
   const fixed = (value) => (decimals ? value.toFixed(decimals).replace('-', '−') : number(Math.round(value)));
   const line = (kind, from, to) => svg('line', { class: kind, x1: x(from), x2: x(to), y1: 12, y2: 12 });
@@ -21,7 +21,7 @@ function marksPlot({ title, marks }) {
   return el('figure', { class: 'marks' }, el('figcaption', {}, title), el('table', {}, marks.map(row)));
 }
 
-// Curves differ by their dashes too, for those who cannot tell the colours apart.
+// Curves differ in dash pattern as well as colour, for colour-blind readers.
 const DASHES = ['none', '7 3', '2 3', '9 3 2 3'];
 
 function linesPlot({ title, across, points, logarithmic, series }) {
@@ -57,7 +57,8 @@ function linesPlot({ title, across, points, logarithmic, series }) {
     el('details', {}, el('summary', {}, 'Numbers'), table(title, [across, ...series.map(({ name }) => name)], numbers)));
 }
 
-// Transactions on a circle. Each must come before the next, for the reason of the arrow's number.
+// Draws the transactions of a dependency cycle on a circle. An arrow means "must come before", and its number refers
+// to the list of reasons.
 function cycleFigure(names, { cycle: reasons, cycleName }) {
   const radius = Math.max(48, 13 * names.length);
   const size = radius + 26;

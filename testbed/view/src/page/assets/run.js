@@ -1,4 +1,5 @@
-// A timeline, as `columns.rs` wrote it. Events, operations and holdings are named by their places.
+// A timeline, decoded from the format of `columns.rs`. A holding is a replica's state: its role, epoch and log.
+// Events, operations and holdings are identified by their indices in the columns.
 
 const KIND = {
   send: 's', receive: 'r', lose: 'x', holds: 'h', disk: 'd', flush: 'f', done: 'q',
@@ -30,11 +31,11 @@ class Run {
   index() {
     const { kind, lane, link } = this;
     const lists = () => range(0, this.nodes).map(() => []);
-    // By group and node: the events at which a replica changes. A crash is such an event.
+    // For each group and node: the events that change the replica's state, including crashes.
     this.changes = range(0, this.groups).map(lists);
     this.disk = lists();
     this.crashes = lists();
-    // By send: its first arrival, else its last loss, else 0.
+    // For each send: the event of the message's first arrival. If it never arrives, its last loss, or 0 if none.
     this.fate = new Int32Array(this.length);
     this.typeOfText = [];
     this.lanes = this.nodes;
@@ -51,7 +52,7 @@ class Run {
           if (!types.has(name)) types.set(name, { name, count: 0 });
           this.typeOfText[text] = types.get(name);
         }
-        // There are few colours: they go to the types that are seen near the failure.
+        // Only the most frequent message types get a colour. Weight messages near the failure, so that they win.
         this.typeOfText[text].count += Math.abs(event - failure) < 300 ? this.length : 1;
       } else if (kind[event] === KIND.holds) {
         link[event] = holding++;
@@ -66,7 +67,7 @@ class Run {
       }
     }
     this.types = [...types.values()].sort((one, other) => other.count - one.count);
-    // By name, so that runs of one protocol look much alike.
+    // Sort the coloured types by name, so that a type tends to keep its colour across runs of one protocol.
     this.types.unshift(...this.types.splice(0, COLOURS).sort((one, other) => (one.name < other.name ? -1 : 1)));
     this.types.forEach((type, place) => (type.colour = place < COLOURS ? colour(place) : 'dim'));
   }
@@ -82,13 +83,14 @@ class Run {
     });
   }
 
-  // The send that an arrival or a loss belongs to, or -1.
+  // Returns the send event of a message's arrival or loss, or -1.
   sendOf(event) {
     const kind = this.kind[event];
     return (kind === KIND.receive || kind === KIND.lose) && this.link[event] > 0 ? event - this.link[event] : -1;
   }
 
-  // The replica group that was last spoken of at an event, by whom it happens to.
+  // Returns the replica group that an event concerns, or undefined. If the event names no group, tries the events
+  // just before it that have the same lane and time.
   groupOf(event) {
     for (let own = event; this.groups > 1 && this.at[own] === this.at[event] && this.lane[own] === this.lane[event]; own--) {
       if (this.kind[own] === KIND.holds) return this.holdings.group[this.link[own]];
@@ -101,12 +103,12 @@ class Run {
     return this.fate[send] > 0 && this.kind[this.fate[send]] === KIND.receive;
   }
 
-  // The last of some events up to `event`.
+  // Returns the last of the sorted `events` that is at or before `event`.
   latest(events, event) {
     return events[countUpTo(events, event) - 1];
   }
 
-  // The holding of a replica after an event, or -1.
+  // Returns the index of a replica's state just after `event`, or -1 if the node is down or has no state.
   holdingAt(group, node, event) {
     const change = this.latest(this.changes[group]?.[node] ?? [], event);
     if (change !== undefined) return this.kind[change] === KIND.holds ? this.link[change] : -1;
@@ -123,7 +125,7 @@ class Run {
     return `${this.texts[this.holdings.role[holding]]} ${this.texts[this.holdings.epoch[holding]]}`;
   }
 
-  // By lane, the last event that happened before `event` in Lamport's sense, or -1.
+  // Returns, for each lane, the last event in the causal past of `event` (Lamport's happened-before), or -1.
   causalPast(event) {
     const last = new Int32Array(this.lanes).fill(-1);
     const start = this.kind[event] === KIND.lose ? this.sendOf(event) : event;
