@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 
 use contract::Seed;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::index_set::IndexSet;
 use super::{Group, Outcome, RunRecord, Tally, Task, Work};
-use crate::replay::SavedRun;
+use crate::replay::{Replay, SavedRun};
 use crate::scenario::{Scenario, ScenarioError, Seeds};
 use crate::shrink::Workers;
 use crate::spec::RunSpec;
@@ -82,8 +82,13 @@ pub struct SavedReplays {
 pub struct UnsavedReplay {
     /// The error's message.
     pub error: String,
-    /// The replay.
+    /// The replay. It is serialised in format 2, because the released output of `--json` has its field `plan`.
+    #[serde(serialize_with = "in_format_2")]
     pub replay: SavedRun,
+}
+
+fn in_format_2<S: Serializer>(replay: &SavedRun, serializer: S) -> Result<S::Ok, S::Error> {
+    Replay::from(replay.clone()).serialize(serializer)
 }
 
 /// Why a sweep ended.
