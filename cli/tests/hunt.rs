@@ -3,7 +3,8 @@
 use std::fs;
 use std::process::Stdio;
 
-use serde_json::Value;
+use serde_json::{Value, json};
+use testbed::replay::Replay;
 
 use crate::command::{CommandOutput, IMPOSSIBLE, SCENARIO, TestDir};
 
@@ -24,7 +25,9 @@ fn hunt_command_gives_the_same_result_on_any_thread_count() {
     let replay = dir.only_file("runs");
     assert_eq!(alone[3][0]["replay"], *replay);
     assert!(dir.line(&format!("replay {replay}")).exits(1).field("branch").contains("with seed"));
-    dir.write("edited.json", dir.read(&replay).replace("branch#", "branch#x"));
+    // Format 2 holds a branch's seed in a name, which an edit can damage.
+    let format_2 = Replay::load(&dir.0.join(&replay)).expect("the hunt's replay should load");
+    dir.write("edited.json", json!(format_2).to_string().replace("branch#", "branch#x"));
     assert!(dir.line("replay edited.json").exits(2).err.contains("branch#x"));
     assert_ne!(alone, result(&hunt("--seed 1")));
 }
