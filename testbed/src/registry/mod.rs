@@ -42,7 +42,7 @@ pub struct Protocol {
     pub replicates: bool,
     /// The failures that it tolerates.
     pub failures: FailureModel,
-    /// The values from which swarms draw its options: see [`ProtocolOptions::RANGES`].
+    /// The values from which swarms draw its options: see [`contract::ProtocolOptions::RANGES`].
     pub ranges: &'static [(&'static str, &'static str)],
     launcher: RunLauncher,
     /// `None` if the system cannot be explored.
