@@ -47,7 +47,10 @@ const EXIT_CODES: &str = "Exit codes:
   70  a bug in Seedbed
   75  interrupted; resumable";
 
+// `defer` builds the arguments of the chosen command only, which saves two million instructions at each start. A doc
+// comment on a struct of arguments would then replace the command's description, so those structs have none.
 #[derive(Debug, Subcommand)]
+#[command(defer = true)]
 pub(crate) enum Command {
     /// Run a scenario with one seed
     Run(RunArgs),
@@ -99,7 +102,7 @@ pub(crate) enum Command {
     Man(ManArgs),
 }
 
-/// Options that modify a scenario.
+// Options that modify a scenario.
 #[derive(Clone, Debug, Default, ClapArgs)]
 pub(crate) struct ScenarioChanges {
     /// Override a key: net.loss=0.1, fault.NAME.at=4s
@@ -113,7 +116,7 @@ pub(crate) struct ScenarioChanges {
     pub(crate) row: Option<String>,
 }
 
-/// Resource limits for one run.
+// Resource limits for one run.
 #[derive(Clone, Copy, Debug, Default, ClapArgs)]
 pub(crate) struct LimitArgs {
     /// Wall-clock limit per run
@@ -270,7 +273,7 @@ pub(crate) struct ExploreArgs {
     pub(crate) page: HtmlReportArgs,
 }
 
-/// The bounds of an exploration. Event counts are totals over all nodes.
+// The bounds of an exploration. Event counts are totals over all nodes.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct ExplorationBoundsArgs {
     /// Nodes, all of them voters
@@ -338,7 +341,7 @@ pub(crate) enum SearchOrder {
     Depth,
 }
 
-/// Options for reading a history file.
+// Options for reading a history file.
 #[derive(Clone, Debug, ClapArgs)]
 pub(crate) struct HistoryInputArgs {
     /// The model of the history; required if the file names none. `seedbed list models` shows each model's operations
@@ -530,4 +533,21 @@ pub(crate) enum ListTopic {
     Monitors,
     Profiles,
     Bugs,
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn building_deferred_arguments_keeps_each_description() {
+        let (declared, mut built) = (Args::command(), Args::command());
+        built.build();
+        for command in declared.get_subcommands() {
+            let built = built.find_subcommand(command.get_name()).expect("building keeps every command");
+            assert_eq!(built.get_about(), command.get_about(), "{}", command.get_name());
+        }
+    }
 }

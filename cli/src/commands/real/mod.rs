@@ -22,7 +22,7 @@ use crate::values::{bug_parser, table};
 /// Where a server listens by default.
 const ADDRESS: &str = "127.0.0.1:7001";
 
-/// What each server runs.
+// What each server runs.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct ServerOptions {
     /// The replication protocol [default: the folder's own, or raft]
