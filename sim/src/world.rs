@@ -185,7 +185,7 @@ impl<M> World<M> {
                 }
                 return None;
             };
-            debug_assert!(time >= state.now, "time ran backward from {} to {time}", state.now);
+            assert!(time >= state.now, "time ran backward from {} to {time}", state.now);
             state.now = time;
             // A busy or paused endpoint holds its events in a queue called its gate. `is_admitted` is true if this
             // event must not be held: it has just left the gate, or all gates and links are open.

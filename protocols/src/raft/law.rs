@@ -63,10 +63,13 @@ impl Raft {
         }
         if let RoleState::Leader(leading) = &self.role {
             assert!(!self.is_installing(), "a leader must not be installing a snapshot");
-            debug_assert!(
-                leading.peers.iter().map(|progress| progress.peer).eq(self.other_members()),
-                "the leader's peer list must match the membership"
-            );
+            // This check is too slow for release builds. The test profile turns on this crate's debug assertions.
+            if cfg!(debug_assertions) {
+                assert!(
+                    leading.peers.iter().map(|progress| progress.peer).eq(self.other_members()),
+                    "the leader's peer list must match the membership"
+                );
+            }
         }
     }
 }
