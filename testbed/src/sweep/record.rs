@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use contract::Seed;
-use runner::limit::Exceeded;
+use run::limit::Exceeded;
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 

@@ -3,7 +3,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use contract::Seed;
-use runner::limit::Exceeded;
+use run::limit::Exceeded;
 
 use super::*;
 use crate::scenario::{Scenario, Seeds};

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use contract::{Bug, Seed};
-use runner::limit::Exceeded;
+use run::limit::Exceeded;
 
 use super::RunRecord;
 use crate::scenario::{Scenario, ScenarioError, Seeds};

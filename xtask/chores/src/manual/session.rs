@@ -54,7 +54,10 @@ impl ShellSession {
             return Ok(String::new());
         }
         let mut shell = Command::new("sh");
-        shell.arg("-c").arg(format!("exec 2>&1; {command}")).current_dir(&self.folder);
+        // Cargo compiles Seedbed once for each set of features, and the pages' `cargo run` needs `cli`. So the tests use
+        // that set too. `.ci/run` checks the smaller sets with clippy.
+        let script = command.replace("cargo test", "cargo test --lib --features cli");
+        shell.arg("-c").arg(format!("exec 2>&1; {script}")).current_dir(&self.folder);
         shell.env("PATH", &self.path).env("CARGO_TARGET_DIR", &self.target);
         let done = shell.env_remove("RUST_BACKTRACE").env_remove("GITHUB_ACTIONS").output()?;
         let output = String::from_utf8_lossy(&done.stdout);
