@@ -6,6 +6,8 @@
 #![expect(unused_imports, reason = "that each can be imported is the test")]
 #![expect(deprecated, reason = "old names are kept")]
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
 use seedbed_testbed::client::Records;
 use seedbed_testbed::explore::{
     Bounds, Ending, Exploration, Explored, Followed, Found, Order, Outcome, Progress, Running, Search, Step,
@@ -29,6 +31,12 @@ use seedbed_testbed::run::{Run, RunOptions, TraceSink};
 use seedbed_testbed::watch::{Alert, Seen, Surroundings, Watch};
 use seedbed_testbed::workload::kv::KvClient;
 use seedbed_testbed::{NotRecorded, Recorded, TransactionCounts, TransactionHistory};
+
+/// Compiles only while the released type keeps its auto traits.
+const _: fn() = || {
+    fn has_auto_traits<T: Send + Sync + UnwindSafe + RefUnwindSafe>() {}
+    has_auto_traits::<seedbed_testbed::client::Records>();
+};
 
 #[test]
 fn public_constant_for_the_replay_format_stays_at_2() {

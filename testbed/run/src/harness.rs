@@ -68,7 +68,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             world.set_trace(trace);
         }
         observe::begin(&recorder, &world, running);
-        let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, recorder.clone())));
+        let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, &recorder)));
         let (judge, alarms) = (HistoryCheck::new(spec, keep_history), SharedAlarms::default());
         Self { spec: Rc::new(spec.clone()), world, records, alarms, recorder, coverage, judge }
     }

@@ -96,14 +96,14 @@ impl HistoryCheck {
         }
         match (ended, self) {
             (Some(verdict), _) => Ok(verdict),
-            (None, Self::Streaming(judge)) => Ok(verdict(judge.stream.finish(), &records.recorder)),
+            (None, Self::Streaming(judge)) => Ok(verdict(judge.stream.finish(), &records.recorder())),
             (None, Self::Whole(budget)) => {
                 let options = Options { budget, witness: Some(order) };
-                linearizable(&records.recorder, exceeded, |goes_on| {
+                linearizable(&records.recorder(), exceeded, |goes_on| {
                     judge_kv_while(&records.history, &options, goes_on)
                 })
             }
-            (None, Self::Model(judge, budget)) => judge(budget, &records.recorder, exceeded),
+            (None, Self::Model(judge, budget)) => judge(budget, &records.recorder(), exceeded),
             (None, Self::Transactions(level)) => Ok(transactions(records, level)),
         }
     }
@@ -189,7 +189,8 @@ impl StreamingCheck {
         let mut found = None;
         for event in &events {
             let judged = self.stream.event(event).expect("the recorded history should be well-formed");
-            found = found.or(judged.map(|violation| linearizability_finding(&violation, &records.recorder)));
+            found =
+                found.or(judged.map(|violation| linearizability_finding(&violation, &records.recorder())));
             if found.is_some() {
                 break;
             }
@@ -218,10 +219,10 @@ fn transactions(records: &mut Records, level: Level) -> Verdict {
     let undecided = [&lists, &registers].into_iter().find(|decision| decision.undecided.contains(&level));
     match (lists.report.first_against(level), registers.report.first_against(level)) {
         (Some(anomaly), _) => {
-            Verdict::Violation(isolation_finding(anomaly, level, over_lists, &records.recorder))
+            Verdict::Violation(isolation_finding(anomaly, level, over_lists, &records.recorder()))
         }
         (None, Some(anomaly)) => {
-            Verdict::Violation(isolation_finding(anomaly, level, over_registers, &records.recorder))
+            Verdict::Violation(isolation_finding(anomaly, level, over_registers, &records.recorder()))
         }
         (None, None) => match undecided.and_then(|decision| decision.exhausted) {
             Some(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },

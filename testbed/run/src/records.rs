@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use checker::isolation::{self, Transaction, lists, registers};
 use contract::kv::{Op, Ret};
 use contract::{ClientId, GroupId, History, OpId, Outcome, Time};
 use hdrhistogram::Histogram;
+use send_wrapper::SendWrapper;
 use timeline::{Blame, Recorder};
 
 use crate::counts::{Availability, CompareAndSetCounts, Operations, TransactionCounts};
@@ -65,8 +67,9 @@ pub struct Records {
     pub audit_finished: Option<bool>,
     /// The first violation that a client observed.
     pub(crate) finding: Option<Finding>,
-    /// Gets the operations too, for the timeline.
-    pub(crate) recorder: Recorder,
+    /// Gets the operations too, if the run records a timeline. The wrappers keep the released type `Send`, `Sync` and
+    /// unwind-safe. Only a harness sets this field, and its records never leave the run's thread.
+    recorder: Option<AssertUnwindSafe<SendWrapper<Recorder>>>,
 }
 
 /// The actions of a transaction, as its client saw them.
@@ -113,10 +116,10 @@ pub struct TransactionHistory {
 impl Records {
     /// Creates empty records.
     pub fn new(quiet_from: Time) -> Self {
-        Self::with_recorder(quiet_from, Recorder::default())
+        Self::with_recorder(quiet_from, &Recorder::default())
     }
 
-    pub(crate) fn with_recorder(quiet_from: Time, recorder: Recorder) -> Self {
+    pub(crate) fn with_recorder(quiet_from: Time, recorder: &Recorder) -> Self {
         Self {
             history: History::default(),
             transactions: TransactionHistory::default(),
@@ -138,8 +141,14 @@ impl Records {
             by_client: Vec::new(),
             audit_finished: None,
             finding: None,
-            recorder,
+            recorder: recorder.with(|_| AssertUnwindSafe(SendWrapper::new(recorder.clone()))),
         }
+    }
+
+    /// The recorder of the run's timeline.
+    #[inline]
+    pub(crate) fn recorder(&self) -> Recorder {
+        self.recorder.as_ref().map_or_else(Recorder::default, |recorder| Recorder::clone(recorder))
     }
 
     /// Counts the start of an operation or a transaction.
@@ -154,7 +163,7 @@ impl Records {
     /// Records the invocation of an operation.
     pub fn invoke(&mut self, now: Time, client: ClientId, arrival: u64, op: Op) -> OpId {
         self.count_invocation(now, client, arrival);
-        self.recorder.with(|timeline| timeline.invoke(now, client, Rc::new(op.clone())));
+        self.recorder().with(|timeline| timeline.invoke(now, client, Rc::new(op.clone())));
         let id = self.history.invoke(now, client, op);
         if self.by_client.len() <= client.slot() {
             self.by_client.resize(client.slot() + 1, Vec::new());
@@ -176,7 +185,7 @@ impl Records {
             self.swaps.refused += u64::from(*ret == Ret::Swapped(false));
         }
         self.count_outcome(now, since, &outcome);
-        observe::complete(&self.recorder, now, client, &outcome, |ret| Rc::new(ret.clone()));
+        observe::complete(&self.recorder(), now, client, &outcome, |ret| Rc::new(ret.clone()));
         self.history.complete(now, client, id, outcome);
     }
 
@@ -198,7 +207,7 @@ impl Records {
         possible_writes: TransactionActions,
     ) {
         self.count_invocation(now, client, arrival);
-        self.recorder.with(|timeline| timeline.invoke(now, client, Rc::new("transaction")));
+        self.recorder().with(|timeline| timeline.invoke(now, client, Rc::new("transaction")));
         let before = self.open.insert(client, (now, possible_writes));
         assert!(before.is_none(), "{client} already has an open transaction");
     }
@@ -228,7 +237,7 @@ impl Records {
             isolation::Outcome::Aborted => Outcome::Fail,
             isolation::Outcome::Unknown => Outcome::Unknown,
         };
-        observe::complete(&self.recorder, now, client, &ended, |actions| {
+        observe::complete(&self.recorder(), now, client, &ended, |actions| {
             Rc::new(TransactionActions::clone(actions))
         });
         self.transactions.add(client, (began, now), outcome, actions);
@@ -299,7 +308,7 @@ impl Records {
 
     /// Records a violation that a client observed.
     pub fn report_finding(&mut self, finding: Finding) {
-        self.recorder.with(|timeline| timeline.blame(Blame::of_law(&finding.check, &finding.message)));
+        self.recorder().with(|timeline| timeline.blame(Blame::of_law(&finding.check, &finding.message)));
         self.finding.get_or_insert(finding);
     }
 

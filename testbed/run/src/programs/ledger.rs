@@ -42,13 +42,16 @@ struct CustomModelRecorder<O, R> {
 impl<O: Display, R: Display> HistoryRecorder<O, R> for CustomModelRecorder<O, R> {
     fn invoke(&self, now: Time, client: ClientId, arrival: u64, op: O) -> OpId {
         self.records.borrow_mut().count_invocation(now, client, arrival);
-        self.records.borrow().recorder.with(|timeline| timeline.invoke(now, client, Rc::new(op.to_string())));
+        self.records
+            .borrow()
+            .recorder()
+            .with(|timeline| timeline.invoke(now, client, Rc::new(op.to_string())));
         self.history.borrow_mut().invoke(now, client, op)
     }
 
     fn complete(&self, now: Time, client: ClientId, (id, since): (OpId, Time), outcome: Outcome<R>) {
         self.records.borrow_mut().count_outcome(now, since, &outcome);
-        observe::complete(&self.records.borrow().recorder, now, client, &outcome, |ret| {
+        observe::complete(&self.records.borrow().recorder(), now, client, &outcome, |ret| {
             Rc::new(ret.to_string())
         });
         self.history.borrow_mut().complete(now, client, id, outcome);
