@@ -34,3 +34,6 @@ mod stream;
 mod transactions;
 mod weak;
 mod weak_oracles;
+
+// These tests allocate heavily, and run faster on the binary's allocator.
+use allocator as _;

@@ -10,3 +10,6 @@ mod programs;
 mod short_raft;
 mod templates;
 mod versions;
+
+// These tests allocate heavily, and run faster on the binary's allocator.
+use allocator as _;

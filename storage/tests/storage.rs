@@ -26,3 +26,6 @@ mod planted;
 mod reader;
 mod redb;
 mod script;
+
+// These tests allocate heavily, and run faster on the binary's allocator.
+use allocator as _;

@@ -21,3 +21,6 @@ mod shrink;
 mod spec;
 mod swarms;
 mod transactions;
+
+// These tests allocate heavily, and run faster on the binary's allocator.
+use allocator as _;
