@@ -99,7 +99,7 @@ impl<M: Clone + Hash + WireSize + 'static> Env<M> for SimEnv<M> {
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + 'static) {
-        self.inner.kernel.spawn(self.owner, task);
+        self.inner.kernel.spawn(self.owner, Box::pin(task));
     }
 
     /// Takes time only on a [machine](crate::World::share).

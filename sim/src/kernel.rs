@@ -1,7 +1,6 @@
 //! The part of a world that is independent of the message type: state, tasks and event handling. All handles share it.
 
 use std::cell::{Cell, RefCell};
-use std::future::Future;
 use std::ops::RangeInclusive;
 use std::task::Waker;
 use std::time::Duration;
@@ -26,7 +25,7 @@ use crate::rng::{Keys, Purpose, philox, up_to};
 use crate::slab::{Slab, SlabTicket};
 use crate::stats::{CrashReport, WorldStats};
 use crate::tap::{Sight, Tap};
-use crate::task::{TaskExecutor, TaskInfo};
+use crate::task::{BoxedTask, TaskExecutor, TaskInfo};
 use crate::timer::Timers;
 use crate::world::FlushCallback;
 
@@ -202,7 +201,7 @@ impl Kernel {
     }
 
     /// Spawns a task, or drops it if its incarnation has ended.
-    pub(crate) fn spawn(&self, owner: Incarnation, future: impl Future<Output = ()> + 'static) {
+    pub(crate) fn spawn(&self, owner: Incarnation, future: BoxedTask) {
         let number = {
             let state = &mut *self.state.borrow_mut();
             if !state.is_alive(owner) {

@@ -7,6 +7,7 @@
 use std::cell::{Cell, RefCell};
 use std::cmp::Reverse;
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 use async_task::{Builder, Runnable, Task};
@@ -28,6 +29,9 @@ pub(crate) struct TaskInfo {
     pub(crate) number: u32,
     runs: AtomicU32,
 }
+
+/// A task's future. It is boxed, so that the executor is compiled once and not for each `async` block of its users.
+pub(crate) type BoxedTask = Pin<Box<dyn Future<Output = ()>>>;
 
 /// A task that is ready.
 pub(crate) type ReadyTask = Runnable<TaskInfo>;
@@ -51,7 +55,7 @@ impl Default for TaskExecutor {
 
 impl TaskExecutor {
     /// Adds a task, ready to run.
-    pub(crate) fn spawn(&self, endpoint: u32, number: u32, future: impl Future<Output = ()> + 'static) {
+    pub(crate) fn spawn(&self, endpoint: u32, number: u32, future: BoxedTask) {
         let identity = TaskInfo { world: self.world, endpoint, number, runs: AtomicU32::new(0) };
         // `WOKEN` may already be destroyed if the thread is exiting. In that case the woken task is simply dropped.
         let wake = |task| {
@@ -141,10 +145,10 @@ mod tests {
             tasks.spawn(
                 0,
                 number,
-                poll_fn(move |context| {
+                Box::pin(poll_fn(move |context| {
                     wakers.borrow_mut().push(context.waker().clone());
                     Poll::Pending
-                }),
+                })),
             );
         }
         let next = || {
@@ -172,8 +176,8 @@ mod tests {
     #[test]
     fn two_simulations_on_one_thread_do_not_share_tasks() {
         let (one, other) = (TaskExecutor::default(), TaskExecutor::default());
-        one.spawn(0, 1, std::future::ready(()));
-        other.spawn(0, 2, std::future::ready(()));
+        one.spawn(0, 1, Box::pin(std::future::ready(())));
+        other.spawn(0, 2, Box::pin(std::future::ready(())));
         let next = |tasks: &TaskExecutor| tasks.next(|_, _| [0; 4]).map(|task| task.metadata().number);
         assert_eq!([next(&one), next(&one)], [Some(1), None]);
         drop(one.end(None));
@@ -192,10 +196,11 @@ mod tests {
         let (tasks, dropped) = (TaskExecutor::default(), Rc::new(Cell::new(0)));
         let spawn = |endpoint, number| {
             let own = DropCounter(Rc::clone(&dropped));
-            tasks.spawn(endpoint, number, async move {
+            let task = async move {
                 let _own = own;
                 std::future::pending::<()>().await;
-            });
+            };
+            tasks.spawn(endpoint, number, Box::pin(task));
         };
         let next = || tasks.next(|_, position| [(position >> 32) as u32, 0, 0, 0]);
         (0..3).for_each(|number| spawn(0, number));

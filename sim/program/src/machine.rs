@@ -22,6 +22,7 @@ use crate::on_tokio::{MachineTasks, Runtime, SpawnQueue};
 use crate::operator::OperatorInbox;
 use crate::packet::Packet;
 use crate::points::InstalledFaultPoints;
+use crate::task::BoxedTask;
 use crate::task::within;
 use crate::views::{Listener, ReportedViews};
 
@@ -122,7 +123,7 @@ type DeferredSend = Box<dyn FnOnce(&SimEnv<Packet>)>;
 
 impl MachineState {
     /// Spawns a task on this machine.
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
+    pub(crate) fn spawn(&self, task: BoxedTask) {
         if let Some(tasks) = &self.tokio {
             return tasks.spawn(task);
         }
@@ -187,7 +188,7 @@ impl Machine {
 
     /// Runs a program until it ends or the machine crashes.
     pub fn run(&self, program: impl Future<Output = ()> + 'static) {
-        self.0.spawn(within(self.node(), program));
+        self.0.spawn(Box::pin(within(self.node(), Box::pin(program))));
     }
 
     /// The handle that the machine's programs use.

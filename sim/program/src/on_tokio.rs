@@ -29,9 +29,9 @@ use tokio::time::{Instant, Sleep};
 use crate::collections::HashMap;
 use crate::machine::Node;
 use crate::packet::Packet;
+use crate::task::BoxedTask;
 use crate::task::{running, set_current};
 
-type BoxedTask = Pin<Box<dyn Future<Output = ()>>>;
 /// The abort handles of one machine's tasks. They are independent of the tasks' types.
 type AbortHandles = Rc<RefCell<Vec<AbortHandle>>>;
 
@@ -63,11 +63,11 @@ impl MachineTasks {
         Self { spawn_queue: Rc::clone(spawn_queue), ..Self::default() }
     }
 
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
+    pub(crate) fn spawn(&self, task: BoxedTask) {
         if Handle::try_current().is_ok() {
             spawn_tracked(&self.handles, task);
         } else {
-            self.spawn_queue.tasks.borrow_mut().push((Rc::clone(&self.handles), Box::pin(task)));
+            self.spawn_queue.tasks.borrow_mut().push((Rc::clone(&self.handles), task));
         }
     }
 
@@ -82,7 +82,7 @@ impl MachineTasks {
     }
 }
 
-fn spawn_tracked(handles: &RefCell<Vec<AbortHandle>>, task: impl Future<Output = ()> + 'static) {
+fn spawn_tracked(handles: &RefCell<Vec<AbortHandle>>, task: BoxedTask) {
     let handles = &mut *handles.borrow_mut();
     // Prune finished tasks only when the vector is full, so that spawning takes amortised constant time.
     if handles.len() == handles.capacity() {

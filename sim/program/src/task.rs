@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::fmt;
 use std::future::Future;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
@@ -15,6 +15,9 @@ use crate::machine::Node;
 thread_local! {
     static CURRENT: RefCell<Option<Node>> = const { RefCell::new(None) };
 }
+
+/// A task's future. Boxing it compiles the code around it once for each `T`, and not for each `async` block of a program.
+pub(crate) type BoxedTask<T = ()> = Pin<Box<dyn Future<Output = T>>>;
 
 /// The machine of the task that is polled.
 pub(crate) fn current() -> Node {
@@ -44,8 +47,7 @@ pub(crate) fn set_current(node: Option<Node>) {
 }
 
 /// A future that finds its machine by [`Node::current`].
-pub(crate) async fn within<T>(node: Node, future: impl Future<Output = T>) -> T {
-    let mut future = pin!(future);
+pub(crate) async fn within<T>(node: Node, mut future: BoxedTask<T>) -> T {
     let mut node = Some(node);
     std::future::poll_fn(move |context| {
         let before = CURRENT.replace(node.take());
@@ -85,11 +87,15 @@ pub struct JoinHandle<T>(ThreadBound<Rc<RefCell<JoinState<T>>>>);
 /// # Panics
 /// Outside of a program of a simulated machine.
 pub fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandle<T> {
+    spawn_boxed(Box::pin(future))
+}
+
+fn spawn_boxed<T: 'static>(future: BoxedTask<T>) -> JoinHandle<T> {
     let node = current();
     let state = Rc::new(RefCell::new(JoinState { done: None, awaiting: None, aborted: false, task: None }));
     let handle = JoinHandle(local(Rc::clone(&state)));
     let machine = node.clone();
-    machine.0.spawn(async move {
+    machine.0.spawn(Box::pin(async move {
         let mut future = Box::pin(within(node, future));
         let done = std::future::poll_fn(|context| {
             {
@@ -110,7 +116,7 @@ pub fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandl
             state.awaiting.take()
         };
         awaiting.into_iter().for_each(Waker::wake);
-    });
+    }));
     handle
 }
 

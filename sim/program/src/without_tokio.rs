@@ -24,7 +24,7 @@ impl MachineTasks {
         no_runtime()
     }
 
-    pub(crate) fn spawn(&self, _: impl Future<Output = ()> + 'static) {
+    pub(crate) fn spawn(&self, _: crate::task::BoxedTask) {
         no_runtime()
     }
 
