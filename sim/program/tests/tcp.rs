@@ -1,14 +1,11 @@
 //! Connections between programs of a world that loses, cuts and crashes.
 
-mod lab;
-
 use std::cell::Cell;
 use std::io::{self, ErrorKind};
 use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{NodeId, Time};
-use lab::{ONE, TWO, TwoNodeWorld, accept, ask, bad, echo, ms, pattern, seconds, taken};
 use seedbed_program::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use seedbed_program::net::{TcpListener, TcpStream};
 use seedbed_program::spawn;
@@ -16,6 +13,8 @@ use seedbed_program::time::{Instant, sleep, timeout};
 use sim::config::Links;
 use sim::fault::{Crash, Cut, Kill, Pause, SlowCpu};
 use sim::{Blocking, Digest, Fault};
+
+use crate::lab::{ONE, TWO, TwoNodeWorld, accept, ask, bad, echo, ms, pattern, seconds, taken};
 
 const WINDOW: usize = 65_536;
 

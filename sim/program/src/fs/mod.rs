@@ -44,9 +44,6 @@ mod options;
 mod path;
 mod traits;
 
-#[cfg(test)]
-mod tests;
-
 use std::io::{self, ErrorKind};
 use std::path::Path;
 

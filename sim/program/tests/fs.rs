@@ -3,18 +3,17 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::future::Future;
-use std::io::{ErrorKind, SeekFrom};
+use std::io::{self, ErrorKind, SeekFrom};
+use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{Address, ClientId, NodeId, Seed, Time};
+use seedbed_program::fs::*;
+use seedbed_program::time::{sleep, timeout};
+use seedbed_program::{Machine, Packet, Shared, spawn};
 use sim::fault::{DiskStall, IoError, NoSpace, ShortRead};
 use sim::{Fault, World, WorldConfig, disk_profile};
-
-use super::path::uncategorized_kind;
-use super::*;
-use crate::time::{sleep, timeout};
-use crate::{Machine, Packet, Shared, spawn};
 
 const NODE: NodeId = NodeId(1);
 
@@ -62,6 +61,12 @@ impl TestMachine {
         self.world.crash(NODE);
         self.world.restart(NODE);
     }
+}
+
+/// The kind that `std` gives to EIO. It has no stable name.
+fn uncategorized_kind() -> ErrorKind {
+    const EIO: i32 = 5;
+    io::Error::from_raw_os_error(EIO).kind()
 }
 
 fn kind<T: std::fmt::Debug>(result: io::Result<T>) -> ErrorKind {

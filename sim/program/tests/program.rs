@@ -1,0 +1,5 @@
+//! Programs on simulated machines: their files and connections.
+
+mod fs;
+mod lab;
+mod tcp;
