@@ -8,7 +8,7 @@
 //! - [`map_protocols!`](crate::map_protocols) calls a generic function for each protocol.
 //!
 //! A protocol from another crate is not included (`testbed::registry::protocol`). Its program compiles its own copy of
-//! those parts.
+//! the hosts, the nemesis and the explorer.
 
 mod kind;
 mod table;

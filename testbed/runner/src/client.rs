@@ -6,23 +6,24 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use contract::{Address, ClientId, Env as _, GroupId, OpId, Outcome, Response, Time, TimerId};
+use contract::{Address, ClientId, GroupId, OpId, Outcome, Response, Time, TimerId};
 use run::RunSpec;
 use run::arrivals::{Arrivals, arrivals_of_client};
 use run::plan::WorkloadPlan;
 use run::records::SharedRecords;
 use run::workload::OperationGenerator;
 
+use crate::client_env::Env;
 use crate::service::{AnyAnswer, AnyRequest};
-use crate::session::{ARRIVAL, Env, FinishedRequest, Session, WireMessage};
+use crate::session::{ARRIVAL, FinishedRequest, Session};
 
 pub use run::records::Records;
 
 /// One client.
-pub(crate) struct KvClientDriver<M> {
+pub(crate) struct KvClientDriver {
     me: ClientId,
-    env: Env<M>,
-    session: Session<M>,
+    env: Env,
+    session: Session,
     arrivals: Arrivals,
     timeout: Duration,
     ops: OperationGenerator,
@@ -37,11 +38,11 @@ pub(crate) struct KvClientDriver<M> {
     queued: VecDeque<u64>,
 }
 
-impl<M: WireMessage> KvClientDriver<M> {
+impl KvClientDriver {
     /// Starts a client on a workload. `retries` says whether the protocol deduplicates
     /// retried requests.
     pub(crate) fn start(
-        (me, env): (ClientId, Env<M>),
+        (me, env): (ClientId, Env),
         spec: &RunSpec,
         workload: &WorkloadPlan,
         retries: bool,

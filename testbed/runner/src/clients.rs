@@ -5,24 +5,24 @@ use run::RunSpec;
 use run::records::SharedRecords;
 
 use crate::client::KvClientDriver;
+use crate::client_env::Env;
 use crate::service::AnyAnswer;
-use crate::session::{Env, WireMessage};
 use crate::transaction::operator::maintenance_tasks;
 use crate::transaction::{self, AsyncSession, StoreMetadata};
 
 /// A client of either kind of store, or an operator.
-pub(crate) enum AnyClient<M> {
-    Operations(Box<KvClientDriver<M>>),
+pub(crate) enum AnyClient {
+    Operations(Box<KvClientDriver>),
     /// A client whose tasks receive events through this link.
-    Tasks(AsyncSession<M>),
+    Tasks(AsyncSession),
 }
 
-impl<M: WireMessage> AnyClient<M> {
+impl AnyClient {
     /// Starts a spec's clients and then its operators, each in its own environment. `retries` says whether the protocol
     /// deduplicates retried requests.
     pub(crate) fn start_all(
         spec: &RunSpec,
-        env: impl Fn(ClientId) -> Env<M>,
+        env: &dyn Fn(ClientId) -> Env,
         retries: bool,
         records: &SharedRecords,
     ) -> Vec<Self> {

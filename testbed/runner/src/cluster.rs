@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use contract::{
-    Address, Cluster, Control, FailureModel, GroupId, Membership, NodeId, OpId, Packet, ProtocolOptions,
-    Replica, Role, Seed, Time,
+    Address, Cluster, Control, Engine, FailureModel, GroupId, Membership, NodeId, OpId, Packet,
+    ProtocolOptions, Replica, Role, Seed, Time,
 };
 use node::{HostOptions, HostStats, Setup};
 use protocols::KvService;
@@ -20,9 +20,11 @@ use run::stability::{self, Connectivity};
 use run::watch::{Seen, Watch};
 use run::{Harness, RunContext, RunResult, RunSpec, SystemUnderTest, inject, node_taken_down};
 use sim::fault::Fault;
-use sim::{Event, Injected, SimEnv, World};
+use sim::{Event, Injected, SimEnv, SimFs, World};
 use storage::journal::JournalOptions;
 
+use crate::boxed_engine::BoxedEngine;
+use crate::client_env::ClientEnv;
 use crate::clients::AnyClient;
 use crate::engine::{self, AnyEngine, AnyOptions};
 use crate::minority::RequestsToMinority;
@@ -32,7 +34,11 @@ use crate::transaction::operator::maintenance_tasks;
 /// A packet between a protocol's servers and clients.
 type PacketOf<R> = node::PacketOf<R, AnyService>;
 type Env<R> = SimEnv<PacketOf<R>>;
-type Server<R> = node::Server<R, AnyService, AnyEngine, Env<R>>;
+type Server<R, E> = node::Server<R, AnyService, E, Env<R>>;
+
+/// The engines on a simulated disk: [`AnyEngine`] for the built-in protocols, and [`BoxedEngine`] for users'.
+trait Engines: Engine<Fs = SimFs, Options = AnyOptions> {}
+impl<E: Engine<Fs = SimFs, Options = AnyOptions>> Engines for E {}
 
 /// The size of one segment of a node's journal, unless the spec sets it.
 const SEGMENT_BYTES: usize = 256 * 1024;
@@ -47,7 +53,7 @@ const WAITING_REQUESTS: usize = 10_000;
 const LAWS: &str = "protocol-laws";
 
 /// The servers and clients of a run.
-struct ProtocolCluster<R: Replica> {
+struct ProtocolCluster<R: Replica, E: Engines> {
     spec: Rc<RunSpec>,
     options: R::Options,
     failure_model: FailureModel,
@@ -55,11 +61,11 @@ struct ProtocolCluster<R: Replica> {
     world: World<PacketOf<R>>,
     /// One for each group.
     watches: Vec<Rc<Watch<R>>>,
-    servers: Vec<Option<Server<R>>>,
+    servers: Vec<Option<Server<R, E>>>,
     minority: RequestsToMinority,
     /// The statistics of hosts that have crashed.
     past: HostStats,
-    clients: Vec<AnyClient<R::Message>>,
+    clients: Vec<AnyClient>,
     /// Whether the protocol deduplicates retried requests.
     retries_are_safe: bool,
     must_be_stable: bool,
@@ -70,7 +76,7 @@ struct ProtocolCluster<R: Replica> {
     records: SharedRecords,
 }
 
-impl<R: Replica> ProtocolCluster<R> {
+impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     fn start_server(&mut self, node: NodeId) {
         let groups = (0..).map(GroupId).zip(&self.watches);
         let groups: Vec<_> = groups.map(|(group, watch)| self.group(node, group, watch)).collect();
@@ -80,12 +86,7 @@ impl<R: Replica> ProtocolCluster<R> {
     }
 
     /// Returns the setup and the service of a server's replica in a group.
-    fn group(
-        &self,
-        node: NodeId,
-        group: GroupId,
-        watch: &Rc<Watch<R>>,
-    ) -> (Setup<R, AnyEngine, Env<R>>, AnyService) {
+    fn group(&self, node: NodeId, group: GroupId, watch: &Rc<Watch<R>>) -> (Setup<R, E, Env<R>>, AnyService) {
         let (bugs, sizes) = (self.spec.bugs, &self.spec.engine);
         let mut cluster = Cluster::new(node, self.spec.world.nodes, self.options.clone());
         cluster.group = group;
@@ -155,7 +156,8 @@ impl<R: Replica> ProtocolCluster<R> {
     fn leadership_surplus(&self, group: GroupId) -> Option<usize> {
         let server =
             |node: &NodeId| self.servers[node.slot()].as_ref().filter(|server| server.failure().is_none());
-        let led = |server: &Server<R>| server.views().filter(|(_, view)| view.role == Role::Leader).count();
+        let led =
+            |server: &Server<R, E>| server.views().filter(|(_, view)| view.role == Role::Leader).count();
         let leader = server(&self.leader_of(group)?)?;
         let members = leader.membership(group)?;
         led(leader)
@@ -175,7 +177,7 @@ impl<R: Replica> ProtocolCluster<R> {
     }
 }
 
-impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
+impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
     type Message = PacketOf<R>;
 
     fn failure_model(&self) -> FailureModel {
@@ -190,8 +192,8 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
         for node in (1..=self.spec.world.nodes).map(NodeId) {
             self.start_server(node);
         }
-        let env = |client| self.world.env(client);
-        self.clients = AnyClient::start_all(&self.spec, env, self.retries_are_safe, &self.records);
+        let env = |client| Rc::new(self.world.env(client)) as Rc<dyn ClientEnv>;
+        self.clients = AnyClient::start_all(&self.spec, &env, self.retries_are_safe, &self.records);
     }
 
     // Inlining avoids another copy of the event, which is large.
@@ -349,7 +351,7 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
     }
 }
 
-impl<R: Replica> FaultTarget for ProtocolCluster<R> {
+impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
     fn now(&self) -> Time {
         self.world.now()
     }
@@ -443,7 +445,7 @@ pub fn run_built_in(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    run::<AnyReplica>(spec, protocol, context, exceeded)
+    run_on::<AnyReplica, AnyEngine>(spec, protocol, context, exceeded)
 }
 
 /// Carries out a run with the servers of a protocol. [`Harness::run`] says when `exceeded` is polled.
@@ -456,18 +458,27 @@ pub fn run<R: Replica>(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
+    run_on::<R, BoxedEngine>(spec, protocol, context, exceeded)
+}
+
+fn run_on<R: Replica, E: Engines>(
+    spec: &RunSpec,
+    protocol: R::Options,
+    context: RunContext,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
     // To report which message caused a violation, a run must clone every message. Cloning is slow, so it is on only in
     // traced or recorded runs. If a replica reports a violation in another run, repeat that run with cloning on, unless
     // the run is part of a hunt.
     let (is_watched, is_hunted) = (context.is_watched(), context.coverage.is_on());
     let mut repeat = RunContext::default();
     repeat.keep_history = context.keep_history;
-    let result = run_once::<R>(spec, protocol.clone(), context, is_watched, exceeded)?;
+    let result = run_once::<R, E>(spec, protocol.clone(), context, is_watched, exceeded)?;
     let needs_input = matches!(&result.report.verdict, Verdict::Violation(finding) if finding.check == LAWS);
     if !needs_input || is_watched || is_hunted {
         return Ok(result);
     }
-    let named = run_once::<R>(spec, protocol, repeat, true, exceeded).ok();
+    let named = run_once::<R, E>(spec, protocol, repeat, true, exceeded).ok();
     Ok(named.filter(|named| named.report.digest == result.report.digest).unwrap_or(result))
 }
 
@@ -485,7 +496,7 @@ fn watch_flushes<R: Replica>(world: &World<PacketOf<R>>, watch: Rc<Watch<R>>, al
     });
 }
 
-fn run_once<R: Replica>(
+fn run_once<R: Replica, E: Engines>(
     spec: &RunSpec,
     protocol: R::Options,
     context: RunContext,
@@ -509,7 +520,7 @@ fn run_once<R: Replica>(
             (request.client, request.seq)
         });
     }
-    let cluster = ProtocolCluster::<R> {
+    let cluster = ProtocolCluster::<R, E> {
         spec: Rc::clone(&harness.spec),
         must_be_stable: protocol.is_stable()
             && spec.checks.monitors.iter().any(|name| name == stability::NAME),

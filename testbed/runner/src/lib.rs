@@ -3,7 +3,9 @@
 //! Reading order: [`cluster`], `service.rs`, `session.rs` and [`client`], then `transaction/`. The nemesis, the monitors
 //! and the report are in the crate `seedbed-run`, whose modules are exported here too.
 
+mod boxed_engine;
 pub mod client;
+mod client_env;
 mod clients;
 pub mod cluster;
 mod compat;

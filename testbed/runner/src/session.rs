@@ -5,17 +5,13 @@
 //! effect at any later time, so its outcome is unknown.
 
 use std::collections::BTreeMap;
-use std::hash::Hash;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use contract::{
-    Address, ClientId, Env as _, GroupId, NodeId, Packet, Rejection, Request, Response, Service as _,
-    TimerId, WireSize,
-};
+use contract::{Address, ClientId, GroupId, NodeId, Rejection, Request, Response, Service as _, TimerId};
 use run::records::SharedRecords;
-use sim::SimEnv;
 
+use crate::client_env::Env;
 use crate::service::{AnyAnswer, AnyRequest, AnyService};
 
 /// How many redirects in a row are followed without a pause. Two servers may each name the other as leader.
@@ -27,17 +23,10 @@ const PAUSE: RangeInclusive<Duration> = Duration::from_millis(20)..=Duration::fr
 /// The timer for the next arrival. All other timers of a client belong to its session.
 pub(crate) const ARRIVAL: TimerId = TimerId(0);
 
-/// The bounds that clients need on the replicas' message type.
-pub(crate) trait WireMessage: Clone + Hash + WireSize + 'static {}
-impl<M: Clone + Hash + WireSize + 'static> WireMessage for M {}
-
-/// The world as a client sees it.
-pub(crate) type Env<M> = SimEnv<Packet<M, AnyRequest, AnyAnswer>>;
-
 /// One client's session with all groups.
-pub(crate) struct Session<M> {
+pub(crate) struct Session {
     me: ClientId,
-    env: Env<M>,
+    env: Env,
     nodes: u16,
     retry_after: RangeInclusive<Duration>,
     /// Whether a request that may have been lost is sent again.
@@ -81,11 +70,11 @@ fn timeout_timer(slot: usize) -> TimerId {
     TimerId(2 + 2 * slot as u32)
 }
 
-impl<M: WireMessage> Session<M> {
+impl Session {
     /// Creates a client's session with `nodes` servers. It retries after `least..=most`, if `retries` says that the
     /// protocol deduplicates requests.
     pub(crate) fn new(
-        (me, env): (ClientId, Env<M>),
+        (me, env): (ClientId, Env),
         nodes: u16,
         ((least, most), retries): ((Duration, Duration), bool),
         records: SharedRecords,
@@ -159,7 +148,7 @@ impl<M: WireMessage> Session<M> {
         call.server = self.leaders[&call.group];
         let request = Request { client: self.me, seq: call.seq, op: call.ask.clone() };
         self.records.borrow_mut().counts.requests += 1;
-        self.env.send(call.server.into(), Packet::Request { group: call.group, request });
+        self.env.send(call.server, call.group, request);
         if self.retries {
             self.env.set_timer(retry_timer(slot), self.retry_after.clone());
         }

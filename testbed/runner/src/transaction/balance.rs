@@ -5,14 +5,13 @@ use contract::{Bytes, GroupId, Time};
 use protocols::percolator::{Op, Region, Ret, SCHEDULER, SchedulerOp, ShardOp};
 
 use super::database::{Database, RequestTimeout};
-use crate::session::WireMessage;
 
 /// The difference in size between two groups, in pairs, up to which no region moves.
 const TOLERANCE: u64 = 0;
 
 /// Begins one split or move, if it helps. Returns the new region map.
-pub(super) async fn even_out<M: WireMessage>(
-    database: &Database<M>,
+pub(super) async fn even_out(
+    database: &Database,
     split_above: Option<u64>,
     until: Time,
 ) -> Result<Vec<Region>, RequestTimeout> {
@@ -29,8 +28,8 @@ pub(super) async fn even_out<M: WireMessage>(
 }
 
 /// Returns the split key of the largest region, if it is too large, and the group for its second half.
-async fn split_of_largest<M: WireMessage>(
-    database: &Database<M>,
+async fn split_of_largest(
+    database: &Database,
     above: u64,
     until: Time,
 ) -> Result<Option<(Bytes, GroupId)>, RequestTimeout> {

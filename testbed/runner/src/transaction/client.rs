@@ -18,17 +18,17 @@ use sim::rng::{Keys, Purpose};
 use super::commit::{Transaction, TransactionError};
 use super::database::{Database, StoreMetadata};
 use super::link::AsyncSession;
-use crate::session::{Env, WireMessage};
+use crate::client_env::Env;
 
 /// Starts a client on a workload. It runs as tasks, which receive events through the
 /// returned link.
-pub(crate) fn start<M: WireMessage>(
-    (me, env): (ClientId, Env<M>),
+pub(crate) fn start(
+    (me, env): (ClientId, Env),
     spec: &RunSpec,
     store: &Rc<StoreMetadata>,
     workload: &WorkloadPlan,
     records: &SharedRecords,
-) -> AsyncSession<M> {
+) -> AsyncSession {
     let stream = |purpose| Keys::new(spec.seed).stream(Purpose::new(purpose), u64::from(me.0));
     let database = Database::open((me, env), spec, store, workload.retry_after, records);
     let link = database.link.clone();
@@ -47,9 +47,9 @@ pub(crate) fn start<M: WireMessage>(
 }
 
 /// The state of the client's task.
-struct TransactionClient<M> {
+struct TransactionClient {
     me: ClientId,
-    database: Database<M>,
+    database: Database,
     arrivals: Arrivals,
     timeout: Duration,
     only: Option<BTreeSet<u64>>,
@@ -58,7 +58,7 @@ struct TransactionClient<M> {
     programs: TransactionGenerator,
 }
 
-impl<M: WireMessage> TransactionClient<M> {
+impl TransactionClient {
     async fn run(mut self) {
         let mut due = self.database.link.now();
         for arrival in 0.. {

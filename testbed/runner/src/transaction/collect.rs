@@ -10,14 +10,13 @@ use run::arrivals::exponential_delay;
 
 use super::bugs;
 use super::database::{Database, RequestTimeout};
-use crate::session::WireMessage;
 
 /// How long one collection may take before it is left to the next one.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Collects garbage until the faults end. A transaction that has run for its `lifetime` has ended.
-pub(crate) async fn run<M: WireMessage>(
-    database: Database<M>,
+pub(crate) async fn run(
+    database: Database,
     every: Duration,
     lifetime: Duration,
     quiet_from: Time,
@@ -37,11 +36,7 @@ pub(crate) async fn run<M: WireMessage>(
     }
 }
 
-async fn collect<M: WireMessage>(
-    database: &Database<M>,
-    safepoint: Timestamp,
-    until: Time,
-) -> Result<(), RequestTimeout> {
+async fn collect(database: &Database, safepoint: Timestamp, until: Time) -> Result<(), RequestTimeout> {
     // Resolve all locks before collecting garbage. Resolving a lock needs the commit record of its transaction's
     // primary key, and garbage collection may delete that record.
     if !bugs::skips_lock_resolution(database.bugs) {

@@ -19,7 +19,6 @@ use run::workload::transactions;
 
 use super::bugs;
 use super::database::{Database, RegionAnswers, RequestTimeout};
-use crate::session::WireMessage;
 
 /// How long work goes on in the background after the client has its answer, in nanoseconds.
 const BACKGROUND_TIMEOUT_NS: u64 = 2_000_000_000;
@@ -41,8 +40,8 @@ impl From<RequestTimeout> for TransactionError {
 }
 
 /// An open transaction.
-pub(crate) struct Transaction<M> {
-    database: Database<M>,
+pub(crate) struct Transaction {
+    database: Database,
     start: Timestamp,
     /// The read timestamp. For a pessimistic transaction, this is when it had locked all keys.
     snapshot: Timestamp,
@@ -56,10 +55,10 @@ pub(crate) struct Transaction<M> {
     leaves_after: Option<u32>,
 }
 
-impl<M: WireMessage> Transaction<M> {
+impl Transaction {
     /// Begins a transaction. A pessimistic transaction locks the keys that it may write.
     pub(crate) async fn begin(
-        database: &Database<M>,
+        database: &Database,
         may_write: &[Bytes],
         leaves_after: Option<u32>,
         until: Time,
@@ -359,7 +358,7 @@ impl<M: WireMessage> Transaction<M> {
     }
 }
 
-impl<M: WireMessage> transactions::Transaction for Transaction<M> {
+impl transactions::Transaction for Transaction {
     type Error = TransactionError;
 
     /// Reads a key from the transaction's own writes, or else from its snapshot.

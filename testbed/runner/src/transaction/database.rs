@@ -15,7 +15,8 @@ use sim::rng::{Keys, Purpose};
 
 use super::bugs;
 use super::link::AsyncSession;
-use crate::session::{Env, Session, WireMessage};
+use crate::client_env::Env;
+use crate::session::Session;
 
 /// How long to wait for a region on the move, in milliseconds.
 const MOVING_MS: (u64, u64) = (5, 20);
@@ -40,8 +41,9 @@ impl StoreMetadata {
 }
 
 /// A client's view of the store. A clone is another handle on the same one.
-pub(crate) struct Database<M> {
-    pub(crate) link: AsyncSession<M>,
+#[derive(Clone)]
+pub(crate) struct Database {
+    pub(crate) link: AsyncSession,
     pub(crate) store: Rc<StoreMetadata>,
     /// Bugs planted in clients.
     pub(crate) bugs: Bugs,
@@ -50,25 +52,13 @@ pub(crate) struct Database<M> {
     regions: Rc<RefCell<Vec<Region>>>,
 }
 
-impl<M> Clone for Database<M> {
-    fn clone(&self) -> Self {
-        Self {
-            link: self.link.clone(),
-            store: Rc::clone(&self.store),
-            bugs: self.bugs,
-            records: Rc::clone(&self.records),
-            regions: Rc::clone(&self.regions),
-        }
-    }
-}
-
 /// The answer for each subset of a request's keys.
 pub(crate) type RegionAnswers = Vec<(Vec<Bytes>, Ret)>;
 
-impl<M: WireMessage> Database<M> {
+impl Database {
     /// Opens the store, over a session of its own.
     pub(crate) fn open(
-        (me, env): (ClientId, Env<M>),
+        (me, env): (ClientId, Env),
         RunSpec { seed, world, bugs, .. }: &RunSpec,
         store: &Rc<StoreMetadata>,
         retry_after: (Duration, Duration),

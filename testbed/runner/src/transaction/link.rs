@@ -7,26 +7,22 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use contract::{Address, Env as _, GroupId, Response, Time, TimerId};
+use contract::{Address, GroupId, Response, Time, TimerId};
 use protocols::percolator::{Op, Ret};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
+use crate::client_env::Env;
 use crate::service::{AnyAnswer, AnyRequest};
-use crate::session::{Env, FinishedRequest, Session, WireMessage};
+use crate::session::{FinishedRequest, Session};
 
 /// A client's link to all groups. Clones share the link.
-pub(crate) struct AsyncSession<M>(Rc<AsyncSessionState<M>>);
+#[derive(Clone)]
+pub(crate) struct AsyncSession(Rc<AsyncSessionState>);
 
-impl<M> Clone for AsyncSession<M> {
-    fn clone(&self) -> Self {
-        Self(Rc::clone(&self.0))
-    }
-}
-
-struct AsyncSessionState<M> {
-    env: Env<M>,
-    session: RefCell<Session<M>>,
+struct AsyncSessionState {
+    env: Env,
+    session: RefCell<Session>,
     draws: RefCell<ChaCha8Rng>,
     /// By the number of the request.
     waiting: RefCell<BTreeMap<u64, RequestState>>,
@@ -38,8 +34,8 @@ enum RequestState {
     Finished(Option<AnyAnswer>),
 }
 
-impl<M: WireMessage> AsyncSession<M> {
-    pub(crate) fn new(env: Env<M>, session: Session<M>, draws: ChaCha8Rng) -> Self {
+impl AsyncSession {
+    pub(crate) fn new(env: Env, session: Session, draws: ChaCha8Rng) -> Self {
         let (session, draws, waiting) = (session.into(), draws.into(), RefCell::default());
         Self(Rc::new(AsyncSessionState { env, session, draws, waiting }))
     }
@@ -49,7 +45,7 @@ impl<M: WireMessage> AsyncSession<M> {
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
-        self.0.env.spawn(task);
+        self.0.env.spawn(Box::pin(task));
     }
 
     pub(crate) async fn sleep(&self, duration: Duration) {

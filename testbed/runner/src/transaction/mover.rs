@@ -14,7 +14,6 @@ use run::arrivals::exponential_delay;
 
 use super::balance;
 use super::database::{Database, RequestTimeout};
-use crate::session::WireMessage;
 
 /// How long one move may take before it is left to the next one, or to others.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -29,8 +28,8 @@ pub(crate) enum RegionMovePolicy {
 }
 
 /// Splits and moves regions until the faults end, then finishes the pending moves.
-pub(crate) async fn run<M: WireMessage>(
-    database: Database<M>,
+pub(crate) async fn run(
+    database: Database,
     moves: RegionMovePolicy,
     every: Duration,
     quiet_from: Time,
@@ -65,11 +64,7 @@ pub(crate) async fn run<M: WireMessage>(
 }
 
 /// Completes a region's pending move, if it has one.
-async fn finish_move<M: WireMessage>(
-    database: &Database<M>,
-    region: Region,
-    until: Time,
-) -> Result<(), RequestTimeout> {
+async fn finish_move(database: &Database, region: Region, until: Time) -> Result<(), RequestTimeout> {
     let Region { span, version, group, moving_from } = region;
     let Some(from) = moving_from else { return Ok(()) };
     let ask = async |group, op| {

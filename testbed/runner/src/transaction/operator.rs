@@ -13,7 +13,7 @@ use super::collect;
 use super::database::{Database, StoreMetadata};
 use super::link::AsyncSession;
 use super::mover::{self, RegionMovePolicy};
-use crate::session::{Env, WireMessage};
+use crate::client_env::Env;
 
 /// The number of movers, which race each other.
 const MOVERS: u64 = 2;
@@ -46,13 +46,13 @@ pub(crate) fn maintenance_tasks(spec: &RunSpec) -> Vec<MaintenanceTask> {
 
 impl MaintenanceTask {
     /// Starts an operator for this task.
-    pub(crate) fn start<M: WireMessage>(
+    pub(crate) fn start(
         self,
-        me: (ClientId, Env<M>),
+        me: (ClientId, Env),
         spec: &RunSpec,
         store: &Rc<StoreMetadata>,
         records: &SharedRecords,
-    ) -> AsyncSession<M> {
+    ) -> AsyncSession {
         let draws = |name, number| Keys::new(spec.seed).stream(Purpose::new(name), number);
         let database = Database::open(me, spec, store, spec.workloads[0].retry_after, records);
         let (link, quiet_from) = (database.link.clone(), spec.quiet_from);
@@ -72,7 +72,7 @@ impl MaintenanceTask {
 }
 
 /// Reads all keys well after the faults end, to check that no lock blocks for ever.
-async fn audit<M: WireMessage>(database: Database<M>, begins: Time) {
+async fn audit(database: Database, begins: Time) {
     database.link.sleep(begins.since(database.link.now())).await;
     database.records.borrow_mut().audit_finished = Some(false);
     let at = database.timestamp(Time::FAR).await.expect("a request without a deadline cannot time out");
