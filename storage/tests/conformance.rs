@@ -329,9 +329,10 @@ fn snapshots_are_stable_under_concurrent_work(options: AnyOptions, _: AnyOptions
         let copies = Cell::new(0);
         let read = async {
             while !done.get() {
-                // Wait for the write to return: until then, a snapshot may or may not include it.
+                // Wait for the write to return: until then, a snapshot may or may not include it. The writer
+                // pauses for 50 µs, so this loop meets each pause.
                 if writing.get() {
-                    env.sleep(Duration::from_micros(1)).await;
+                    env.sleep(Duration::from_micros(25)).await;
                     continue;
                 }
                 let (snapshot, then) = (engine.snapshot(), model.borrow().clone());

@@ -167,6 +167,7 @@ pub(crate) fn flip_all(
     let files = Rc::new(run(origin, async move { read_files(&fs, "store").await }));
     let mut outcomes = OutcomeCounts::new();
     for (name, bytes) in files.iter() {
+        let used = used(bytes);
         for (at, bit) in flips(bytes) {
             let machine = damaged(origin, &format!("store/{name}"), at, &[bytes[at] ^ 1 << bit]);
             let fs = disk(&machine);
@@ -174,8 +175,7 @@ pub(crate) fn flip_all(
             let outcome = run(&machine, async move { outcome(&fs, options, &script, written, &files).await });
             let outcome = outcome.map_err(|loss| format!("{name}, byte {at}, bit {bit}: {loss}"))?;
             let suffix = name.trim_start_matches(|c: char| c.is_ascii_digit());
-            let part =
-                if at < used(bytes) { suffix.to_owned() } else { format!("{suffix}, zeros at its end") };
+            let part = if at < used { suffix.to_owned() } else { format!("{suffix}, zeros at its end") };
             *outcomes.entry((part, outcome)).or_default() += 1;
         }
     }

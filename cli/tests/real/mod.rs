@@ -111,11 +111,9 @@ struct RawClient(BufReader<TcpStream>);
 
 fn request(words: &[&[u8]]) -> Vec<u8> {
     let bulk = |word: &&[u8]| [format!("${}\r\n", word.len()).as_bytes(), word, b"\r\n"].concat();
-    [format!("*{}\r\n", words.len()).into_bytes()]
-        .into_iter()
-        .chain(words.iter().map(bulk))
-        .flatten()
-        .collect()
+    let mut parts = vec![format!("*{}\r\n", words.len()).into_bytes()];
+    parts.extend(words.iter().map(bulk));
+    parts.concat()
 }
 
 impl RawClient {
