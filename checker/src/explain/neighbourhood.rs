@@ -190,7 +190,7 @@ mod tests {
         assert_eq!(around(history(makers)), None);
     }
 
-    /// Of two different writes, at least one differs from the value that the refused swap expected.
+    /// The two writes differ, so at least one differs from the value that the refused swap expected.
     #[test]
     fn explanation_of_a_refused_cas_includes_writes_of_two_different_values() {
         let swap = RegisterOp::Swap { old: Content::Number(1), new: Content::Number(4) };

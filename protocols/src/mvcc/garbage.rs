@@ -60,7 +60,7 @@ impl GarbageCollection {
             if written > self.safepoint {
                 continue;
             }
-            // Of a key's versions at or below the safepoint, readers need only the newest. The older ones are garbage.
+            // Readers need only a key's newest version at or below the safepoint. The older ones are garbage.
             // Records that readers skip, such as rollback records, are garbage too.
             if self.current_key.as_ref() == Some(&key) || is_mark(&value)? {
                 garbage.push((encoded, value));

@@ -173,7 +173,7 @@ impl Vr {
         if logs().count() < self.group.quorum() || !change.logs.contains_key(&self.cluster.me) {
             return;
         }
-        // Of the logs from the latest view that reached normal status, choose the longest. That log holds every
+        // Choose the longest log from the latest view that reached normal status. That log holds every
         // operation that may have committed (§4.2).
         let best = logs().max_by_key(|(_, report)| (report.last_normal, report.log.last().index));
         let (node, ReportedLog { log, .. }) =
