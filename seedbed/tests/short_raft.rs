@@ -41,10 +41,10 @@ fn invite() {
     INVITED.call_once(|| registry::invite(vec![short_raft::protocol()]));
 }
 
-fn reports(text: &str, bug: Option<Bug>, seeds: u64) -> impl Iterator<Item = Report> {
+fn reports(text: &str, bug: Option<Bug>, seeds: impl Iterator<Item = u64>) -> impl Iterator<Item = Report> {
     invite();
     let scenario = Scenario::parse("short-raft.toml", text, &[]).expect("the test scenario should parse");
-    (0..seeds).map(move |seed| {
+    seeds.map(move |seed| {
         let plan =
             scenario.plan(Seed(seed), bug).expect("building a run plan from the scenario should succeed");
         run(&plan, RunOptions::default()).report
@@ -53,14 +53,14 @@ fn reports(text: &str, bug: Option<Bug>, seeds: u64) -> impl Iterator<Item = Rep
 
 #[test]
 fn raft_passes_under_random_combinations_of_faults() {
-    for report in reports(SWARM, None, 60) {
+    for report in reports(SWARM, None, 0..60) {
         assert_eq!(report.verdict, Verdict::Ok, "seed {}", report.seed);
     }
 }
 
 #[test]
 fn lagging_node_catches_up_from_a_snapshot() {
-    for report in reports(LAGGING, None, 3) {
+    for report in reports(LAGGING, None, 0..3) {
         assert_eq!(report.verdict, Verdict::Ok, "seed {}", report.seed);
         let installed =
             report.counts().find(|(name, _)| *name == "snapshot-installed").map(|(_, times)| times);
@@ -70,7 +70,10 @@ fn lagging_node_catches_up_from_a_snapshot() {
 
 #[test]
 fn sweep_finds_the_bug_of_acknowledging_before_the_write_is_durable() {
-    let found = reports(SWARM, Some(Bug::AckBeforeDurable), 300).find(|report| report.verdict != Verdict::Ok);
+    // Seed 106 is known to fail. The others are tried only if a change to the run spares it.
+    let seeds = (106..300).chain(0..106);
+    let found =
+        reports(SWARM, Some(Bug::AckBeforeDurable), seeds).find(|report| report.verdict != Verdict::Ok);
     assert!(matches!(found.expect("some seed should expose the bug").verdict, Verdict::Violation(_)));
 }
 
