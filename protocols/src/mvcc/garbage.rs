@@ -32,6 +32,11 @@ impl GarbageCollection {
         self.safepoint = self.safepoint.max(safepoint);
     }
 
+    /// Whether the pass collects versions above `safepoint`.
+    pub(crate) fn is_past(&self, safepoint: Timestamp) -> bool {
+        self.safepoint > safepoint
+    }
+
     /// Examines a bounded number of versions. Returns the unreadable ones, which the caller removes in one batch, and
     /// whether more remain. The pass advances at once: a caller that cannot write the batch must resume from an earlier
     /// copy of the pass.

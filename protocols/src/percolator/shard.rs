@@ -155,6 +155,11 @@ impl<S: ReadStore> StoreView<'_, S> {
             Some(bytes) => decode(bytes, "the garbage collection state"),
             None => GarbageCollection::new(below),
         };
+        // A later request has overtaken this one, and its pass is under way. Leave that pass to later requests: this
+        // request has checked the locks only up to its own safepoint.
+        if pass.is_past(below) {
+            return Ok(Ret::Done);
+        }
         pass.raise(below);
         let (gone, more) = pass.step(self.store, WRITES).await?;
         for (record, bytes) in gone {
