@@ -20,6 +20,8 @@ const IDLE_HEARTBEATS: (u8, u8) = (2, 7);
 pub(super) struct CheckpointFetch {
     /// The sender, whose encoding of the state this is.
     from: NodeId,
+    /// The other replicas that were asked because `from` stayed silent. The first to answer becomes the sender.
+    others: Vec<NodeId>,
     /// The checkpoint, or `None` until its first part arrives.
     snapshot: Option<Mark>,
     /// The first byte that is not staged.
@@ -118,10 +120,19 @@ impl Vr {
 /// Checkpoints: the receiver's side.
 impl Vr {
     pub(super) fn fetch_snapshot(&mut self, from: NodeId, fx: &mut Effects<Self>) {
-        if self.fetch.is_some() {
+        if let Some(fetch) = &mut self.fetch {
+            // A replica without a checkpoint stays silent, though it may be the first to announce a later epoch each
+            // time. So ask every other candidate too, once the first part is overdue.
+            let is_overdue = fetch.snapshot.is_none() && fetch.idle >= IDLE_HEARTBEATS.0;
+            if is_overdue && from != fetch.from && !fetch.others.contains(&from) {
+                fetch.others.push(from);
+                self.send(from, Message::GetSnapshot { snapshot: None, offset: 0 }, fx);
+            }
             return;
         }
-        self.fetch = Some(CheckpointFetch { from, snapshot: None, next: 0, idle: 0, installing: None });
+        let others = Vec::new();
+        self.fetch =
+            Some(CheckpointFetch { from, others, snapshot: None, next: 0, idle: 0, installing: None });
         self.ask_for_part(fx);
         self.arm_heartbeat_timer(fx);
     }
@@ -151,7 +162,14 @@ impl Vr {
         group: Group,
         fx: &mut Effects<Self>,
     ) {
-        let Some(fetch) = self.fetch.as_mut().filter(|fetch| fetch.from == from) else { return };
+        let Some(fetch) = &mut self.fetch else { return };
+        // Replicas may encode one state differently, so the sender cannot change after the first part.
+        if fetch.snapshot.is_none() && fetch.others.contains(&from) {
+            fetch.from = from;
+        }
+        if fetch.from != from {
+            return;
+        }
         if chunk.snapshot.index <= self.commit {
             // This replica has already committed every operation in the checkpoint.
             self.fetch = None;
