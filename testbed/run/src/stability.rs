@@ -100,7 +100,10 @@ impl StabilityMonitor {
         }
         let is_new = after.epoch > self.epoch;
         self.epoch = self.epoch.max(after.epoch);
-        if is_new && self.connectivity.isolated.contains(&node) {
+        // A leader may appoint any follower as its successor, which then stands at once (dissertation §3.10). A node
+        // that stands unasked has given up on its leader before.
+        let is_appointed = before.role == Role::Follower && before.leader.is_some();
+        if is_new && !is_appointed && self.connectivity.isolated.contains(&node) {
             let terms_started = self.terms_started.entry(node).or_default();
             *terms_started += 1;
             if *terms_started == TIMES {
