@@ -125,8 +125,8 @@ fn reworded_panic_still_reproduces_a_replay_if_the_digest_is_unchanged() {
     assert!(saved.is_reproduced_by(&report), "{}", report.verdict);
     saved.digest = Digest(!saved.digest.0);
     assert!(
-        !saved.is_reproduced_by(&report),
-        "a panic in a run with a different digest must not count as a reproduction"
+        !saved.is_reproduced_by(&report) && !saved.fails_alike(&report),
+        "a panic in a run with a different digest must count neither as a reproduction nor as the same failure"
     );
 }
 
