@@ -1,12 +1,12 @@
 //! A stub that replaces `on_tokio` in builds without tokio.
 
-use std::future::Future;
 use std::rc::Rc;
 
 use contract::{Seed, Time};
 use sim::{Event, World};
 
 use crate::packet::Packet;
+use crate::task::BoxedTask;
 
 /// Never called, because [`Runtime::new`] panics.
 fn no_runtime() -> ! {
@@ -24,7 +24,7 @@ impl MachineTasks {
         no_runtime()
     }
 
-    pub(crate) fn spawn(&self, _: crate::task::BoxedTask) {
+    pub(crate) fn spawn(&self, _: BoxedTask) {
         no_runtime()
     }
 
