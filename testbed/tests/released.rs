@@ -1,4 +1,4 @@
-//! Items that the testbed re-exports from lower crates.
+//! Released items that are re-exported from lower crates.
 //!
 //! `cargo semver-checks` does not follow re-exports from other crates. This file fails to compile if one of them is
 //! removed.
@@ -31,6 +31,41 @@ use seedbed_testbed::run::{Run, RunOptions, TraceSink};
 use seedbed_testbed::watch::{Alert, Seen, Surroundings, Watch};
 use seedbed_testbed::workload::kv::KvClient;
 use seedbed_testbed::{NotRecorded, Recorded, TransactionCounts, TransactionHistory};
+
+/// Items that `runner` and `protocols` defined in 0.2.0.
+mod moved {
+    use protocols::percolator::op::{Region as _, Span as _};
+    use protocols::percolator::{Region, Span};
+    use runner::client::Records;
+    use runner::cost::{CHECK, COSTS, Cost};
+    use runner::coverage::{Interest, Nearness, Visit, collect};
+    use runner::limit::{Exceeded, Unfinished};
+    use runner::measure::{Claim, Expectation, Gauges, MEASURES, Measure, Moment, described};
+    use runner::monitor::{Monitor, by_name};
+    use runner::nemesis::{Alarms, Ground, Nemesis, Stop, Wake};
+    use runner::observe::{BadFilter, Filter, Logging, record};
+    use runner::panics::{Caught, catch};
+    use runner::plan::{
+        Action, Aim, Branch, Cast, Cause, Checks, CommitMode, Compare, Core, Draw, Drawable, EnginePlan,
+        Event, Field, Isolation, KINDS, Kind, KindInfo, KvMix, Limits, Liveness, NoPredicate, Plan,
+        PlannedFault, Predicate, Roles, Shape, Sometimes, Target, Targets, TransactionPlan, Trigger,
+        WorkloadPlan, nano, words,
+    };
+    use runner::programs::{Client, Ended, Failure, Testbed, check_options, run_within, transacts, versions};
+    use runner::replica::{Acting, AnyMessage, AnyOptions, AnyRecord, AnyReplica, AnyTimer, BuiltIn};
+    use runner::report::{
+        Availability, Extent, Finding, Fired, Latency, Operations, Report, SITUATIONS, Situation, Storage,
+        TransactionCounts, Verdict, lasting,
+    };
+    use runner::run::{Run, RunOptions};
+    use runner::saved::{FORMAT, Kind as _, ReplayError, refuse, save};
+    use runner::watch::{Alert, Seen, Surroundings, Watch};
+    use runner::workload::kv::KvClient;
+    use runner::workload::lock::{KIND, LockClient};
+    use runner::workload::own_operations;
+    use runner::workload::transactions::kind;
+    use runner::{Named, NotRecorded, Recorded, TransactionHistory};
+}
 
 /// Compiles only while the released type keeps its auto traits.
 const _: fn() = || {
