@@ -19,6 +19,8 @@ fn every_protocol_survives_real_faults_during_a_rolling_upgrade() {
                     report["answered"].as_u64() > Some(0) && report["faults"] != serde_json::json!({}),
                     "{report}"
                 );
+                let skips_kill_all = report["untested"].to_string().contains("does not survive");
+                assert_eq!(skips_kill_all, protocol == "vr", "{report}");
             });
         }
     });
@@ -37,7 +39,10 @@ fn torture_command_detects_data_loss_in_redis_without_persistence() {
         let start = format!("{program} --bind 127.0.0.1 --port {{port}} --dir {{data}} {more}");
         place.run(&["torture", "--time", "4s", "--start", &start])
     };
-    assert_eq!(torture("--appendonly yes --appendfsync always").exits(0).field("verdict"), "ok");
+    let passed = torture("--appendonly yes --appendfsync always").exits(0);
+    assert_eq!(passed.field("verdict"), "ok");
+    assert!(passed.field("not tested").starts_with("power loss: "), "{}", passed.out);
+    assert!(passed.out.contains("slow-links:\n              there is only one node"), "{}", passed.out);
     let found = torture("--save ''").exits(1);
     assert_eq!(found.field("verdict"), "violation");
     place.run(&["check", &format!("{}/history.jsonl", found.field("kept"))]).exits(1);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::{ValueHint, value_parser};
 use rig::RigError;
 use rig::cluster::Launch;
-use rig::torture::{Torture, Tortured};
+use rig::torture::{Torture, Tortured, Untested};
 use serde_json::json;
 use server::NODES_MAX;
 use testbed::checker::formats::{Recording, jsonl};
@@ -130,7 +130,8 @@ pub(crate) fn run(args: &TortureArgs, term: &Terminal) -> Result<Exit, Problem> 
             term.write(OutputStream::Stderr, &line);
         }
     };
-    let tortured = match rig::block_on(args.torture(&shown)?.run(&stop, log_fault)) {
+    let torture = args.torture(&shown)?;
+    let tortured = match rig::block_on(torture.run(&stop, log_fault)) {
         Ok(tortured) => tortured,
         Err(error) => {
             // Keep the folder, because the error message may refer to a server's log in it. I/O errors do not refer to
@@ -142,6 +143,16 @@ pub(crate) fn run(args: &TortureArgs, term: &Terminal) -> Result<Exit, Problem> 
     let verdict = judge_kv(&tortured.history, Budget::default())
         .expect("a torture client should have at most one operation in flight");
     let (exit, mut text, mut document) = summary(args, &tortured, &verdict, term);
+    let untested = torture.untested(&tortured);
+    document["untested"] = untested.iter().map(|it| json!({ "what": it.what, "why": it.why })).collect();
+    // A violation stands whatever else was left out.
+    if exit != Exit::Violation {
+        for (Untested { what, why, .. }, label) in untested.iter().zip(labels("not tested")) {
+            let what = what.join(", ");
+            let gap = if 12 + what.len() + 2 + why.len() > 80 { "\n              " } else { " " };
+            text += &format!("{label:<12}{what}:{gap}{why}\n");
+        }
+    }
     if exit != Exit::Holds || args.keep {
         folder.disable_cleanup(true);
         let (history, recording) = (shown.join("history.jsonl"), Recording::of_kv(&tortured.history));
@@ -158,6 +169,11 @@ pub(crate) fn run(args: &TortureArgs, term: &Terminal) -> Result<Exit, Problem> 
     }
     term.write(Terminal::people(args.json), &text);
     Ok(if exit == Exit::Holds && stop.load(Ordering::Relaxed) { Exit::Interrupted } else { exit })
+}
+
+/// The labels of a field with several lines.
+fn labels(first: &str) -> impl Iterator<Item = &str> {
+    [first].into_iter().chain(std::iter::repeat(""))
 }
 
 fn summary(
@@ -192,7 +208,7 @@ fn summary(
     let took = history.events().last().map_or(Duration::ZERO, |event| Duration::from_nanos(event.time.0));
     let mut text =
         format!("cluster     {} of {runs}, for {}\n", counted(args.nodes().into(), "node"), span(took));
-    for ((name, times), label) in faults.iter().zip(["faults"].into_iter().chain(std::iter::repeat(""))) {
+    for ((name, times), label) in faults.iter().zip(labels("faults")) {
         text += &format!("{label:<12}{} {name}\n", count((*times).into()));
     }
     text += &format!("operations  {} invoked, {} answered\n", count(invoked), count(answered));

@@ -60,6 +60,16 @@ pub struct Tortured {
     pub failure: Option<RigError>,
 }
 
+/// Something that a run did not test, so that its verdict says nothing about it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Untested {
+    /// The faults or operations.
+    pub what: Vec<&'static str>,
+    /// The reason.
+    pub why: &'static str,
+}
+
 impl Tortured {
     /// How many operations were answered, and how many of those were writes.
     pub fn answered(&self) -> (u64, u64) {
@@ -74,6 +84,30 @@ impl Tortured {
 }
 
 impl Torture {
+    fn has_argument(&self, text: &str) -> bool {
+        self.launch.arguments.iter().any(|word| word.contains(text))
+    }
+
+    /// What a run with these settings did not test.
+    pub fn untested(&self, tortured: &Tortured) -> Vec<Untested> {
+        let one = |what, why| Untested { what: vec![what], why };
+        let mut untested = vec![if self.has_argument("--lose-unflushed") {
+            one("power loss for file names", "a kill loses only unflushed contents")
+        } else {
+            one("power loss", "a kill loses no write that the kernel holds")
+        }];
+        untested.extend(nemesis::spared(self, &tortured.faults));
+        if self.old.is_some() && tortured.faults.get("upgrade") != Some(&self.nodes.into()) {
+            untested.push(one("the upgrade of every node", "the run was too short"));
+        }
+        if !self.has_cas {
+            untested.push(one("compare-and-set", "clients send no SET with IFEQ"));
+        }
+        untested
+            .push(Untested { what: vec!["disk errors", "clock jumps"], why: "torture has no such faults" });
+        untested
+    }
+
     /// Runs until the time is over or `stop` is set. Calls `on_fault` as each fault begins.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use std::time::Duration;
 use contract::NodeId;
 use tokio::time::sleep;
 
-use super::{RECOVERY, Torture};
+use super::{RECOVERY, Torture, Untested};
 use crate::RigError;
 use crate::cluster::{Cluster, Launch};
 use crate::proxy::{LinkState, Proxy};
@@ -58,6 +58,32 @@ impl Fault {
             Self::SlowLinks => "slow-links",
         }
     }
+
+    /// Why this fault cannot strike in a run.
+    fn obstacle(self, torture: &Torture) -> Option<&'static str> {
+        match self {
+            Self::KillLeader | Self::PauseLeader => None,
+            _ if torture.nodes == 1 => Some("there is only one node"),
+            Self::KillAll if !torture.is_durable => Some("the protocol does not survive it"),
+            Self::KillFollower | Self::KillAll => None,
+            _ if !torture.has_argument("{peers}") => Some("the command has no {peers}"),
+            Self::IsolateLeader | Self::CutLink | Self::SlowLinks => None,
+        }
+    }
+}
+
+/// The kinds of fault that never struck, grouped by the reason.
+pub(super) fn spared(torture: &Torture, struck: &BTreeMap<&'static str, u32>) -> Vec<Untested> {
+    let (mut kinds, mut spared) = (DECK.to_vec(), Vec::<Untested>::new());
+    kinds.dedup();
+    for fault in kinds.into_iter().filter(|fault| !struck.contains_key(fault.name())) {
+        let why = fault.obstacle(torture).unwrap_or("the run was too short");
+        match spared.iter_mut().find(|group| group.why == why) {
+            Some(group) => group.what.push(fault.name()),
+            None => spared.push(Untested { what: vec![fault.name()], why }),
+        }
+    }
+    spared
 }
 
 pub(super) struct Nemesis<'a> {
@@ -76,7 +102,7 @@ impl<'a> Nemesis<'a> {
     /// Starts the servers behind their proxies.
     pub(super) async fn start(torture: &'a Torture, mut cluster: Cluster) -> Result<Self, RigError> {
         let mut proxies = BTreeMap::new();
-        if torture.launch.arguments.iter().any(|word| word.contains("{peers}")) {
+        if torture.has_argument("{peers}") {
             for from in cluster.nodes() {
                 for to in cluster.nodes().filter(|to| *to != from) {
                     let proxy =
@@ -104,18 +130,9 @@ impl<'a> Nemesis<'a> {
         self.torture.old.as_ref().filter(|_| node.0 > self.upgraded).unwrap_or(&self.torture.launch)
     }
 
-    fn is_possible(&self, fault: Fault) -> bool {
-        match fault {
-            Fault::KillLeader | Fault::PauseLeader => true,
-            Fault::KillFollower => self.torture.nodes > 1,
-            Fault::KillAll => self.torture.nodes > 1 && self.torture.is_durable,
-            Fault::IsolateLeader | Fault::CutLink | Fault::SlowLinks => !self.proxies.is_empty(),
-        }
-    }
-
     fn deal(&mut self) -> Fault {
         if self.deck.is_empty() {
-            self.deck = DECK.into_iter().filter(|fault| self.is_possible(*fault)).collect();
+            self.deck = DECK.into_iter().filter(|fault| fault.obstacle(self.torture).is_none()).collect();
             self.random.shuffle(&mut self.deck);
         }
         self.deck.pop().expect("the refilled fault list cannot be empty: KillLeader is always possible")
