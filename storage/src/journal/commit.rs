@@ -193,7 +193,7 @@ impl<F: Fs> Journal<F> {
             active.tail.position() + size <= active.capacity
         };
         if !fits {
-            self.begin_segment(size).await?;
+            self.begin_segment(self.0.options.segment_bytes, size).await?;
         }
         let (id, file, (offset, buffer)) = {
             let active = &mut self.0.state.borrow_mut().active;
@@ -241,15 +241,33 @@ impl<F: Fs> Journal<F> {
             synced = file.sync_data().await;
         }
         synced?;
-        let active = &mut self.0.state.borrow_mut().active;
-        active.tail.set_durable(position);
-        active.flushed = position;
+        let state = &mut *self.0.state.borrow_mut();
+        state.active.tail.set_durable(position);
+        state.active.flushed = position;
+        state.position = state.active.id.position(position);
         self.count(|stats| stats.flushes += 1);
         Ok(())
     }
 
-    /// Seals the active segment, whose records are all durable, and begins the next one.
-    async fn begin_segment(&self, group_bytes: u64) -> Result<(), JournalError> {
+    /// Ends the journal for a clean stop, after the commit in progress. Damage in its last records is then corruption,
+    /// and not a torn tail. Later appends never complete, because nothing would confirm them.
+    ///
+    /// # Errors
+    /// If the journal has stopped, or the file system fails.
+    pub async fn seal(&self) -> Result<(), JournalError> {
+        // Take the lead, and never release it.
+        while std::mem::replace(&mut self.0.state.borrow_mut().has_leader, true) {
+            self.wait_for_leader().await;
+        }
+        if let Some(cause) = self.0.state.borrow().stopped.clone() {
+            return Err(cause);
+        }
+        self.flush().await?;
+        self.begin_segment(0, 0).await
+    }
+
+    /// Ends the active segment, whose records are all durable, and begins the next one.
+    async fn begin_segment(&self, segment_bytes: u64, group_bytes: u64) -> Result<(), JournalError> {
         let (id, end) = {
             let active = &self.0.state.borrow().active;
             assert_eq!(
@@ -260,7 +278,7 @@ impl<F: Fs> Journal<F> {
             (active.id.next(), active.tail.position())
         };
         let end = u32::try_from(end).expect("a segment must be smaller than 4 GiB");
-        let capacity = self.0.options.segment_bytes.max(HEADER_BYTES as u64 + group_bytes);
+        let capacity = segment_bytes.max(HEADER_BYTES as u64 + group_bytes);
         let active = ActiveSegment::create(&self.0.fs, &self.0.dir, id, capacity, end).await?;
         assert!(
             active.tail.position() + group_bytes <= capacity,

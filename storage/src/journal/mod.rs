@@ -11,6 +11,8 @@
 //! - Recovery makes records durable before it returns them. A process crash may leave them only in the page cache, and
 //!   after a failed flush no later flush writes them. So recovery rewrites the last segment unless a later record
 //!   confirms it. It then starts a new segment, so nothing is written after a possibly torn tail.
+//! - [`Journal::seal`] starts an empty segment, whose header confirms the last records. Damage in them is then
+//!   corruption, and no longer looks like a torn tail.
 //!
 //! # Format
 //!
@@ -40,6 +42,7 @@ use crate::format::{LogFormat, StoreFormat};
 use crate::log::{HEADER_BYTES, LogIdentity};
 use crate::paths;
 use commit::{ActiveSegment, AppendCompletion, AppendRequest};
+use recovery::Access;
 
 /// The files of a journal.
 pub(crate) const FORMAT: StoreFormat = StoreFormat {
@@ -68,6 +71,11 @@ impl SegmentId {
 
     fn identity(self) -> LogIdentity {
         LogIdentity { magic: *b"SBjournl", number: self.0 }
+    }
+
+    /// The [position](Journal::position) of an offset in this segment.
+    fn position(self, offset: u64) -> u64 {
+        (self.0 << 32) | offset
     }
 
     fn path(self, dir: &str) -> String {
@@ -216,6 +224,8 @@ struct JournalState<F: Fs> {
     /// Callers that wait for a commit to end.
     waiting: Vec<Waker>,
     stopped: Option<JournalError>,
+    /// See [`Journal::position`].
+    position: u64,
 }
 
 impl<F: Fs> Journal<F> {
@@ -237,7 +247,7 @@ impl<F: Fs> Journal<F> {
         );
         paths::create_dir_durably(&fs, dir).await?;
         let (lock, names) = paths::lock(&fs, dir, FORMAT.lock_file, options.bugs).await?;
-        let found = recovery::recover(&fs, dir, &names, options.bugs).await?;
+        let found = recovery::recover(&fs, dir, &names, options.bugs, Access::Repair).await?;
         assert!(found.oldest <= found.next, "the new segment must not be older than the oldest one");
         let active =
             ActiveSegment::create(&fs, dir, found.next, options.segment_bytes, found.previous_end).await?;
@@ -253,12 +263,33 @@ impl<F: Fs> Journal<F> {
                 has_leader: false,
                 waiting: Vec::new(),
                 stopped: None,
+                position: 0,
             }),
             stats: Cell::new(stats),
             oldest: Mutex::new(found.oldest),
             _lock: lock,
         }));
         Ok((journal, found.recovery))
+    }
+
+    /// Reads a journal that is not open, and changes nothing. Returns the [position](Self::position) after its last
+    /// record, and the torn tail that [`Journal::open`] will cut.
+    ///
+    /// # Errors
+    /// [`JournalError::Corrupt`] if durable data is damaged.
+    pub async fn survey(fs: &F, dir: &str, bugs: Bugs) -> Result<(u64, Option<TornTail>), JournalError> {
+        let names = match fs.list(dir).await {
+            Err(FsError::NotFound { .. }) => Vec::new(),
+            names => names?,
+        };
+        let found = recovery::recover(fs, dir, &names, bugs, Access::ReadOnly).await?;
+        Ok((found.position, found.recovery.torn))
+    }
+
+    /// Where the last record ends that this open has made durable, or 0. The high 32 bits are its segment, and the low
+    /// ones its offset. No crash moves the end of the journal below it.
+    pub fn position(&self) -> u64 {
+        self.0.state.borrow().position
     }
 
     /// Appends records to a stream. Resolves to their segment once they, and all earlier records, are durable.

@@ -17,6 +17,15 @@ pub(super) struct RecoveryResult {
     pub(super) next: SegmentId,
     /// Where the segment before `next` ends.
     pub(super) previous_end: u32,
+    /// The position after the last record, or 0.
+    pub(super) position: u64,
+}
+
+/// Whether recovery may change files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    Repair,
+    ReadOnly,
 }
 
 /// Where the intact records of the last segment read end, and any flaw there.
@@ -31,21 +40,24 @@ fn corrupt(file: &Rc<str>, flaw: LogDamage) -> JournalError {
     JournalError::Corrupt { file: Rc::clone(file), offset: flaw.offset, what: flaw.what }
 }
 
-/// Reads all segments among `names` and makes their content durable.
+/// Reads all segments among `names`. With [`Access::Repair`] it makes their content durable.
 pub(super) async fn recover<F: Fs>(
     fs: &F,
     dir: &str,
     names: &[String],
     bugs: Bugs,
+    access: Access,
 ) -> Result<RecoveryResult, JournalError> {
-    tracing::info!(target: "journal", "recovers");
-    for unfinished in names.iter().filter(|name| paths::numbered(name, ".journal.new").is_some()) {
-        fs.remove(&format!("{dir}/{unfinished}")).await?;
+    if access == Access::Repair {
+        tracing::info!(target: "journal", "recovers");
+        for unfinished in names.iter().filter(|name| paths::numbered(name, ".journal.new").is_some()) {
+            fs.remove(&format!("{dir}/{unfinished}")).await?;
+        }
     }
     let segments: Vec<_> =
         names.iter().filter_map(|name| Some(SegmentId(paths::numbered(name, ".journal")?))).collect();
     assert!(segments.is_sorted(), "zero-padded segment names must be listed in numeric order");
-    let mut recovery = JournalRecovery::default();
+    let (mut recovery, mut position) = (JournalRecovery::default(), 0);
     let mut end: Option<SegmentEnd> = None;
     for (index, &id) in segments.iter().enumerate() {
         let path: Rc<str> = id.path(dir).into();
@@ -76,7 +88,10 @@ pub(super) async fn recover<F: Fs>(
             Err(flaw) if bugs.has(Bug::CorruptInteriorCut) => Some(flaw),
             end => end.map_err(|flaw| corrupt(&path, flaw))?,
         };
-        if last && reader.position() > reader.durable() {
+        if recovery.entries.last().is_some_and(|entry| entry.segment == id) {
+            position = id.position(reader.position());
+        }
+        if access == Access::Repair && last && reader.position() > reader.durable() {
             // The end of the last segment is not known to be durable, and may exist only in the page cache. Rewrite the
             // segment to make it durable. Earlier segments were flushed before this one was created.
             paths::rewrite(fs, &path, reader.used()).await?;
@@ -89,11 +104,11 @@ pub(super) async fn recover<F: Fs>(
     );
     let oldest = segments.first().copied().unwrap_or(SegmentId(1));
     let Some(end) = end else {
-        return Ok(RecoveryResult { recovery, oldest, next: oldest, previous_end: 0 });
+        return Ok(RecoveryResult { recovery, oldest, next: oldest, previous_end: 0, position });
     };
     recovery.torn = end.torn.map(|flaw| TornTail { file: end.file, offset: flaw.offset, what: flaw.what });
     let previous_end = u32::try_from(end.offset).expect("a segment must be smaller than 4 GiB");
-    Ok(RecoveryResult { recovery, oldest, next: end.id.next(), previous_end })
+    Ok(RecoveryResult { recovery, oldest, next: end.id.next(), previous_end, position })
 }
 
 /// Reads a whole segment, unless a planted bug cuts the read short.
