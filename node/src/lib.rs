@@ -16,13 +16,15 @@
 //! **Invariant:** the journal drops an entry only when the engine holds its effects durably.
 //!
 //! Reading order: [`server`], `group`, `coalesce`, `leader_hints`, then `persist`, `apply` and `snapshot`, one task or
-//! concern each.
+//! concern each. [`inventory`] and [`lineage`] detect a folder that lost files or went back in time.
 
 mod apply;
 mod bugs;
 mod coalesce;
 mod group;
+pub mod inventory;
 mod leader_hints;
+pub mod lineage;
 mod persist;
 mod queue;
 pub mod server;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use contract::{
     Address, Control, Engine, Env, GroupId, Membership, NodeId, Packet, Rejection, Replica, Role, Service,
-    StreamId, TimerId, View,
+    StreamId, TimerId, TornTail, View,
 };
 
 use crate::apply::ApplyJob;
@@ -166,6 +166,26 @@ where
             group.inner.flush_wanted.set(true);
             group.inner.chores.push(());
         }
+    }
+
+    /// [Seals](storage::Journal::seal) the journal for a clean stop. No later write is acknowledged. Pass no more
+    /// input to the server, or its writes may delay the seal.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub async fn seal(&self) -> Result<(), HostError> {
+        let Some(journal) = self.journal.get() else { return Ok(()) };
+        Ok(journal.seal().await?)
+    }
+
+    /// The [position](storage::Journal::position) of the journal.
+    pub fn journal_position(&self) -> u64 {
+        self.journal.get().map_or(0, |journal| journal.position())
+    }
+
+    /// The torn tails that a group's engine cut when it was opened.
+    pub fn torn_tails(&self, group: GroupId) -> Vec<TornTail> {
+        self.groups[group.0 as usize].store().map_or_else(Vec::new, |(store, _)| store.torn_tails().to_vec())
     }
 
     /// The view of each running group's replica.

@@ -28,7 +28,7 @@ struct JournalState<F: Fs> {
     folder: Mutex<Option<DirLock>>,
     opened: Mutex<Option<Result<OpenJournal<F>, JournalError>>>,
     needed: RefCell<RetainedSegments>,
-    /// Kept for statistics.
+    /// Kept for the server, which reads its counters and seals it.
     journal: RefCell<Option<Journal<F>>>,
 }
 
@@ -125,6 +125,11 @@ impl<F: Fs> SharedJournal<F> {
     /// Records that a group needs nothing before `segment`. Returns the first segment that any group needs.
     pub(crate) fn needs_from(&self, group: GroupId, segment: SegmentId) -> SegmentId {
         self.0.needed.borrow_mut().release_before(group, segment)
+    }
+
+    /// The journal, once it is open.
+    pub(crate) fn get(&self) -> Option<Journal<F>> {
+        self.0.journal.borrow().clone()
     }
 
     pub(crate) fn stats(&self) -> JournalStats {

@@ -6,14 +6,15 @@
 //! these names with its id: `g2-state-G`.
 
 use contract::{
-    Batch, Durability, Engine, EngineError, Env, Family, File, Fs, FsError, GroupId, Mark, NodeId, OpenMode,
-    Range, ReadStore, Replica, Service, Token,
+    Batch, Durability, Engine, EngineError, Env, Family, Fs, FsError, GroupId, Mark, NodeId, OpenMode, Range,
+    ReadStore, Replica, Service, Token,
 };
 use host::{Outgoing, Work};
 
 use crate::apply::ApplyJob;
 use crate::bugs;
 use crate::group::{Group, PacketOf};
+use crate::inventory::replace_file;
 use crate::setup::HostError;
 
 /// The host's keys begin with a zero byte; this one holds how far the log has been applied.
@@ -58,24 +59,14 @@ pub(crate) async fn current_generation<F: Fs>(fs: &F, group: GroupId) -> Result<
 /// The generation in eight little-endian bytes, then their CRC-32C in four.
 const POINTER_BYTES: usize = 12;
 
-fn encode_pointer(generation: u64) -> Vec<u8> {
+pub(crate) fn encode_pointer(generation: u64) -> Vec<u8> {
     let bytes = generation.to_le_bytes();
     [&bytes[..], &crc32c::crc32c(&bytes).to_le_bytes()].concat()
 }
 
-fn decode_pointer(bytes: &[u8]) -> Option<u64> {
+pub(crate) fn decode_pointer(bytes: &[u8]) -> Option<u64> {
     let (generation, sum) = bytes.split_first_chunk::<8>()?;
     (sum == crc32c::crc32c(generation).to_le_bytes()).then(|| u64::from_le_bytes(*generation))
-}
-
-async fn switch_generation<F: Fs>(fs: &F, group: GroupId, generation: u64) -> Result<(), FsError> {
-    let pointer = pointer(group);
-    let new = format!("{pointer}.new");
-    let file = fs.open(&new, OpenMode::Truncate).await?;
-    file.write_at(0, encode_pointer(generation)).await.0?;
-    file.sync_data().await?;
-    fs.rename(&new, &pointer).await?;
-    fs.sync_dir("").await
 }
 
 pub(crate) async fn applied_mark(store: &impl ReadStore) -> Result<Mark, HostError> {
@@ -161,7 +152,7 @@ where
         );
         // Switch to the new store only after it is complete and durable, so that a crash cannot expose a partial
         // snapshot.
-        switch_generation(&setup.fs, group, generation).await?;
+        replace_file(&setup.fs, &pointer(group), encode_pointer(generation)).await?;
         match self.inner.core.borrow_mut().as_mut() {
             Some(core) => (core.store, core.generation) = (store, generation),
             None => return Ok(()),

@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use server::ServerError;
 use testbed::storage::inspect::{self, Dump};
 use testbed::storage::verify::{self, Kind, Sound};
 
@@ -67,28 +68,49 @@ impl From<Result<Sound, Box<dyn Error>>> for StoreReport {
     }
 }
 
-/// Checks the integrity of every store in and below the folders.
+/// Something that `verify` reports on.
+enum Subject {
+    Store(Kind),
+    /// A server's folder that lost a part. Its stores may look sound, so they are not judged.
+    DamagedFolder(ServerError),
+}
+
+/// Checks the integrity of every store and of every server's folder, in and below the folders.
 pub(crate) fn verify(args: &VerifyArgs, term: &Terminal) -> Result<Exit, Problem> {
     let mut stores = Vec::new();
     for folder in &args.folders {
         let before = stores.len();
-        find_stores(folder, &mut stores)?;
+        // Only the server's folder above a store knows which files the store must have.
+        let above = fs::canonicalize(folder).ok().and_then(|folder| Some(folder.parent()?.to_owned()));
+        match above.as_deref().map(server::verify_folder) {
+            Some(Err(error @ ServerError::Incomplete { .. })) => {
+                stores.extend(above.map(|above| (above, Subject::DamagedFolder(error))));
+            }
+            _ => find_stores(folder, &mut stores)?,
+        }
         if stores.len() == before {
             return Err(Problem::NoStore(folder.clone()));
         }
     }
     let mut conditions = Vec::new();
     let mut documents = Vec::new();
-    for (path, kind) in stores {
-        let StoreReport { condition, details } = verify_copy(&path, kind)?;
+    for (path, subject) in stores {
+        let (kind, StoreReport { condition, details }) = match subject {
+            Subject::Store(kind) => (kind.name(), verify_copy(&path, kind)?),
+            Subject::DamagedFolder(error) => {
+                let (text, place) = (error.to_string(), format!("{}: ", path.display()));
+                let details = vec![text.strip_prefix(&place).unwrap_or(&text).to_owned()];
+                ("server's folder", StoreReport { condition: StoreCondition::Damaged, details })
+            }
+        };
         let verdict = term.paint(Terminal::people(args.json), condition.style(), condition.name());
         let colon = if details.is_empty() { "" } else { ": " };
         term.write(
             Terminal::people(args.json),
-            &format!("{}: {}, {verdict}{colon}{}\n", path.display(), kind.name(), details.join("; ")),
+            &format!("{}: {kind}, {verdict}{colon}{}\n", path.display(), details.join("; ")),
         );
         documents.push(json!({
-            "store": path, "kind": kind.name(), "finding": condition.name(), "said": details,
+            "store": path, "kind": kind, "finding": condition.name(), "said": details,
         }));
         conditions.push(condition);
     }
@@ -103,7 +125,16 @@ pub(crate) fn verify(args: &VerifyArgs, term: &Terminal) -> Result<Exit, Problem
     Ok(worst)
 }
 
-fn find_stores(folder: &Path, stores: &mut Vec<(PathBuf, Kind)>) -> Result<(), Problem> {
+fn find_stores(folder: &Path, stores: &mut Vec<(PathBuf, Subject)>) -> Result<(), Problem> {
+    match server::verify_folder(folder) {
+        Ok(()) => {}
+        // A file that cannot be read is not known to be damaged.
+        Err(error @ ServerError::Storage { .. }) => return Err(error.into()),
+        Err(error) => {
+            stores.push((folder.to_owned(), Subject::DamagedFolder(error)));
+            return Ok(());
+        }
+    }
     let refuse = |error| Problem::Read(folder.to_owned(), error);
     let mut names = Vec::new();
     let mut below = Vec::new();
@@ -115,7 +146,7 @@ fn find_stores(folder: &Path, stores: &mut Vec<(PathBuf, Kind)>) -> Result<(), P
             names.push(entry.file_name().to_string_lossy().into_owned());
         }
     }
-    stores.extend(Kind::of(&names).map(|kind| (folder.to_owned(), kind)));
+    stores.extend(Kind::of(&names).map(|kind| (folder.to_owned(), Subject::Store(kind))));
     below.sort();
     below.iter().try_for_each(|folder| find_stores(folder, stores))
 }

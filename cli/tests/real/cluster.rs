@@ -61,10 +61,13 @@ fn large_values_do_not_pile_up_in_the_log() {
 }
 
 #[test]
-fn write_without_majority_returns_timeout_error() {
+fn command_without_majority_times_out_and_only_a_write_stays_in_doubt() {
     let mut servers = TestCluster::start("minority", 3, "");
     servers.cluster.kill(&[NodeId(2), NodeId(3)]);
-    assert!(servers.client(N1).send(b"SET a b\r\n").reply().starts_with("-TIMEOUT no majority"));
+    let (mut writer, mut reader) = (servers.client(N1), servers.client(N1));
+    writer.send(b"SET a b\r\n");
+    assert_eq!(reader.send(b"GET a\r\n").reply(), "-TIMEOUT no majority answered within 5s");
+    assert_eq!(writer.reply(), "-TIMEOUT no majority answered within 5s; a write may still take effect");
 }
 
 #[test]
@@ -76,9 +79,12 @@ fn peers_refuse_node_that_lost_its_data() {
     servers.cluster.kill(&Vec::from_iter(servers.cluster.nodes()));
     fs::remove_dir_all(servers.place.0.join("n2")).expect("n2's folder should exist");
     servers.cluster.start_all(&launch("")).expect("the servers should restart");
-    for node in [N1, NodeId(3)] {
-        eventually("the peer refuses n2", || servers.log(node).contains("knew n2 with another folder"));
+    for node in servers.cluster.nodes() {
+        eventually("each side logs the refusal", || {
+            servers.log(node).contains("knew n2 with another folder")
+        });
     }
+    assert!(servers.client(n2).call("GET a").starts_with("-REFUSED"));
     assert_eq!(servers.client(N1).call("SET a b"), "+OK");
     assert_eq!(servers.info(n2, "commit_index"), "0");
 }
@@ -94,8 +100,8 @@ fn locked_or_mismatched_data_folder_is_refused() {
     assert!(serve("--protocol zab").contains("its protocol is raft, not zab"));
     assert!(serve("--options {windows=3}").contains("unknown field `windows`"));
     assert_eq!(servers.place.read("n1/NODE"), before);
-    servers.place.write("n1/NODE", before.replace("\"format\": 1", "\"format\": 2"));
-    assert!(serve("").contains("NODE has format 2"));
+    servers.place.write("n1/NODE", before.replace("\"format\": 2", "\"format\": 3"));
+    assert!(serve("").contains("NODE has format 3"));
 }
 
 /// A kill alone loses nothing, so this also shows that `--lose-unflushed` works.

@@ -3,6 +3,7 @@
 mod bad_input;
 mod cluster;
 mod courses;
+mod folders;
 mod sessions;
 mod torture;
 

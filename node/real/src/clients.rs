@@ -9,10 +9,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::handshake;
 use crate::local_node::LocalNode;
 use crate::memory::{ClientMemoryLimiter, OWN_BYTES};
 use crate::metrics::Metrics;
-use crate::peers;
 use crate::redis::resp::{self, ParseOutcome, Reply};
 use crate::redis::{ClientState, ScanCursors};
 use crate::wire::MAGIC;
@@ -124,7 +124,7 @@ impl ClientFrontend {
         }
         // Box both futures, so that a connection that has sent nothing takes little memory.
         if first[0] == MAGIC[0] {
-            timeout(GREETING_TIME, Box::pin(peers::accept_peer(&self.node, stream))).await?
+            timeout(GREETING_TIME, Box::pin(handshake::accept(&self.node, stream))).await?
         } else if is_client {
             Box::pin(self.serve_client(&mut stream)).await
         } else {

@@ -11,6 +11,7 @@ use std::rc::Rc;
 
 use contract::{DirLock, File, Fs, FsError, OpenMode};
 use futures::lock::Mutex;
+use node::inventory::Inventory;
 use storage::{StdFile, StdFs};
 
 use crate::pace::WorkPacer;
@@ -39,6 +40,8 @@ pub(crate) struct Disk {
     pacer: WorkPacer,
     /// `None` unless a kill should lose unflushed writes.
     unflushed: Option<Rc<RefCell<PendingWritesByPath>>>,
+    /// `None` unless a server runs on this disk.
+    inventory: Option<Rc<Inventory<StdFs>>>,
 }
 
 type PendingWritesByPath = BTreeMap<String, Rc<PendingWrites>>;
@@ -60,7 +63,21 @@ pub(crate) struct DiskFile {
 
 impl Disk {
     pub(crate) fn new(fs: StdFs, pacer: WorkPacer, lose_unflushed: bool) -> Self {
-        Self { fs, pacer, unflushed: lose_unflushed.then(Rc::default) }
+        Self { fs, pacer, unflushed: lose_unflushed.then(Rc::default), inventory: None }
+    }
+
+    /// Reports each file that appears or goes to `inventory`.
+    pub(crate) fn with_inventory(self, inventory: Rc<Inventory<StdFs>>) -> Self {
+        Self { inventory: Some(inventory), ..self }
+    }
+
+    fn opened(&self, path: &str) {
+        self.inventory.iter().for_each(|inventory| inventory.opened(path));
+    }
+
+    async fn unlist(&self, path: &str) -> Result<(), FsError> {
+        let Some(inventory) = &self.inventory else { return Ok(()) };
+        Box::pin(inventory.unlist(path)).await
     }
 
     fn with_unflushed<T>(&self, change: impl FnOnce(&mut PendingWritesByPath) -> T) -> Option<T> {
@@ -73,6 +90,7 @@ impl Fs for Disk {
 
     async fn open(&self, path: &str, mode: OpenMode) -> Result<DiskFile, FsError> {
         let file = self.fs.open(path, mode).await?;
+        self.opened(path);
         let unflushed = self.with_unflushed(|files| Rc::clone(files.entry(path.to_owned()).or_default()));
         if let (Some(unflushed), OpenMode::Truncate) = (&unflushed, mode) {
             unflushed.writes.borrow_mut().clear();
@@ -85,16 +103,23 @@ impl Fs for Disk {
     }
 
     async fn create_dir(&self, path: &str) -> Result<(), FsError> {
-        self.fs.create_dir(path).await
+        self.fs.create_dir(path).await?;
+        self.inventory.iter().for_each(|inventory| inventory.created_dir(path));
+        Ok(())
     }
 
     async fn remove_dir(&self, path: &str) -> Result<(), FsError> {
+        if let Some(inventory) = &self.inventory {
+            Box::pin(inventory.unlist_dir(path)).await?;
+        }
         self.with_unflushed(|files| files.retain(|file, _| !Path::new(file).starts_with(path)));
         self.fs.remove_dir(path).await
     }
 
     async fn rename(&self, from: &str, to: &str) -> Result<(), FsError> {
+        self.unlist(from).await?;
         self.fs.rename(from, to).await?;
+        self.opened(to);
         self.with_unflushed(|files| {
             let moved = files.remove(from).unwrap_or_default();
             files.insert(to.to_owned(), moved)
@@ -104,6 +129,7 @@ impl Fs for Disk {
 
     async fn link(&self, from: &str, to: &str) -> Result<(), FsError> {
         self.fs.link(from, to).await?;
+        self.opened(to);
         self.with_unflushed(|files| {
             let shared = Rc::clone(files.entry(from.to_owned()).or_default());
             files.insert(to.to_owned(), shared)
@@ -112,6 +138,7 @@ impl Fs for Disk {
     }
 
     async fn remove(&self, path: &str) -> Result<(), FsError> {
+        self.unlist(path).await?;
         self.with_unflushed(|files| files.remove(path));
         self.fs.remove(path).await
     }
@@ -121,7 +148,10 @@ impl Fs for Disk {
     }
 
     async fn sync_dir(&self, dir: &str) -> Result<(), FsError> {
-        self.fs.sync_dir(dir).await
+        match &self.inventory {
+            Some(inventory) => Box::pin(inventory.sync_dir(dir)).await,
+            None => self.fs.sync_dir(dir).await,
+        }
     }
 
     async fn lock(&self, dir: &str, file: &str) -> Result<DirLock, FsError> {

@@ -5,6 +5,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use node::HostError;
+use node::inventory::FolderDamage;
+
+pub(crate) const REFUSED_HELP: &str =
+    "start it on its latest folder, or leave it down; see Backups in docs/cluster.md";
 
 /// An error of a server or a store. [`ServerError::help`] names the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -49,6 +53,22 @@ pub enum ServerError {
         /// The remedy.
         help: &'static str,
     },
+    /// The folder lost a part, so the node may have forgotten writes and votes.
+    #[error("{}: {damage}", folder.display())]
+    Incomplete {
+        /// The folder.
+        folder: PathBuf,
+        /// The lost part.
+        damage: FolderDamage,
+    },
+    /// A peer has seen a later state of this node than the folder holds.
+    #[error("{}: {why}", folder.display())]
+    Refused {
+        /// The folder.
+        folder: PathBuf,
+        /// The peer's reason.
+        why: String,
+    },
     /// The journal, the engine or the file system failed.
     #[error("{}: {cause}", folder.display())]
     Storage {
@@ -79,6 +99,8 @@ impl ServerError {
             Self::Unknown { .. } => "`seedbed serve --help` lists the names; a newer build may know more",
             Self::Mismatch { .. } => "give the folder's own setting, or a new folder",
             Self::Foreign { help, .. } => help,
+            Self::Incomplete { .. } => "put it back, or leave this node down; see Backups in docs/cluster.md",
+            Self::Refused { .. } => REFUSED_HELP,
             Self::Storage { cause, .. } if cause.is_corruption() => {
                 "`seedbed storage verify` shows what is damaged"
             }

@@ -1,24 +1,39 @@
 //! The file `NODE`: which node of which cluster a folder belongs to. `docs/wire.md` lists its fields.
 //!
 //! A node that lost its folder has forgotten its votes, and must not come back. So each folder has a random id, and each
-//! node records the ids of its peers before it exchanges messages with them.
+//! node records the ids of its peers before it exchanges messages with them. A [`Lineage`] exposes an older copy of the
+//! same folder.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use contract::{File, Fs, FsError, NodeId, OpenMode};
+use contract::{Fs, FsError, NodeId};
+use node::JOURNAL_DIR;
+use node::inventory::{Inventory, LIST, replace_file};
+use node::lineage::{Lineage, Stamp};
 use serde::{Deserialize, Serialize};
-use storage::StdFs;
+use storage::{Journal, StdFs};
 
 use crate::config::Config;
+use crate::disk::Disk;
 use crate::error::ServerError;
+use crate::folder;
+use crate::observer::log_cut;
+use crate::pace::WorkPacer;
+use crate::peer_stamps::{self, PeerStamps};
 
 pub(crate) const NAME: &str = "NODE";
-const DRAFT: &str = "NODE.new";
 /// The lock file that [`node::Server`] holds too.
-const LOCK: &str = "LOCK";
-const FORMAT: u32 = 1;
-const BYTES_MAX: usize = 64 << 10;
+pub(crate) const LOCK: &str = "LOCK";
+/// Format 1 has no lineage, and its folder has neither `FILES` nor `PEERS`. A start upgrades it.
+const FORMAT: u32 = 2;
+
+/// A folder that passed its checks, and has recorded this start.
+pub(crate) struct StartedFolder {
+    pub(crate) identity: NodeIdentity,
+    pub(crate) inventory: Inventory<StdFs>,
+    pub(crate) peer_stamps: PeerStamps,
+}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct NodeIdentity {
@@ -32,6 +47,8 @@ pub(crate) struct NodeIdentity {
     pub(crate) starts: u64,
     /// The folder id of this node, and of each peer that it has met.
     pub(crate) folders: BTreeMap<NodeId, String>,
+    #[serde(default)]
+    pub(crate) lineage: Lineage,
 }
 
 impl NodeIdentity {
@@ -48,54 +65,69 @@ impl NodeIdentity {
             engine: or(&config.engine, "lsm"),
             starts: 0,
             folders: [(node, format!("{:016x}", fastrand::u64(..)))].into(),
+            lineage: Lineage::default(),
         }
     }
 
-    /// Reads or creates the file, and counts this start durably. If `accept` fails, nothing is written.
+    /// Whether a build that writes `FILES` and `PEERS` has started on the folder.
+    pub(crate) fn is_current(&self) -> bool {
+        self.format == FORMAT && self.starts > 0
+    }
+
+    /// Reads or creates the file, checks the folder, and records this start durably. If `accept` or a check fails,
+    /// nothing is written.
     pub(crate) async fn start<T>(
         fs: &StdFs,
         config: &Config,
         me: NodeId,
         accept: impl Fn(&Self) -> Result<T, ServerError>,
-    ) -> Result<(Self, T), ServerError> {
-        let failed = || ServerError::storage::<FsError>(&config.data);
-        let find = async || {
-            let found = Self::read(fs, &config.data).await?;
-            let identity = found.unwrap_or_else(|| Self::new(config, me));
+    ) -> Result<(StartedFolder, T), ServerError> {
+        let root = &config.data;
+        let failed = || ServerError::storage::<FsError>(root);
+        let find = || {
+            let identity = Self::read(root)?.unwrap_or_else(|| Self::new(config, me));
             identity.check(config, me)?;
             accept(&identity).map(|accepted| (identity, accepted))
         };
         // Validate the data folder before locking it, so that no lock file is left in a folder that we reject. Validate
         // it again under the lock, in case it changed in between.
-        find().await?;
-        crate::disk::create_folder(&config.data).await.map_err(failed())?;
+        find()?;
+        crate::disk::create_folder(root).await.map_err(failed())?;
         let _lock = fs.lock("", LOCK).await.map_err(failed())?;
-        let (mut identity, accepted) = find().await?;
-        identity.starts += 1;
+        let (mut identity, accepted) = find()?;
+        // Recovery deletes what looks like leftovers. So these checks come first, and only read.
+        let listed = folder::check(root, identity.is_current())?;
+        let disk = Disk::new(fs.clone(), WorkPacer::default(), false);
+        let surveyed = Journal::survey(&disk, JOURNAL_DIR, config.bugs).await;
+        let (position, torn) = surveyed.map_err(ServerError::storage(root))?;
+        torn.iter().for_each(log_cut);
+        // The new format promises both files, so they must exist before it does.
+        let inventory = Inventory::create(fs.clone(), listed).await.map_err(failed())?;
+        let peer_stamps = PeerStamps::open(fs, root, identity.nodes, identity.is_current()).await?;
+        (identity.format, identity.starts) = (FORMAT, identity.starts + 1);
+        identity.lineage.begin(Stamp::new(identity.starts, fastrand::u32(..), position));
         identity.write(fs).await.map_err(failed())?;
-        Ok((identity, accepted))
+        Ok((StartedFolder { identity, inventory, peer_stamps }, accepted))
     }
 
-    async fn read(fs: &StdFs, folder: &Path) -> Result<Option<Self>, ServerError> {
+    /// `None` for a folder in which no server has started yet.
+    pub(crate) fn read(folder: &Path) -> Result<Option<Self>, ServerError> {
         let foreign = |why, help| Err(ServerError::Foreign { folder: folder.to_owned(), why, help });
-        let names = match fs.list("").await {
-            Err(FsError::NotFound { .. }) => return Ok(None),
-            listed => listed.map_err(ServerError::storage(folder))?,
-        };
-        if !names.iter().any(|name| name == NAME) {
-            return match names.iter().find(|name| ![LOCK, DRAFT, "lost+found"].contains(&name.as_str())) {
+        let names = folder::names(folder, "")?;
+        let Some(bytes) = folder::read(folder, NAME)? else {
+            // A first start that was interrupted leaves these files, or their drafts.
+            let early = [LOCK, NAME, LIST, peer_stamps::NAME, "lost+found"];
+            return match names.iter().filter(|name| !early.contains(&name.trim_end_matches(".new"))).min() {
                 Some(name) => foreign(
                     format!("it holds {name:?}, but no file {NAME}"),
                     "give an empty folder, or that of a server",
                 ),
                 None => Ok(None),
             };
-        }
-        let bytes = async { storage::read_at(&fs.open(NAME, OpenMode::Existing).await?, 0, BYTES_MAX).await };
-        let bytes = bytes.await.map_err(ServerError::storage(folder))?;
+        };
         let format = serde_json::from_slice::<serde_json::Value>(&bytes).ok();
         match (format.and_then(|file| file["format"].as_u64()), serde_json::from_slice::<Self>(&bytes)) {
-            (Some(format), _) if format != u64::from(FORMAT) => {
+            (Some(format), _) if !(1..=FORMAT.into()).contains(&format) => {
                 foreign(format!("{NAME} has format {format}"), "start it with the build that wrote it")
             }
             (_, Ok(identity)) if identity.folders.contains_key(&identity.node) => Ok(Some(identity)),
@@ -126,10 +158,6 @@ impl NodeIdentity {
     pub(crate) async fn write(&self, fs: &StdFs) -> Result<(), FsError> {
         let text =
             serde_json::to_string_pretty(self).expect("serializing the identity to JSON cannot fail") + "\n";
-        let file = fs.open(DRAFT, OpenMode::Truncate).await?;
-        file.write_at(0, text.into_bytes()).await.0?;
-        file.sync_data().await?;
-        fs.rename(DRAFT, NAME).await?;
-        fs.sync_dir("").await
+        replace_file(fs, NAME, text.into_bytes()).await.map(drop)
     }
 }

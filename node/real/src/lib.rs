@@ -9,14 +9,16 @@
 //! on other threads. The runtime is tokio: it has both a single-threaded scheduler and such a pool, on every platform.
 //! A runtime on io_uring would save that hand-over, but containers often forbid io_uring.
 //!
-//! Reading order: `config`, `identity`, `serve`, `replica`, `local_node`, `env`; then `wire`, `links` and `peers`;
-//! then `clients` and `redis`. [`Store`] uses an engine without a server.
+//! Reading order: `config`, `identity`, `folder`, `serve`, `replica`, `local_node`, `env`; then `wire`, `handshake`,
+//! `peer_stamps`, `links` and `peers`; then `clients` and `redis`. [`Store`] uses an engine without a server.
 
 mod clients;
 mod config;
 mod disk;
 mod env;
 mod error;
+mod folder;
+mod handshake;
 mod identity;
 mod links;
 mod local_node;
@@ -24,6 +26,7 @@ mod memory;
 mod metrics;
 mod observer;
 mod pace;
+mod peer_stamps;
 mod peers;
 mod redis;
 mod replica;
@@ -35,6 +38,7 @@ mod wire;
 
 pub use config::{Config, FLUSH_EVERY, NODES_MAX};
 pub use error::ServerError;
+pub use folder::verify_folder;
 pub use replica::{PROTOCOLS, Protocol};
 pub use serve::serve;
 pub use store::{Store, verify_store};

@@ -6,6 +6,7 @@
 use std::cell::{Cell, RefCell};
 
 use contract::NodeId;
+use node::lineage::Stamp;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
@@ -16,8 +17,14 @@ const OUTBOX_BYTES_MAX: usize = 64 << 20;
 /// Beyond this, requests and responses are dropped instead, because their sessions retry.
 const CROWDED_BYTES: usize = 16 << 20;
 
-/// A connection after its greetings, with its wire version.
-pub(crate) type PeerConnection = (TcpStream, u32);
+/// A connection after its greetings.
+pub(crate) struct PeerConnection {
+    pub(crate) stream: TcpStream,
+    /// The wire version.
+    pub(crate) version: u32,
+    /// The peer's current start.
+    pub(crate) start: Option<Stamp>,
+}
 
 #[derive(Default)]
 pub(crate) struct PeerLink {
@@ -32,6 +39,10 @@ pub(crate) struct PeerLink {
     is_offered: Notify,
     /// The wire version, while there is a connection.
     pub(crate) version: Cell<Option<u32>>,
+    /// The peer's start, as of the latest connection.
+    pub(crate) start: Cell<Option<Stamp>>,
+    /// Whether the peer has accepted this node since it started.
+    pub(crate) has_accepted: Cell<bool>,
 }
 
 impl PeerLink {

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use contract::{
-    Address, Control, Effect, Entry, Index, Mark, NodeId, Observer, Rejection, Role, View, WireSize,
+    Address, Control, Effect, Entry, Index, Mark, NodeId, Observer, Rejection, Role, TornTail, View, WireSize,
 };
 use protocols::any::{AnyRecord, AnyReplica};
 use tokio::sync::Notify;
@@ -16,6 +16,11 @@ use crate::replica::LOG_ENTRIES;
 const LOG_BYTES_MAX: usize = 32 << 20;
 /// A node stops reading from its peers while more committed entries than this wait to be applied.
 const BACKLOG_ENTRIES_MAX: u64 = 16_384;
+
+/// Logs a tail that recovery cuts. Only a crash should leave one.
+pub(crate) fn log_cut(tail: &TornTail) {
+    tracing::warn!("cutting the tail of {tail}");
+}
 
 #[derive(Default)]
 pub(crate) struct ReplicaObserver {

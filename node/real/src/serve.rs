@@ -1,6 +1,6 @@
 //! Runs a server: checks its settings, recovers, serves and stops.
 
-use std::cell::RefCell;
+use std::cell::{Cell, OnceCell, RefCell};
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,10 +17,10 @@ use crate::config::Config;
 use crate::disk::{self, Disk};
 use crate::env::RealEnv;
 use crate::error::ServerError;
-use crate::identity::NodeIdentity;
+use crate::identity::{NodeIdentity, StartedFolder};
 use crate::local_node::LocalNode;
-use crate::observer::ReplicaObserver;
-use crate::replica::ReplicaSettings;
+use crate::observer::{ReplicaObserver, log_cut};
+use crate::replica::{GROUP, ReplicaSettings};
 use crate::{metrics, peers};
 
 /// How long a stop waits for the commands in flight.
@@ -44,7 +44,7 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
     let listener = listen(config.listen)?;
     let scrapes = config.metrics.map(listen).transpose()?;
     let fs = disk::folder(&config.data);
-    let (identity, settings) =
+    let (StartedFolder { identity, inventory, peer_stamps }, settings) =
         NodeIdentity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
     let NodeIdentity { nodes, protocol, engine, .. } = &identity;
     tracing::info!("node {me} of {nodes}, {protocol} on {engine}, in {:?}", config.data);
@@ -52,18 +52,36 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
         tracing::warn!("{protocol} keeps its log in memory: a majority must never be down at once");
     }
     let (env, observer) = (RealEnv::new(&identity), Rc::new(ReplicaObserver::default()));
-    let disk = Disk::new(fs.clone(), env.pacer.clone(), config.lose_unflushed);
+    let inventory = Rc::new(inventory);
+    let disk =
+        Disk::new(fs.clone(), env.pacer.clone(), config.lose_unflushed).with_inventory(Rc::clone(&inventory));
     let (protocol, channel) = (settings.protocol.kind, settings.channel());
     let replica = settings.start(env.clone(), disk, Rc::clone(&observer));
-    let (identity, refusals) = (Mutex::new(identity), RefCell::default());
-    let node = Rc::new(LocalNode { env, replica, protocol, channel, observer, fs, identity, refusals });
+    let node = Rc::new(LocalNode {
+        env,
+        replica,
+        protocol,
+        channel,
+        observer,
+        fs,
+        peer_stamps,
+        identity: Mutex::new(identity),
+        logged_refusals: RefCell::default(),
+        refusal: OnceCell::new(),
+        is_halted: Cell::new(false),
+    });
     let serving = async {
         until(|| node.view().is_some()).await;
+        node.replica.torn_tails(GROUP).iter().for_each(log_cut);
+        inventory.list_opened().await.map_err(ServerError::storage(&config.data))?;
         let frontend = open(config, &node, listener, scrapes);
         while !stop.load(Ordering::Relaxed) {
             sleep(Duration::from_millis(50)).await;
         }
         close(&frontend).await;
+        node.is_halted.set(true);
+        node.replica.seal().await.map_err(ServerError::storage(&config.data))?;
+        node.peer_stamps.flush().await.map_err(ServerError::storage(&config.data))
     };
     tokio::select! {
         biased;
@@ -72,7 +90,7 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
             let cause = node.replica.failure().expect("a stopped server must have recorded its failure");
             Err(ServerError::Storage { folder: config.data.clone(), cause })
         }
-        () = serving => Ok(()),
+        stopped = serving => stopped,
     }
 }
 
@@ -95,7 +113,8 @@ fn open(
     scrapes: Option<TcpListener>,
 ) -> Rc<ClientFrontend> {
     let (env, frontend) = (&node.env, Rc::new(ClientFrontend::new(Rc::clone(node), clients_allowed(config))));
-    let (timer_node, trim_node) = (Rc::clone(node), Rc::clone(node));
+    let (timer_node, trim_node, flush_node) = (Rc::clone(node), Rc::clone(node), Rc::clone(node));
+    env.run(async move { flush_node.peer_stamps.keep_flushed().await });
     env.run(async move {
         loop {
             timer_node.fire_timers();

@@ -3,6 +3,10 @@
 //! A session has one request at a time, so a retry takes effect once. Each node owns a fixed range of session ids. If
 //! all are busy, clients wait: this is the back-pressure. A request's number begins with the node's start count, so it
 //! is higher than any before a restart.
+//!
+//! A restore from a backup sets that count back, and a repeated number would get an old request's cached answer. So the
+//! rest of the number starts at random. It equals the cluster's last one with a chance of 2^-43. If it is lower, the
+//! cluster rejects it, and the session skips ahead.
 
 use std::cell::{Cell, RefCell};
 
@@ -14,6 +18,15 @@ use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 pub(crate) const SESSIONS: u16 = 1024;
 /// The low bits of a request's number count within one start.
 const COUNT_BITS: u32 = 44;
+
+/// A random first number for a start. Half of the start's numbers always remain above it.
+fn first_number(starts: u64) -> u64 {
+    assert!(
+        starts > 0 && starts.leading_zeros() >= COUNT_BITS,
+        "the number of times this node has started must be from 1 to 2^20 - 1, but is {starts}"
+    );
+    (starts << COUNT_BITS) + fastrand::u64(..1 << (COUNT_BITS - 1))
+}
 
 /// The node that owns a session.
 pub(crate) fn owner(client: ClientId) -> NodeId {
@@ -44,12 +57,8 @@ pub(crate) struct Session<'a> {
 
 impl SessionPool {
     pub(crate) fn new(me: NodeId, starts: u64) -> Self {
-        assert!(
-            starts > 0 && starts.leading_zeros() >= COUNT_BITS,
-            "the number of times this node has started must be from 1 to 2^20 - 1, but is {starts}"
-        );
         let slot = |_| SessionSlot {
-            seq: Cell::new(starts << COUNT_BITS),
+            seq: Cell::new(first_number(starts)),
             answer: RefCell::default(),
             answered: Notify::new(),
         };
@@ -88,6 +97,12 @@ impl Session<'_> {
 
     pub(crate) fn request(&self, op: Multi) -> Request<Multi> {
         Request { client: ClientId(self.pool.first + self.index), seq: self.slot().seq.get(), op }
+    }
+
+    /// Gives the request a number of the next start.
+    pub(crate) fn skip_ahead(&self) {
+        self.slot().seq.update(|seq| first_number((seq >> COUNT_BITS) + 1));
+        self.slot().answer.take();
     }
 
     pub(crate) async fn answer(&self) -> Result<Outcome, Rejection> {

@@ -30,6 +30,7 @@ pub(super) async fn info(frontend: &ClientFrontend, wanted: &[&[u8]]) -> String 
         Some(version) => format!("peer_{peer}:connected,wire={version}"),
         None => format!("peer_{peer}:disconnected"),
     }));
+    cluster.extend(node.refusal.get().map(|why| format!("refused:{why}")));
     let server = vec![
         format!("seedbed_version:{}", env!("CARGO_PKG_VERSION")),
         format!("redis_version:{REDIS_VERSION}"),

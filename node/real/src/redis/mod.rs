@@ -71,8 +71,7 @@ impl ClientState {
             ("client", [what, _, ..]) if is(what, &["setname", "setinfo"]) => Ok(Reply::OK),
             ("client", [_, ..]) => refuse("ERR only CLIENT SETNAME and CLIENT SETINFO are supported"),
             ("auth", _) => refuse(NO_PASSWORDS),
-            ("hello", [_, auth, ..]) if is(auth, &["auth"]) => refuse(NO_PASSWORDS),
-            ("hello", _) => self.hello(arguments.first().copied()),
+            ("hello", _) => self.hello(arguments),
             // `redis-benchmark` reads the settings `save` and `appendonly` at startup.
             ("config", [get, name]) if is(get, &["get"]) => Ok(Reply::Map(match *name {
                 b"save" => vec![("save", Reply::Bulk(Bytes::empty()))],
@@ -83,13 +82,22 @@ impl ClientState {
         })
     }
 
-    fn hello(&mut self, version: Option<&[u8]>) -> CommandResult {
-        self.version = match version {
+    /// `HELLO [version [AUTH user password] [SETNAME name]]`, with the options in any order. An error changes nothing.
+    fn hello(&mut self, arguments: &[&[u8]]) -> CommandResult {
+        let version = match arguments.first().copied() {
             None => self.version,
             Some(b"2") => RespVersion::Two,
             Some(b"3") => RespVersion::Three,
             Some(_) => return Err(Reply::error("NOPROTO unsupported protocol version")),
         };
+        for option in arguments.get(1..).unwrap_or_default().chunks(2) {
+            match (&option[0].to_ascii_uppercase()[..], option.len()) {
+                (b"AUTH", _) => return Err(Reply::error(NO_PASSWORDS)),
+                (b"SETNAME", 2) => {}
+                _ => return Err(syntax()),
+            }
+        }
+        self.version = version;
         let text = |text: &str| Reply::Bulk(text.into());
         Ok(Reply::Map(vec![
             ("server", text("seedbed")),
@@ -162,8 +170,11 @@ async fn set(frontend: &ClientFrontend, key: Bytes, new: Bytes, mut options: &[&
                 (expected, options) = (Some(Some(value(old)?)), rest);
             }
             (b"GET", _) if steps.is_empty() => steps.push(Step::Kv(Op::Get { key: key.clone() })),
-            (b"EX" | b"PX" | b"EXAT" | b"PXAT" | b"KEEPTTL" | b"XX", _) => {
+            (b"EX" | b"PX" | b"EXAT" | b"PXAT" | b"KEEPTTL", _) => {
                 return Err(Reply::error("ERR keys do not expire, and SET takes only NX, IFEQ and GET"));
+            }
+            (b"XX", _) => {
+                return Err(Reply::error("ERR XX is not supported; SET takes only NX, IFEQ and GET"));
             }
             _ => return Err(syntax()),
         }
@@ -181,7 +192,11 @@ async fn set(frontend: &ClientFrontend, key: Bytes, new: Bytes, mut options: &[&
 
 async fn run(frontend: &ClientFrontend, steps: Vec<Step>) -> Result<Vec<Stepped>, Reply> {
     let (multi, began, metrics) = (Multi(steps), Instant::now(), &frontend.metrics);
-    let times = if MultiService::is_read(&multi) { &metrics.reads } else { &metrics.writes };
+    if let Some(why) = frontend.node.refusal.get() {
+        return Err(Reply::error(format!("REFUSED this node does not serve: {why}")));
+    }
+    let is_read = MultiService::is_read(&multi);
+    let times = if is_read { &metrics.reads } else { &metrics.writes };
     let outcome = frontend.node.call(multi).await;
     times.observe(began.elapsed().as_secs_f64());
     match outcome {
@@ -190,9 +205,8 @@ async fn run(frontend: &ClientFrontend, steps: Vec<Step>) -> Result<Vec<Stepped>
         Some(Outcome::AnswerTooLarge) => Err(too_large("a reply", ANSWER_BYTES_MAX)),
         None => {
             metrics.timeouts.inc();
-            Err(Reply::error(format!(
-                "TIMEOUT no majority answered within {COMMAND_TIMEOUT:?}; a write may still take effect"
-            )))
+            let doubt = if is_read { "" } else { "; a write may still take effect" };
+            Err(Reply::error(format!("TIMEOUT no majority answered within {COMMAND_TIMEOUT:?}{doubt}")))
         }
     }
 }

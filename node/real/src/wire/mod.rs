@@ -1,6 +1,7 @@
 //! The bytes between two nodes. `docs/wire.md` specifies them, and `tests/wire-1.txt` pins them.
 
 use contract::{ClientId, NodeId, Request, Response};
+use node::lineage::Stamp;
 use protocols::any::{AnyMessage, ProtocolKind};
 use protocols::multi::{Multi, Outcome};
 use serde::{Deserialize, Serialize};
@@ -8,19 +9,36 @@ use serde::{Deserialize, Serialize};
 /// Opens a connection between peers. No Redis command begins with its first byte.
 pub(crate) const MAGIC: [u8; 8] = *b"\xffSBpeer\n";
 /// The oldest and the newest version that this build speaks.
-pub(crate) const VERSIONS: (u32, u32) = (1, 1);
+pub(crate) const VERSIONS: (u32, u32) = (1, 2);
+/// The first version with stamps and verdicts.
+pub(crate) const STAMPED: u32 = 2;
 pub(crate) const HEADER_BYTES: usize = 8;
 /// The longest payload of a greeting.
 pub(crate) const GREETING_BYTES_MAX: usize = 4 << 10;
 /// The longest payload of any later frame. A view change of VR sends a whole log.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 256 << 20;
 
-/// The first frame in each direction. It is JSON in every version, so that any two builds can refuse each other.
+/// The first frames in each direction. They are JSON in every version, so that any two builds can refuse each other.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum HandshakeMessage {
     Hello(PeerHello),
     Refused(String),
+    /// A verdict: the sender accepts the connection.
+    Accepted,
+    /// A verdict: the receiver's folder is not the one that the sender knew, so the receiver must withdraw.
+    Outdated(String),
+}
+
+impl HandshakeMessage {
+    /// Reads this message as a verdict. The error is the reason for a refusal.
+    pub(crate) fn accepted(self) -> Result<(), String> {
+        match self {
+            Self::Accepted => Ok(()),
+            Self::Refused(why) | Self::Outdated(why) => Err(why),
+            Self::Hello(_) => Err("it said hello twice".to_owned()),
+        }
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -32,6 +50,10 @@ pub(crate) struct PeerHello {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
     pub(crate) folder: String,
+    /// The sender's current start. A build of version 1 sends none.
+    pub(crate) start: Option<Stamp>,
+    /// The latest stamp that the sender has of the receiver.
+    pub(crate) saw: Option<Stamp>,
 }
 
 /// Every later frame. `M` is the protocol's message.
@@ -42,6 +64,8 @@ pub(crate) enum Frame<M = AnyMessage> {
     Message(M),
     Request(Request<Multi>),
     Response(ClientId, Response<Outcome>),
+    /// The position of the sender's journal. No later frame depends on a write beyond it.
+    Position(u64),
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -107,6 +131,7 @@ impl Frame {
                 Frame::Message(()) => Self::Message(protocol.read_message(&mut from)?),
                 Frame::Request(request) => Self::Request(request),
                 Frame::Response(client, response) => Self::Response(client, response),
+                Frame::Position(position) => Self::Position(position),
             };
             postcard::Result::Ok((frame, from.finalize()?))
         };

@@ -8,7 +8,17 @@ use super::*;
 
 fn hello(versions: (u32, u32), from: u16, to: u16) -> PeerHello {
     let (cluster, protocol, folder) = ("one".to_owned(), "raft".to_owned(), String::new());
-    PeerHello { versions, cluster, protocol, nodes: 3, from: NodeId(from), to: NodeId(to), folder }
+    PeerHello {
+        versions,
+        cluster,
+        protocol,
+        nodes: 3,
+        from: NodeId(from),
+        to: NodeId(to),
+        folder,
+        start: None,
+        saw: None,
+    }
 }
 
 #[test]
@@ -84,6 +94,16 @@ fn messages(protocol: ProtocolKind) -> String {
         longest.map(|(_, message)| line(&Frame::Message(message), protocol))
     };
     (0..64).filter_map(sample).collect()
+}
+
+#[test]
+fn wire_version_2_adds_the_position_and_verdicts() {
+    let mut bytes = Vec::new();
+    Frame::Position(300).write(&mut bytes);
+    assert_eq!(bytes, [4, 0xac, 2]);
+    let verdicts = [HandshakeMessage::Accepted, HandshakeMessage::Outdated("why".to_owned())];
+    let texts = verdicts.map(|verdict| serde_json::to_string(&verdict).expect("a verdict should serialize"));
+    assert_eq!(texts, [r#""accepted""#, r#"{"outdated":"why"}"#]);
 }
 
 /// Other builds rely on these bytes. If they must change, that is a new version beside this one.

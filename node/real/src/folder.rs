@@ -1,0 +1,96 @@
+//! Checks a server's folder before anything in it changes.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::{fs, io};
+
+use contract::FsError;
+use node::JOURNAL_DIR;
+use node::inventory::{self, FolderDamage, LIST, POINTER};
+
+use crate::error::ServerError;
+use crate::identity::{self, NodeIdentity};
+use crate::peer_stamps;
+
+/// The file with the reason for which a peer refused this folder.
+pub(crate) const REFUSED: &str = "REFUSED";
+
+fn unreadable(root: &Path, path: &str, error: &io::Error) -> ServerError {
+    let (path, cause) = (path.into(), error.to_string().into());
+    ServerError::storage(root)(FsError::Io { path, action: "read", cause })
+}
+
+/// The content of a file, if it exists. Unlike [`storage::StdFs`], this needs no permission to write.
+pub(crate) fn read(root: &Path, name: &str) -> Result<Option<Vec<u8>>, ServerError> {
+    match fs::read(root.join(name)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(|error| unreadable(root, name, &error)),
+    }
+}
+
+/// The names in a subfolder, or in the folder itself if `dir` is empty. A missing folder has none.
+pub(crate) fn names(root: &Path, dir: &str) -> Result<Vec<String>, ServerError> {
+    let (failed, mut names) = (|error| unreadable(root, dir, &error), Vec::new());
+    let entries = match fs::read_dir(root.join(dir)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(names),
+        entries => entries.map_err(failed)?,
+    };
+    for entry in entries {
+        names.extend(entry.map_err(failed)?.file_name().into_string());
+    }
+    Ok(names)
+}
+
+fn is_store(name: &str) -> bool {
+    name == JOURNAL_DIR || name.starts_with("state-")
+}
+
+/// Checks that the folder lost nothing, and that no peer refused it. Returns the listed files.
+pub(crate) fn check(root: &Path, needs_list: bool) -> Result<BTreeSet<String>, ServerError> {
+    if let Some(why) = read(root, REFUSED)? {
+        let why = String::from_utf8_lossy(&why).trim_end().to_owned();
+        return Err(ServerError::Refused { folder: root.to_owned(), why });
+    }
+    let (list, pointer, mut paths) = (read(root, LIST)?, read(root, POINTER)?, BTreeSet::new());
+    for name in names(root, "")? {
+        if is_store(&name) {
+            for file in names(root, &name)? {
+                paths.insert(format!("{name}/{file}"));
+            }
+        }
+        paths.insert(name);
+    }
+    let checked = match list {
+        None if needs_list => Err(FolderDamage::Missing(LIST.to_owned())),
+        _ => inventory::check(&paths, list.as_deref(), pointer.as_deref()),
+    };
+    checked.map_err(|damage| ServerError::Incomplete { folder: root.to_owned(), damage })
+}
+
+/// Checks that a server's folder has all its files, and changes nothing. Any other folder passes.
+/// [`verify_store`](crate::verify_store) checks the content of the journal and of the store.
+///
+/// # Errors
+/// If a file is lost or cannot be read, or if a peer has refused the folder.
+pub fn verify_folder(root: &Path) -> Result<(), ServerError> {
+    let Ok(names) = names(root, "") else { return Ok(()) };
+    let has = |wanted: &str| names.iter().any(|name| name == wanted);
+    // One name could be chance, so a server's folder is known by two.
+    if !(has(identity::NAME) || has(LIST))
+        || !names.iter().any(|name| name == identity::LOCK || is_store(name))
+    {
+        return Ok(());
+    }
+    let incomplete = |damage| ServerError::Incomplete { folder: root.to_owned(), damage };
+    let verify = || {
+        let Some(identity) = NodeIdentity::read(root)? else { return check(root, false).map(drop) };
+        check(root, identity.is_current())?;
+        if identity.is_current() {
+            let stamps = read(root, peer_stamps::NAME)?;
+            peer_stamps::decode(stamps.as_deref(), identity.nodes).map_err(incomplete)?;
+        }
+        Ok(())
+    };
+    // A running server may remove a file between the reads of the list and of the names. A real loss stays.
+    verify().or_else(|_| verify()).or_else(|_: ServerError| verify())
+}
