@@ -150,7 +150,7 @@ fn node_that_lost_any_file_refuses_to_start_or_loses_no_write() {
             for thread in 0..50 {
                 scope.spawn(move || {
                     let mut client = RawClient::of(address);
-                    (0..90).for_each(|_| assert_eq!(client.call(&format!("SET {thread} {value}")), "+OK"));
+                    (0..100).for_each(|_| assert_eq!(client.call(&format!("SET {thread} {value}")), "+OK"));
                 });
             }
         });
