@@ -106,10 +106,13 @@ impl KeyAccesses {
         for (index, touch) in touches.iter().enumerate() {
             let seen = match register.operations[index] {
                 InternedOp::Read(value) | InternedOp::Swap { old: value, .. } => {
-                    if is_possible[value as usize] {
-                        sources[value as usize]
-                    } else {
-                        Some(ValueSource::Nowhere)
+                    match sources[value as usize] {
+                        // A swap of a value for itself cannot have found what only it wrote.
+                        Some(ValueSource::Operation { operation, .. }) if operation as usize == index => {
+                            Some(ValueSource::Nowhere)
+                        }
+                        source if is_possible[value as usize] => source,
+                        _ => Some(ValueSource::Nowhere),
                     }
                 }
                 InternedOp::Append(_) => made[index].and_then(found),
