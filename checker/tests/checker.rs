@@ -24,7 +24,9 @@ mod explanations;
 mod foreign;
 mod formats;
 mod isolation;
+mod jepsen_logs;
 mod known;
+mod mutations;
 mod objects;
 mod orders;
 mod reasons;
@@ -34,6 +36,7 @@ mod stream;
 mod transactions;
 mod weak;
 mod weak_oracles;
+mod workloads;
 
 // These tests allocate heavily, and run faster on the binary's allocator.
 use allocator as _;

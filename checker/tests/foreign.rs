@@ -264,12 +264,12 @@ fn missing_invocation_is_inferred_at_the_earliest_possible_time() {
         "a process that reads 1, 2 and 1 again should be a violation"
     );
     let lost = "line 1: process 0 returns, but has invoked nothing";
-    for cut in [format!("{text}{{:process 0, :type :invoke, :f :read}}"), text[..45].to_owned()] {
-        assert_eq!(
-            edn::read(&cut).expect_err("a return without an invocation should be rejected").to_string(),
-            lost
-        );
-    }
+    let cut = format!("{text}{{:process 0, :type :invoke, :f :read}}");
+    assert_eq!(
+        edn::read(&cut).expect_err("a return without an invocation should be rejected").to_string(),
+        lost
+    );
+    assert!(holds(&edn::read(&text[..45]).expect("a single completed operation should parse"), "register"));
 }
 
 #[test]

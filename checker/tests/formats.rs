@@ -158,7 +158,7 @@ fn error_for_an_invalid_operation_says_what_the_model_expects() {
     );
     assert_eq!(error_text("kv", r#""f":"get""#), "line 1: expected a key, found null");
     assert_eq!(
-        error_text("register", r#""f":"write","value":"x""#),
+        error_text("counter", r#""f":"add","value":"x""#),
         "line 1: expected a whole number, found \"x\""
     );
     assert_eq!(

@@ -13,6 +13,9 @@ use serde_json::{Map, Number, Value};
 /// The nesting limit, which prevents a stack overflow.
 const DEPTH_MAX: usize = 128;
 
+/// The nesting limit for keys within keys. A key becomes text, and each level doubles the escapes in it.
+const KEY_DEPTH_MAX: usize = 8;
+
 /// A syntax error.
 #[derive(Debug)]
 pub(super) struct SyntaxError {
@@ -28,6 +31,7 @@ pub(super) struct EdnReader<'t> {
     at: usize,
     line: usize,
     depth: usize,
+    key_depth: usize,
 }
 
 /// A name: a keyword, a symbol or a string.
@@ -35,7 +39,7 @@ pub(super) type EdnName<'t> = Cow<'t, str>;
 
 impl<'t> EdnReader<'t> {
     pub(super) fn new(text: &'t str, line: usize) -> Self {
-        Self { text, at: 0, line, depth: 0 }
+        Self { text, at: 0, line, depth: 0, key_depth: 0 }
     }
 
     /// The current line, counted on from the line given for the start of the text.
@@ -220,12 +224,23 @@ impl<'t> EdnReader<'t> {
                 if reader.eat(b'}') {
                     return Ok(Value::Object(pairs));
                 }
-                let key = match reader.value()? {
-                    Value::String(text) => text,
-                    other => other.to_string(),
-                };
+                let key = reader.key_text()?;
                 pairs.insert(key, reader.value()?);
             }
+        })
+    }
+
+    /// The next value as text, which is the only kind of key in JSON.
+    fn key_text(&mut self) -> Result<String, SyntaxError> {
+        if self.key_depth == KEY_DEPTH_MAX {
+            return Err(self.broken("keys within keys at most 8 deep"));
+        }
+        self.key_depth += 1;
+        let key = self.value();
+        self.key_depth -= 1;
+        Ok(match key? {
+            Value::String(text) => text,
+            other => other.to_string(),
         })
     }
 

@@ -2,6 +2,9 @@
 
 use super::{FormatError, line_error};
 
+/// The nesting limit. `serde_json` has the same, but its error does not state it.
+const DEPTH_MAX: usize = 127;
+
 /// The objects of a text, each with its line.
 pub(super) struct JsonObjects<'t> {
     rest: &'t str,
@@ -43,12 +46,8 @@ impl<'t> JsonObjects<'t> {
             }
         }
     }
-}
 
-impl<'t> Iterator for JsonObjects<'t> {
-    type Item = Result<(usize, &'t str), FormatError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
+    fn next_object(&mut self) -> Option<Result<(usize, &'t str), FormatError>> {
         if self.is_by_line {
             return self.next_line().map(Ok);
         }
@@ -60,7 +59,7 @@ impl<'t> Iterator for JsonObjects<'t> {
             let is_whole = !next.is_empty();
             self.pass(usize::from(is_whole));
             return if is_whole {
-                self.next()
+                self.next_object()
             } else {
                 Some(Err(line_error(line, "a ] at the end of the array")))
             };
@@ -71,15 +70,52 @@ impl<'t> Iterator for JsonObjects<'t> {
     }
 }
 
-/// The object at the start of a text, if it is complete.
-fn object(text: &str) -> Option<&str> {
-    let (mut depth, mut is_in_text, mut is_escaped) = (0_usize, false, false);
-    for (index, byte) in text.bytes().enumerate() {
+impl<'t> Iterator for JsonObjects<'t> {
+    type Item = Result<(usize, &'t str), FormatError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        Some(match self.next_object()? {
+            Ok((line, content)) if is_too_deep(content) => {
+                Err(line_error(line, format!("an object with brackets at most {DEPTH_MAX} deep")))
+            }
+            next => next,
+        })
+    }
+}
+
+fn is_too_deep(text: &str) -> bool {
+    let mut depth = 0_usize;
+    // Most events are too short to need the scan.
+    text.len() > DEPTH_MAX
+        && outside_strings(text).any(|(_, byte)| {
+            match byte {
+                b'{' | b'[' => depth += 1,
+                b'}' | b']' => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            depth > DEPTH_MAX
+        })
+}
+
+/// The bytes that are not part of a string, with their indices.
+fn outside_strings(text: &str) -> impl Iterator<Item = (usize, u8)> {
+    let (mut is_in_text, mut is_escaped) = (false, false);
+    text.bytes().enumerate().filter(move |(_, byte)| {
         match byte {
             _ if is_escaped => is_escaped = false,
             b'\\' => is_escaped = true,
             b'"' => is_in_text = !is_in_text,
-            _ if is_in_text => {}
+            _ => return !is_in_text,
+        }
+        false
+    })
+}
+
+/// The object at the start of a text, if it is complete.
+fn object(text: &str) -> Option<&str> {
+    let mut depth = 0_usize;
+    for (index, byte) in outside_strings(text) {
+        match byte {
             b'{' => depth += 1,
             b'}' => {
                 depth = depth.checked_sub(1)?;

@@ -8,7 +8,8 @@
 //!   adds `:swapped false` to mean that the cas found another value.
 //! - The key comes from `:key`, or from the `[key value]` of `jepsen.independent`. Values are read that way if every
 //!   invocation's value is a pair and every cas has `[key [old new]]`.
-//! - An operation without `:f` whose value is a list of actions is a transaction.
+//! - An operation without `:f` whose value is a list of actions is a transaction. So is an operation of any name
+//!   whose actions are `:r`, `:w` and `:append`.
 //! - A file with returns but no invocations lists completed operations. Each may have begun as soon as its process
 //!   finished the previous one. A note on the verdict says that the file was read this way.
 //! - The order of events decides. A `:time`, in nanoseconds, that runs backwards is ignored.
@@ -17,7 +18,7 @@ use contract::Time;
 use serde_json::Value;
 
 use super::recording::time_of_line;
-use super::transactions::TXN;
+use super::transactions::{TXN, has_known_actions, name_transactions};
 use super::{FormatError, Kind, Record, Recorder, Recording, line_error, repeated};
 use crate::collections::sorted_map::SortedMap;
 
@@ -125,13 +126,13 @@ impl RecordingBuilder {
         let is_complete = kind != Kind::Invoke && self.recorder.is_empty();
         let f = match f {
             Some(f) => f,
-            None if is_transaction(&value) => TXN.to_owned(),
             // A return may omit the operation's name. Leave the name empty, and the recorder copies it from the
             // invocation.
             None if kind != Kind::Invoke && !is_complete => String::new(),
+            None if is_transaction(&value) => TXN.to_owned(),
             None => return Err(line_error(line, "`f`, the operation's name")),
         };
-        if f == TXN {
+        if f == TXN || has_known_actions(&value) {
             strip_colons(&mut value);
         }
         let (kind, value) = match kind {
@@ -159,6 +160,7 @@ impl RecordingBuilder {
     pub(super) fn finish(mut self) -> Result<Recording, FormatError> {
         self.invoke_completed()?;
         let mut recording = self.recorder.finish();
+        name_transactions(recording.records_mut());
         let is_independent = is_independent(recording.records());
         // Per process, the key of its open operation.
         let mut keys: SortedMap<u64, Value> = SortedMap::default();
@@ -195,14 +197,8 @@ impl RecordingBuilder {
     /// Gives each completed operation the earliest invocation that it can have had.
     fn invoke_completed(&mut self) -> Result<(), FormatError> {
         let completed = std::mem::take(&mut self.completed);
-        match &completed[..] {
-            [] => return Ok(()),
-            // The file has exactly one return without an invocation. Reject the file: it is more likely truncated than
-            // written as a list of completed operations.
-            [Record { line, process, .. }] => {
-                return Err(FormatError::NotInvoked { line: *line, process: *process });
-            }
-            _ => {}
+        if completed.is_empty() {
+            return Ok(());
         }
         let first = completed.iter().map(|record| record.time).min().unwrap_or_default();
         // `next[i]` is the index of the operation that follows operation `i` in the same process. After the loop,
@@ -216,7 +212,9 @@ impl RecordingBuilder {
             let record: &Record = &completed[index];
             // The invocation is rebuilt from the completed record. A read's record holds the result, but its invocation
             // takes no argument.
-            let is_read = record.f == "read" && record.value.as_array().is_none_or(|list| list.len() != 2);
+            let is_read = record.f == "read"
+                && record.value.as_array().is_none_or(|list| list.len() != 2)
+                && !has_known_actions(&record.value);
             let value = if is_read { Value::Null } else { record.value.clone() };
             Record { time, kind: Kind::Invoke, value, ..record.clone() }
         };

@@ -23,6 +23,7 @@ use serde_json::Value;
 use super::documents::JsonObjects;
 use super::jepsen::{JepsenEvent, JepsenProcess, RecordingBuilder, kind, process};
 use super::recording::time_of_line;
+use super::transactions::name_transactions;
 use super::{FormatError, Kind, Record, Recorder, Recording, line_error, require_events};
 use crate::collections::sorted_map::SortedMap;
 use crate::explain::short;
@@ -226,7 +227,13 @@ pub fn read(text: &str) -> Result<Recording, FormatError> {
             of_jepsen.add(event.of_jepsen(line)?)?;
         }
     }
-    let mut recording = if is_own == Some(false) { of_jepsen.finish()? } else { own.finish() };
+    let mut recording = if is_own == Some(false) {
+        of_jepsen.finish()?
+    } else {
+        let mut recording = own.finish();
+        name_transactions(recording.records_mut());
+        recording
+    };
     match head {
         Some(head) => {
             (recording.model, recording.initial) = (head.model, head.initial);

@@ -14,6 +14,8 @@
 //! compressed or not in UTF-8.
 //!
 //! A file without events is an error, because either the recording or the choice of format went wrong.
+//!
+//! Brackets may nest 128 deep in a value of EDN or of a log, and 127 deep in a JSON object, which counts itself.
 
 mod clojure;
 mod documents;
@@ -38,7 +40,7 @@ pub use recording::{Judged, Kind, Located, Record, Recorder, Recording, Skipped}
 pub use transactions::{DecidedTransactions, JudgedTransactions, LocatedTransactions};
 
 use crate::isolation::{self, Level};
-use crate::models::Expected;
+use crate::models::{Expected, UnimplementedModel};
 use crate::parts::Malformed;
 use crate::weak::{Consistency, WeakError};
 
@@ -131,8 +133,8 @@ pub enum FormatError {
     /// Neither the history nor the caller names a model.
     #[error("the history names no model, so one must be given")]
     NoModel,
-    /// No model has this name.
-    #[error("there is no model `{0}`")]
+    /// No model has this name, or only another tool's does.
+    #[error("{}", unknown_model(.0))]
     UnknownModel(String),
     /// A transaction model was given where a model of single operations is needed.
     #[error("`{0}` is a model of transactions, but a model of single operations is needed")]
@@ -210,6 +212,13 @@ impl From<WeakError> for FormatError {
     }
 }
 
+fn unknown_model(name: &str) -> String {
+    match UnimplementedModel::named(name) {
+        Some(model) => model.to_string(),
+        None => format!("there is no model `{name}`"),
+    }
+}
+
 fn line_error(line: usize, what: impl Into<String>) -> FormatError {
     FormatError::Line { line, what: Expected(what.into()) }
 }
@@ -250,14 +259,17 @@ impl Format {
         (Self::Jsonl, "jsonl"),
     ];
 
-    /// Guesses a file's format. It tries the extensions `.edn`, `.json`, `.jsonl` and `.ndjson`, then the first line
-    /// that looks like an event, then `.log` and `.txt`. A trailing `.gz` is ignored.
+    /// Guesses a file's format. It tries the extensions `.edn`, `.json`, `.jsonl` and `.ndjson`, then an event of
+    /// Jepsen's logger anywhere, then the first line that looks like an event, then `.log` and `.txt`.
+    /// A trailing `.gz` is ignored.
     pub fn guess(name: &str, text: &str) -> Option<Self> {
         let name = name.strip_suffix(".gz").unwrap_or(name);
         let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
         match extension {
             "edn" => return Some(Self::Edn),
             "jsonl" | "ndjson" | "json" => return Some(Self::Jsonl),
+            // The test map at the top of a log looks like EDN.
+            _ if jepsen_log::has_logged_event(text) => return Some(Self::JepsenLog),
             _ => {}
         }
         text.lines().find_map(Self::of_line).or(match extension {
@@ -272,11 +284,11 @@ impl Format {
         let line = line.trim_start_matches(['\u{feff}', ' ', '\t']);
         let inner = line.trim_start_matches(['[', '(', ' ']);
         match line {
-            _ if jepsen_log::is_event(line) => Some(Self::JepsenLog),
             // A line that starts with a quote is a field of a pretty-printed JSON object.
             _ if inner.starts_with("{\"") || line.starts_with('"') => Some(Self::Jsonl),
             _ if line.starts_with("{:") && line.contains(":key \"") => Some(Self::KvLog),
             _ if inner.starts_with("{:") || inner.starts_with('#') => Some(Self::Edn),
+            _ if jepsen_log::is_logged(line) || jepsen_log::is_event(line) => Some(Self::JepsenLog),
             _ => None,
         }
     }

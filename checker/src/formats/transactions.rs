@@ -286,6 +286,34 @@ fn is_read(f: &Value) -> bool {
     name(f) == Some(READ)
 }
 
+/// Whether a value is a list of reads, writes and appends.
+pub(super) fn has_known_actions(value: &Value) -> bool {
+    let is_action = |action: &Value| match action.as_array().map(Vec::as_slice) {
+        Some([f, _, _]) => matches!(name(f), Some(READ | "w" | "append")),
+        Some([f, _]) => is_read(f),
+        _ => false,
+    };
+    value.as_array().is_some_and(|actions| !actions.is_empty() && actions.iter().all(is_action))
+}
+
+/// Renames each operation that is invoked with actions to [`TXN`]. Jepsen's `long_fork.clj` calls its transactions
+/// `:read` and `:write`.
+pub(super) fn name_transactions(records: &mut [Record]) {
+    // The processes whose open operation is renamed. A return need not repeat the actions.
+    let mut renamed: BTreeSet<u64> = BTreeSet::new();
+    for record in records {
+        let is_renamed = match record.kind {
+            Kind::Invoke => {
+                record.f != TXN && has_known_actions(&record.value) && renamed.insert(record.process)
+            }
+            Kind::Ok | Kind::Fail | Kind::Info => renamed.remove(&record.process),
+        };
+        if is_renamed {
+            TXN.clone_into(&mut record.f);
+        }
+    }
+}
+
 /// Parses the actions of a record.
 fn actions<A: RecordedAction>(
     record: &Record,

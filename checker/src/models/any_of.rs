@@ -63,6 +63,11 @@ impl<S: Choices> AnyOf<S> {
     pub fn certain(state: S) -> Self {
         Self(vec![state])
     }
+
+    /// Its state, if that is certain.
+    pub(super) fn only(&self) -> Option<&S> {
+        self.0.first().filter(|_| self.0.len() == 1)
+    }
 }
 
 impl<S: Choices> Spec for AnyOf<S> {

@@ -11,14 +11,17 @@ use std::rc::Rc;
 use serde_json::Value;
 
 use super::answer::Datum;
+use super::any_of::AnyOf;
 use super::bank_snapshots::Snapshots;
 use super::keyed::{self, Keyed};
 use super::log::Log;
 use super::queue::Queue;
 use super::reader::RecordParser;
 use super::set::Set;
+use super::unordered_queue::UnorderedQueue;
 use super::{
     Expected, Recorded, bank_sums, log_order, queue_order, register_helpers, register_reason, set_order,
+    unordered_order,
 };
 use crate::parts::Part;
 use crate::spec::{Content, Decided, Helpers, Keys, Reason, RegisterOp, Spec, Whole};
@@ -147,7 +150,7 @@ impl ErasedState {
     }
 
     /// The concrete state of the object under these keys, if it is a single object.
-    fn alone(&self, keys: &[ErasedKey]) -> Option<&dyn Any> {
+    pub(super) fn alone(&self, keys: &[ErasedKey]) -> Option<&dyn Any> {
         let state: &dyn Any = &*self.0;
         match (state.downcast_ref::<Keyed<Self>>(), keys) {
             (None, _) => Some(state),
@@ -243,7 +246,7 @@ impl ErasedOp {
 
 impl ErasedOp {
     /// The concrete operation, without its key.
-    fn asked<S: ErasableModel>(&self) -> &S::Op {
+    pub(super) fn asked<S: ErasableModel>(&self) -> &S::Op {
         let asked: &dyn Any = &self.0.asked;
         match asked.downcast_ref::<keyed::Op<Self>>() {
             Some(of_key) => of_key.op.asked::<S>(),
@@ -258,7 +261,7 @@ impl ErasedRet {
     }
 }
 
-fn answer<S: ErasableModel>(ret: Option<&ErasedRet>) -> Option<&S::Ret> {
+pub(super) fn answer<S: ErasableModel>(ret: Option<&ErasedRet>) -> Option<&S::Ret> {
     ret.map(|ret| downcast(&ret.0.recorded))
 }
 
@@ -343,6 +346,9 @@ impl Spec for ErasedState {
         let state = initial.alone(&part.keys)?;
         if let Some(queue) = state.downcast_ref::<Queue>() {
             return queue_order::decided(part, queue, |op, ret| (op.asked::<Queue>(), answer::<Queue>(ret)));
+        }
+        if let Some(queues) = state.downcast_ref::<AnyOf<UnorderedQueue>>() {
+            return unordered_order::decided(part, queues.only()?);
         }
         if let Some(set) = state.downcast_ref::<Set>() {
             return set_order::decided(part, set, |op, ret| (op.asked::<Set>(), answer::<Set>(ret)));

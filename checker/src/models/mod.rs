@@ -6,7 +6,7 @@
 //!
 //! These need no search ([`Spec::decided`]), however many elements they hold:
 //!
-//! - queues with distinct elements;
+//! - queues, ordered or not, with distinct elements;
 //! - logs with distinct elements, unless an unobserved element precedes an observed one;
 //! - sets with only whole-set reads and adds that return no result.
 //!
@@ -16,8 +16,10 @@
 
 #[cfg(test)]
 mod agreement;
+mod aliases;
 pub mod answer;
 pub mod any_of;
+mod any_register;
 pub mod bank;
 pub mod bank_snapshots;
 mod bank_sums;
@@ -26,7 +28,9 @@ mod budgets;
 mod chain;
 pub mod consensus;
 pub mod counter;
+mod drain;
 mod erased;
+pub mod eventual_set;
 pub mod keyed;
 pub mod kv;
 mod kv_helpers;
@@ -48,6 +52,7 @@ mod set_order;
 #[cfg(test)]
 mod shortcuts;
 pub mod transactions;
+mod unordered_order;
 pub mod unordered_queue;
 pub mod versioned;
 
@@ -59,18 +64,19 @@ use crate::formats::{FormatError, Judged, Recording, porcupine};
 use crate::judge::Budget;
 use crate::spec::{Content, Spec};
 use crate::weak::Consistency;
+pub use aliases::UnimplementedModel;
 use any_of::AnyOf;
 use bank::Bank;
 use bank_snapshots::Snapshots;
 use consensus::Consensus;
 use counter::Counter;
+use drain::{Expansion, QueueOrder};
 use erased::{ErasableModel, ErasedState};
 pub use kv::Kv;
 use lock::Lock;
 use log::Log;
 use queue::Queue;
 use reader::RecordParser;
-use register::Register;
 use set::Set;
 pub use transactions::{AnyModel, TRANSACTION_MODELS, TransactionModel};
 use unordered_queue::UnorderedQueue;
@@ -82,16 +88,22 @@ pub const MODELS: &[Model] = &[
         name: "kv",
         about: "keys with values: get, put, append, delete, cas, scan",
         objects: StateRepresentation::Store,
+        queue: None,
     },
-    Model::single::<Register>("register", "one value: read, write"),
-    Model::single::<Register>("cas-register", "one value: read, write, cas"),
+    Model::register("register", "one value: read, write"),
+    Model::register("cas-register", "one value: read, write, cas"),
     Model::single::<Versioned>("versioned-register", "one value that counts its writes: read, write, cas"),
     Model::single::<Consensus>("consensus", "one value that is set once: propose, write, read"),
     Model::single::<Counter>("counter", "a number: add, add-and-get, read"),
-    Model::single::<Set>("set", "distinct elements: add, remove, contains, read"),
-    Model::single::<Set>("set-full", "a set, as in Jepsen's set-full workload: add, read"),
-    Model::single::<Queue>("queue", "first in, first out: enqueue, dequeue"),
-    Model::single::<AnyOf<UnorderedQueue>>("unordered-queue", "a queue in any order: enqueue, dequeue"),
+    Model::single::<Set>("set", "distinct elements: add, remove, contains, read, broadcast"),
+    Model::single::<Set>("set-full", "a set, as in Jepsen's set-full workload: add, read, broadcast"),
+    Model::single::<Queue>("queue", "first in, first out: enqueue, dequeue, drain")
+        .draining(QueueOrder::Fifo),
+    Model::single::<AnyOf<UnorderedQueue>>(
+        "unordered-queue",
+        "a queue in any order: enqueue, dequeue, drain",
+    )
+    .draining(QueueOrder::Any),
     Model::single::<Lock>("lock", "at most one holder: acquire, release"),
     Model::single::<Log>("log", "a sequence that only grows: append, read"),
     Model::single::<Snapshots>("bank", "accounts whose sum stays the same: transfer, read"),
@@ -150,6 +162,8 @@ pub struct Model {
     /// One line about it, with its operations.
     pub about: &'static str,
     objects: StateRepresentation,
+    /// The order of a queue. Only queues can be drained.
+    queue: Option<QueueOrder>,
 }
 
 /// The state type with which a model's histories are checked.
@@ -162,14 +176,31 @@ enum StateRepresentation {
 }
 
 impl Model {
-    /// Looks up a model by name.
+    /// Looks up a model by its name, or by its name in Knossos or Jepsen.
     pub fn named(name: &str) -> Option<&'static Self> {
-        MODELS.iter().find(|model| model.name == name)
+        MODELS.iter().find(|model| model.name == aliases::own_name(name))
     }
 
     /// One object, or one per key where the history has keys.
     const fn single<S: ErasableModel>(name: &'static str, about: &'static str) -> Self {
-        Self { name, about, objects: StateRepresentation::Erased(reader::<S>) }
+        Self { name, about, objects: StateRepresentation::Erased(reader::<S>), queue: None }
+    }
+
+    const fn register(name: &'static str, about: &'static str) -> Self {
+        Self { name, about, objects: StateRepresentation::Erased(any_register::parser), queue: None }
+    }
+
+    const fn draining(self, order: QueueOrder) -> Self {
+        Self { queue: Some(order), ..self }
+    }
+
+    /// The history with dequeues in place of its drains, if it has any.
+    fn expanded(
+        &self,
+        recording: &Recording,
+        promise: Consistency,
+    ) -> Result<Option<Expansion>, FormatError> {
+        self.queue.map_or(Ok(None), |order| Expansion::of(recording, order, promise))
     }
 
     /// Judges whether a recorded history is linearizable.
@@ -190,6 +221,10 @@ impl Model {
         promise: Consistency,
         budget: Budget,
     ) -> Result<Judged, FormatError> {
+        if let Some(expansion) = self.expanded(recording, promise)? {
+            let judged = self.judge_weak(&expansion.recording, promise, budget)?;
+            return Ok(expansion.in_terms_of(recording, judged));
+        }
         match self.objects {
             StateRepresentation::Store => recording.judge_as::<Kv>(promise, budget),
             StateRepresentation::Erased(reader) => recording.judge_by(&reader(recording), promise, budget),
@@ -201,6 +236,9 @@ impl Model {
     /// # Errors
     /// [`FormatError`] if a record is not an operation or answer of this model.
     pub fn porcupine(&self, recording: &Recording, budget: Budget) -> Result<Value, FormatError> {
+        if let Some(expansion) = self.expanded(recording, Consistency::Linearizable)? {
+            return self.porcupine(&expansion.recording, budget);
+        }
         match self.objects {
             StateRepresentation::Store => porcupine::export::<Kv>(recording, budget),
             StateRepresentation::Erased(reader) => {

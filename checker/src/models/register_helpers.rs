@@ -8,8 +8,6 @@ use crate::spec::{Content, Helpers, RegisterOp, Spec};
 pub(super) fn helpers<S: Spec>(part: &Part<'_, S>, target: usize) -> Helpers {
     let Operation { op, ret, .. } = part.operations[target];
     let each = match S::register_op(op, ret) {
-        // No operation clears the register, so no earlier write can explain a read that found it empty.
-        Some(RegisterOp::Read(Content::Nothing)) => Vec::new(),
         Some(RegisterOp::Read(seen) | RegisterOp::Swap { old: seen, .. }) => towards(part, seen),
         // A write succeeds in any state and replaces that state, so no other operation needs to be tried first.
         Some(RegisterOp::Write(_)) => Vec::new(),

@@ -7,6 +7,7 @@ use std::fmt;
 
 use contract::OpId;
 
+use super::any_register::JSON_TAG;
 use super::latest::LatestReturnTimes;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{Operation, Part};
@@ -164,6 +165,7 @@ impl fmt::Display for DisplayContent<'_> {
         match self.0 {
             Content::Nothing => f.write_str("nothing"),
             Content::Number(number) => write!(f, "{number}"),
+            Content::Bytes([JSON_TAG, json @ ..]) => f.write_str(&short(&String::from_utf8_lossy(json))),
             Content::Bytes(bytes) => write!(f, "\"{}\"", short(&bytes.escape_ascii())),
         }
     }

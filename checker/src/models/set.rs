@@ -170,7 +170,8 @@ impl Recorded for Set {
 
     fn op(f: &str, _key: &Value, value: &Value) -> Result<Op, Expected> {
         match f {
-            "add" => Datum::read(value).map(Op::Add),
+            // Maelstrom's broadcast workload is a set whose add has this name.
+            "add" | "broadcast" => Datum::read(value).map(Op::Add),
             "remove" => Datum::read(value).map(Op::Remove),
             "contains" => Datum::read(value).map(Op::Contains),
             "read" => Ok(Op::Read),
@@ -185,6 +186,8 @@ impl Recorded for Set {
                 let flag = value.as_bool().map(Answer::Flag);
                 flag.ok_or_else(|| Expected::instead("true or false", value))
             }
+            // Jepsen's set checkers take nil for the empty set.
+            Op::Read if value.is_null() => Ok(Answer::Items(Vec::new())),
             Op::Read => {
                 let Answer::Items(mut items) = Answer::items(value)? else {
                     unreachable!("Answer::items returns only Answer::Items")

@@ -5,6 +5,7 @@
 
 use serde_json::{Value, json};
 
+use super::aliases::own_name;
 use super::{Expected, MODELS, Model};
 use crate::formats::{DecidedTransactions, FormatError, JudgedTransactions, Recording};
 use crate::isolation::{Decision, Level, Malformed, Report, Transaction, lists, registers};
@@ -42,7 +43,7 @@ pub struct TransactionModel {
 impl TransactionModel {
     /// Looks up a model by name.
     pub fn named(name: &str) -> Option<&'static Self> {
-        TRANSACTION_MODELS.iter().find(|model| model.name == name)
+        TRANSACTION_MODELS.iter().find(|model| model.name == own_name(name))
     }
 
     const fn of<A: RecordedAction>(name: &'static str, about: &'static str) -> Self {
@@ -89,7 +90,7 @@ impl AnyModel {
 
     /// Looks up a model by name.
     pub fn named(name: &str) -> Option<Self> {
-        Self::all().find(|model| model.name() == name)
+        Self::all().find(|model| model.name() == own_name(name))
     }
 
     /// Its name on the command line and in headers.

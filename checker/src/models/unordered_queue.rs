@@ -15,6 +15,10 @@ use super::queue::{Op, Queue};
 pub struct UnorderedQueue(Vec<Datum>);
 
 impl UnorderedQueue {
+    pub(super) fn items(&self) -> &[Datum] {
+        &self.0
+    }
+
     fn with(&self, value: &Datum) -> Self {
         let mut items = self.0.clone();
         items.insert(items.partition_point(|item| item < value), value.clone());

@@ -7,6 +7,8 @@
 //! - [`Consistency::StaleBounded`]: linearizable once every read is invoked earlier by the bound (Δ-atomicity; Golab,
 //!   Li & Shah, 2011). It does not keep a client's own order (`staleness`).
 //!
+//! Eventual consistency is defined for sets alone, in [`eventual_set`](crate::models::eventual_set).
+//!
 //! Linearizability implies all of these. Sequential consistency implies the session guarantees, but allows arbitrarily
 //! stale reads.
 //!
