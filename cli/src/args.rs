@@ -363,9 +363,9 @@ pub(crate) struct CheckArgs {
     #[command(flatten)]
     pub(crate) reading: HistoryInputArgs,
     /// The consistency to check: linearizable (default), sequential, monotonic-reads, monotonic-writes,
-    /// read-your-writes, writes-follow-reads, or stale-bounded=DURATION; for transactions: strict-serializable
-    /// (default), serializable, repeatable-read, strong-snapshot-isolation, strong-session-snapshot-isolation,
-    /// snapshot-isolation, read-committed or read-uncommitted
+    /// read-your-writes, writes-follow-reads, eventual (for sets), or stale-bounded=DURATION;
+    /// for transactions: strict-serializable (default), serializable, repeatable-read, strong-snapshot-isolation,
+    /// strong-session-snapshot-isolation, snapshot-isolation, read-committed or read-uncommitted
     #[arg(long, value_name = "PROMISE", value_parser = promise)]
     pub(crate) consistency: Option<Guarantee>,
     /// Step limit for the checker; a history that needs more is inconclusive
@@ -386,6 +386,8 @@ pub(crate) struct CheckArgs {
 pub(crate) enum Guarantee {
     /// A consistency model for single operations.
     Consistency(Consistency),
+    /// Eventual consistency of a set.
+    Eventual,
     /// An isolation level for transactions.
     Level(Level),
 }

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use testbed::Bug;
 use testbed::checker::Consistency;
 use testbed::checker::formats::Format;
 use testbed::checker::isolation::Level;
-use testbed::checker::models::AnyModel;
+use testbed::checker::models::eventual_set::EVENTUAL;
+use testbed::checker::models::{AnyModel, UnimplementedModel};
 use testbed::explore;
 use testbed::registry;
 use testbed::scenario::nearest;
@@ -25,9 +26,13 @@ pub(crate) fn protocol_parser() -> impl TypedValueParser<Value = String> {
 }
 
 pub(crate) fn model_parser() -> impl TypedValueParser<Value = AnyModel> {
-    let names = AnyModel::all().map(AnyModel::name);
-    PossibleValuesParser::new(names)
-        .map(|name| AnyModel::named(&name).expect("clap accepts only known model names"))
+    let own = AnyModel::all().map(|model| PossibleValue::new(model.name()).aliases(model.aliases()));
+    // These pass clap's check only to get an error of their own.
+    let others = UnimplementedModel::ALL.iter().map(|model| PossibleValue::new(model.name).hide(true));
+    PossibleValuesParser::new(own.chain(others)).try_map(|name| {
+        let other = || UnimplementedModel::named(&name).expect("clap accepts only known model names");
+        AnyModel::named(&name).ok_or_else(other)
+    })
 }
 
 pub(crate) fn format_parser() -> impl TypedValueParser<Value = Format> {
@@ -51,6 +56,9 @@ pub(crate) fn promise(text: &str) -> Result<Guarantee, String> {
     if let Some(bound) = text.strip_prefix(bounded).and_then(|rest| rest.strip_prefix('=')) {
         return duration(bound).map(Consistency::StaleBounded).map(Guarantee::Consistency);
     }
+    if text == EVENTUAL {
+        return Ok(Guarantee::Eventual);
+    }
     if text == bounded {
         return Err(format!("say how stale a read may be: {bounded}=500ms"));
     }
@@ -61,7 +69,7 @@ pub(crate) fn promise(text: &str) -> Result<Guarantee, String> {
         return Ok(Guarantee::Level(level));
     }
     let mut names: Vec<&str> = Consistency::NAMED.iter().map(|(_, name)| *name).collect();
-    names.push(bounded);
+    names.extend([EVENTUAL, bounded]);
     let levels = Level::ALL.map(Level::name);
     let meant = nearest(text, names.iter().chain(&levels).copied());
     let meant = meant.map_or_else(String::new, |name| format!("did you mean {name}? "));

@@ -388,7 +388,7 @@ fn initial_flag_sets_the_starting_value_of_a_register() {
     dir.run(&[&args[..], &["--initial", "0"]].concat(), 0);
     let (out, _) = dir.run(&[&args[..], &["--initial", "-1"]].concat(), 1);
     assert!(!out.contains("--initial"), "the hint should be omitted when --initial is given: {out}");
-    let (_, err) = dir.run(&[&args[..], &["--initial", "x"]].concat(), 2);
+    let (_, err) = dir.run(&["check", "from-0.edn", "--model", "counter", "--initial", "x"], 2);
     assert_eq!(err, "error: from-0.edn: --initial: expected a whole number, found \"x\"\n");
     // Conversion to JSONL stores the initial value, so the check needs no `--initial`.
     let convert =
@@ -443,6 +443,67 @@ fn check_command_suggests_a_model_when_none_or_a_wrong_one_is_given() {
     dir.write("skew.edn", SKEW);
     let (_, err) = dir.run(&["check", "skew.edn"], 2);
     assert!(err.contains("--model: list-append; "), "{err}");
+}
+
+/// EDN from events such as `0 invoke add 1`, separated by semicolons.
+fn edn(events: &str) -> String {
+    let event = |event: &str| {
+        let fields: Vec<&str> = event.trim().splitn(4, ' ').collect();
+        format!("{{:process {} :type :{} :f :{} :value {}}}\n", fields[0], fields[1], fields[2], fields[3])
+    };
+    events.split(';').map(event).collect()
+}
+
+#[test]
+fn history_without_an_answer_is_unknown_in_text_and_json() {
+    let dir = HistoryDir::new("unanswered");
+    let cases = [
+        ("register", "linearizable", "write 1"),
+        ("cas-register", "monotonic-reads", "write 1"),
+        ("queue", "sequential", "enqueue 1"),
+        ("set-full", "eventual", "add 1"),
+        ("list-append", "serializable", "txn [[:append 1 1]]"),
+        ("rw-register", "read-committed", "txn [[:w 1 1]]"),
+    ];
+    for ((model, promise, op), end) in cases.into_iter().zip(["info", "fail"].into_iter().cycle()) {
+        dir.write("h.edn", &edn(&format!("0 invoke {op}; 0 {end} {op}")));
+        let args = ["check", "h.edn", "--model", model, "--consistency", promise, "--json"];
+        let (out, err) = dir.run(&args, 3);
+        assert!(err.starts_with("h.edn: unknown: no operation was answered ("), "{err}");
+        let document: Value = serde_json::from_str(&out).expect("stdout should be one JSON document");
+        let history = &document["histories"][0];
+        assert_eq!(history["verdict"]["Unknown"]["what"], "answers");
+        assert!(history["holds"].as_array().is_none_or(Vec::is_empty), "{history}");
+    }
+    dir.write("idle.log", ":nemesis\t:info\t:start\tnil\n");
+    let (out, _) = dir.run(&["check", "idle.log", "good.jsonl"], 3);
+    assert!(out.contains("2 histories: 1 ok, 0 violations, 1 unknown"), "{out}");
+}
+
+#[test]
+fn eventual_consistency_allows_stale_reads_of_a_set() {
+    let dir = HistoryDir::new("eventual");
+    let check = |events: &str, options: &[&str], code| {
+        dir.write("h.edn", &edn(&format!("0 invoke add 1; 0 ok add 1{events}")));
+        dir.run(&[&["check", "h.edn", "--model", "set-full"], options].concat(), code).0
+    };
+    let eventual = ["--consistency", "eventual"];
+    let stale = "; 1 invoke read nil; 1 ok read []; 1 invoke read nil; 1 ok read [1]";
+    assert!(check(stale, &[], 1).ends_with("to allow stale reads, give --consistency eventual\n"));
+    assert_eq!(check(stale, &eventual, 0), "h.edn: ok (set-full, eventual, 3 operations, 3 answered)\n");
+    assert!(check("; 1 invoke read nil; 1 ok read []", &eventual, 1).contains("eventual/read/lost"));
+    assert!(check("", &eventual, 3).contains("unknown: no final read shows an element"));
+    let (_, err) = dir.run(&["check", "good.jsonl", "--consistency", "eventual"], 2);
+    assert!(err.contains("eventual is implemented only for set and set-full, not for `queue`"), "{err}");
+}
+
+#[test]
+fn models_go_by_the_names_of_other_tools() {
+    let dir = HistoryDir::new("aliases");
+    dir.write("h.edn", &edn("0 ok acquire nil; 1 ok acquire nil"));
+    assert!(dir.run(&["check", "h.edn", "--model", "mutex"], 1).0.starts_with("h.edn: violation (lock, "));
+    let (_, err) = dir.run(&["check", "h.edn", "--model", "multi-register"], 2);
+    assert!(err.contains("the model `multi-register` is not implemented"), "{err}");
 }
 
 /// A history that needs a few hundred megabytes to check.

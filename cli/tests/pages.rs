@@ -66,6 +66,7 @@ fn html_report_renders_for_every_command() {
     let dir = TestDir::new("page-commands");
     let skew =
         "run percolator/write-skew --row snapshot --set check.history=serializable --history skew.jsonl";
+    dir.write("unanswered.edn", "{:process 0, :type :invoke, :f :write, :value 1}");
     let pages = [
         ("run small.toml --log raft=info --history ok.jsonl", 0, "Ok", "log line"),
         ("run small.toml --set cluster.protocol=zab", 0, "Ok", "becomes leader"),
@@ -86,6 +87,7 @@ fn html_report_renders_for_every_command() {
         (EXPLORE, 1, "Violation of one-leader", "Transitions"),
         ("explore solo --nodes 1", 0, "All laws hold", "States"),
         ("check ok.jsonl", 0, "Ok", "calls"),
+        ("check unanswered.edn --model register", 3, "Unknown: no operation was answered", "calls"),
         (
             "check ok.jsonl missing.jsonl skew.jsonl --consistency serializable",
             2,

@@ -3,8 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
+use testbed::checker::Verdict;
 use testbed::checker::formats::{FormatError, Kind, Recording};
 use testbed::checker::models::AnyModel;
+
+use super::HistoryVerdict;
+use super::object::is_set;
+use crate::text::quoted;
 
 /// The maximum number of operation names in a hint.
 const NAMES_MAX: usize = 8;
@@ -87,17 +92,18 @@ pub(super) fn initial_hint(recording: &Recording, model: AnyModel) -> Option<Str
     let (mut written, mut found) = (BTreeSet::new(), BTreeSet::new());
     // For each process with a compare-and-set in flight, the old value that the operation expects.
     let mut expected = BTreeMap::new();
+    let json = |value: Option<&Value>| value.filter(|value| !value.is_null()).map(Value::to_string);
     for record in recording.records() {
         let value = &record.value;
         match (record.kind, record.f.as_str()) {
-            (Kind::Invoke, "write") => written.extend(value.as_i64()),
+            (Kind::Invoke, "write") => written.extend(json(Some(value))),
             (Kind::Invoke, "cas") => {
-                written.extend(value.get(1).and_then(Value::as_i64));
-                expected.insert(record.process, value.get(0).and_then(Value::as_i64));
+                written.extend(json(value.get(1)));
+                expected.insert(record.process, value.get(0));
             }
-            (Kind::Ok, "read") => found.extend(value.as_i64()),
+            (Kind::Ok, "read") => found.extend(json(Some(value))),
             (Kind::Ok, "cas") if *value == Value::Bool(true) => {
-                found.extend(expected.remove(&record.process).flatten());
+                found.extend(json(expected.remove(&record.process).flatten()));
             }
             _ => {}
         }
@@ -105,8 +111,17 @@ pub(super) fn initial_hint(recording: &Recording, model: AnyModel) -> Option<Str
     let mut unexplained = found.difference(&written);
     match (unexplained.next(), unexplained.next()) {
         (Some(value), None) => {
-            Some(format!("{value} was never written: if it is the initial value, give --initial {value}"))
+            let word = quoted(value);
+            Some(format!("{value} was never written: if it is the initial value, give --initial {word}"))
         }
         _ => None,
     }
+}
+
+/// Suggests eventual consistency if a read of a set is stale. Jepsen's `set-full` allows that by default.
+pub(super) fn eventual_hint(judgement: &HistoryVerdict) -> Option<String> {
+    let HistoryVerdict::Object(result) = judgement else { return None };
+    let Verdict::Violation(violation) = &result.judged.verdict else { return None };
+    (is_set(result.model) && violation.reason.kind == "stale")
+        .then(|| "to allow stale reads, give --consistency eventual".to_owned())
 }

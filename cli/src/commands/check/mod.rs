@@ -4,13 +4,15 @@
 //! unknown.
 //!
 //! Single operations and transactions are read and counted alike. [`object`] and [`transactions`] format their results.
-//! [`advice`] adds hints based on the history's content.
+//! [`advice`] adds hints based on the history's content. [`vacuity`] finds histories that pass only because they show
+//! nothing.
 
 mod advice;
 mod object;
 mod page;
 mod source;
 mod transactions;
+mod vacuity;
 
 use std::fmt::Write;
 use std::fs;
@@ -25,6 +27,7 @@ use testbed::shrink::Workers;
 use testbed::view::page::Packed;
 
 use self::transactions::IsolationVerdict;
+use self::vacuity::Vacuity;
 use crate::args::{CheckArgs, Guarantee};
 use crate::exit::Exit;
 use crate::memory;
@@ -46,6 +49,8 @@ enum HistoryVerdict {
 /// The result for one file, with notes on how it was read.
 struct FileReport {
     judgement: HistoryVerdict,
+    /// If set, the verdict is unknown, although the judge found nothing wrong.
+    vacuity: Option<Vacuity>,
     skipped: Option<Skipped>,
     notes: Vec<String>,
     /// The file's chapter of the HTML report, if a report was requested.
@@ -116,16 +121,19 @@ fn check(file: &Path, args: &CheckArgs) -> CheckResult {
         if args.reading.initial.is_some() {
             source::check_initial(file, &recording, model)?;
         }
-        judge(&recording, model, args.consistency, budget)
+        judge(file, &recording, model, args.consistency, budget)
     });
     match judged {
         Ok(judgement) => {
             let mut notes: Vec<String> = recording.notes().iter().map(|note| (*note).to_owned()).collect();
             let model = model.or_else(|| recording.any_model(None).ok()).filter(|_| judgement.is_violation());
             notes.extend(model.and_then(|model| advice::initial_hint(&recording, model)));
-            let chapter =
-                args.page.is_wanted().then(|| page::of_history(file, &recording, &judgement, &notes, args));
-            Ok(FileReport { judgement, skipped: recording.skipped(), notes, chapter })
+            notes.extend(advice::eventual_hint(&judgement));
+            let vacuity = Vacuity::of(&recording, &judgement);
+            let mut report =
+                FileReport { judgement, vacuity, skipped: recording.skipped(), notes, chapter: None };
+            report.chapter = args.page.is_wanted().then(|| page::of_history(file, &recording, &report, args));
+            Ok(report)
         }
         Err(error) => {
             let help = advice::model_hint(&recording, model, &error);
@@ -136,12 +144,16 @@ fn check(file: &Path, args: &CheckArgs) -> CheckResult {
 
 /// Checks a history against `promise`, or against the model's default.
 fn judge(
+    file: &Path,
     recording: &Recording,
     model: AnyModel,
     promise: Option<Guarantee>,
     budget: Budget,
 ) -> Result<HistoryVerdict, FormatError> {
     match (model, promise) {
+        (model, Some(Guarantee::Eventual)) => {
+            object::ConsistencyResult::of_eventual(file, recording, model).map(HistoryVerdict::Object)
+        }
         (AnyModel::Object(model), None) => {
             object::ConsistencyResult::of(recording, model, Consistency::default(), budget)
                 .map(HistoryVerdict::Object)
@@ -178,9 +190,10 @@ impl HistoryVerdict {
 impl FileReport {
     /// The result as text.
     fn render(&self, file: &Path, out: OutputStream, term: &Terminal) -> String {
-        let mut text = match &self.judgement {
-            HistoryVerdict::Object(judgement) => judgement.render(file, out, term),
-            HistoryVerdict::Transactions(judgement) => judgement.render(file, out, term),
+        let mut text = match (&self.vacuity, &self.judgement) {
+            (Some(vacuity), _) => vacuity.render(file, out, term),
+            (None, HistoryVerdict::Object(judgement)) => judgement.render(file, out, term),
+            (None, HistoryVerdict::Transactions(judgement)) => judgement.render(file, out, term),
         };
         if let Some(Skipped { count, first }) = self.skipped {
             let what =
@@ -203,6 +216,9 @@ impl FileReport {
             HistoryVerdict::Object(judgement) => judgement.document(file),
             HistoryVerdict::Transactions(judgement) => judgement.document(file),
         };
+        if let Some(vacuity) = &self.vacuity {
+            vacuity.amend(&mut document);
+        }
         document["skipped"] = json!(self.skipped.map_or(0, |skipped| skipped.count));
         document["first_skipped"] = json!(self.skipped.map(|skipped| skipped.first));
         document["notes"] = json!(self.notes);
@@ -227,6 +243,7 @@ impl VerdictCounts {
             return;
         };
         match checked.as_ref().map(|report| &report.judgement) {
+            _ if checked.as_ref().is_ok_and(|report| report.vacuity.is_some()) => self.unknown += 1,
             Ok(HistoryVerdict::Object(judgement)) => match judgement.judged.verdict {
                 Verdict::Ok => self.ok += 1,
                 Verdict::Violation(_) => self.violations += 1,

@@ -5,17 +5,22 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use testbed::checker::formats::{FormatError, Judged, Recording};
-use testbed::checker::models::Model;
+use testbed::checker::models::eventual_set::{self, EVENTUAL, JudgedSets};
+use testbed::checker::models::{AnyModel, Model};
 use testbed::checker::{Budget, Consistency, Verdict, Violation};
 
+use super::source::option_error;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted};
 
 /// A history checked against a consistency model.
 pub(super) struct ConsistencyResult {
     pub(super) model: &'static Model,
-    pub(super) promise: Consistency,
+    /// The name of the consistency model.
+    pub(super) promise: String,
     pub(super) judged: Judged,
+    /// Whether a set has no stable element. Only eventual consistency needs one.
+    pub(super) lacks_stable_elements: bool,
 }
 
 impl ConsistencyResult {
@@ -26,12 +31,30 @@ impl ConsistencyResult {
         budget: Budget,
     ) -> Result<Self, FormatError> {
         let judged = model.judge_weak(recording, promise, budget)?;
-        Ok(Self { model, promise, judged })
+        Ok(Self { model, promise: promise.to_string(), judged, lacks_stable_elements: false })
+    }
+
+    /// Checks eventual consistency, which is defined for sets alone.
+    pub(super) fn of_eventual(
+        file: &Path,
+        recording: &Recording,
+        model: AnyModel,
+    ) -> Result<Self, FormatError> {
+        let model = match model {
+            AnyModel::Object(model) if is_set(model) => model,
+            other => {
+                let name = other.name();
+                let why = format!("{EVENTUAL} is implemented only for set and set-full, not for `{name}`");
+                return Err(option_error(file, "--consistency", &why));
+            }
+        };
+        let JudgedSets { judged, has_stable_elements, .. } = eventual_set::judge(recording)?;
+        Ok(Self { model, promise: EVENTUAL.to_owned(), judged, lacks_stable_elements: !has_stable_elements })
     }
 
     /// The result as text.
     pub(super) fn render(&self, file: &Path, out: OutputStream, term: &Terminal) -> String {
-        let Self { model, promise, judged } = self;
+        let Self { model, promise, judged, .. } = self;
         let (style, verdict) = match &judged.verdict {
             Verdict::Ok => (Style::Green, "ok".to_owned()),
             Verdict::Violation(_) => (Style::Red, "violation".to_owned()),
@@ -40,10 +63,8 @@ impl ConsistencyResult {
         let mut text = format!("{}: {}", file.display(), term.paint(out, style, verdict));
         let (operations, answered) =
             (counted(judged.operations as u64, "operation"), count(judged.answered as u64));
-        let promise = match promise {
-            Consistency::Linearizable => String::new(),
-            weaker => format!("{weaker}, "),
-        };
+        let is_default = promise == Consistency::default().name();
+        let promise = if is_default { String::new() } else { format!("{promise}, ") };
         let _ = writeln!(text, " ({}, {promise}{operations}, {answered} answered)", model.name);
         if let Verdict::Violation(violation) = &judged.verdict {
             text += &evidence(file, judged.line, violation);
@@ -53,11 +74,11 @@ impl ConsistencyResult {
 
     /// The result as JSON.
     pub(super) fn document(&self, file: &Path) -> Value {
-        let Self { model, promise, judged } = self;
+        let Self { model, promise, judged, .. } = self;
         json!({
             "file": file,
             "model": model.name,
-            "consistency": promise.to_string(),
+            "consistency": promise,
             "verdict": judged.verdict,
             "signature": match &judged.verdict {
                 Verdict::Violation(violation) => Some(violation.signature()),
@@ -68,6 +89,10 @@ impl ConsistencyResult {
             "answered": judged.answered,
         })
     }
+}
+
+pub(super) fn is_set(model: &Model) -> bool {
+    matches!(model.name, "set" | "set-full")
 }
 
 fn evidence(file: &Path, line: Option<usize>, violation: &Violation) -> String {

@@ -7,7 +7,7 @@ use testbed::checker::formats::{Kind, Recording};
 use testbed::timeline::{Blame, Timeline};
 use testbed::view::page::{Chapter, Packed, Tone};
 
-use super::{CheckResult, HistoryVerdict};
+use super::{CheckResult, FileReport, HistoryVerdict};
 use crate::args::CheckArgs;
 use crate::text::{called_without, count};
 
@@ -15,17 +15,17 @@ use crate::text::{called_without, count};
 pub(super) fn of_history(
     file: &Path,
     recording: &Recording,
-    judgement: &HistoryVerdict,
-    notes: &[String],
+    report: &FileReport,
     args: &CheckArgs,
 ) -> Packed {
+    let FileReport { judgement, vacuity, notes, .. } = report;
     let mut chapter = Chapter::new(file.display().to_string(), Tone::Good, "Ok");
     let (blame, exhausted) = match judgement {
         HistoryVerdict::Object(it) => {
             let operations = count(it.judged.operations as u64);
             chapter.facts = vec![
                 ("Model", it.model.name.to_owned()),
-                ("Promise", it.promise.to_string()),
+                ("Promise", it.promise.clone()),
                 ("Operations", operations),
             ];
             chapter.facts.extend(it.judged.line.map(|line| ("Invoked in line", line.to_string())));
@@ -56,7 +56,10 @@ pub(super) fn of_history(
             )
         }
     };
-    if let Some(exhausted) = exhausted {
+    if let Some(vacuity) = vacuity {
+        (chapter.tone, chapter.verdict) = (Tone::Open, format!("Unknown: {vacuity}"));
+        chapter.facts.retain(|(name, _)| *name != "Holds");
+    } else if let Some(exhausted) = exhausted {
         (chapter.tone, chapter.verdict) = (Tone::Open, format!("Unknown: {exhausted}"));
     } else if let Some(Blame { law, message, .. }) = &blame {
         (chapter.tone, chapter.verdict, chapter.reason) =

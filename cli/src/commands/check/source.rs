@@ -1,5 +1,6 @@
 //! Reads histories from files.
 
+use std::fmt::Display;
 use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -99,10 +100,13 @@ pub(super) fn check_initial(file: &Path, recording: &Recording, model: AnyModel)
         AnyModel::Transactions(model) => model.judge(&empty).map(drop),
     };
     judged.map_err(|error| match error {
-        FormatError::Line { what, .. } => {
-            let source = io::Error::new(io::ErrorKind::InvalidInput, format!("--initial: {what}"));
-            FormatError::Io { path: file.to_owned(), source }
-        }
+        FormatError::Line { what, .. } => option_error(file, "--initial", &what),
         other => other,
     })
+}
+
+/// The error for an option that does not fit a file's model.
+pub(super) fn option_error(file: &Path, option: &str, why: &dyn Display) -> FormatError {
+    let source = io::Error::new(io::ErrorKind::InvalidInput, format!("{option}: {why}"));
+    FormatError::Io { path: file.to_owned(), source }
 }
