@@ -300,7 +300,7 @@ fn transaction_events_out_of_order_are_rejected() {
         error_text("list-append", edn::read(&events.iter().map(line).collect::<String>()))
     };
     let (invoke, ok) = (":type :invoke", ":type :ok");
-    assert_eq!(error_text(&[ok]), "line 1: process 0 returns, but has invoked nothing");
+    assert_eq!(error_text(&[ok, invoke]), "line 1: process 0 returns, but has invoked nothing");
     assert_eq!(
         error_text(&[invoke, ok, ok]),
         "line 3: an operation of process 0 returns twice, first in line 2"

@@ -39,6 +39,17 @@ enum Turn {
 pub(super) fn decided(part: &Part<'_, ErasedState>, initial: &UnorderedQueue) -> Option<Decided> {
     let operations = &part.operations;
     let asked = |index: usize| operations[index].op.asked::<AnyOf<UnorderedQueue>>();
+    let answered = |index: usize| answer::<AnyOf<UnorderedQueue>>(operations[index].ret);
+    let fits = |index: usize| {
+        matches!(
+            (asked(index), answered(index)),
+            (_, None) | (Op::Enqueue(_), Some(Answer::Done)) | (Op::Dequeue, Some(Answer::Value(_)))
+        )
+    };
+    // The search refutes an answer of the wrong type.
+    if !(0..operations.len()).all(fits) {
+        return None;
+    }
     let mut numbers = ContentInterner::new();
     let mut stays: Vec<Stay> = Vec::new();
     let enqueues = (0..operations.len()).filter_map(|index| match asked(index) {
@@ -53,7 +64,7 @@ pub(super) fn decided(part: &Part<'_, ErasedState>, initial: &UnorderedQueue) ->
     }
     let (mut empties, mut unknown) = (Vec::new(), Vec::new());
     for index in (0..operations.len()).filter(|index| *asked(*index) == Op::Dequeue) {
-        match answer::<AnyOf<UnorderedQueue>>(operations[index].ret) {
+        match answered(index) {
             Some(Answer::Value(Some(value))) => {
                 let Some(number) = numbers.find(value.content()) else {
                     return Some(refuted(
