@@ -87,7 +87,7 @@ fn html_report_renders_for_every_command() {
         (EXPLORE, 1, "Violation of one-leader", "Transitions"),
         ("explore solo --nodes 1", 0, "All laws hold", "States"),
         ("check ok.jsonl", 0, "Ok", "calls"),
-        ("check unanswered.edn --model register", 3, "Unknown: no operation was answered", "calls"),
+        ("check unanswered.edn --model register", 3, "Unknown: no operation was answered", "Operations"),
         (
             "check ok.jsonl missing.jsonl skew.jsonl --consistency serializable",
             2,
