@@ -37,6 +37,7 @@ mod transactions;
 mod weak;
 mod weak_oracles;
 mod workloads;
+mod write_orders;
 
 // These tests allocate heavily, and run faster on the binary's allocator.
 use allocator as _;

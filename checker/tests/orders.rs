@@ -8,7 +8,7 @@ use crate::database::{Database, Isolation, as_registers};
 use seedbed_checker::Budget;
 use seedbed_checker::generate::Draw;
 use seedbed_checker::isolation::lists::{self, Action};
-use seedbed_checker::isolation::{Decision, Level, Outcome, Transaction, registers};
+use seedbed_checker::isolation::{Decision, IsolationLevel, Outcome, Transaction, registers};
 
 const KEYS: u64 = 2;
 
@@ -165,8 +165,9 @@ fn is_ordered(
     history: &[Transaction<Action>],
     taken: &[bool],
     keep: KeptValues,
-    committed_only: bool,
+    level: IsolationLevel,
 ) -> bool {
+    let committed_only = level != IsolationLevel::ReadUncommitted;
     let exists = reads(history).all(|(reader, own, key, values)| {
         values.iter().enumerate().all(|(index, value)| {
             let is_later = |writer| writer == reader && !own.contains(value);
@@ -182,7 +183,7 @@ fn is_ordered(
                 let in_order = order.iter().flat_map(|at| writes(&history[members[*at]]));
                 in_order.filter(|(other, _)| *other == key).map(|(_, value)| value).collect::<Vec<_>>()
             };
-            reads(history).all(|(reader, own, key, values)| {
+            let fits_reads = reads(history).all(|(reader, own, key, values)| {
                 let is_taken = |value: &&u64| {
                     index(writer(history, key, **value).expect("every read value has a writer")).is_some()
                 };
@@ -218,12 +219,67 @@ fn is_ordered(
                 let lasting = known.iter().take_while(is_taken).count();
                 known[lasting..].iter().all(|value| !is_taken(&value))
                     && list(key).starts_with(&known[..lasting])
-            })
+            });
+            let order: Vec<usize> = order.iter().map(|at| members[*at]).collect();
+            fits_reads && is_commit_order(history, &order, keep, level)
+        })
+}
+
+/// Whether an order that is read committed also has what a level between that and snapshot isolation adds.
+fn is_commit_order(
+    history: &[Transaction<Action>],
+    order: &[usize],
+    keep: KeptValues,
+    level: IsolationLevel,
+) -> bool {
+    use IsolationLevel::{
+        Causal, CausalCerone, MonotonicAtomicView, StrongReadCommitted, StrongSessionReadCommitted,
+    };
+    let time = match level {
+        StrongSessionReadCommitted | Causal => OrderingConstraint::Process,
+        StrongReadCommitted => OrderingConstraint::Real,
+        _ => OrderingConstraint::Free,
+    };
+    let is_before = |a: usize, b: usize| time.is_before(&history[a], &history[b]);
+    if (0..order.len()).any(|at| order[at..].iter().any(|later| is_before(*later, order[at]))) {
+        return false;
+    }
+    if level < MonotonicAtomicView {
+        return true;
+    }
+    // Per transaction, the set of those that it sees.
+    let mut sees = vec![0_u32; history.len()];
+    for (reader, _, key, values) in reads(history) {
+        let writers = values.iter().filter_map(|value| writer(history, key, *value));
+        let others: Vec<usize> = writers.filter(|writer| *writer != reader).collect();
+        others.iter().for_each(|writer| sees[reader] |= 1 << writer);
+        let is_own = keep == KeptValues::Last && others.len() < values.len();
+        let is_missed = |seen: &&usize| {
+            sees[reader] & 1 << **seen != 0 && writes(&history[**seen]).any(|(other, _)| other == key)
+        };
+        if level == MonotonicAtomicView && !is_own && order.iter().rfind(is_missed) != others.last() {
+            return false;
+        }
+    }
+    // From read atomic on, a transaction runs on the state that those it sees produce.
+    level == MonotonicAtomicView
+        || order.iter().all(|reader| {
+            for other in order.iter().filter(|_| matches!(level, Causal | CausalCerone)) {
+                if is_before(*other, *reader) || sees[*reader] & 1 << other != 0 {
+                    sees[*reader] |= sees[*other] | 1 << other;
+                }
+            }
+            let mut state = vec![Vec::new(); KEYS as usize];
+            for seen in order.iter().filter(|seen| sees[*reader] & 1 << **seen != 0) {
+                writes(&history[*seen]).for_each(|(key, value)| keep.write(&mut state, key, value));
+            }
+            keep.fits(&history[*reader], &mut state)
         })
 }
 
 /// Whether a history satisfies a level, by brute force.
-fn keeps(history: &[Transaction<Action>], keep: KeptValues, level: Level) -> bool {
+fn keeps(history: &[Transaction<Action>], keep: KeptValues, level: IsolationLevel) -> bool {
+    use IsolationLevel as Level;
     let unknown: Vec<usize> =
         (0..history.len()).filter(|at| history[*at].outcome == Outcome::Unknown).collect();
     (0..1 << unknown.len()).any(|chosen: u32| {
@@ -240,8 +296,7 @@ fn keeps(history: &[Transaction<Action>], keep: KeptValues, level: Level) -> boo
             .map(|(transaction, _)| transaction)
             .collect();
         match level {
-            Level::ReadUncommitted => is_ordered(history, &taken, keep, false),
-            Level::ReadCommitted => is_ordered(history, &taken, keep, true),
+            _ if level < Level::SnapshotIsolation => is_ordered(history, &taken, keep, level),
             Level::SnapshotIsolation => has_order(&members, keep, OrderingConstraint::Free, false),
             Level::StrongSessionSnapshotIsolation => {
                 has_order(&members, keep, OrderingConstraint::Process, false)
@@ -251,6 +306,8 @@ fn keeps(history: &[Transaction<Action>], keep: KeptValues, level: Level) -> boo
                 has_order(&members, keep, OrderingConstraint::Free, true)
             }
             Level::StrictSerializable => has_order(&members, keep, OrderingConstraint::Real, true),
+            Level::StrongSessionSerializable => has_order(&members, keep, OrderingConstraint::Process, true),
+            _ => panic!("{level} needs a definition here"),
         }
     })
 }
@@ -341,7 +398,7 @@ fn compare(keep: KeptValues, decide: impl Fn(&[Transaction<Action>]) -> Decision
         Isolation::StaleSnapshot,
         Isolation::Serializable,
     ];
-    let mut kept = [0; Level::ALL.len()];
+    let mut kept = [0; IsolationLevel::ALL.len()];
     for seed in 0..count {
         let mut draw = Draw(seed);
         let mut history = match seed % 8 {
@@ -362,11 +419,11 @@ fn compare(keep: KeptValues, decide: impl Fn(&[Transaction<Action>]) -> Decision
             }
         }
         let decision = decide(&history);
-        for (index, level) in Level::ALL.into_iter().enumerate() {
+        for (index, level) in IsolationLevel::ALL.iter().copied().enumerate() {
             let expected = keeps(&history, keep, level);
             kept[index] += u64::from(expected);
             assert_eq!(
-                decision.holds(level),
+                decision.satisfies(level),
                 Some(expected),
                 "{keep:?} {seed}: {level}: {:?}\n{}",
                 decision.report.anomalies,
@@ -374,8 +431,8 @@ fn compare(keep: KeptValues, decide: impl Fn(&[Transaction<Action>]) -> Decision
             );
         }
     }
-    for (kept, level) in kept.iter().zip(Level::ALL) {
-        let is_always = keep == KeptValues::Last && level == Level::ReadUncommitted;
+    for (kept, level) in kept.iter().zip(IsolationLevel::ALL.iter().copied()) {
+        let is_always = keep == KeptValues::Last && level == IsolationLevel::ReadUncommitted;
         assert!(
             (count / 20..count).contains(kept) || is_always,
             "unbalanced sample: {kept} of {count} histories satisfy {level}"

@@ -223,9 +223,9 @@ fn anomaly_reports_show_non_integer_keys_and_values_as_written() {
     );
 }
 
-/// The history may state the initial value. Otherwise it is the only value that was read but not written.
+/// On request, the initial value is the only value that was read but not written.
 #[test]
-fn initial_register_value_is_inferred_unless_the_caller_gives_it() {
+fn registers_start_empty_unless_the_initial_value_is_given_or_inferred() {
     let event = |kind: &str, value: &str| format!("{{:process 0, :type :{kind}, :f :txn, :value {value}}}\n");
     let history = |first: &str, second: &str| {
         let reads =
@@ -237,12 +237,22 @@ fn initial_register_value_is_inferred_unless_the_caller_gives_it() {
         let judged = recording.judge_transactions::<seedbed_checker::isolation::registers::Action>();
         judged.expect("the records should parse as transactions").report.holds(Level::StrictSerializable)
     };
+    let holds_inferring = |recording: Recording| {
+        let model = TransactionModel::named("rw-register").expect("rw-register is a built-in model");
+        let decided = model.decide_inferring_initial(&recording, seedbed_checker::Budget::default());
+        decided
+            .expect("the records should parse as transactions")
+            .judged
+            .report
+            .holds(Level::StrictSerializable)
+    };
+    assert!(!holds(history("0", "0"), None), "a value that nobody wrote should be a violation by default");
     assert!(
-        holds(history("0", "0"), None),
+        holds_inferring(history("0", "0")),
         "a value that is read but never written should count as the initial value"
     );
-    assert!(!holds(history("0", "5"), None), "a key cannot have two initial values");
-    assert!(!holds(history("nil", "5"), None), "a key that starts empty cannot also start as 5");
+    assert!(!holds_inferring(history("0", "5")), "a key cannot have two initial values");
+    assert!(!holds_inferring(history("nil", "5")), "a key that starts empty cannot also start as 5");
     assert!(holds(history("7", "7"), Some(7)));
     assert!(
         !holds(history("0", "0"), Some(7)),

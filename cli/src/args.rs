@@ -7,7 +7,7 @@ use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum, ValueHint};
 use clap_complete::Shell;
 use testbed::Bug;
 use testbed::checker::formats::Format;
-use testbed::checker::isolation::Level;
+use testbed::checker::isolation::IsolationLevel;
 use testbed::checker::models::AnyModel;
 use testbed::checker::{Budget, Consistency};
 use testbed::compare::Axis;
@@ -363,11 +363,15 @@ pub(crate) struct CheckArgs {
     #[command(flatten)]
     pub(crate) reading: HistoryInputArgs,
     /// The consistency to check: linearizable (default), sequential, monotonic-reads, monotonic-writes,
-    /// read-your-writes, writes-follow-reads, eventual (for sets), or stale-bounded=DURATION;
-    /// for transactions: strict-serializable (default), serializable, repeatable-read, strong-snapshot-isolation,
-    /// strong-session-snapshot-isolation, snapshot-isolation, read-committed or read-uncommitted
+    /// read-your-writes, writes-follow-reads, eventual (for sets), or stale-bounded=DURATION; for transactions:
+    /// strict-serializable (default), serializable, repeatable-read, strong-snapshot-isolation,
+    /// strong-session-snapshot-isolation, snapshot-isolation, causal, read-atomic, monotonic-atomic-view,
+    /// read-committed, read-uncommitted, or another of Elle's names
     #[arg(long, value_name = "PROMISE", value_parser = promise)]
     pub(crate) consistency: Option<Guarantee>,
+    /// For transactions over registers: take a value that was read but never written for its key's initial value
+    #[arg(long, conflicts_with = "initial")]
+    pub(crate) infer_initial: bool,
     /// Step limit for the checker; a history that needs more is inconclusive
     #[arg(long, value_name = "N", default_value_t = Budget::default().steps)]
     pub(crate) steps: u64,
@@ -389,7 +393,7 @@ pub(crate) enum Guarantee {
     /// Eventual consistency of a set.
     Eventual,
     /// An isolation level for transactions.
-    Level(Level),
+    Level(IsolationLevel),
 }
 
 #[derive(Debug, Subcommand)]

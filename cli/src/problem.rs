@@ -9,7 +9,7 @@ use annotate_snippets::{AnnotationKind, Level as Severity, Renderer, Snippet};
 use testbed::NotRecorded;
 use testbed::checker::Consistency;
 use testbed::checker::formats::{Format, FormatError};
-use testbed::checker::isolation::Level;
+use testbed::checker::isolation::IsolationLevel;
 use testbed::checker::models::AnyModel;
 use testbed::replay::ReplayError;
 use testbed::scenario::{Diagnostic, ScenarioError, nearest};
@@ -206,8 +206,8 @@ impl BadHistory {
                     .to_owned(),
             ),
             FormatError::NoLevel(..) => {
-                let levels = Level::ALL.map(Level::name).join(", ");
-                Some(format!("give --consistency one of {levels}"))
+                let levels: Vec<&str> = IsolationLevel::ALL.iter().map(|level| level.name()).collect();
+                Some(format!("give --consistency one of {}", levels.join(", ")))
             }
             FormatError::NoPromise(..) => {
                 let promises = Consistency::NAMED.map(|(_, name)| name).join(", ");

@@ -6,7 +6,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use testbed::Bug;
 use testbed::checker::Consistency;
 use testbed::checker::formats::Format;
-use testbed::checker::isolation::Level;
+use testbed::checker::isolation::IsolationLevel;
 use testbed::checker::models::eventual_set::EVENTUAL;
 use testbed::checker::models::{AnyModel, UnimplementedModel};
 use testbed::explore;
@@ -65,12 +65,15 @@ pub(crate) fn promise(text: &str) -> Result<Guarantee, String> {
     if let Some((promise, _)) = Consistency::NAMED.iter().find(|(_, name)| *name == text) {
         return Ok(Guarantee::Consistency(*promise));
     }
-    if let Some(level) = Level::named(text) {
+    if let Some(level) = IsolationLevel::named(text) {
         return Ok(Guarantee::Level(level));
     }
     let mut names: Vec<&str> = Consistency::NAMED.iter().map(|(_, name)| *name).collect();
     names.extend([EVENTUAL, bounded]);
-    let levels = Level::ALL.map(Level::name);
+    let levels: Vec<&str> = IsolationLevel::ALL.iter().map(|level| level.name()).collect();
+    if IsolationLevel::NOT_IMPLEMENTED.contains(&text) {
+        return Err(format!("this level of Elle is not implemented; these are: {}", levels.join(", ")));
+    }
     let meant = nearest(text, names.iter().chain(&levels).copied());
     let meant = meant.map_or_else(String::new, |name| format!("did you mean {name}? "));
     let (names, levels) = (names.join(", "), levels.join(", "));

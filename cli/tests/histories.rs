@@ -273,6 +273,51 @@ fn long_fork_model_rejects_forked_reads_but_allows_stale_reads() {
 }
 
 #[test]
+fn value_that_nobody_wrote_is_initial_only_on_request() {
+    let dir = HistoryDir::new("unwritten");
+    dir.write(
+        "five.edn",
+        "{:type :invoke, :f :txn, :value [[:r :k nil]], :process 0}
+        {:type :ok, :f :txn, :value [[:r :k 5]], :process 0}\n",
+    );
+    let check = |more: &[&str], code| dir.run(&[&["check", "five.edn"], more].concat(), code);
+    let (out, _) = check(&["--model", "rw-register"], 1);
+    assert!(out.contains("T0 read 5 of k, which nobody wrote") && out.contains("give --initial"), "{out}");
+    check(&["--model", "rw-register", "--initial", "null"], 1);
+    check(&["--model", "rw-register", "--initial", "5"], 0);
+    check(&["--model", "rw-register", "--infer-initial"], 0);
+    check(&["--model", "rw-register", "--infer-initial", "--initial", "5"], 2);
+    let (_, err) = check(&["--model", "list-append", "--infer-initial"], 2);
+    assert!(err.contains("it needs transactions over registers"), "{err}");
+}
+
+#[test]
+fn levels_of_elle_are_checked_or_refused_as_not_implemented() {
+    let dir = HistoryDir::new("elle-levels");
+    dir.write(
+        "half.edn",
+        "{:type :invoke, :f :txn, :value [[:w :x 1] [:w :y 1]], :process 0}
+        {:type :invoke, :f :txn, :value [[:r :x nil] [:r :y nil]], :process 1}
+        {:type :ok, :f :txn, :value [[:w :x 1] [:w :y 1]], :process 0}
+        {:type :ok, :f :txn, :value [[:r :x nil] [:r :y 1]], :process 1}\n",
+    );
+    let check =
+        |level, code| dir.run(&["check", "half.edn", "--model", "rw-register", "--consistency", level], code);
+    let (out, _) = check("monotonic-atomic-view", 0);
+    assert!(out.contains("  holds       monotonic-atomic-view\n"), "{out}");
+    let (out, _) = check("read-atomic", 1);
+    let why = "  forbidden\n    G-single: T1 read of y what T0 wrote: 1; T1 read x before T0 wrote 1 to it\n";
+    assert!(out.contains(why), "{out}");
+    for level in ["causal", "strong-session-serializable", "strong-serializable", "PL-3"] {
+        check(level, 1);
+    }
+    let (_, err) = check("cursor-stability", 2);
+    assert!(err.contains("is not implemented"), "{err}");
+    let (_, err) = dir.run(&["check", "good.jsonl", "--consistency", "causal"], 2);
+    assert!(err.contains("implemented only for transactions, not for `queue`"), "{err}");
+}
+
+#[test]
 fn anomalies_are_listed_shortest_first() {
     let dir = HistoryDir::new("anomalies");
     // Build one lost update, and twelve reads of values that were never written.

@@ -67,6 +67,8 @@ pub struct DecidedTransactions {
     pub undecided: Vec<Level>,
     /// The progress of an unfinished search, if there was one.
     pub exhausted: Option<Exhausted>,
+    /// The verdicts on all levels, including those that [`Level`] cannot name.
+    pub decision: Decision,
 }
 
 impl Recording {
@@ -232,12 +234,19 @@ impl Recording {
         &self,
         budget: Budget,
     ) -> Result<DecidedTransactions, FormatError> {
+        self.decide_transactions_from::<A>(true, budget)
+    }
+
+    /// Without `knows_start`, the keys may have initial values that the history does not state.
+    pub(crate) fn decide_transactions_from<A: RecordedAction>(
+        &self,
+        knows_start: bool,
+        budget: Budget,
+    ) -> Result<DecidedTransactions, FormatError> {
         let mut names = NameInterner::default();
         let LocatedTransactions { transactions, lines } = self.transactions_by::<A>(&mut names)?;
-        // If the history names its model or an initial value, the keys' initial state is known.
-        let knows_start = self.model.is_some() || !self.initial.is_null();
-        let Decision { mut report, undecided, exhausted, .. } = A::decide(&transactions, knows_start, budget)
-            .map_err(|malformed| match malformed {
+        let mut decision =
+            A::decide(&transactions, knows_start, budget).map_err(|malformed| match malformed {
                 Malformed::WrittenTwice { key, value, first, second } => {
                     let (line, first) = (lines[second as usize], lines[first as usize]);
                     let sentence = format!("{value} to {key}");
@@ -254,13 +263,14 @@ impl Recording {
                 }
                 other => FormatError::Transactions(other),
             })?;
-        for anomaly in &mut report.anomalies {
+        for anomaly in decision.anomalies_mut() {
             anomaly.sentence = names.with_names(&anomaly.sentence);
         }
+        let Decision { report, undecided, exhausted, .. } = decision.clone();
         let ended = |outcome| transactions.iter().filter(|t| t.outcome == outcome).count();
         let (committed, aborted) = (ended(Outcome::Committed), ended(Outcome::Aborted));
         let judged = JudgedTransactions { report, lines, committed, aborted };
-        Ok(DecidedTransactions { judged, undecided, exhausted })
+        Ok(DecidedTransactions { judged, undecided, exhausted, decision })
     }
 }
 

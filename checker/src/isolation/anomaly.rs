@@ -110,15 +110,13 @@ impl Report {
         sorting::cold_sort_by_key(&mut self.anomalies, |anomaly| (anomaly.order, anomaly.kind));
     }
 
-    /// Whether the report has no anomaly that a level forbids.
-    #[must_use]
-    pub fn satisfies(&self, level: IsolationLevel) -> bool {
+    /// Whether the report has no anomaly of a kind that a level forbids. That does not prove every level.
+    pub(super) fn satisfies(&self, level: IsolationLevel) -> bool {
         self.first_forbidden_by(level).is_none()
     }
 
     /// The most severe anomaly that a level forbids.
-    #[must_use]
-    pub fn first_forbidden_by(&self, level: IsolationLevel) -> Option<&Anomaly> {
+    pub(super) fn first_forbidden_by(&self, level: IsolationLevel) -> Option<&Anomaly> {
         self.anomalies.iter().find(|anomaly| level.forbids(anomaly.kind, anomaly.order))
     }
 }

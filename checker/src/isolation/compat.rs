@@ -101,7 +101,7 @@ impl fmt::Display for Level {
 }
 
 impl Report {
-    /// [`Report::satisfies`] for a [`Level`].
+    /// Whether the report has no anomaly that a level forbids.
     #[must_use]
     pub fn holds(&self, level: Level) -> bool {
         self.satisfies(level.into())
@@ -115,7 +115,7 @@ impl Report {
         holding.clone().filter(|level| !is_included(*level)).collect()
     }
 
-    /// [`Report::first_forbidden_by`] for a [`Level`].
+    /// The most severe anomaly that a level forbids.
     #[must_use]
     pub fn first_against(&self, level: Level) -> Option<&Anomaly> {
         self.first_forbidden_by(level.into())

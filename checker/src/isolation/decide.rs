@@ -1,14 +1,15 @@
-//! Decides which levels hold when the version order is unknown.
+//! Decides the levels that cycles of known dependencies leave open.
 //!
-//! Known dependencies prove some anomalies. A level that they do not refute holds if an order is found
+//! The weaker ones have polynomial checks ([`visibility`]). A stronger one holds if an order is found
 //! ([`search`](mod@super::search)). If none exists, the report names a minimal set of transactions without an order.
 
-use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
+use super::anomaly::{Anomaly, AnomalyKind, Report};
 use super::compat::Level;
 use super::history::TransactionSpan;
 use super::level::IsolationLevel;
 use super::reason;
-use super::search::{OrderConstraints, OrderSearchResult, TransactionsToOrder, search};
+use super::search::{OrderConstraints, OrderSearchResult, TransactionsToOrder, search, search_among};
+use super::visibility::{self, Observation, VisibilityResult};
 use crate::judge::{Budget, Exhausted, Resource};
 
 /// The anomalies found, and the levels left undecided.
@@ -23,14 +24,40 @@ pub struct Decision {
     pub exhausted: Option<Exhausted>,
     /// The undecided levels that `undecided` cannot name.
     pub(crate) undecided_beyond: Vec<IsolationLevel>,
+    /// Violations of levels that [`Level`] cannot name, where no kind of anomaly in `report` shows them.
+    pub(crate) violations_beyond: Vec<(IsolationLevel, Anomaly)>,
 }
 
 impl Decision {
+    /// The decision of a judge that only lists anomalies. Their kinds cannot prove the levels of visibility.
+    pub(crate) fn of_report(report: Report) -> Self {
+        let is_implied = |level| SEARCHED.iter().any(|it| it.includes(level) && report.satisfies(*it));
+        let open = VISIBILITY.into_iter().filter(|level| report.satisfies(*level) && !is_implied(*level));
+        Self { undecided_beyond: open.collect(), report, ..Self::default() }
+    }
+
     /// Whether a level holds; `None` if that was not decided.
     #[must_use]
     pub fn satisfies(&self, level: IsolationLevel) -> Option<bool> {
         let is_undecided = lists_level(&self.undecided, level) || self.undecided_beyond.contains(&level);
-        (!is_undecided).then(|| self.report.satisfies(level))
+        (!is_undecided).then(|| self.violation(level).is_none())
+    }
+
+    /// The most severe anomaly that refutes a level. For a level that [`Level`] cannot name, it may be one that
+    /// `report` does not list.
+    #[must_use]
+    pub fn violation(&self, level: IsolationLevel) -> Option<&Anomaly> {
+        self.report.first_forbidden_by(level).or_else(|| {
+            self.violations_beyond
+                .iter()
+                .find(|(other, _)| level.includes(*other))
+                .map(|(_, anomaly)| anomaly)
+        })
+    }
+
+    /// All anomalies, including those that only [`violation`](Self::violation) shows.
+    pub(crate) fn anomalies_mut(&mut self) -> impl Iterator<Item = &mut Anomaly> {
+        self.report.anomalies.iter_mut().chain(self.violations_beyond.iter_mut().map(|(_, anomaly)| anomaly))
     }
 }
 
@@ -38,120 +65,202 @@ fn lists_level(levels: &[Level], level: IsolationLevel) -> bool {
     levels.iter().any(|listed| level == (*listed).into())
 }
 
-/// The levels that depend on the version order, weakest first.
-const LEVELS: [(IsolationLevel, OrderConstraints); 5] = [
-    (IsolationLevel::SnapshotIsolation, OrderConstraints { is_serial: false, order: Order::Data }),
-    (
-        IsolationLevel::StrongSessionSnapshotIsolation,
-        OrderConstraints { is_serial: false, order: Order::Process },
-    ),
-    (IsolationLevel::StrongSnapshotIsolation, OrderConstraints { is_serial: false, order: Order::RealTime }),
-    (IsolationLevel::Serializable, OrderConstraints { is_serial: true, order: Order::Data }),
-    (IsolationLevel::StrictSerializable, OrderConstraints { is_serial: true, order: Order::RealTime }),
+/// The levels that need an order, in the order of their searches. The strongest go first: they leave the fewest
+/// choices, and imply the others.
+const SEARCHED: [IsolationLevel; 6] = [
+    IsolationLevel::StrictSerializable,
+    IsolationLevel::StrongSnapshotIsolation,
+    IsolationLevel::StrongSessionSerializable,
+    IsolationLevel::StrongSessionSnapshotIsolation,
+    IsolationLevel::Serializable,
+    IsolationLevel::SnapshotIsolation,
 ];
+
+/// The levels with polynomial checks, in the order of those checks.
+const VISIBILITY: [IsolationLevel; 4] = [
+    IsolationLevel::ReadAtomic,
+    IsolationLevel::MonotonicAtomicView,
+    IsolationLevel::Causal,
+    IsolationLevel::CausalCerone,
+];
+
+/// Per round, the fraction of the remaining steps that each open level gets. A hard level must not starve an easy one.
+const SHARES: [u64; 3] = [8, 3, 1];
 
 /// The isolation levels that only a search for a transaction order can decide.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LevelsToSearch {
-    /// All that they do not forbid.
+    /// All that the anomalies do not refute.
     All,
     /// Only the snapshot levels.
     Snapshots,
+    /// None: the version order is known.
+    None,
 }
 
-impl OrderConstraints {
-    /// Whether an order that keeps this promise keeps the other.
-    fn includes(self, other: Self) -> bool {
-        (self.is_serial || !other.is_serial) && self.order >= other.order
-    }
+/// A history, as the checks of levels need it.
+pub(super) struct Evidence<'a> {
+    pub(super) problem: &'a TransactionsToOrder,
+    pub(super) spans: &'a [TransactionSpan],
+    /// Lists what the committed transactions saw. Most histories never need it.
+    pub(super) observations: &'a dyn Fn() -> Vec<Observation>,
+    /// The verb for a write.
+    pub(super) wrote: &'a str,
+}
+
+/// The proof that a level does not hold.
+struct Refutation {
+    level: IsolationLevel,
+    /// The indices of the transactions involved.
+    core: Vec<u32>,
+    /// The explanation, if the check gave one.
+    anomaly: Option<Anomaly>,
+}
+
+/// What is known of the levels so far.
+struct LevelResults {
+    report: Report,
+    holding: Vec<IsolationLevel>,
+    refuted: Vec<Refutation>,
+    /// The most transactions that an unfinished search ordered.
+    placed: usize,
+}
+
+fn constraints(level: IsolationLevel) -> OrderConstraints {
+    OrderConstraints { is_serial: level >= IsolationLevel::RepeatableRead, order: level.order() }
 }
 
 /// Decides the levels that a report leaves open.
 pub(super) fn decide(
-    mut report: Report,
-    problem: &TransactionsToOrder,
-    spans: &[TransactionSpan],
+    report: Report,
+    evidence: &Evidence<'_>,
     open: LevelsToSearch,
-    wrote: &str,
     budget: Budget,
 ) -> Decision {
-    // Try the strictest isolation level first: it usually holds, and then all others hold too. Otherwise check the
-    // levels from weakest to strictest.
-    let strictest = LEVELS[4];
-    let order = [strictest]
-        .into_iter()
-        .chain(LEVELS)
-        .filter(|(_, promise)| open == LevelsToSearch::All || !promise.is_serial);
-    let mut holding: Vec<OrderConstraints> = Vec::new();
-    let mut known: Vec<(OrderConstraints, OrderSearchResult)> = Vec::new();
-    let (mut undecided, mut exhausted) = (Vec::new(), None);
-    for (index, (level, promise)) in order.enumerate() {
-        if !report.satisfies(level) || holding.iter().any(|other| other.includes(promise)) {
-            continue;
-        }
-        let is_first = index == 0 && level == strictest.0;
-        let answer = known.iter().find(|(other, _)| *other == promise).map(|(_, answer)| *answer);
-        let mut steps = budget.steps / 8;
-        let answer = answer.unwrap_or_else(|| search(problem, spans, promise, &mut steps));
-        known.push((promise, answer));
-        match answer {
-            OrderSearchResult::Order => holding.push(promise),
-            // The first attempt, at the strictest level, found no order. Report nothing yet: the loop continues from
-            // the weakest level, and reaches the strictest again at the end.
-            _ if is_first => {}
-            OrderSearchResult::Unknown { placed: linearized } => {
-                undecided.push(level);
-                let (what, steps, operations) = (Resource::Steps, budget.steps / 8, problem.accesses.len());
-                exhausted = Some(Exhausted { what, steps, linearized, operations });
-            }
-            OrderSearchResult::NoOrder { furthest } => {
-                let mut steps = budget.steps / 8;
-                let core = core(problem, spans, promise, furthest, &mut steps);
-                report.anomalies.push(anomaly(&core, spans, promise, wrote));
+    let needs_no_search = |level: &IsolationLevel| match open {
+        LevelsToSearch::All => false,
+        LevelsToSearch::Snapshots => constraints(*level).is_serial,
+        LevelsToSearch::None => true,
+    };
+    let holding = SEARCHED.into_iter().filter(needs_no_search).filter(|it| report.satisfies(*it)).collect();
+    let mut results = LevelResults { report, holding, refuted: Vec::new(), placed: 0 };
+    // The strongest open level usually holds, and then it saves the polynomial checks. Those come next.
+    let first = SEARCHED.into_iter().find(|level| results.is_open(*level));
+    let others = SEARCHED.into_iter().filter(|level| Some(*level) != first);
+    let levels: Vec<IsolationLevel> = first.into_iter().chain(VISIBILITY).chain(others).collect();
+    let mut left = budget.steps;
+    for share in SHARES {
+        for level in &levels {
+            if results.is_open(*level) {
+                let mut steps = left / share;
+                left -= steps;
+                results.check(*level, evidence, &mut steps);
+                left += steps;
             }
         }
     }
-    report.sort();
-    // Without predicate reads, repeatable read equals serializability.
-    if undecided.contains(&IsolationLevel::Serializable) {
-        undecided.push(IsolationLevel::RepeatableRead);
-    }
-    undecided.retain(|level| report.satisfies(*level));
-    let exhausted = exhausted.filter(|_| !undecided.is_empty());
-    let named = Level::among(&undecided);
-    undecided.retain(|level| !lists_level(&named, *level));
-    Decision { report, undecided: named, exhausted, undecided_beyond: undecided }
+    results.into_decision(evidence, budget)
 }
 
-/// Minimises a history that has no order, as far as `steps` allows.
-fn core(
-    problem: &TransactionsToOrder,
-    spans: &[TransactionSpan],
-    promise: OrderConstraints,
-    furthest: usize,
-    steps: &mut u64,
-) -> TransactionsToOrder {
-    let mut is_broken = |part: &TransactionsToOrder| {
-        matches!(search(part, spans, promise, steps), OrderSearchResult::NoOrder { .. })
-    };
-    // The transactions that cause the violation usually lie just before the index where the search got stuck. Try
-    // windows of doubling size that end at that index.
-    let end = furthest + 1;
-    let windows = (3..).map(|size| end.saturating_sub(1 << size)).take_while(|from| *from > 0);
-    let mut windows = windows.map(|from| problem.part(|index| (from..end).contains(&index)));
-    let mut core = windows.find(&mut is_broken).unwrap_or_else(|| problem.clone());
-    let mut size = core.accesses.len().div_ceil(2);
-    // Building a subset costs time outside the step budget, so limit the number of subsets too.
-    let mut parts_left = PARTS_MAX.min(MADE_MAX / core.accesses.len().max(1));
-    while size > 0 && parts_left > 0 {
-        let mut at = 0;
-        while at < core.accesses.len() && parts_left > 0 {
-            parts_left -= 1;
-            let without = core.part(|index| !(at..at + size).contains(&index));
-            if is_broken(&without) {
-                core = without;
+impl LevelResults {
+    fn is_open(&self, level: IsolationLevel) -> bool {
+        self.report.satisfies(level)
+            && !self.holding.iter().any(|other| other.includes(level))
+            && self.refutation(level).is_none()
+    }
+
+    fn refutation(&self, level: IsolationLevel) -> Option<&Refutation> {
+        self.refuted.iter().rfind(|refutation| level.includes(refutation.level))
+    }
+
+    fn check(&mut self, level: IsolationLevel, evidence: &Evidence<'_>, steps: &mut u64) {
+        let Evidence { problem, spans, observations, wrote } = *evidence;
+        if VISIBILITY.contains(&level) {
+            match visibility::check(level, problem, spans, observations(), wrote, steps) {
+                VisibilityResult::Holds => self.holding.push(level),
+                VisibilityResult::Violation(anomaly) => {
+                    let mut is_in = vec![false; spans.len()];
+                    anomaly.transactions.iter().for_each(|number| is_in[*number as usize] = true);
+                    let core = (0..).zip(&problem.accesses).filter(|(_, set)| is_in[set.number as usize]);
+                    let core = core.map(|(index, _)| index).collect();
+                    self.refuted.push(Refutation { level, core, anomaly: Some(anomaly) });
+                }
+                VisibilityResult::Unknown => {}
+            }
+            return;
+        }
+        // The few transactions that refute another level often refute this one too.
+        let promise = constraints(level);
+        let mut known = self.refuted.iter().map(|it| search_among(problem, &it.core, spans, promise, steps));
+        let known = known.find(|result| matches!(result, OrderSearchResult::NoOrder { .. }));
+        match known.unwrap_or_else(|| search(problem, spans, promise, steps)) {
+            OrderSearchResult::Order => self.holding.push(level),
+            OrderSearchResult::NoOrder { core } => {
+                self.refuted.push(Refutation { level, core, anomaly: None })
+            }
+            OrderSearchResult::Unknown { placed } => self.placed = self.placed.max(placed),
+        }
+    }
+
+    fn into_decision(mut self, evidence: &Evidence<'_>, budget: Budget) -> Decision {
+        let checked = SEARCHED.into_iter().chain(VISIBILITY);
+        let mut undecided: Vec<IsolationLevel> = checked.filter(|level| self.is_open(*level)).collect();
+        // Without predicate reads, repeatable read equals serializability.
+        if undecided.contains(&IsolationLevel::Serializable) {
+            undecided.push(IsolationLevel::RepeatableRead);
+        }
+        let mut violations_beyond = Vec::new();
+        // Weak levels go first, because their anomalies refute the stronger ones too.
+        for level in IsolationLevel::ALL.iter().copied() {
+            let Some(refutation) = self.refutation(level).filter(|_| self.report.satisfies(level)) else {
+                continue;
+            };
+            if !SEARCHED.contains(&level) {
+                violations_beyond.extend(refutation.anomaly.clone().map(|anomaly| (level, anomaly)));
+                continue;
+            }
+            let anomaly = explain(refutation, evidence, constraints(level), budget);
+            if lists_level(&Level::ALL, level) {
+                self.report.anomalies.push(anomaly);
             } else {
-                at += size;
+                violations_beyond.push((level, anomaly));
+            }
+        }
+        self.report.sort();
+        let exhausted = (!undecided.is_empty()).then_some(Exhausted {
+            what: Resource::Steps,
+            steps: budget.steps,
+            linearized: self.placed,
+            operations: evidence.problem.accesses.len(),
+        });
+        let named = Level::among(&undecided);
+        undecided.retain(|level| !lists_level(&named, *level));
+        let report = self.report;
+        Decision { report, undecided: named, exhausted, undecided_beyond: undecided, violations_beyond }
+    }
+}
+
+/// The most steps that go into making a core smaller. They are not part of the budget, which is for verdicts.
+const SHRINK_STEPS_MAX: u64 = 1 << 18;
+
+/// Drops transactions from a set that has no order, as long as the rest has none.
+fn shrink(
+    mut core: Vec<u32>,
+    evidence: &Evidence<'_>,
+    promise: OrderConstraints,
+    mut steps: u64,
+) -> Vec<u32> {
+    let mut size = core.len().div_ceil(2);
+    while size > 0 {
+        let mut at = 0;
+        while at < core.len() && steps > 0 {
+            let without = [&core[..at], &core[core.len().min(at + size)..]].concat();
+            match search_among(evidence.problem, &without, evidence.spans, promise, &mut steps) {
+                OrderSearchResult::NoOrder { core: smaller } => {
+                    at = smaller.partition_point(|index| *index < core[at]);
+                    core = smaller;
+                }
+                OrderSearchResult::Order | OrderSearchResult::Unknown { .. } => at += size,
             }
         }
         size = if size == 1 { 0 } else { size.div_ceil(2) };
@@ -159,20 +268,20 @@ fn core(
     core
 }
 
-/// How many parts of a history are tried to find a smallest one.
-const PARTS_MAX: usize = 1 << 12;
-/// How many transactions these may have together.
-const MADE_MAX: usize = 1 << 21;
-
 /// Describes the anomaly in a part of a history that has no order.
-fn anomaly(
-    core: &TransactionsToOrder,
-    spans: &[TransactionSpan],
+fn explain(
+    refutation: &Refutation,
+    evidence: &Evidence<'_>,
     promise: OrderConstraints,
-    wrote: &str,
+    budget: Budget,
 ) -> Anomaly {
+    let core = shrink(refutation.core.clone(), evidence, promise, budget.steps.min(SHRINK_STEPS_MAX));
+    let accesses = core.iter().map(|index| evidence.problem.accesses[*index as usize].clone()).collect();
+    let core = TransactionsToOrder { accesses };
     let kind = if promise.is_serial { AnomalyKind::G2Item } else { AnomalyKind::GSingle };
-    let (transactions, sentence) = reason::of(core, spans, promise, wrote).unwrap_or_else(|| {
+    let reason = reason::of(&core, evidence.spans, promise, evidence.wrote)
+        .or_else(|| refutation.anomaly.clone().map(|anomaly| (anomaly.transactions, anomaly.sentence)));
+    let (transactions, sentence) = reason.unwrap_or_else(|| {
         let transactions: Vec<u32> = core.accesses.iter().map(|accesses| accesses.number).collect();
         let names: Vec<String> = transactions.iter().take(8).map(|number| format!("T{number}")).collect();
         let more = transactions.len().checked_sub(8).filter(|more| *more > 0);

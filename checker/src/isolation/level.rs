@@ -15,6 +15,18 @@ pub enum IsolationLevel {
     ReadUncommitted,
     /// PL-2: reads see only committed writes.
     ReadCommitted,
+    /// Read committed, with a commit order that keeps each process's order.
+    StrongSessionReadCommitted,
+    /// Read committed, with a commit order that keeps real-time order.
+    StrongReadCommitted,
+    /// Once a transaction has read from another, its later reads see all writes of that one.
+    MonotonicAtomicView,
+    /// A transaction sees all writes of another, or none.
+    ReadAtomic,
+    /// Read atomic, and a transaction sees all that the transactions it sees saw. Process order does not count.
+    CausalCerone,
+    /// Like `CausalCerone`, and a transaction sees the earlier ones of its process.
+    Causal,
     /// PL-SI, generalised: reads are of one snapshot, perhaps an old one, and no update is lost.
     SnapshotIsolation,
     /// Snapshot isolation with snapshots no older than the process's last transaction.
@@ -25,6 +37,8 @@ pub enum IsolationLevel {
     RepeatableRead,
     /// PL-3: as if one transaction ran after the other.
     Serializable,
+    /// Serializable in an order that keeps each process's order.
+    StrongSessionSerializable,
     /// Serializable in real-time order. This is the default level, as linearizability is for a register.
     #[default]
     StrictSerializable,
@@ -35,12 +49,61 @@ impl IsolationLevel {
     pub const ALL: &'static [Self] = &[
         Self::ReadUncommitted,
         Self::ReadCommitted,
+        Self::StrongSessionReadCommitted,
+        Self::StrongReadCommitted,
+        Self::MonotonicAtomicView,
+        Self::ReadAtomic,
+        Self::CausalCerone,
+        Self::Causal,
         Self::SnapshotIsolation,
         Self::StrongSessionSnapshotIsolation,
         Self::StrongSnapshotIsolation,
         Self::RepeatableRead,
         Self::Serializable,
+        Self::StrongSessionSerializable,
         Self::StrictSerializable,
+    ];
+
+    /// The names of Elle's levels that are not implemented. They are from its `consistency_model.clj`.
+    pub const NOT_IMPLEMENTED: &'static [&'static str] = &[
+        "1SR",
+        "consistent-view",
+        "cursor-stability",
+        "forward-consistent-view",
+        "monotonic-snapshot-read",
+        "monotonic-view",
+        "parallel-snapshot-isolation",
+        "PL-2+",
+        "PL-2L",
+        "PL-3U",
+        "PL-CS",
+        "PL-FCV",
+        "PL-MSR",
+        "PRAM",
+        "prefix",
+        "ROLA",
+        "session-serializable",
+        "strong-PL-1",
+        "strong-read-uncommitted",
+        "strong-session-PL-1",
+        "strong-session-read-uncommitted",
+        "update-atomic",
+        "update-serializable",
+        "view-serializable",
+    ];
+
+    /// Elle's other names for the levels, from the same file.
+    const ALIASES: [(&'static str, Self); 10] = [
+        ("conflict-serializable", Self::Serializable),
+        ("PL-1", Self::ReadUncommitted),
+        ("PL-2", Self::ReadCommitted),
+        ("PL-2.99", Self::RepeatableRead),
+        ("PL-3", Self::Serializable),
+        ("PL-SI", Self::SnapshotIsolation),
+        ("PL-SS", Self::StrictSerializable),
+        ("strong-PL-2", Self::StrongReadCommitted),
+        ("strong-serializable", Self::StrictSerializable),
+        ("strong-session-PL-2", Self::StrongSessionReadCommitted),
     ];
 
     /// Its name on command lines and in files.
@@ -49,22 +112,31 @@ impl IsolationLevel {
         match self {
             Self::ReadUncommitted => "read-uncommitted",
             Self::ReadCommitted => "read-committed",
+            Self::StrongSessionReadCommitted => "strong-session-read-committed",
+            Self::StrongReadCommitted => "strong-read-committed",
+            Self::MonotonicAtomicView => "monotonic-atomic-view",
+            Self::ReadAtomic => "read-atomic",
+            Self::CausalCerone => "causal-cerone",
+            Self::Causal => "causal",
             Self::SnapshotIsolation => "snapshot-isolation",
             Self::StrongSessionSnapshotIsolation => "strong-session-snapshot-isolation",
             Self::StrongSnapshotIsolation => "strong-snapshot-isolation",
             Self::RepeatableRead => "repeatable-read",
             Self::Serializable => "serializable",
+            Self::StrongSessionSerializable => "strong-session-serializable",
             Self::StrictSerializable => "strict-serializable",
         }
     }
 
-    /// Looks up a level by name.
+    /// Looks up a level by its name, or by another that Elle has for it.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|level| level.name() == name)
+        let alias = || Self::ALIASES.iter().find(|(alias, _)| *alias == name).map(|(_, level)| *level);
+        Self::ALL.iter().copied().find(|level| level.name() == name).or_else(alias)
     }
 
-    /// Whether it excludes such an anomaly.
+    /// Whether it excludes every such anomaly. Monotonic atomic view, read atomic and the causal levels also exclude
+    /// some cycles with one anti-dependency: [`Decision::violation`](super::Decision::violation) finds those.
     #[must_use]
     pub fn forbids(self, kind: AnomalyKind, order: Order) -> bool {
         self.forbids_in_data(kind) && order <= self.order()
@@ -79,15 +151,23 @@ impl IsolationLevel {
     }
 
     /// The strongest order whose cycles it forbids.
-    fn order(self) -> Order {
+    pub(super) fn order(self) -> Order {
         match self {
             Self::ReadUncommitted
             | Self::ReadCommitted
+            | Self::MonotonicAtomicView
+            | Self::ReadAtomic
+            | Self::CausalCerone
             | Self::SnapshotIsolation
             | Self::RepeatableRead
             | Self::Serializable => Order::Data,
-            Self::StrongSessionSnapshotIsolation => Order::Process,
-            Self::StrongSnapshotIsolation | Self::StrictSerializable => Order::RealTime,
+            Self::StrongSessionReadCommitted
+            | Self::Causal
+            | Self::StrongSessionSnapshotIsolation
+            | Self::StrongSessionSerializable => Order::Process,
+            Self::StrongReadCommitted | Self::StrongSnapshotIsolation | Self::StrictSerializable => {
+                Order::RealTime
+            }
         }
     }
 
@@ -100,9 +180,8 @@ impl IsolationLevel {
             | Kind::DirtyUpdate
             | Kind::G0 => true,
             Kind::G1a | Kind::G1b | Kind::G1c => self >= Self::ReadCommitted,
-            Kind::Internal | Kind::LostUpdate | Kind::GSingle | Kind::GNonadjacent => {
-                self >= Self::SnapshotIsolation
-            }
+            Kind::Internal => self >= Self::ReadAtomic,
+            Kind::LostUpdate | Kind::GSingle | Kind::GNonadjacent => self >= Self::SnapshotIsolation,
             Kind::G2Item => self >= Self::RepeatableRead,
         }
     }

@@ -4,12 +4,14 @@
 //! read of a key gives its version order. Unread elements follow in an unknown order.
 
 use super::anomaly::{AnomalyKind, Report};
-use super::decide::{Decision, LevelsToSearch, decide as decide_orders};
+use super::decide::{Decision, Evidence, LevelsToSearch, decide as decide_orders};
 use super::fan::FanOut;
 use super::findings::AnomalyCollector;
 use super::graph::{Dependency, EdgeList};
 use super::history::{self, Malformed, Outcome, Transaction};
+use super::level::IsolationLevel;
 use super::search::ReadWriteSet;
+use super::visibility::Observation;
 use crate::judge::Budget;
 
 /// What a transaction does to one key.
@@ -56,11 +58,19 @@ pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<De
     // The reads determine the order of the appends that they show. The order of unread appends matters only for
     // snapshot isolation, which holds anyway if there is no anomaly. So search only if there are both anomalies and
     // unread appends.
-    if report.anomalies.is_empty() || !lists.has_open_order() {
+    let needs_search = !report.anomalies.is_empty() && lists.has_open_order();
+    // This level implies all levels of visibility, so they need no check.
+    if !needs_search && report.satisfies(IsolationLevel::StrongSessionSnapshotIsolation) {
         return Ok(Decision { report, ..Decision::default() });
     }
-    let problem = lists.findings.problem(lists.accesses());
-    Ok(decide_orders(report, &problem, lists.findings.spans(), LevelsToSearch::Snapshots, WROTE, budget))
+    let evidence = Evidence {
+        problem: &lists.findings.problem(lists.accesses()),
+        spans: lists.findings.spans(),
+        observations: &|| lists.observations(),
+        wrote: WROTE,
+    };
+    let open = if needs_search { LevelsToSearch::Snapshots } else { LevelsToSearch::None };
+    Ok(decide_orders(report, &evidence, open, budget))
 }
 
 /// The verb for a write.
@@ -450,6 +460,26 @@ impl<'h> ListAnalysis<'h> {
             let first = writers.next();
             writers.any(|writer| Some(writer) != first)
         })
+    }
+
+    /// What each read shows of other transactions.
+    fn observations(&self) -> Vec<Observation> {
+        let mut observations = Vec::new();
+        for (reader, transaction) in (0..).zip(self.transactions) {
+            for action in transaction.actions.iter().filter(|_| transaction.outcome == Outcome::Committed) {
+                let Action::Read { key, values } = action else { continue };
+                let mut newest = Observation { reader, key: *key, write: None, is_newest: true };
+                for at in values.iter().filter_map(|value| self.element(*key, *value)) {
+                    let AppendedElement { writer, value, .. } = self.elements[at];
+                    if writer != reader {
+                        observations.extend(newest.write.map(|_| Observation { is_newest: false, ..newest }));
+                        newest.write = Some((writer, value));
+                    }
+                }
+                observations.push(newest);
+            }
+        }
+        observations
     }
 
     /// Each transaction's external reads and final writes.

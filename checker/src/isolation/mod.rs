@@ -18,6 +18,7 @@
 //!
 //! ```
 //! use seedbed_checker::isolation::{AnomalyKind, IsolationLevel, Outcome, Transaction, lists};
+//! use seedbed_checker::Budget;
 //! use lists::Action::{Append, Read};
 //!
 //! let transaction = |process, actions| Transaction {
@@ -29,10 +30,11 @@
 //!     transaction(2, vec![Read { key: 2, values: vec![] }, Append { key: 1, value: 20 }]),
 //!     transaction(3, vec![Read { key: 1, values: vec![20] }, Read { key: 2, values: vec![10] }]),
 //! ];
-//! let report = lists::judge(&history)?;
+//! let decision = lists::decide(&history, Budget::default())?;
+//! let report = &decision.report;
 //! assert_eq!(report.anomalies[0].kind, AnomalyKind::G2Item, "the cycle should be write skew");
-//! assert!(report.satisfies(IsolationLevel::SnapshotIsolation));
-//! assert!(!report.satisfies(IsolationLevel::Serializable));
+//! assert_eq!(decision.satisfies(IsolationLevel::SnapshotIsolation), Some(true));
+//! assert_eq!(decision.satisfies(IsolationLevel::Serializable), Some(false));
 //! assert_eq!(
 //!     report.anomalies[0].sentence,
 //!     "T0 read 1 before T1 appended 20 to it; T1 read 2 before T0 appended 10 to it"
@@ -70,9 +72,11 @@
 //! ```
 
 mod anomaly;
+mod clocks;
 mod compat;
 mod cycles;
 mod decide;
+mod digraph;
 mod fan;
 mod findings;
 mod graph;
@@ -80,9 +84,14 @@ mod history;
 mod level;
 pub mod lists;
 mod order;
+mod polygraph;
+mod pruning;
 mod reason;
 pub mod registers;
+mod schedule;
 mod search;
+mod solver;
+mod visibility;
 
 pub use anomaly::{Anomaly, AnomalyKind, Order, Report};
 pub use compat::Level;

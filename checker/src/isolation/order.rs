@@ -77,6 +77,33 @@ fn in_real_time(transactions: &[TransactionSpan], is_committed: &[bool]) -> Vec<
     edges
 }
 
+/// Pairs of indices whose transitive closure is process order or real-time order. `Order::Data` has none.
+pub(super) fn ordered_pairs(spans: &[TransactionSpan], order: Order) -> Vec<(u32, u32)> {
+    if order == Order::Data {
+        return Vec::new();
+    }
+    // Process order is real-time order within each process.
+    let group = |span: &TransactionSpan| if order == Order::Process { u64::from(span.process) } else { 0 };
+    let mut all: Vec<(u64, u64, u32)> =
+        (0..).zip(spans).map(|(index, span)| (group(span), 0, index)).collect();
+    all.sort_unstable();
+    let mut pairs = Vec::new();
+    for group in all.chunk_by(|a, b| a.0 == b.0).filter(|group| group.len() > 1) {
+        let spans: Vec<TransactionSpan> = group.iter().map(|(.., index)| spans[*index as usize]).collect();
+        let edges = in_real_time(&spans, &vec![true; spans.len()]);
+        pairs.extend(edges.iter().map(|edge| (group[edge.from as usize].2, group[edge.to as usize].2)));
+    }
+    pairs
+}
+
+/// Per transaction, its process. The processes are numbered from zero without gaps.
+pub(super) fn process_numbers(spans: &[TransactionSpan]) -> Vec<u32> {
+    let mut all: Vec<u32> = spans.iter().map(|span| span.process).collect();
+    all.sort_unstable();
+    all.dedup();
+    spans.iter().map(|span| all.partition_point(|process| *process < span.process) as u32).collect()
+}
+
 const DATA: DependencyKinds = DependencyKinds::WW.and(DependencyKinds::WR).and(DependencyKinds::RW);
 
 /// The cycles as anomalies, one of each kind per component.

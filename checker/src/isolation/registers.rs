@@ -5,12 +5,13 @@
 //! one. Beyond that, a level holds if a search finds a version order that fits.
 
 use super::anomaly::{AnomalyKind, Report};
-use super::decide::{Decision, LevelsToSearch, decide as decide_orders};
+use super::decide::{Decision, Evidence, LevelsToSearch, decide as decide_orders};
 use super::fan::FanOut;
 use super::findings::AnomalyCollector;
 use super::graph::{Dependency, EdgeList};
 use super::history::{self, Malformed, Outcome, Transaction, TransactionSpan};
 use super::search::ReadWriteSet;
+use super::visibility::Observation;
 use crate::judge::Budget;
 
 /// What a transaction does to one key.
@@ -55,8 +56,7 @@ pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<De
 pub(crate) enum InitialState {
     /// Nothing.
     Empty,
-    /// Unknown. As in Elle, a value that was read but never written is the initial one, if its key has only one such
-    /// value.
+    /// Unknown. A value that was read but never written is the initial one, if its key has only one such value.
     Unknown,
 }
 
@@ -73,8 +73,13 @@ pub(crate) fn decide_from(
     registers.check_reads();
     let edges = registers.dependencies();
     let report = registers.findings.report(edges, WROTE);
-    let problem = registers.findings.problem(registers.accesses());
-    Ok(decide_orders(report, &problem, registers.findings.spans(), LevelsToSearch::All, WROTE, budget))
+    let evidence = Evidence {
+        problem: &registers.findings.problem(registers.accesses()),
+        spans: registers.findings.spans(),
+        observations: &|| registers.observations(),
+        wrote: WROTE,
+    };
+    Ok(decide_orders(report, &evidence, LevelsToSearch::All, budget))
 }
 
 /// The verb for a write.
@@ -119,24 +124,20 @@ impl<'h> RegisterAnalysis<'h> {
     fn new(transactions: &'h [Transaction<Action>]) -> Result<Self, Malformed> {
         let mut versions: Vec<RegisterVersion> = Vec::new();
         for (writer, transaction) in (0..).zip(transactions) {
-            let first = versions.len();
-            let mut read: Vec<(u64, Option<u64>)> = Vec::new();
-            for action in &transaction.actions {
-                match *action {
-                    // Only committed transactions report their reads. Ignore the reads of all others.
-                    Action::Read { .. } if transaction.outcome != Outcome::Committed => {}
-                    Action::Read { key, value } => {
-                        let is_own = versions[first..].iter().any(|own| own.key == key);
-                        if !is_own && read.iter().all(|(other, _)| *other != key) {
-                            read.push((key, value));
-                        }
-                    }
-                    Action::Write { key, value } => {
-                        let own = versions[first..].iter_mut().filter(|own| own.key == key);
-                        own.for_each(|own| own.is_replaced = true);
-                        let after = read.iter().find(|(other, _)| *other == key).map(|(_, value)| *value);
-                        versions.push(RegisterVersion { key, value, writer, is_replaced: false, after });
-                    }
+            for of_key in by_key(&transaction.actions).chunk_by(|a, b| a.0 == b.0) {
+                let action = |(.., index): &(u64, u64, u32)| transaction.actions[*index as usize];
+                // Only committed transactions report their reads. Ignore the reads of all others.
+                let after = match action(&of_key[0]) {
+                    Action::Read { value, .. } if transaction.outcome == Outcome::Committed => Some(value),
+                    _ => None,
+                };
+                let first = versions.len();
+                for action in of_key.iter().map(action) {
+                    let Action::Write { key, value } = action else { continue };
+                    versions.push(RegisterVersion { key, value, writer, is_replaced: true, after });
+                }
+                if let Some(last) = versions[first..].last_mut() {
+                    last.is_replaced = false;
                 }
             }
         }
@@ -161,48 +162,40 @@ impl<'h> RegisterAnalysis<'h> {
             if transaction.outcome != Outcome::Committed {
                 continue;
             }
-            let first = self.seen.len();
-            let mut known: Vec<(u64, Option<u64>)> = Vec::new();
-            for (index, action) in transaction.actions.iter().enumerate() {
+            let (actions, sorted) = (&transaction.actions, by_key(&transaction.actions));
+            for (index, action) in (0..).zip(actions) {
                 let (Action::Read { key, .. } | Action::Write { key, .. }) = *action;
-                let at = known.iter().position(|(other, _)| *other == key);
-                match (*action, at) {
-                    (Action::Write { value, .. }, _) => {
-                        if transaction.actions[..index].contains(&Action::Read { key, value: Some(value) }) {
+                let (before, after) =
+                    sorted.split_at(sorted.partition_point(|other| *other < (key, 0, index)));
+                let of_key =
+                    |(other, _, index): &(u64, u64, u32)| (*other == key).then(|| actions[*index as usize]);
+                let mut earlier = before.iter().rev().map_while(of_key);
+                let value = match *action {
+                    Action::Read { value, .. } => value,
+                    Action::Write { value, .. } => {
+                        if earlier.any(|other| other == Action::Read { key, value: Some(value) }) {
                             let sentence =
                                 format!("T{reader} read {value} of {key}, and wrote it only afterwards");
                             self.findings.found(AnomalyKind::GarbageRead, vec![reader], sentence);
                         }
-                        let own = self.seen[first..].iter_mut().filter(|seen| seen.key == key);
-                        own.for_each(|seen| seen.replaces = seen.is_first);
-                        match at {
-                            Some(at) => known[at].1 = Some(value),
-                            None => known.push((key, Some(value))),
-                        }
+                        continue;
                     }
-                    (Action::Read { value, .. }, Some(at)) => {
-                        let expected = std::mem::replace(&mut known[at].1, value);
-                        if expected != value {
-                            let (is_first, replaces, is_version) = (false, false, true);
-                            self.seen.push(ExternalRead {
-                                key,
-                                value,
-                                reader,
-                                is_first,
-                                replaces,
-                                is_version,
-                            });
-                            let (value, expected) = (value_text(value), value_text(expected));
-                            let sentence =
-                                format!("T{reader} read {value} of {key}, and had to find {expected}");
-                            self.findings.found(AnomalyKind::Internal, vec![reader], sentence);
-                        }
-                    }
-                    (Action::Read { value, .. }, None) => {
-                        known.push((key, value));
-                        let (is_first, replaces, is_version) = (true, false, true);
-                        self.seen.push(ExternalRead { key, value, reader, is_first, replaces, is_version });
-                    }
+                };
+                let expected = earlier.next().map(|previous| match previous {
+                    Action::Read { value, .. } => value,
+                    Action::Write { value, .. } => Some(value),
+                });
+                if expected == Some(value) {
+                    continue;
+                }
+                let is_first = expected.is_none();
+                let is_write = |other| matches!(other, Action::Write { .. });
+                let replaces = is_first && after.iter().map_while(of_key).any(is_write);
+                self.seen.push(ExternalRead { key, value, reader, is_first, replaces, is_version: true });
+                if let Some(expected) = expected {
+                    let (value, expected) = (value_text(value), value_text(expected));
+                    let sentence = format!("T{reader} read {value} of {key}, and had to find {expected}");
+                    self.findings.found(AnomalyKind::Internal, vec![reader], sentence);
                 }
             }
         }
@@ -321,6 +314,23 @@ impl<'h> RegisterAnalysis<'h> {
         edges
     }
 
+    /// What each read shows of other transactions.
+    fn observations(&self) -> Vec<Observation> {
+        let mut observations = Vec::new();
+        for (reader, transaction) in (0..).zip(self.transactions) {
+            for action in transaction.actions.iter().filter(|_| transaction.outcome == Outcome::Committed) {
+                let Action::Read { key, value } = *action else { continue };
+                // Garbage refutes every level. So a value without a writer is an inferred initial one here.
+                let version = value.and_then(|value| self.version(key, value));
+                let write = version.map(|version| (version.writer, version.value));
+                if write.is_none_or(|(writer, _)| writer != reader) {
+                    observations.push(Observation { reader, key, write, is_newest: true });
+                }
+            }
+        }
+        observations
+    }
+
     /// Each transaction's external reads and final writes.
     fn accesses(&self) -> Vec<ReadWriteSet> {
         let mut accesses = vec![ReadWriteSet::default(); self.transactions.len()];
@@ -341,12 +351,18 @@ impl<'h> RegisterAnalysis<'h> {
 struct WritersInTimeOrder {
     /// Per key, its writers in the order of their invocations, each with what it wrote.
     real: Vec<(u64, Vec<(u32, u64)>)>,
+    /// Each writer's key, process and index in that order, sorted.
+    by_process: Vec<(u64, u64, u32)>,
 }
 
 impl WritersInTimeOrder {
     fn add(&mut self, key: u64, writers: &[(u32, u64)], spans: &[TransactionSpan]) {
         let mut writers = writers.to_vec();
         writers.sort_by_key(|(writer, _)| spans[*writer as usize].invoked);
+        let first = self.by_process.len();
+        let process = |writer: u32| u64::from(spans[writer as usize].process);
+        self.by_process.extend((0..).zip(&writers).map(|(at, (writer, _))| (key, process(*writer), at)));
+        self.by_process[first..].sort_unstable();
         self.real.push((key, writers));
     }
 
@@ -361,10 +377,9 @@ impl WritersInTimeOrder {
         let Ok(at) = self.real.binary_search_by_key(&key, |(key, _)| *key) else { return };
         let TransactionSpan { returned: Some(returned), process, .. } = spans[first as usize] else { return };
         let writers = &self.real[at].1;
-        let later =
-            &writers[writers.partition_point(|(other, _)| spans[*other as usize].invoked <= returned)..];
+        let from = writers.partition_point(|(other, _)| spans[*other as usize].invoked <= returned);
         let mut first_return = u64::MAX;
-        for (writer, value) in later {
+        for (writer, value) in &writers[from..] {
             let span = &spans[*writer as usize];
             if span.invoked > first_return {
                 break;
@@ -372,12 +387,23 @@ impl WritersInTimeOrder {
             first_return = first_return.min(span.returned.unwrap_or(u64::MAX));
             each(*writer, Dependency::RwInTime { key, value: *value, in_process: false });
         }
-        if let Some((writer, value)) =
-            later.iter().find(|(other, _)| spans[*other as usize].process == process)
-        {
+        let own = (key, u64::from(process), from as u32);
+        let next = self.by_process.get(self.by_process.partition_point(|other| *other < own));
+        if let Some((.., at)) = next.filter(|next| (next.0, next.1) == (own.0, own.1)) {
+            let (writer, value) = &writers[*at as usize];
             each(*writer, Dependency::RwInTime { key, value: *value, in_process: true });
         }
     }
+}
+
+/// The key and index of each action, sorted. A transaction that loads a whole database has too many for a scan.
+fn by_key(actions: &[Action]) -> Vec<(u64, u64, u32)> {
+    let entry = |(index, action): (u32, &Action)| match action {
+        Action::Read { key, .. } | Action::Write { key, .. } => (*key, 0, index),
+    };
+    let mut sorted: Vec<(u64, u64, u32)> = (0..).zip(actions).map(entry).collect();
+    sorted.sort_unstable();
+    sorted
 }
 
 fn value_text(value: Option<u64>) -> String {

@@ -37,7 +37,7 @@ pub struct TransactionModel {
     pub about: &'static str,
     /// The default isolation level.
     pub level: Level,
-    decide: fn(&Recording, Budget) -> Result<DecidedTransactions, FormatError>,
+    decide: fn(&Recording, bool, Budget) -> Result<DecidedTransactions, FormatError>,
 }
 
 impl TransactionModel {
@@ -47,7 +47,12 @@ impl TransactionModel {
     }
 
     const fn of<A: RecordedAction>(name: &'static str, about: &'static str) -> Self {
-        Self { name, about, level: Level::StrictSerializable, decide: Recording::decide_transactions::<A> }
+        Self {
+            name,
+            about,
+            level: Level::StrictSerializable,
+            decide: Recording::decide_transactions_from::<A>,
+        }
     }
 
     const fn promising(self, level: Level) -> Self {
@@ -68,7 +73,20 @@ impl TransactionModel {
     /// # Errors
     /// [`FormatError`] if a record is not a transaction of this model, or if a value is written twice.
     pub fn decide(&self, recording: &Recording, budget: Budget) -> Result<DecidedTransactions, FormatError> {
-        (self.decide)(recording, budget)
+        (self.decide)(recording, true, budget)
+    }
+
+    /// Like [`decide`](Self::decide), for registers with unknown initial values. A value that was read but never written
+    /// is taken for its key's initial one, if the key has only one such value.
+    ///
+    /// # Errors
+    /// [`FormatError`] if a record is not a transaction of this model, or if a value is written twice.
+    pub fn decide_inferring_initial(
+        &self,
+        recording: &Recording,
+        budget: Budget,
+    ) -> Result<DecidedTransactions, FormatError> {
+        (self.decide)(recording, false, budget)
     }
 }
 
@@ -143,7 +161,7 @@ pub trait RecordedAction: Sized {
         _knows_start: bool,
         _budget: Budget,
     ) -> Result<Decision, Malformed> {
-        Ok(Decision { report: Self::judge(transactions)?, ..Decision::default() })
+        Ok(Decision::of_report(Self::judge(transactions)?))
     }
 }
 

@@ -121,13 +121,17 @@ fn check(file: &Path, args: &CheckArgs) -> CheckResult {
         if args.reading.initial.is_some() {
             source::check_initial(file, &recording, model)?;
         }
-        judge(file, &recording, model, args.consistency, budget)
+        transactions::check_options(file, model, args)?;
+        judge(file, &recording, model, args.consistency, args.infer_initial, budget)
     });
     match judged {
         Ok(judgement) => {
             let mut notes: Vec<String> = recording.notes().iter().map(|note| (*note).to_owned()).collect();
             let model = model.or_else(|| recording.any_model(None).ok()).filter(|_| judgement.is_violation());
             notes.extend(model.and_then(|model| advice::initial_hint(&recording, model)));
+            if let HistoryVerdict::Transactions(result) = &judgement {
+                notes.extend(result.initial_hint());
+            }
             notes.extend(advice::eventual_hint(&judgement));
             let vacuity = Vacuity::of(&recording, &judgement);
             let mut report =
@@ -148,6 +152,7 @@ fn judge(
     recording: &Recording,
     model: AnyModel,
     promise: Option<Guarantee>,
+    infers_initial: bool,
     budget: Budget,
 ) -> Result<HistoryVerdict, FormatError> {
     match (model, promise) {
@@ -162,15 +167,15 @@ fn judge(
             object::ConsistencyResult::of(recording, model, promise, budget).map(HistoryVerdict::Object)
         }
         (AnyModel::Transactions(model), None) => {
-            transactions::IsolationResult::of(recording, model, model.level, budget)
+            transactions::IsolationResult::of(recording, model, model.level.into(), infers_initial, budget)
                 .map(HistoryVerdict::Transactions)
         }
         (AnyModel::Transactions(model), Some(Guarantee::Level(level))) => {
-            transactions::IsolationResult::of(recording, model, level, budget)
+            transactions::IsolationResult::of(recording, model, level, infers_initial, budget)
                 .map(HistoryVerdict::Transactions)
         }
-        (AnyModel::Object(model), Some(Guarantee::Level(level))) => {
-            Err(FormatError::NoPromise(level, model.name))
+        (AnyModel::Object(_), Some(Guarantee::Level(_))) => {
+            unreachable!("check_options refuses an isolation level for single operations")
         }
         (AnyModel::Transactions(model), Some(Guarantee::Consistency(promise))) => {
             Err(FormatError::NoLevel(promise, model.name))

@@ -45,7 +45,7 @@ pub(super) fn of_history(
                 ("Promise", level.to_owned()),
                 ("Holds", it.strongest()),
             ];
-            let anomaly = it.judged.report.first_against(it.level);
+            let anomaly = it.violation();
             (
                 anomaly.map(|anomaly| {
                     Blame::of_anomaly(level, anomaly, |number| {

@@ -1,14 +1,16 @@
 //! Results for histories of transactions.
 
 use std::fmt::Write;
+use std::io;
 use std::path::Path;
 
 use serde_json::{Value, json};
 use testbed::checker::formats::{DecidedTransactions, FormatError, JudgedTransactions, Recording};
-use testbed::checker::isolation::{Anomaly, Level};
-use testbed::checker::models::TransactionModel;
+use testbed::checker::isolation::{Anomaly, AnomalyKind, Decision, IsolationLevel, Level};
+use testbed::checker::models::{AnyModel, TransactionModel};
 use testbed::checker::{Budget, Exhausted};
 
+use crate::args::{CheckArgs, Guarantee};
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted};
 
@@ -18,9 +20,10 @@ const ANOMALIES_MAX: usize = 10;
 /// A history checked against an isolation level.
 pub(super) struct IsolationResult {
     pub(super) model: &'static TransactionModel,
-    pub(super) level: Level,
+    pub(super) level: IsolationLevel,
     pub(super) judged: JudgedTransactions,
-    undecided: Vec<Level>,
+    decision: Decision,
+    infers_initial: bool,
     /// The progress of the search, if the level is undecided.
     pub(super) exhausted: Option<Exhausted>,
 }
@@ -32,32 +35,74 @@ pub(super) enum IsolationVerdict {
     Unknown,
 }
 
+/// Refuses the options for transactions that do not fit a model.
+pub(super) fn check_options(file: &Path, model: AnyModel, args: &CheckArgs) -> Result<(), FormatError> {
+    let name = model.name();
+    let message = match (model, args.consistency) {
+        (AnyModel::Object(_), Some(Guarantee::Level(level))) => match Level::named(level.name()) {
+            Some(level) => return Err(FormatError::NoPromise(level, name)),
+            None => format!(
+                "--consistency {}: it is implemented only for transactions, not for `{name}`",
+                level.name()
+            ),
+        },
+        _ if args.infer_initial && !has_registers(name) => {
+            format!("--infer-initial: it needs transactions over registers, not `{name}`")
+        }
+        _ => return Ok(()),
+    };
+    let source = io::Error::new(io::ErrorKind::InvalidInput, message);
+    Err(FormatError::Io { path: file.to_owned(), source })
+}
+
+fn has_registers(model: &str) -> bool {
+    matches!(model, "rw-register" | "long-fork")
+}
+
 impl IsolationResult {
     pub(super) fn of(
         recording: &Recording,
         model: &'static TransactionModel,
-        level: Level,
+        level: IsolationLevel,
+        infers_initial: bool,
         budget: Budget,
     ) -> Result<Self, FormatError> {
-        let DecidedTransactions { judged, undecided, exhausted, .. } = model.decide(recording, budget)?;
-        let exhausted = exhausted.filter(|_| undecided.contains(&level));
-        Ok(Self { model, level, judged, undecided, exhausted })
+        let DecidedTransactions { judged, decision, .. } = if infers_initial {
+            model.decide_inferring_initial(recording, budget)?
+        } else {
+            model.decide(recording, budget)?
+        };
+        let exhausted = decision.exhausted.filter(|_| decision.satisfies(level).is_none());
+        Ok(Self { model, level, judged, decision, infers_initial, exhausted })
     }
 
     pub(super) fn verdict(&self) -> IsolationVerdict {
-        match &self.exhausted {
-            Some(_) => IsolationVerdict::Unknown,
-            None if self.judged.report.holds(self.level) => IsolationVerdict::Ok,
-            None => IsolationVerdict::Violation,
+        match self.decision.satisfies(self.level) {
+            None => IsolationVerdict::Unknown,
+            Some(true) => IsolationVerdict::Ok,
+            Some(false) => IsolationVerdict::Violation,
         }
+    }
+
+    /// The most severe anomaly that the level forbids.
+    pub(super) fn violation(&self) -> Option<&Anomaly> {
+        self.decision.violation(self.level)
+    }
+
+    /// Points to the options for initial values, if a register held a value without a source.
+    pub(super) fn initial_hint(&self) -> Option<String> {
+        let is_garbage = self.violation()?.kind == AnomalyKind::GarbageRead;
+        (is_garbage && has_registers(self.model.name) && !self.infers_initial)
+            .then(|| "if keys start with values, give --initial or --infer-initial".to_owned())
     }
 
     /// The result as text.
     pub(super) fn render(&self, file: &Path, out: OutputStream, term: &Terminal) -> String {
-        let Self { model, level, judged, undecided, exhausted } = self;
+        let Self { model, level, judged, exhausted, .. } = self;
+        let undecided = self.undecided();
         let (style, verdict) = match exhausted {
             Some(exhausted) => (Style::Yellow, format!("unknown: {exhausted}")),
-            None if judged.report.holds(*level) => (Style::Green, "ok".to_owned()),
+            None if self.violation().is_none() => (Style::Green, "ok".to_owned()),
             None => (Style::Red, "violation".to_owned()),
         };
         let mut text = format!("{}: {}", file.display(), term.paint(out, style, verdict));
@@ -74,12 +119,11 @@ impl IsolationResult {
         }
         let _ = writeln!(text, "  holds       {}", self.strongest());
         if !undecided.is_empty() {
-            let names: Vec<&str> = undecided.iter().copied().map(Level::name).collect();
-            let _ = writeln!(text, "  undecided   {}", names.join(", "));
+            let _ = writeln!(text, "  undecided   {}", undecided.join(", "));
         }
         let (forbidden, allowed): (Vec<&Anomaly>, Vec<&Anomaly>) =
-            self.shortest_first().into_iter().partition(|a| level.forbids(a.kind, a.order));
-        if let Some(anomaly) = judged.report.first_against(*level) {
+            self.shortest_first().into_iter().partition(|a| self.forbids(a));
+        if let Some(anomaly) = self.violation() {
             let _ = writeln!(text, "  signature   {}", signature(anomaly));
         }
         text += &self.render_anomalies("forbidden", &forbidden);
@@ -106,13 +150,13 @@ impl IsolationResult {
 
     /// The result as JSON. `operations` counts transactions, and `answered` counts the committed ones.
     pub(super) fn document(&self, file: &Path) -> Value {
-        let Self { model, level, judged, undecided, exhausted } = self;
-        let first = judged.report.first_against(*level);
+        let Self { model, level, judged, exhausted, .. } = self;
+        let first = self.violation();
         let anomaly = |anomaly: &Anomaly| {
             let lines = anomaly.transactions.iter().map(|t| self.line(*t));
             let mut document = json!(anomaly);
             document["lines"] = lines.collect();
-            document["forbidden"] = json!(level.forbids(anomaly.kind, anomaly.order));
+            document["forbidden"] = json!(self.forbids(anomaly));
             document
         };
         let verdict = |first: Option<&Anomaly>| match (exhausted, first) {
@@ -130,8 +174,8 @@ impl IsolationResult {
             "operations": judged.lines.len(),
             "answered": judged.committed,
             "aborted": judged.aborted,
-            "holds": self.holding().into_iter().map(Level::name).collect::<Vec<_>>(),
-            "undecided": undecided.iter().copied().map(Level::name).collect::<Vec<_>>(),
+            "holds": self.holding(),
+            "undecided": self.undecided(),
             "anomalies": self.shortest_first().into_iter().map(anomaly).collect::<Vec<_>>(),
         })
     }
@@ -139,21 +183,37 @@ impl IsolationResult {
     /// The anomalies, ordered by number of transactions and then by severity.
     fn shortest_first(&self) -> Vec<&Anomaly> {
         let mut anomalies: Vec<&Anomaly> = self.judged.report.anomalies.iter().collect();
+        anomalies
+            .extend(self.violation().filter(|violation| !self.judged.report.anomalies.contains(violation)));
         anomalies.sort_by_key(|anomaly| anomaly.transactions.len());
         anomalies
     }
 
+    fn forbids(&self, anomaly: &Anomaly) -> bool {
+        self.level.forbids(anomaly.kind, anomaly.order) || self.violation() == Some(anomaly)
+    }
+
+    /// The levels with this verdict. Only the eight common ones and the requested one are shown.
+    fn levels_with(&self, verdict: Option<bool>) -> Vec<IsolationLevel> {
+        let is_shown = |level: &IsolationLevel| *level == self.level || Level::named(level.name()).is_some();
+        let shown = IsolationLevel::ALL.iter().copied().filter(is_shown);
+        shown.filter(|level| self.decision.satisfies(*level) == verdict).collect()
+    }
+
+    fn undecided(&self) -> Vec<&'static str> {
+        self.levels_with(None).into_iter().map(IsolationLevel::name).collect()
+    }
+
     /// The levels that hold, except those implied by a stronger one.
-    fn holding(&self) -> Vec<Level> {
-        let holds = |level: &Level| self.judged.report.holds(*level) && !self.undecided.contains(level);
-        let holding: Vec<Level> = Level::ALL.into_iter().filter(holds).collect();
+    fn holding(&self) -> Vec<&'static str> {
+        let holding = self.levels_with(Some(true));
         let is_included =
-            |level: &Level| holding.iter().any(|other| other != level && other.includes(*level));
-        holding.iter().copied().filter(|level| !is_included(level)).collect()
+            |level: &IsolationLevel| holding.iter().any(|other| other != level && other.includes(*level));
+        holding.iter().filter(|level| !is_included(level)).map(|level| level.name()).collect()
     }
 
     pub(super) fn strongest(&self) -> String {
-        let names: Vec<&str> = self.holding().into_iter().map(Level::name).collect();
+        let names = self.holding();
         if names.is_empty() { "no level".to_owned() } else { names.join(", ") }
     }
 
