@@ -4,7 +4,7 @@ use crate::database::{Database, Isolation, as_registers};
 use seedbed_checker::formats::{FormatError, Kind, LocatedTransactions, Recording, edn, jsonl};
 use seedbed_checker::generate::Draw;
 use seedbed_checker::isolation::lists::Action::{Append, Read};
-use seedbed_checker::isolation::{Level, Outcome, Transaction, lists, registers};
+use seedbed_checker::isolation::{Level, Outcome, Question, Transaction, lists, registers};
 use seedbed_checker::models::TransactionModel;
 use seedbed_checker::models::transactions::RecordedAction;
 
@@ -239,7 +239,9 @@ fn registers_start_empty_unless_the_initial_value_is_given_or_inferred() {
     };
     let holds_inferring = |recording: Recording| {
         let model = TransactionModel::named("rw-register").expect("rw-register is a built-in model");
-        let decided = model.decide_inferring_initial(&recording, seedbed_checker::Budget::default());
+        let mut question = Question::default();
+        question.infers_initial = true;
+        let decided = model.answer(&recording, question);
         decided
             .expect("the records should parse as transactions")
             .judged

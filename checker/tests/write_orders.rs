@@ -1,9 +1,11 @@
 //! Tests the search for write orders on histories that are large, have no times, or need clause learning.
 
 use seedbed_checker::Budget;
+use seedbed_checker::formats::Recording;
 use seedbed_checker::generate::Draw;
 use seedbed_checker::isolation::registers::Action::{self, Read, Write};
-use seedbed_checker::isolation::{Decision, IsolationLevel, Outcome, Transaction, registers};
+use seedbed_checker::isolation::{Decision, IsolationLevel, Outcome, Question, Transaction, registers};
+use seedbed_checker::models::TransactionModel;
 
 type History = Vec<Transaction<Action>>;
 
@@ -99,6 +101,22 @@ fn exhausted_search_names_the_whole_budget() {
         registers::decide(&history, Budget { steps: 400 }).expect("the history should be well formed");
     assert_eq!(decision.satisfies(IsolationLevel::SnapshotIsolation), None);
     assert_eq!(decision.exhausted.map(|exhausted| exhausted.steps), Some(400));
+}
+
+#[test]
+fn asking_for_one_level_gives_the_same_verdict_as_deciding_all() {
+    let history = without_times(snapshot_history(&mut Draw(2), 200, 5, 10));
+    let all = decide(&history);
+    let recording =
+        Recording::of_transactions(&history).expect("a process's transactions should not overlap");
+    let model = TransactionModel::named("rw-register").expect("rw-register is a built-in model");
+    for level in IsolationLevel::ALL.iter().copied() {
+        let mut question = Question::default();
+        question.level = Some(level);
+        let decided = model.answer(&recording, question).expect("the history should be well formed");
+        assert!(all.satisfies(level).is_some(), "{level} should be decided");
+        assert_eq!(decided.decision.satisfies(level), all.satisfies(level), "{level}");
+    }
 }
 
 /// A clause of a formula: three variables, each with the value that satisfies it.

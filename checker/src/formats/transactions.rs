@@ -28,7 +28,7 @@ use super::{FormatError, Kind, Record, Recorder, Recording, line_error};
 use crate::collections::sorted_map::SortedMap;
 use crate::collections::sorting;
 use crate::explain::short;
-use crate::isolation::{Decision, Level, Malformed, Outcome, Report, Transaction};
+use crate::isolation::{Decision, Level, Malformed, Outcome, Question, Report, Transaction};
 use crate::judge::{Budget, Exhausted};
 use crate::models::transactions::{READ, RecordedAction, number};
 
@@ -234,35 +234,30 @@ impl Recording {
         &self,
         budget: Budget,
     ) -> Result<DecidedTransactions, FormatError> {
-        self.decide_transactions_from::<A>(true, budget)
+        self.answer_on_transactions::<A>(Question::within(budget))
     }
 
-    /// Without `knows_start`, the keys may have initial values that the history does not state.
-    pub(crate) fn decide_transactions_from<A: RecordedAction>(
+    pub(crate) fn answer_on_transactions<A: RecordedAction>(
         &self,
-        knows_start: bool,
-        budget: Budget,
+        question: Question,
     ) -> Result<DecidedTransactions, FormatError> {
         let mut names = NameInterner::default();
         let LocatedTransactions { transactions, lines } = self.transactions_by::<A>(&mut names)?;
-        let mut decision =
-            A::decide(&transactions, knows_start, budget).map_err(|malformed| match malformed {
-                Malformed::WrittenTwice { key, value, first, second } => {
-                    let (line, first) = (lines[second as usize], lines[first as usize]);
-                    let sentence = format!("{value} to {key}");
-                    if names.with_names(&sentence) == sentence {
-                        return FormatError::WrittenTwice { line, key, value, first };
-                    }
-                    let write = names.with_names(&sentence);
-                    line_error(
-                        line,
-                        format!(
-                            "a value that nobody else writes, found {write}, which line {first} writes too"
-                        ),
-                    )
+        let mut decision = A::answer(&transactions, question).map_err(|malformed| match malformed {
+            Malformed::WrittenTwice { key, value, first, second } => {
+                let (line, first) = (lines[second as usize], lines[first as usize]);
+                let sentence = format!("{value} to {key}");
+                if names.with_names(&sentence) == sentence {
+                    return FormatError::WrittenTwice { line, key, value, first };
                 }
-                other => FormatError::Transactions(other),
-            })?;
+                let write = names.with_names(&sentence);
+                line_error(
+                    line,
+                    format!("a value that nobody else writes, found {write}, which line {first} writes too"),
+                )
+            }
+            other => FormatError::Transactions(other),
+        })?;
         for anomaly in decision.anomalies_mut() {
             anomaly.sentence = names.with_names(&anomaly.sentence);
         }

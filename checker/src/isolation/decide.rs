@@ -12,6 +12,26 @@ use super::search::{OrderConstraints, OrderSearchResult, TransactionsToOrder, se
 use super::visibility::{self, Observation, VisibilityResult};
 use crate::judge::{Budget, Exhausted, Resource};
 
+/// What to decide about a history, and with how much effort.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Question {
+    /// The limit for all levels together.
+    pub budget: Budget,
+    /// The level that matters most. Once it is decided, the others get only a few steps.
+    pub level: Option<IsolationLevel>,
+    /// Whether a register may start with a value that was read but never written, if it has only one such value.
+    pub infers_initial: bool,
+}
+
+impl Question {
+    /// Asks about all levels, for a store that starts empty.
+    #[must_use]
+    pub fn within(budget: Budget) -> Self {
+        Self { budget, ..Self::default() }
+    }
+}
+
 /// The anomalies found, and the levels left undecided.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -87,6 +107,9 @@ const VISIBILITY: [IsolationLevel; 4] = [
 /// Per round, the fraction of the remaining steps that each open level gets. A hard level must not starve an easy one.
 const SHARES: [u64; 3] = [8, 3, 1];
 
+/// The steps left for other levels once the question is answered. They suffice for small histories.
+const SPARE_STEPS: u64 = 1 << 17;
+
 /// The isolation levels that only a search for a transaction order can decide.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum LevelsToSearch {
@@ -135,7 +158,7 @@ pub(super) fn decide(
     report: Report,
     evidence: &Evidence<'_>,
     open: LevelsToSearch,
-    budget: Budget,
+    Question { budget, level: wanted, .. }: Question,
 ) -> Decision {
     let needs_no_search = |level: &IsolationLevel| match open {
         LevelsToSearch::All => false,
@@ -148,10 +171,20 @@ pub(super) fn decide(
     let first = SEARCHED.into_iter().find(|level| results.is_open(*level));
     let others = SEARCHED.into_iter().filter(|level| Some(*level) != first);
     let levels: Vec<IsolationLevel> = first.into_iter().chain(VISIBILITY).chain(others).collect();
+    let wanted =
+        wanted.map(|it| if it == IsolationLevel::RepeatableRead { IsolationLevel::Serializable } else { it });
     let mut left = budget.steps;
     for share in SHARES {
-        for level in &levels {
+        // The last round gives all remaining steps to its first open level.
+        let favoured = wanted.filter(|wanted| share == 1 && levels.contains(wanted));
+        for level in favoured.iter().chain(&levels) {
+            if wanted.is_some_and(|wanted| !levels.contains(&wanted) || !results.is_open(wanted)) {
+                left = left.min(SPARE_STEPS);
+            }
             if results.is_open(*level) {
+                // A search starts anew in each round, so the only open level gets all steps at once.
+                let is_alone = levels.iter().all(|other| other == level || !results.is_open(*other));
+                let share = if is_alone { 1 } else { share };
                 let mut steps = left / share;
                 left -= steps;
                 results.check(*level, evidence, &mut steps);

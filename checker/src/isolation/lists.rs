@@ -4,7 +4,7 @@
 //! read of a key gives its version order. Unread elements follow in an unknown order.
 
 use super::anomaly::{AnomalyKind, Report};
-use super::decide::{Decision, Evidence, LevelsToSearch, decide as decide_orders};
+use super::decide::{Decision, Evidence, LevelsToSearch, Question, decide as decide_orders};
 use super::fan::FanOut;
 use super::findings::AnomalyCollector;
 use super::graph::{Dependency, EdgeList};
@@ -48,6 +48,14 @@ pub fn judge(transactions: &[Transaction<Action>]) -> Result<Report, Malformed> 
 /// # Errors
 /// [`Malformed`] if an element is appended twice, or times cannot be right.
 pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<Decision, Malformed> {
+    answer(transactions, Question::within(budget))
+}
+
+/// Like [`decide`], for a question. Lists always start empty.
+pub(crate) fn answer(
+    transactions: &[Transaction<Action>],
+    question: Question,
+) -> Result<Decision, Malformed> {
     history::check(transactions)?;
     let mut lists = ListAnalysis::new(transactions)?;
     lists.check_internal_reads();
@@ -70,7 +78,7 @@ pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<De
         wrote: WROTE,
     };
     let open = if needs_search { LevelsToSearch::Snapshots } else { LevelsToSearch::None };
-    Ok(decide_orders(report, &evidence, open, budget))
+    Ok(decide_orders(report, &evidence, open, question))
 }
 
 /// The verb for a write.

@@ -95,6 +95,6 @@ mod visibility;
 
 pub use anomaly::{Anomaly, AnomalyKind, Order, Report};
 pub use compat::Level;
-pub use decide::Decision;
+pub use decide::{Decision, Question};
 pub use history::{Malformed, Outcome, Transaction};
 pub use level::IsolationLevel;

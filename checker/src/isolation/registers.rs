@@ -5,7 +5,7 @@
 //! one. Beyond that, a level holds if a search finds a version order that fits.
 
 use super::anomaly::{AnomalyKind, Report};
-use super::decide::{Decision, Evidence, LevelsToSearch, decide as decide_orders};
+use super::decide::{Decision, Evidence, LevelsToSearch, Question, decide as decide_orders};
 use super::fan::FanOut;
 use super::findings::AnomalyCollector;
 use super::graph::{Dependency, EdgeList};
@@ -48,28 +48,20 @@ pub fn judge(transactions: &[Transaction<Action>]) -> Result<Report, Malformed> 
 /// # Errors
 /// [`Malformed`] if a value is written twice to a key, or times cannot be right.
 pub fn decide(transactions: &[Transaction<Action>], budget: Budget) -> Result<Decision, Malformed> {
-    decide_from(transactions, InitialState::Empty, budget)
+    answer(transactions, Question::within(budget))
 }
 
-/// What registers hold at the start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum InitialState {
-    /// Nothing.
-    Empty,
-    /// Unknown. A value that was read but never written is the initial one, if its key has only one such value.
-    Unknown,
-}
-
-/// Like `decide`, with a choice of initial state.
-pub(crate) fn decide_from(
+/// Like [`decide`], for a question.
+pub(crate) fn answer(
     transactions: &[Transaction<Action>],
-    start: InitialState,
-    budget: Budget,
+    question: Question,
 ) -> Result<Decision, Malformed> {
     history::check(transactions)?;
     let mut registers = RegisterAnalysis::new(transactions)?;
-    registers.start = start;
     registers.check_internal_reads();
+    if question.infers_initial {
+        registers.infer_initial_values();
+    }
     registers.check_reads();
     let edges = registers.dependencies();
     let report = registers.findings.report(edges, WROTE);
@@ -79,7 +71,7 @@ pub(crate) fn decide_from(
         observations: &|| registers.observations(),
         wrote: WROTE,
     };
-    Ok(decide_orders(report, &evidence, LevelsToSearch::All, budget))
+    Ok(decide_orders(report, &evidence, LevelsToSearch::All, question))
 }
 
 /// The verb for a write.
@@ -117,7 +109,6 @@ struct RegisterAnalysis<'h> {
     /// By key and value.
     versions: Vec<RegisterVersion>,
     seen: Vec<ExternalRead>,
-    start: InitialState,
 }
 
 impl<'h> RegisterAnalysis<'h> {
@@ -148,7 +139,7 @@ impl<'h> RegisterAnalysis<'h> {
         // write cycle therefore cannot prove a violation of that level. The call below makes such cycles count as G1c,
         // not G0.
         findings.mark_all_uncertain();
-        Ok(Self { transactions, findings, versions, seen: Vec::new(), start: InitialState::Empty })
+        Ok(Self { transactions, findings, versions, seen: Vec::new() })
     }
 
     fn version(&self, key: u64, value: u64) -> Option<RegisterVersion> {
@@ -222,9 +213,6 @@ impl<'h> RegisterAnalysis<'h> {
 
     /// Reports garbage, aborted and intermediate reads, and lost updates.
     fn check_reads(&mut self) {
-        if self.start == InitialState::Unknown {
-            self.infer_initial_values();
-        }
         for at in 0..self.seen.len() {
             let ExternalRead { key, value: Some(value), reader, .. } = self.seen[at] else { continue };
             let Some(RegisterVersion { writer, is_replaced, .. }) = self.version(key, value) else {

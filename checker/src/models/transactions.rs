@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::aliases::own_name;
 use super::{Expected, MODELS, Model};
 use crate::formats::{DecidedTransactions, FormatError, JudgedTransactions, Recording};
-use crate::isolation::{Decision, Level, Malformed, Report, Transaction, lists, registers};
+use crate::isolation::{Decision, Level, Malformed, Question, Report, Transaction, lists, registers};
 use crate::judge::Budget;
 
 /// The models of transactions, in the order in which they are listed.
@@ -37,7 +37,7 @@ pub struct TransactionModel {
     pub about: &'static str,
     /// The default isolation level.
     pub level: Level,
-    decide: fn(&Recording, bool, Budget) -> Result<DecidedTransactions, FormatError>,
+    decide: fn(&Recording, Question) -> Result<DecidedTransactions, FormatError>,
 }
 
 impl TransactionModel {
@@ -47,12 +47,7 @@ impl TransactionModel {
     }
 
     const fn of<A: RecordedAction>(name: &'static str, about: &'static str) -> Self {
-        Self {
-            name,
-            about,
-            level: Level::StrictSerializable,
-            decide: Recording::decide_transactions_from::<A>,
-        }
+        Self { name, about, level: Level::StrictSerializable, decide: Recording::answer_on_transactions::<A> }
     }
 
     const fn promising(self, level: Level) -> Self {
@@ -73,20 +68,19 @@ impl TransactionModel {
     /// # Errors
     /// [`FormatError`] if a record is not a transaction of this model, or if a value is written twice.
     pub fn decide(&self, recording: &Recording, budget: Budget) -> Result<DecidedTransactions, FormatError> {
-        (self.decide)(recording, true, budget)
+        self.answer(recording, Question::within(budget))
     }
 
-    /// Like [`decide`](Self::decide), for registers with unknown initial values. A value that was read but never written
-    /// is taken for its key's initial one, if the key has only one such value.
+    /// Like [`decide`](Self::decide), with a level that matters most or with inferred initial values.
     ///
     /// # Errors
     /// [`FormatError`] if a record is not a transaction of this model, or if a value is written twice.
-    pub fn decide_inferring_initial(
+    pub fn answer(
         &self,
         recording: &Recording,
-        budget: Budget,
+        question: Question,
     ) -> Result<DecidedTransactions, FormatError> {
-        (self.decide)(recording, false, budget)
+        (self.decide)(recording, question)
     }
 }
 
@@ -163,6 +157,14 @@ pub trait RecordedAction: Sized {
     ) -> Result<Decision, Malformed> {
         Ok(Decision::of_report(Self::judge(transactions)?))
     }
+
+    /// Like [`decide`](Self::decide), for a question.
+    ///
+    /// # Errors
+    /// [`Malformed`].
+    fn answer(transactions: &[Transaction<Self>], question: Question) -> Result<Decision, Malformed> {
+        Self::decide(transactions, !question.infers_initial, question.budget)
+    }
 }
 
 impl RecordedAction for lists::Action {
@@ -197,6 +199,10 @@ impl RecordedAction for lists::Action {
     fn decide(transactions: &[Transaction<Self>], _: bool, budget: Budget) -> Result<Decision, Malformed> {
         lists::decide(transactions, budget)
     }
+
+    fn answer(transactions: &[Transaction<Self>], question: Question) -> Result<Decision, Malformed> {
+        lists::answer(transactions, question)
+    }
 }
 
 impl RecordedAction for registers::Action {
@@ -227,9 +233,11 @@ impl RecordedAction for registers::Action {
         knows_start: bool,
         budget: Budget,
     ) -> Result<Decision, Malformed> {
-        let start =
-            if knows_start { registers::InitialState::Empty } else { registers::InitialState::Unknown };
-        registers::decide_from(transactions, start, budget)
+        registers::answer(transactions, Question { infers_initial: !knows_start, ..Question::within(budget) })
+    }
+
+    fn answer(transactions: &[Transaction<Self>], question: Question) -> Result<Decision, Malformed> {
+        registers::answer(transactions, question)
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use testbed::checker::formats::{DecidedTransactions, FormatError, JudgedTransactions, Recording};
-use testbed::checker::isolation::{Anomaly, AnomalyKind, Decision, IsolationLevel, Level};
+use testbed::checker::isolation::{Anomaly, AnomalyKind, Decision, IsolationLevel, Level, Question};
 use testbed::checker::models::{AnyModel, TransactionModel};
 use testbed::checker::{Budget, Exhausted};
 
@@ -67,11 +67,9 @@ impl IsolationResult {
         infers_initial: bool,
         budget: Budget,
     ) -> Result<Self, FormatError> {
-        let DecidedTransactions { judged, decision, .. } = if infers_initial {
-            model.decide_inferring_initial(recording, budget)?
-        } else {
-            model.decide(recording, budget)?
-        };
+        let mut question = Question::within(budget);
+        (question.level, question.infers_initial) = (Some(level), infers_initial);
+        let DecidedTransactions { judged, decision, .. } = model.answer(recording, question)?;
         let exhausted = decision.exhausted.filter(|_| decision.satisfies(level).is_none());
         Ok(Self { model, level, judged, decision, infers_initial, exhausted })
     }
