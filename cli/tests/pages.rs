@@ -182,3 +182,14 @@ fn html_report_of_explain_command_plots_failure_probability_and_names_the_cause(
     browser.shows("main", "chance of failure, %");
     browser.shows("main", "n2 loses power");
 }
+
+#[test]
+fn sweep_page_counts_unanswered_runs_as_inconclusive_and_says_why() {
+    let Some(mut browser) = Browser::start() else { return };
+    let dir = TestDir::new("page-unanswered");
+    dir.write("rows.toml", crate::verdicts::ROWS);
+    open(&mut browser, &dir, "sweep rows.toml --seeds 0", 3);
+    browser.shows("#verdict", "Inconclusive");
+    browser.shows("body", "2 ok, 0 violations, 1 inconclusive");
+    browser.shows("body", "nothing shown in rows/deaf: no operation was answered");
+}

@@ -55,7 +55,7 @@ pub enum Caveat {
         /// Their lowest seeds.
         seeds: Vec<Seed>,
     },
-    /// No run had an answered operation.
+    /// Operations were invoked, and no run got an answer.
     NoOperationAnswered,
     /// Too few runs reached a situation of `check.sometimes`.
     SituationNotReached {
@@ -118,7 +118,7 @@ impl Sweep<'_> {
             let (runs, seeds) = (tally.inconclusive, tally.inconclusive_seeds.clone());
             caveats.push(Caveat::Inconclusive { runs, seeds });
         }
-        caveats.extend(tally.is_silent().then_some(Caveat::NoOperationAnswered));
+        caveats.extend(totals.is_unanswered().then_some(Caveat::NoOperationAnswered));
         let is_required = self.work.require_sometimes;
         for sometimes in tally.missed(&scenario.sometimes()) {
             caveats.push(Caveat::SituationNotReached { sometimes: sometimes.clone(), is_required });

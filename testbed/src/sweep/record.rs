@@ -36,6 +36,9 @@ pub struct RunRecord {
     own: BTreeMap<String, u64>,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) outcome: Outcome,
+    /// No client invoked an operation.
+    #[serde(skip_serializing_if = "is_default")]
+    idle: bool,
     /// See [`summary_evidence`].
     #[serde(skip_serializing_if = "is_default")]
     pub(super) evidence: Vec<String>,
@@ -93,6 +96,7 @@ impl RunRecord {
             own: own.map(|(name, times)| (name.to_owned(), times)).collect(),
             counts,
             outcome: Outcome::from(&report.verdict),
+            idle: report.operations.invoked == 0,
             evidence: finding.map_or(Vec::new(), |finding| summary_evidence(finding).to_vec()),
             met_bug: report.bug.is_some_and(|bug| bug.was_consulted()),
             finding: finding.cloned().map(Box::new),
@@ -118,6 +122,11 @@ impl RunRecord {
     /// Whether the run violated a check, or differed from its repetition.
     pub(super) fn is_failure(&self) -> bool {
         self.unstable || matches!(self.outcome, Outcome::Violation { .. })
+    }
+
+    /// Whether the run invoked an operation and passed its checks.
+    pub(super) fn is_busy_pass(&self) -> bool {
+        self.digest.is_some() && self.outcome == Outcome::Ok && !self.idle
     }
 
     /// An unfinished run adds nothing, so that a tally never depends on the machine.

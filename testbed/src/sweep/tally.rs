@@ -111,10 +111,7 @@ impl Tally {
         self.add_digest(Some(digest));
         match outcome {
             Outcome::Ok => self.ok += 1,
-            Outcome::Inconclusive => {
-                self.inconclusive += 1;
-                self.keep_inconclusive(&[seed]);
-            }
+            Outcome::Inconclusive => self.add_inconclusive(1, &[seed]),
             Outcome::Violation { signature, message } => {
                 self.add_group(signature, Group { seeds: 1, first: seed, message: message.clone() });
             }
@@ -128,10 +125,9 @@ impl Tally {
     pub fn merge(&mut self, other: Self) {
         self.runs += other.runs;
         self.ok += other.ok;
-        self.inconclusive += other.inconclusive;
         self.simulated_ns += other.simulated_ns;
         self.add_digest(other.digest);
-        self.keep_inconclusive(&other.inconclusive_seeds);
+        self.add_inconclusive(other.inconclusive, &other.inconclusive_seeds);
         for (signature, group) in other.findings {
             self.add_group(&signature, group);
         }
@@ -145,7 +141,7 @@ impl Tally {
         self.findings.values().map(|group| group.seeds).sum()
     }
 
-    /// Whether runs passed although no operation was ever answered, which proves nothing.
+    /// Whether runs passed although no operation was ever answered. A tally does not know whether any was invoked.
     pub fn is_silent(&self) -> bool {
         self.ok > 0 && self.counts.get("operation-answered").is_none_or(|count| count.total == 0)
     }
@@ -166,7 +162,8 @@ impl Tally {
         }
     }
 
-    fn keep_inconclusive(&mut self, seeds: &[Seed]) {
+    pub(super) fn add_inconclusive(&mut self, runs: u64, seeds: &[Seed]) {
+        self.inconclusive += runs;
         self.inconclusive_seeds.extend(seeds);
         self.inconclusive_seeds.sort_unstable();
         self.inconclusive_seeds.truncate(Self::KEPT_SEEDS);

@@ -41,7 +41,7 @@ pub struct Sweep<'a> {
 pub struct ScenarioTotals<'a> {
     /// The scenario.
     pub scenario: &'a Scenario,
-    /// The sum of its finished runs.
+    /// The sum of its finished runs, each with its own verdict. See also [`verdicts`](Self::verdicts).
     pub tally: Tally,
     /// The limit that ended each unfinished run, by seed index.
     pub unfinished: BTreeMap<u64, String>,
@@ -52,6 +52,8 @@ pub struct ScenarioTotals<'a> {
     work: &'a Work,
     /// The indexes of the seeds that have a run record.
     recorded: IndexSet,
+    /// The runs that invoked an operation and passed, counted as inconclusive. They are so if no run got an answer.
+    busy_passes: Tally,
 }
 
 /// The evidence and the replays of one finding.
@@ -137,6 +139,7 @@ impl<'a> Sweep<'a> {
             details: BTreeMap::new(),
             work,
             recorded: IndexSet::default(),
+            busy_passes: Tally::default(),
         };
         Self {
             work,
@@ -197,6 +200,9 @@ impl<'a> Sweep<'a> {
         assert!(!totals.recorded.contains(index), "duplicate run record for {task:?}");
         totals.recorded.insert(index..index + 1);
         record.add_to(&mut totals.tally);
+        if record.is_busy_pass() {
+            totals.busy_passes.add_inconclusive(1, &[record.seed()]);
+        }
         totals.unfinished.extend(record.unfinished.clone().map(|why| (index, why)));
         self.met_bug |= record.met_bug;
         if record.unstable {
@@ -268,6 +274,23 @@ impl<'a> Sweep<'a> {
 }
 
 impl ScenarioTotals<'_> {
+    /// The tally on which the sweep's conclusion rests. If no run got an answer, a run that invoked operations proves
+    /// nothing by passing, and counts as inconclusive. A run that invoked none stays ok.
+    pub fn verdicts(&self) -> Tally {
+        let mut tally = self.tally.clone();
+        if self.is_unanswered() {
+            let Tally { inconclusive, inconclusive_seeds, .. } = &self.busy_passes;
+            tally.ok -= inconclusive;
+            tally.add_inconclusive(*inconclusive, inconclusive_seeds);
+        }
+        tally
+    }
+
+    /// Whether some run invoked operations and passed, although no run got an answer.
+    pub(super) fn is_unanswered(&self) -> bool {
+        self.busy_passes.inconclusive > 0 && self.tally.is_silent()
+    }
+
     /// The scenario's findings, by signature.
     pub fn findings(&self) -> impl Iterator<Item = SweepFinding<'_>> {
         self.tally.findings.keys().map(|signature| self.finding(signature))

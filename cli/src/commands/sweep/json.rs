@@ -7,6 +7,7 @@ use testbed::sweep::{ScenarioTotals, Sweep};
 
 use super::SweepReport;
 use super::args::JsonFormat;
+use crate::exit::Exit;
 use crate::term::Terminal;
 
 /// Prints an event, if events are wanted.
@@ -35,6 +36,7 @@ fn document(SweepReport { sweep, took, go_on }: &SweepReport<'_>) -> Value {
         "bug": sweep.work.bug,
         "set": sweep.work.scenarios.first().map(|scenario| &scenario.source().set),
         "end": sweep.end,
+        "exit_code": Exit::from(sweep.conclusion()) as u8,
         "known": sweep.known,
         "seeds_done": sweep.seeds_done().map(|seeds| seeds.to_string()),
         "seeds_left": sweep.seeds_left().map(|seeds| seeds.to_string()),
@@ -59,7 +61,7 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
     json!({
         "file": totals.scenario.source().file,
         "scenario": totals.scenario.name(),
-        "tally": totals.tally,
+        "tally": totals.verdicts(),
         "not_finished": Vec::from_iter(unfinished),
         "not_reached": totals.tally.missed(&totals.scenario.sometimes()),
         "evidence": BTreeMap::from_iter(evidence),

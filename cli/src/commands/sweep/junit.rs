@@ -2,8 +2,8 @@
 //!
 //! The file follows `junit-10.xsd` of Jenkins's xUnit plugin. `cargo xtask fleet schemas` validates it.
 
-use std::fs;
 use std::path::Path;
+use std::{fs, slice};
 
 use testbed::sweep::{ScenarioTotals, Sweep, SweepFinding};
 
@@ -63,7 +63,7 @@ fn scenario_case(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> XmlElement {
     let (findings, notes) = (Vec::from_iter(totals.findings()), notes::of_scenario(sweep, totals));
     let skipped = (totals.tally.runs == 0).then(|| XmlElement::new("skipped"));
     let status = failure(&findings).or_else(|| error(&notes)).or(skipped);
-    let mut lines = vec![summary::verdicts(&totals.tally)];
+    let mut lines = vec![summary::verdicts(sweep, slice::from_ref(totals))];
     lines.extend(notes.iter().map(|note| format!("{}: {}", note.label, note.text)));
     // GitLab and Jenkins's JUnit Attachments plugin turn this syntax into a link to the file.
     let replays = findings.iter().filter_map(|finding| finding.details.replays.first());

@@ -16,6 +16,15 @@ pub(super) struct SweepCaveat<'a> {
     pub(super) exit: Exit,
 }
 
+impl SweepCaveat<'_> {
+    /// The text that follows the label. It names the scenario if the sweep has several.
+    pub(super) fn detail(&self, sweep: &Sweep<'_>) -> String {
+        let scenario = self.scenario.filter(|_| sweep.scenarios.len() > 1);
+        let location = scenario.map_or(String::new(), |scenario| format!(" in {}", scenario.name()));
+        format!("{location}: {}", self.text)
+    }
+}
+
 /// All notes, the highest exit code first.
 pub(super) fn all<'a>(sweep: &Sweep<'a>) -> Vec<SweepCaveat<'a>> {
     let mut notes = of_sweep(sweep);

@@ -1,12 +1,12 @@
 //! The page of a sweep: its summary, then a run of each finding.
 
 use testbed::show;
-use testbed::sweep::{ScenarioTotals, SweepFinding};
+use testbed::sweep::SweepFinding;
 use testbed::timeline::Keep;
 use testbed::view::page::{Chapter, Mark, Packed, Plot, Tone};
 
-use super::summary::{ending, pace, simulated, title};
-use super::{SweepReport, finding};
+use super::summary::{ending, pace, simulated, title, verdicts};
+use super::{SweepReport, finding, notes};
 use crate::exit::Exit;
 use crate::text::{as_called, count, counted};
 
@@ -37,8 +37,14 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
     };
     let mut chapter = Chapter::new(format!("Sweep of {}", title(sweep)), tone, verdict);
     (chapter.reason, chapter.reproduce) = (ending(report), as_called());
+    chapter.evidence.extend(notes::all(sweep).iter().map(|note| note.label.to_owned() + &note.detail(sweep)));
     chapter.evidence.extend(sweep.difference().map(ToString::to_string));
-    chapter.facts = vec![("Runs", count(all.runs)), ("Simulated", simulated(&all)), ("Took", pace(report))];
+    chapter.facts = vec![
+        ("Runs", count(sweep.runs())),
+        ("Verdicts", verdicts(sweep, &sweep.scenarios)),
+        ("Simulated", simulated(&all)),
+        ("Took", pace(report)),
+    ];
     chapter.facts.extend(show::planted(sweep.work.bug));
     let found = sweep.findings().map(|SweepFinding { scenario, signature, group, .. }| {
         [
@@ -64,10 +70,11 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
         "A sweep says nothing about a situation that no run reached.",
         vec![plot],
     );
-    let scenarios = sweep.scenarios.iter().map(|ScenarioTotals { scenario, tally, unfinished, .. }| {
+    let scenarios = sweep.scenarios.iter().map(|totals| {
+        let (scenario, tally) = (totals.scenario, &totals.verdicts());
         let missed: Vec<String> =
             tally.missed(&scenario.sometimes()).iter().map(|some| some.situation.clone()).collect();
-        let open = tally.inconclusive + unfinished.len() as u64;
+        let open = tally.inconclusive + totals.unfinished.len() as u64;
         [
             scenario.name().to_owned(),
             count(tally.ok),

@@ -1,9 +1,10 @@
 //! A sweep as text: totals first, findings last. Without `--verbose` it fits one screen.
 
 use std::collections::BTreeSet;
+use std::slice;
 use std::time::Duration;
 
-use testbed::sweep::{End, Sweep, SweepFinding, Tally};
+use testbed::sweep::{Caveat, Conclusion, End, ScenarioTotals, Sweep, SweepFinding, Tally};
 
 use super::{SweepReport, finding, notes};
 use crate::term::{OutputStream, Style, Terminal};
@@ -46,13 +47,15 @@ impl SummaryFormatter<'_> {
     }
 
     fn totals(&self, total: &Tally, pace: &str) -> String {
-        let style = match (total.violations(), total.inconclusive, total.ok) {
-            (0, 0, 1..) => Style::Green,
-            (0, ..) => Style::Yellow,
-            _ => Style::Red,
+        let style = match self.sweep.conclusion() {
+            Conclusion::Holds => Style::Green,
+            Conclusion::NotDeterministic => Style::Red,
+            _ if total.violations() > 0 => Style::Red,
+            _ => Style::Yellow,
         };
-        let (title, runs) = (self.paint(Style::Bold, &title(self.sweep)), counted(total.runs, "run"));
-        let mut text = format!("{title}: {runs} in {pace}\n  {}\n", self.paint(style, &verdicts(total)));
+        let verdicts = verdicts(self.sweep, &self.sweep.scenarios);
+        let (title, runs) = (self.paint(Style::Bold, &title(self.sweep)), counted(self.sweep.runs(), "run"));
+        let mut text = format!("{title}: {runs} in {pace}\n  {}\n", self.paint(style, &verdicts));
         text.extend(
             total.digest.map(|digest| format!("  digest {digest}, {} simulated\n", simulated(total))),
         );
@@ -79,7 +82,7 @@ impl SummaryFormatter<'_> {
             text += &format!(
                 "{}\n  {}\n",
                 self.paint(Style::Bold, &totals.scenario.name()),
-                verdicts(&totals.tally)
+                verdicts(self.sweep, slice::from_ref(totals))
             );
             text.extend(totals.tally.digest.map(|digest| format!("  digest {digest}\n")));
             text += &self.situations(&totals.tally);
@@ -90,13 +93,7 @@ impl SummaryFormatter<'_> {
     fn notes(&self) -> String {
         let notes = notes::all(self.sweep);
         let lines = notes.iter().map(|note| {
-            let scenario = note.scenario.filter(|_| self.sweep.scenarios.len() > 1);
-            let location = scenario.map_or(String::new(), |scenario| format!(" in {}", scenario.name()));
-            format!(
-                "  {}{}\n",
-                self.paint(Style::Yellow, note.label),
-                one_line(&format!("{location}: {}", note.text))
-            )
+            format!("  {}{}\n", self.paint(Style::Yellow, note.label), one_line(&note.detail(self.sweep)))
         });
         let mut text = self.first(lines.collect(), NOTES_MAX, "more note");
         text.extend(self.sweep.difference().map(ToString::to_string));
@@ -160,13 +157,33 @@ pub(super) fn title(sweep: &Sweep<'_>) -> String {
     }
 }
 
-pub(super) fn verdicts(tally: &Tally) -> String {
-    format!(
+/// Counts the verdicts of some scenarios, and everything else in them that changes the exit code.
+pub(super) fn verdicts(sweep: &Sweep<'_>, scenarios: &[ScenarioTotals<'_>]) -> String {
+    let (mut tally, mut unfinished, mut unstable, mut missed) = (Tally::default(), 0, 0, 0);
+    let is_missed =
+        |caveat: &&Caveat| matches!(caveat, Caveat::SituationNotReached { is_required: true, .. });
+    for totals in scenarios {
+        tally.merge(totals.verdicts());
+        unfinished += totals.unfinished.len() as u64;
+        unstable += totals.unstable.len() as u64;
+        missed += sweep.caveats_of(totals).iter().filter(is_missed).count() as u64;
+    }
+    let mut text = format!(
         "{} ok, {}, {} inconclusive",
         count(tally.ok),
         counted(tally.violations(), "violation"),
         count(tally.inconclusive)
-    )
+    );
+    if unfinished > 0 {
+        text += &format!(", {} not finished", count(unfinished));
+    }
+    if unstable > 0 {
+        text += &format!("; {} not deterministic", count(unstable));
+    }
+    if missed > 0 {
+        text += &format!("; {} not reached", counted(missed, "required situation"));
+    }
+    text
 }
 
 pub(super) fn simulated(tally: &Tally) -> String {
