@@ -208,9 +208,23 @@ impl VisualizationWriter<'_> {
                 .map_err(|error| Problem::Write(path.to_owned(), error))?;
         }
         let note = |text: &str| term.write(OutputStream::Stderr, &format!("note        {text}\n"));
-        if timeline.left_out > 0 && (args.perfetto.is_some() || args.shiviz.is_some()) {
+        if timeline.left_out > 0 && args.perfetto.is_some() {
             let ((first, last), others) = (timeline.span(), count(timeline.left_out as u64));
-            note(&format!("exports have the events from {first} to {last}, and leave out {others} others"));
+            note(&format!(
+                "--perfetto has the events from {first} to {last}, and leaves out {others} others"
+            ));
+        }
+        if args.shiviz.is_some()
+            && let Some(export::ShivizWindow { from, until, events, .. }) = export::shiviz_window(&timeline)
+        {
+            let events = count(events as u64);
+            let place = if timeline.blame.is_some() { "around the failure" } else { "at the end" };
+            let at = |time: u64| match timeline.counts_steps {
+                true => format!("step {time}"),
+                false => format!("{:.3} s", time as f64 / 1e9),
+            };
+            note("--shiviz is cut to the size that ShiViz can load");
+            note(&format!("it has {events} events {place}, from {} to {}", at(from.0), at(until.0)));
         }
         if args.log.is_some()
             && timeline.left_out == 0

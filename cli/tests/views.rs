@@ -118,8 +118,14 @@ fn exported_traces_are_well_formed_and_agree_with_the_run_report() {
         measures.lines().skip(1).filter_map(|record| record.split(',').nth(2)?.parse::<u64>().ok());
     assert_eq!(report["operations"]["answered"], answered.sum::<u64>());
 
+    assert_eq!(shiviz_hosts(&dir.read("shiviz.log")), 5);
+}
+
+/// Checks the settings and the clocks of a log for ShiViz, and returns the number of its hosts.
+fn shiviz_hosts(file: &str) -> usize {
+    let log = file.strip_prefix("(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n");
+    let log = log.expect("the first two lines should hold the settings");
     // Each event increments its host's vector clock. A receive also merges the clock of the matching send.
-    let log = dir.read("shiviz.log");
     let mut clocks: BTreeMap<&str, Vec<BTreeMap<&str, usize>>> = BTreeMap::new();
     for [event, stamp] in Vec::from_iter(log.lines()).as_chunks().0 {
         let (host, clock) = stamp
@@ -129,7 +135,9 @@ fn exported_traces_are_well_formed_and_agree_with_the_run_report() {
             serde_json::from_str(clock).expect("the vector clock should be JSON");
         let mut expected = clocks.get(host).and_then(|own| own.last()).cloned().unwrap_or_default();
         *expected.entry(host).or_default() += 1;
-        if let Some((_, sender)) = event.rsplit_once("` from ") {
+        if let Some((_, sender)) = event.rsplit_once("` from ")
+            && !sender.ends_with("before this log begins")
+        {
             for (other, time) in &clocks[sender][clock[sender] - 1] {
                 expected.entry(other).and_modify(|known| *known = *time.max(known)).or_insert(*time);
             }
@@ -137,5 +145,26 @@ fn exported_traces_are_well_formed_and_agree_with_the_run_report() {
         assert_eq!(clock, expected, "{event}");
         clocks.entry(host).or_default().push(clock);
     }
-    assert_eq!(clocks.len(), 5);
+    clocks.len()
+}
+
+#[test]
+fn shiviz_log_of_a_long_run_is_cut_to_the_events_around_the_failure() {
+    let dir = TestDir::new("shiviz");
+    let whole = dir.line("replay @replays/read-without-quorum.json --shiviz log").exits(1);
+    assert!(!whole.err.contains("--shiviz") && shiviz_hosts(&dir.read("log")) > 3, "{}", whole.err);
+
+    let line = "run kv/one-partition --bug read-without-quorum --seed 16 --set check.stop-at-first=false";
+    let ran = dir.line(&format!("{line} --shiviz log")).exits(1);
+    assert!(ran.err.contains("5 000 events around the failure"), "{}", ran.err);
+    let log = dir.read("log");
+    assert!(log.lines().count() == 2 + 2 * 5000 && shiviz_hosts(&log) > 3);
+    let failure = log.lines().nth(2 + 2 * 4499).expect("the log should be long");
+    assert!(failure.contains(" gets ") && failure.contains("` for `get"), "{failure}");
+
+    // Many hosts make the clocks long.
+    let ran = dir.line("run small.toml --set cluster.clients=60 --shiviz log").exits(0);
+    let log = dir.read("log");
+    assert!(ran.err.contains("events at the end") && log.len() <= 1_000_000, "{}", ran.err);
+    assert!(log.lines().count() < 2 * 5000 && shiviz_hosts(&log) > 30);
 }

@@ -1,15 +1,19 @@
 //! Exports a timeline in the formats of other tools.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod shiviz;
+
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use contract::{Address, Time};
 use serde_json::{Value, json};
-use timeline::{Event, Timeline, What};
+use timeline::{Timeline, What};
 
 use crate::measures;
 use crate::messages::SentMessages;
 use crate::words::phrase;
+
+pub use shiviz::{ShivizWindow, shiviz, shiviz_window};
 
 /// Chrome's trace events, which Perfetto reads: a process for each node and client, and an arrow for each message.
 ///
@@ -82,44 +86,6 @@ fn trace_event(timeline: &Timeline, messages: &SentMessages<'_>, index: usize) -
         What::Invoke(_) | What::Return(_) | What::Heal(_) => return None,
         _ => slice(),
     })
-}
-
-/// A log with vector clocks for ShiViz.
-///
-/// It fits ShiViz's default expression, `(?<event>.*)\n(?<host>\S*) (?<clock>{.*})` (`js/shiviz.js`). A host's own clock starts
-/// at 1 and rises by 1 with each event (`js/model/modelGraph.js`).
-///
-/// # Errors
-/// If writing to `out` fails.
-pub fn shiviz(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
-    type Clock = BTreeMap<Address, u64>;
-    let messages = SentMessages::of(timeline);
-    let (mut clocks, mut under_way) = (BTreeMap::<Address, Clock>::new(), BTreeMap::<u64, Clock>::new());
-    for (index, Event { at, who, what }) in timeline.events.iter().enumerate() {
-        let Some(who) = who.filter(|_| what.queue().is_none()) else {
-            continue;
-        };
-        let clock = clocks.entry(who).or_default();
-        *clock.entry(who).or_default() += 1;
-        match what {
-            What::Send { id, .. } => drop(under_way.insert(*id, clock.clone())),
-            // Only the first delivery merges the sender's clock. A duplicate adds no information.
-            What::Receive(id) => {
-                for (host, time) in under_way.remove(id).unwrap_or_default() {
-                    let known = clock.entry(host).or_default();
-                    *known = time.max(*known);
-                }
-            }
-            _ => {}
-        }
-        let at = if timeline.counts_steps { format!("step {}:", at.0) } else { format!("at {at}") };
-        // ShiViz parses each event with a JavaScript regex, in which `.` does not match line terminators. Replace line
-        // terminators with spaces.
-        let text = phrase(timeline, &messages, index).replace(['\n', '\r', '\u{2028}', '\u{2029}'], " ");
-        let times: Vec<String> = clock.iter().map(|(host, time)| format!("\"{host}\":{time}")).collect();
-        writeln!(out, "{at} {text}\n{who} {{{}}}", times.join(","))?;
-    }
-    Ok(())
 }
 
 /// The [`measures`] as CSV. Every cell is a number, or empty where nothing was answered.
