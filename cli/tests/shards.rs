@@ -141,7 +141,10 @@ fn submit_command_schedules_only_unfinished_shards() {
     let place = TestDir::new("it's submitted");
     place.line("sweep plan small.toml --seeds 0..1003 --shard-seeds 1 --out r").exits(0);
     shard(&place, 1001);
-    let printed = place.line("sweep submit r --to slurm --print -- --time=5").exits(0).out;
+    // Hide this machine's Slurm, whose limits may differ from the defaults.
+    let mut print = place.command(&["sweep", "submit", "r", "--to", "slurm", "--print", "--", "--time=5"]);
+    let printed = print.env("PATH", &place.0).output().expect("seedbed should start");
+    let printed = CommandOutput::from(printed).exits(0).out;
     let [first, second] = Vec::from_iter(printed.lines())[..] else {
         panic!("expected two sbatch commands: {printed}")
     };

@@ -5,6 +5,7 @@
 pub(crate) mod args;
 mod merge;
 mod plan;
+mod queue;
 mod shard;
 mod status;
 mod submit;

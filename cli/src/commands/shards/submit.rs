@@ -1,23 +1,28 @@
 //! `sweep submit`: hands the missing shards to a batch scheduler.
 
 use std::fs;
+use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use serde_json::json;
+use testbed::sweep::saved::fingerprint;
 use testbed::sweep::saved::shards::ShardedSweep;
 
 use super::args::{Scheduler, SubmitArgs};
+use super::queue::{SlurmLimits, SlurmQueue, running_job};
 use super::status::ranges;
 use super::subcommand_line;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::term::{OutputStream, Terminal};
-use crate::text::command_line;
+use crate::text::{command_line, count, counted};
 
-/// slurm.conf(5): `MaxArraySize` is 1001 by default, and bounds the indexes. Larger plans take several arrays.
+/// The most tasks in one array of Slurm. Larger plans take several arrays.
 const ARRAY_MAX: u64 = 1000;
+/// The label that ties a Kubernetes Job to its sweep.
+const LABEL: &str = "seedbed-sweep";
 /// The memory requested for a run that has no limit, and for the program itself.
 const RUN_MIB: u64 = 512;
 const PROGRAM_MIB: u64 = 128;
@@ -38,7 +43,10 @@ struct ShardSubmission<'a> {
     args: &'a SubmitArgs,
     /// Absolute, since tasks start elsewhere.
     folder: PathBuf,
+    /// Marks this sweep's jobs. It covers the folder, because two folders can hold the same plan.
+    mark: String,
     missing: Vec<u64>,
+    term: &'a Terminal,
 }
 
 pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -53,11 +61,14 @@ pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Terminal) ->
     }
     let folder = fs::canonicalize(sharded.folder())
         .map_err(|error| Problem::Read(sharded.folder().to_owned(), error))?;
-    let submission = ShardSubmission { sharded, args, folder, missing };
-    let calls = match args.to {
+    let mark =
+        format!("seedbed-{}", &fingerprint::of(&format!("{} {}", sharded.id(), folder.display()))[..12]);
+    let submission = ShardSubmission { sharded, args, folder, mark, missing, term };
+    let (calls, left) = match args.to {
         Scheduler::Slurm => submission.slurm()?,
-        Scheduler::Kubernetes => vec![submission.kubernetes()],
-        Scheduler::Parallel => vec![submission.parallel()?],
+        Scheduler::Kubernetes if submission.has_running_job() => (Vec::new(), 0),
+        Scheduler::Kubernetes => (vec![submission.kubernetes()], 0),
+        Scheduler::Parallel => (vec![submission.parallel()?], 0),
     };
     for call in calls {
         if args.print {
@@ -72,13 +83,33 @@ pub(super) fn run(sharded: &ShardedSweep, args: &SubmitArgs, term: &Terminal) ->
             Problem::refused(format!("{}: {error}", call.words[0]), help)
         })?;
     }
-    if !args.print {
-        term.write(OutputStream::Stdout, &format!("next: {}\n", subcommand_line(sharded, "status")));
+    if left > 0 {
+        submission.note(&format!("Slurm's MaxJobCount leaves no room for {}", counted(left, "more shard")));
+        submission.note("submit again when some jobs have ended");
     }
-    Ok(Exit::Holds)
+    if args.print {
+        return Ok(Exit::Holds);
+    }
+    term.write(OutputStream::Stdout, &format!("next: {}\n", subcommand_line(sharded, "status")));
+    Ok(if left > 0 { Exit::Interrupted } else { Exit::Holds })
 }
 
 impl ShardSubmission<'_> {
+    fn note(&self, text: &str) {
+        self.term.write(OutputStream::Stderr, &format!("{text}\n"));
+    }
+
+    /// Decides whether to go on without the answer of one of Slurm's programs.
+    fn do_without(&self, program: &str, error: &io::Error, assumption: &str) -> Result<(), Problem> {
+        // `--print` must work on a machine that is not part of the cluster.
+        if !self.args.print && error.kind() != io::ErrorKind::NotFound {
+            let help = "nothing was submitted; fix the cause and submit again";
+            return Err(Problem::refused(format!("{program}: {error}"), help));
+        }
+        self.note(&format!("no answer from {program}; assuming {assumption}"));
+        Ok(())
+    }
+
     /// The command of a task that sees the sweep in `folder`. The index must follow.
     fn task(&self, folder: &str) -> Vec<String> {
         let (program, jobs) = (format!("{folder}/{}", self.sharded.program()), self.args.jobs.to_string());
@@ -99,12 +130,48 @@ impl ShardSubmission<'_> {
         })
     }
 
+    /// Job arrays for the missing shards that Slurm does not hold yet, and the number of shards that do not fit.
+    fn slurm(&self) -> Result<(Vec<SchedulerCall>, u64), Problem> {
+        let limits = SlurmLimits::ask().or_else(|error| {
+            self.do_without("scontrol", &error, "Slurm's default limits").map(|()| SlurmLimits::default())
+        })?;
+        if limits.array_size == 0 {
+            let help = "run `sweep shard` once for each index";
+            return Err(Problem::refused("Slurm has no job arrays here: MaxArraySize is 0", help));
+        }
+        let queue = SlurmQueue::ask(&self.mark).or_else(|error| {
+            self.do_without("squeue", &error, "an empty queue").map(|()| SlurmQueue::default())
+        })?;
+        let mut shards = self.missing.clone();
+        shards.retain(|shard| queue.shards.binary_search(shard).is_err());
+        let (missing, wanted) = (self.missing.len() as u64, shards.len() as u64);
+        if wanted < missing {
+            self.note(&format!(
+                "already in Slurm's queue: {} of {}",
+                count(missing - wanted),
+                counted(missing, "missing shard")
+            ));
+        }
+        // A full controller refuses the jobs of every user, so leave a tenth free.
+        let room = (limits.jobs - limits.jobs / 10).saturating_sub(queue.jobs).min(wanted);
+        Ok((self.arrays(&shards[..room as usize], limits.array_size.min(ARRAY_MAX))?, wanted - room))
+    }
+
+    /// The user's last `--comment` for sbatch.
+    fn own_comment(&self) -> Option<&str> {
+        let more = &self.args.more;
+        (0..more.len()).rev().find_map(|index| match more[index].strip_prefix("--comment")? {
+            "" => more.get(index + 1).map(String::as_str),
+            rest => rest.strip_prefix('='),
+        })
+    }
+
     /// Job arrays, as in sbatch(1). The user's arguments come later, so they override ours.
-    fn slurm(&self) -> Result<Vec<SchedulerCall>, Problem> {
+    fn arrays(&self, shards: &[u64], size: u64) -> Result<Vec<SchedulerCall>, Problem> {
         let (folder, logs) = (self.path_without(&['%', '\\'])?, self.folder.join("logs"));
         fs::create_dir_all(&logs).map_err(|error| Problem::Write(logs, error))?;
         let array = |shards: &[u64]| {
-            let offset = shards[0] / ARRAY_MAX * ARRAY_MAX;
+            let offset = shards[0] / size * size;
             let mut words = ["sbatch", "--job-name=seedbed", "--requeue", "--output=logs/%A_%a.log"]
                 .map(str::to_owned)
                 .to_vec();
@@ -120,10 +187,32 @@ impl ShardSubmission<'_> {
                 words.push(format!("--mem={}M", self.memory_mib()));
             }
             words.extend(self.args.more.clone());
+            // The next submission finds this array by its comment. So ours comes last, and includes the user's.
+            let own = self.own_comment().map_or(String::new(), |own| format!(" {own}"));
+            words.push(format!("--comment={}{own}", SlurmQueue::comment(&self.mark, offset)));
             words.push(format!("--wrap=exec {} auto --offset {offset}", command_line(&self.task("."))));
             SchedulerCall { words, manifest: None }
         };
-        Ok(self.missing.chunk_by(|one, next| one / ARRAY_MAX == next / ARRAY_MAX).map(array).collect())
+        Ok(shards.chunk_by(|one, next| one / size == next / size).map(array).collect())
+    }
+
+    /// Whether an earlier Job of this sweep has not ended. It covers every shard.
+    fn has_running_job(&self) -> bool {
+        if self.args.print {
+            return false;
+        }
+        match running_job(&format!("{LABEL}={}", self.mark), &self.args.more) {
+            Ok(None) => false,
+            Ok(Some(name)) => {
+                self.note(&format!("the Job {name} has not ended; nothing was submitted"));
+                true
+            }
+            // A user may create Jobs without the right to list them, or pass a flag that only `create` takes.
+            Err(_) => {
+                self.note("no answer from `kubectl get`; assuming that no earlier Job runs");
+                false
+            }
+        }
     }
 
     /// An Indexed Job. It has no list of indexes, so pods for shards that are done start and exit at once.
@@ -138,10 +227,12 @@ impl ShardSubmission<'_> {
             "resources": { "requests": { "cpu": jobs.to_string(), "memory": format!("{}Mi", self.memory_mib()) } },
             "volumeMounts": [{ "name": "sweep", "mountPath": MOUNT, "subPath": sub_path.as_deref().unwrap_or(&name) }],
         });
+        // A Job that has ended keeps its name, so each attempt needs a new one. `kubectl apply` refuses `generateName`.
+        let attempt = RandomState::new().hash_one(0_u8) as u32;
         let job = json!({
             "apiVersion": "batch/v1",
             "kind": "Job",
-            "metadata": { "name": format!("seedbed-{}-{}", &self.sharded.id()[..12], self.missing.len()) },
+            "metadata": { "name": format!("{}-{attempt:08x}", self.mark), "labels": { LABEL: self.mark } },
             "spec": {
                 "completionMode": "Indexed",
                 "completions": self.sharded.shards(),
