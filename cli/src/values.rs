@@ -95,5 +95,6 @@ pub(crate) fn size(text: &str) -> Result<u64, String> {
 }
 
 pub(crate) fn table(text: &str) -> Result<serde_json::Value, String> {
+    testbed::limits::check_nesting(&format!("options = {text}")).map_err(|error| error.to_string())?;
     explore::options(text)
 }

@@ -3,9 +3,11 @@
 #[cfg(unix)]
 mod browser;
 mod command;
+mod fuzz;
 mod histories;
 mod hunt;
 mod losses;
+mod nesting;
 mod new;
 #[cfg(unix)]
 mod pages;
@@ -15,4 +17,7 @@ mod real;
 #[cfg(unix)]
 mod shards;
 mod storage;
+#[cfg(unix)]
+mod submit;
+mod verdicts;
 mod views;

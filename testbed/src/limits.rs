@@ -1,14 +1,22 @@
-//! Upper limits for the numbers in a scenario.
+//! Upper limits for the numbers and the nesting in a scenario.
 //!
 //! Larger values would exhaust memory or overflow time. Scenarios and replays are checked against these limits. The
 //! schema and the documentation take them from here.
 
+mod nesting;
+
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::plan::Draw;
+use crate::plan::{Draw, Predicate};
 use crate::spec::RunSpec;
 use crate::units::{UnitError, parse_bytes, parse_duration};
+
+pub use nesting::{NestingError, check_nesting};
+pub(crate) use nesting::{TOML_DEPTH_MAX, check_value_nesting};
+
+/// The deepest nesting that the crate `serde_json` reads.
+pub(crate) const JSON_DEPTH_MAX: usize = 127;
 
 /// The upper limit of one field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -268,6 +276,13 @@ pub fn table() -> String {
     }
     for limit in OTHERS {
         let _ = writeln!(text, "| {} | {} | {} |", limit.field, limit.shown(), limit.takes);
+    }
+    for (what, most) in [
+        ("nesting in a condition", Predicate::DEPTH_MAX),
+        ("nesting in TOML, and in the path of an override", TOML_DEPTH_MAX),
+        ("nesting in JSON", JSON_DEPTH_MAX),
+    ] {
+        let _ = writeln!(text, "| {what} | {most} levels | none |");
     }
     text
 }

@@ -178,6 +178,16 @@ fn error_at_key(path: &str, text: &str, key: &str, cause: String) -> ReplayError
     }
 }
 
+/// States the limit in the error for deep nesting. `serde_json` tells that error from others only by its text.
+fn with_nesting_limit(mut error: ReplayError) -> ReplayError {
+    if let ReplayError::NotAReplay { cause, .. } = &mut error
+        && cause == "recursion limit exceeded"
+    {
+        *cause = format!("objects and lists nest at most {} levels deep", limits::JSON_DEPTH_MAX);
+    }
+    error
+}
+
 /// The content of a replay file.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
@@ -197,7 +207,7 @@ impl ReplayFile {
     pub fn load(path: &Path) -> Result<Self, ReplayError> {
         let name = path.display().to_string();
         let text = text::read(path).map_err(|cause| ReplayError::Io { path: name.clone(), cause })?;
-        let not_a_replay = |error| refuse(&name, &error);
+        let not_a_replay = |error| with_nesting_limit(refuse(&name, &error));
         // Read only the header first: the format version determines how to parse the rest of the file.
         let Header { format, seedbed, kind } = serde_json::from_str(&text).map_err(not_a_replay)?;
         let run: SavedRun = match (kind, format) {

@@ -50,7 +50,7 @@ use diagnostic::{ProblemList, SourceTexts, Span};
 use fault::{FaultSpec, SwarmSpec};
 use sections::{File, Row};
 
-use crate::limits::{LIMITS, Limit};
+use crate::limits::{LIMITS, Limit, check_nesting};
 use crate::registry;
 
 pub use diagnostic::{Diagnostic, ScenarioError, nearest, suggest};
@@ -118,6 +118,7 @@ impl Scenario {
     /// # Errors
     /// If any scenario in it is invalid.
     pub fn parse_all(file: &str, text: &str, set: &[String]) -> Result<Vec<Self>, ScenarioError> {
+        refuse_deep_nesting(file, text)?;
         let (root, _) = DeTable::parse_recoverable(text);
         // Discard errors about row names here. Parsing each row below reports them.
         let names = rows::names(root.get_ref(), &mut ProblemList::default());
@@ -146,6 +147,7 @@ impl Scenario {
         set: &[String],
         row: Option<&str>,
     ) -> Result<Self, ScenarioError> {
+        refuse_deep_nesting(file, text)?;
         let mut sources = SourceTexts::new(file, text);
         let mut problems = ProblemList::default();
         let (mut root, errors) = DeTable::parse_recoverable(text);
@@ -244,6 +246,14 @@ impl Scenario {
         problems.add::<()>(span.clone(), message);
         problems.into_error(&self.texts)
     }
+}
+
+fn refuse_deep_nesting(file: &str, text: &str) -> Result<(), ScenarioError> {
+    check_nesting(text).map_err(|error| {
+        let span = error.offset..error.offset + 1;
+        let diagnostic = Diagnostic::new(file, text.into(), span, error.to_string(), None);
+        ScenarioError::Invalid { diagnostics: vec![diagnostic] }
+    })
 }
 
 fn read(path: &Path) -> Result<(String, String), ScenarioError> {

@@ -18,6 +18,7 @@ use toml::de::{DeArray, DeTable, DeValue};
 use super::decode::TomlValue;
 use super::diagnostic::{ProblemList, Span, suggest};
 use super::numbered;
+use crate::limits::{TOML_DEPTH_MAX, check_value_nesting};
 
 /// Puts `text`, whose first byte is at position `base`, into the tree.
 pub(super) fn apply<'i>(root: &mut DeTable<'i>, text: &'i str, base: usize, problems: &mut ProblemList) {
@@ -34,6 +35,13 @@ pub(super) fn apply<'i>(root: &mut DeTable<'i>, text: &'i str, base: usize, prob
     }
     let value_base = base + text.len() - value_text.trim_start().len();
     let place = |span: Span| span.start + value_base..span.end + value_base;
+    // Any other value is a scalar or a bare word, in which brackets mean nothing.
+    if value_text.trim_start().starts_with(['{', '['])
+        && let Err(error) = check_value_nesting(value_text.trim_start(), steps.len())
+    {
+        problems.add::<()>(place(error.offset..error.offset + 1), error.to_string());
+        return;
+    }
     match value(value_text) {
         Ok(value) => assign(root, &steps, respan(value, &place), problems),
         Err(error) => {
@@ -55,6 +63,11 @@ pub(super) fn assign<'i>(
     value: TomlValue<'i>,
     problems: &mut ProblemList,
 ) {
+    // A path is one string to the TOML parser, so the limit on a text's nesting does not cover it.
+    if let Some((_, span)) = path.get(TOML_DEPTH_MAX) {
+        problems.add::<()>(span.clone(), format!("a path has at most {TOML_DEPTH_MAX} names"));
+        return;
+    }
     // `a.b = 1` should set only `b`, not replace the whole table `a`. The TOML parser gives such an implicit table the
     // same span as its key, so equal spans identify this case.
     let is_step = path.last().is_some_and(|(_, span)| *span == value.span());

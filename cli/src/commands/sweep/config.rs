@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use testbed::checker::formats::text;
+use testbed::limits::check_nesting;
 use testbed::scenario::{Diagnostic, ScenarioError, Seeds, suggest};
 use toml::de::{DeTable, DeValue};
 
@@ -73,6 +74,7 @@ fn read(path: &Path) -> Result<SweepArgs, Problem> {
             Diagnostic::new(&path.display().to_string(), text.as_str().into(), span, message, help);
         ScenarioError::Invalid { diagnostics: vec![diagnostic] }
     };
+    check_nesting(&text).map_err(|error| invalid(error.offset..error.offset + 1, error.to_string(), None))?;
     let table = DeTable::parse(&text)
         .map_err(|error| invalid(error.span().unwrap_or_default(), error.message().to_owned(), None))?;
     let folder = path.parent().expect("the settings file's path should have a parent");

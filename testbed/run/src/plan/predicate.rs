@@ -103,6 +103,19 @@ const ROLES: [(&str, Role); 3] =
     [("leader", Role::Leader), ("candidate", Role::Candidate), ("follower", Role::Follower)];
 
 impl Predicate {
+    /// The deepest nesting that is parsed. It bounds both the open parentheses and the height of the tree, because
+    /// parsing, evaluating, printing and dropping all recurse.
+    pub const DEPTH_MAX: usize = 256;
+
+    /// The number of operators on the longest path to a term. A chain of `&&` or `||` is one such path.
+    fn height(&self) -> usize {
+        match self {
+            Self::Not(inner) => 1 + inner.height(),
+            Self::And(one, other) | Self::Or(one, other) => 1 + one.height().max(other.height()),
+            Self::Event(_) | Self::Number(..) | Self::Leader(..) | Self::Node(..) | Self::Role(..) => 0,
+        }
+    }
+
     /// Whether a change of a node's view, with these events, has made the predicate true.
     pub fn is_reached(&self, node: NodeId, before: &View, after: &View, events: &[Event]) -> bool {
         self.holds(node, after, events) && !self.holds(node, before, &[])
@@ -197,7 +210,7 @@ impl FromStr for Predicate {
     type Err = NoPredicate;
 
     fn from_str(text: &str) -> Result<Self, NoPredicate> {
-        let mut words = PredicateParser { words: words(text)?, next: 0 };
+        let mut words = PredicateParser { words: words(text)?, next: 0, depth: 0 };
         let predicate = words.either()?;
         match words.take() {
             None => Ok(predicate),
@@ -210,14 +223,28 @@ fn unexpected(word: &str, wanted: &str) -> NoPredicate {
     refuse(format!("found `{word}` where {wanted} was expected"), None)
 }
 
+fn too_deep() -> NoPredicate {
+    let most = Predicate::DEPTH_MAX;
+    refuse(format!("a condition has at most {most} levels of `(`, `!`, `&&` and `||`"), None)
+}
+
+fn within_limit(predicate: Predicate) -> Result<Predicate, NoPredicate> {
+    if predicate.height() > Predicate::DEPTH_MAX { Err(too_deep()) } else { Ok(predicate) }
+}
+
 struct PredicateParser {
     words: Vec<String>,
     next: usize,
+    /// The number of negations and parentheses around the next word.
+    depth: usize,
 }
 
 impl PredicateParser {
-    fn peek(&self) -> Option<&str> {
-        self.words.get(self.next).map(String::as_str)
+    /// Takes `word`, if it comes next.
+    fn eat(&mut self, word: &str) -> bool {
+        let is_next = self.words.get(self.next).is_some_and(|next| next == word);
+        self.next += usize::from(is_next);
+        is_next
     }
 
     fn take(&mut self) -> Option<String> {
@@ -232,23 +259,44 @@ impl PredicateParser {
 
     fn either(&mut self) -> Result<Predicate, NoPredicate> {
         let mut left = self.both()?;
-        while self.peek() == Some("||") {
-            self.next += 1;
-            left = Predicate::Or(Box::new(left), Box::new(self.both()?));
+        while self.eat("||") {
+            left = within_limit(Predicate::Or(Box::new(left), Box::new(self.both()?)))?;
         }
         Ok(left)
     }
 
     fn both(&mut self) -> Result<Predicate, NoPredicate> {
         let mut left = self.one()?;
-        while self.peek() == Some("&&") {
-            self.next += 1;
-            left = Predicate::And(Box::new(left), Box::new(self.one()?));
+        while self.eat("&&") {
+            left = within_limit(Predicate::And(Box::new(left), Box::new(self.one()?)))?;
         }
         Ok(left)
     }
 
     fn one(&mut self) -> Result<Predicate, NoPredicate> {
+        // `!(` is one level, because every negation is printed so. A printed condition then nests no deeper than its
+        // tree is high, and parses again.
+        let (is_negated, is_enclosed) = (self.eat("!"), self.eat("("));
+        if !is_negated && !is_enclosed {
+            return self.term();
+        }
+        if self.depth == Predicate::DEPTH_MAX {
+            return Err(too_deep());
+        }
+        self.depth += 1;
+        let inner = if is_enclosed { self.enclosed()? } else { self.one()? };
+        self.depth -= 1;
+        if is_negated { within_limit(Predicate::Not(Box::new(inner))) } else { Ok(inner) }
+    }
+
+    /// Parses the text after `(`.
+    fn enclosed(&mut self) -> Result<Predicate, NoPredicate> {
+        let inner = self.either()?;
+        let end = self.wanted("`)`")?;
+        if end == ")" { Ok(inner) } else { Err(unexpected(&end, "`)`")) }
+    }
+
+    fn term(&mut self) -> Result<Predicate, NoPredicate> {
         let word = self.wanted("a state")?;
         if let Some((event, ..)) = Event::ALL.into_iter().find(|(_, name, _)| *name == word) {
             return Ok(Predicate::Event(event));
@@ -261,12 +309,6 @@ impl PredicateParser {
             return Ok(Predicate::Number(field, compare, value));
         }
         match word.as_str() {
-            "!" => Ok(Predicate::Not(Box::new(self.one()?))),
-            "(" => {
-                let inner = self.either()?;
-                let end = self.wanted("`)`")?;
-                if end == ")" { Ok(inner) } else { Err(unexpected(&end, "`)`")) }
-            }
             "leader" => {
                 let equal = self.sign()?;
                 let named = self.wanted("a node or `none`")?;

@@ -7,7 +7,7 @@ use toml::de::DeTable;
 use walkdir::{DirEntry, WalkDir};
 
 use super::SweepError;
-use crate::scenario;
+use crate::{limits, scenario};
 
 /// The scenario files below a folder, sorted. Hidden entries, `target`, entries named `ignored`, and TOML files without
 /// any scenario key are left out.
@@ -24,7 +24,9 @@ pub fn scenario_files(folder: &Path, ignored: &str) -> Result<Vec<PathBuf>, Swee
     // sees the syntax error.
     let is_other_toml = |text: &str| {
         let is_key = |key: &str| schema["properties"].get(key).is_some();
-        DeTable::parse(text).is_ok_and(|table| !table.get_ref().keys().any(|key| is_key(key.get_ref())))
+        limits::check_nesting(text).is_ok()
+            && DeTable::parse(text)
+                .is_ok_and(|table| !table.get_ref().keys().any(|key| is_key(key.get_ref())))
     };
     for entry in WalkDir::new(folder).sort_by_file_name().into_iter().filter_entry(is_visited) {
         let path = entry.map_err(|error| SweepError::io(folder)(error.into()))?.into_path();
