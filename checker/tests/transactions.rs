@@ -260,6 +260,34 @@ fn registers_start_empty_unless_the_initial_value_is_given_or_inferred() {
         !holds(history("0", "0"), Some(7)),
         "reading 0 should be a violation when the initial value is given as 7"
     );
+    assert!(!holds(history("7", "nil"), Some(7)), "a key that starts as 7 is never empty");
+}
+
+/// Judges transactions that run one after the other, each with one action on key 1.
+fn judge_from(initial: serde_json::Value, actions: &[&str]) -> Result<bool, String> {
+    let event = |kind, action| format!("{{:process 0, :type :{kind}, :f :txn, :value [[{action}]]}}\n");
+    let text: String =
+        actions.iter().flat_map(|action| [event("invoke", action), event("ok", action)]).collect();
+    let mut recording = edn::read(&text).expect("the test history should parse");
+    recording.initial = initial;
+    let judged = recording.judge_transactions::<seedbed_checker::isolation::registers::Action>();
+    judged.map(|it| it.report.holds(Level::StrictSerializable)).map_err(|error| error.to_string())
+}
+
+#[test]
+fn each_register_may_have_its_own_initial_value() {
+    let initial = || serde_json::json!({"1": 5, "x": 6});
+    assert_eq!(judge_from(initial(), &[":r 1 5", ":r :x 6", ":r 2 nil"]), Ok(true));
+    assert_eq!(judge_from(initial(), &[":r 1 6"]), Ok(false));
+    assert_eq!(judge_from(initial(), &[":r 1 nil"]), Ok(false));
+}
+
+#[test]
+fn write_of_the_initial_value_causes_no_false_violation() {
+    assert_eq!(judge_from(0.into(), &[":w 1 0", ":r 1 0"]), Ok(true));
+    assert_eq!(judge_from(0.into(), &[":w 1 0", ":w 1 1", ":r 1 0"]), Ok(false));
+    let error = judge_from(0.into(), &[":r 1 0", ":w 1 1", ":w 1 0"]).expect_err("the read has two sources");
+    assert!(error.starts_with("line 6: expected a value other than the initial one"), "{error}");
 }
 
 #[test]

@@ -44,11 +44,15 @@ pub(crate) fn format_parser() -> impl TypedValueParser<Value = Format> {
 }
 
 /// Parses JSON or an unquoted string.
-pub(crate) fn initial(text: &str) -> Result<serde_json::Value, std::convert::Infallible> {
-    Ok(match text {
-        "nil" => serde_json::Value::Null,
-        _ => serde_json::from_str(text).unwrap_or_else(|_| text.into()),
-    })
+pub(crate) fn initial(text: &str) -> Result<serde_json::Value, String> {
+    match serde_json::from_str(text) {
+        _ if text == "nil" => Ok(serde_json::Value::Null),
+        // Broken or too deep JSON is a mistake, and must not pass for a string.
+        Err(error) if text.starts_with(['[', '{']) => {
+            Err(format!("it is not JSON: {error}; quote it if it is text"))
+        }
+        parsed => Ok(parsed.unwrap_or_else(|_| text.into())),
+    }
 }
 
 pub(crate) fn promise(text: &str) -> Result<Guarantee, String> {

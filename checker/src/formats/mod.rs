@@ -22,6 +22,7 @@ mod documents;
 pub mod edn;
 mod edn_writer;
 pub mod folder;
+mod initial;
 mod jepsen;
 pub mod jepsen_log;
 pub mod jsonl;

@@ -23,12 +23,13 @@ use std::collections::BTreeSet;
 use contract::Time;
 use serde_json::{Value, json};
 
+use super::initial::InitialValues;
 use super::names::NameInterner;
 use super::{FormatError, Kind, Record, Recorder, Recording, line_error};
 use crate::collections::sorted_map::SortedMap;
 use crate::collections::sorting;
 use crate::explain::short;
-use crate::isolation::{Decision, Level, Malformed, Outcome, Question, Report, Transaction};
+use crate::isolation::{Decision, IsolationLevel, Level, Malformed, Outcome, Question, Report, Transaction};
 use crate::judge::{Budget, Exhausted};
 use crate::models::transactions::{READ, RecordedAction, number};
 
@@ -85,7 +86,7 @@ impl Recording {
         &self,
         names: &mut NameInterner,
     ) -> Result<LocatedTransactions<A>, FormatError> {
-        let start = self.start_of_keys();
+        let start = InitialValues::of(self);
         let mut actions = |record: &Record| actions::<A>(record, names, &start);
         let mut located = LocatedTransactions { transactions: Vec::new(), lines: Vec::new() };
         // Per process, the index of its open transaction.
@@ -206,18 +207,6 @@ impl Recording {
         Ok(recorder.finish())
     }
 
-    /// The initial value, and the keys where it is ambiguous because a transaction also writes it.
-    fn start_of_keys(&self) -> InitialValue<'_> {
-        let initial = Some(&self.initial).filter(|initial| !initial.is_null());
-        let actions =
-            initial.map_or(&[][..], |_| self.records()).iter().filter_map(|record| record.value.as_array());
-        let writes = actions.flatten().filter_map(|action| match action.as_array().map(Vec::as_slice) {
-            Some([f, key, value]) if !is_read(f) && Some(value) == initial => Some(key.to_string()),
-            _ => None,
-        });
-        InitialValue { initial, written: writes.collect() }
-    }
-
     /// Finds the anomalies of all isolation levels, with the default budget.
     ///
     /// # Errors
@@ -258,6 +247,12 @@ impl Recording {
             }
             other => FormatError::Transactions(other),
         })?;
+        if let Some(anomaly) =
+            decision.violation(question.level.unwrap_or(IsolationLevel::StrictSerializable))
+        {
+            let involved = anomaly.transactions.iter().map(|number| lines[*number as usize]);
+            InitialValues::of(self).check_reads(self, &involved.collect(), question.level)?;
+        }
         for anomaly in decision.anomalies_mut() {
             anomaly.sentence = names.with_names(&anomaly.sentence);
         }
@@ -269,25 +264,12 @@ impl Recording {
     }
 }
 
-/// The initial value of the keys.
-struct InitialValue<'r> {
-    initial: Option<&'r Value>,
-    /// The keys, as JSON, to which a transaction writes the initial value.
-    written: BTreeSet<String>,
-}
-
-impl InitialValue<'_> {
-    fn is_it(&self, key: &Value, value: &Value) -> bool {
-        self.initial == Some(value) && !self.written.contains(&key.to_string())
-    }
-}
-
 /// The name of an action, which may be a keyword of Clojure's.
 fn name(f: &Value) -> Option<&str> {
     f.as_str().map(|f| f.strip_prefix(':').unwrap_or(f))
 }
 
-fn is_read(f: &Value) -> bool {
+pub(super) fn is_read(f: &Value) -> bool {
     name(f) == Some(READ)
 }
 
@@ -323,7 +305,7 @@ pub(super) fn name_transactions(records: &mut [Record]) {
 fn actions<A: RecordedAction>(
     record: &Record,
     names: &mut NameInterner,
-    start: &InitialValue<'_>,
+    start: &InitialValues<'_>,
 ) -> Result<Vec<A>, FormatError> {
     let unlike = |what| FormatError::Line { line: record.line, what };
     let instead = |found: &Value| {
@@ -342,10 +324,12 @@ fn actions<A: RecordedAction>(
         let Some(f) = name(f).filter(|_| !key.is_null() && !key.is_array()) else {
             return Err(instead(action));
         };
-        // A read has no result yet when it is invoked, so ignore its value there. A read of the initial value also
-        // becomes null.
-        let tells_nothing = f == READ && (record.kind == Kind::Invoke || start.is_it(key, value));
-        let value = if tells_nothing { Value::Null } else { names.numbered(value) };
+        let value = match (f, record.kind) {
+            // A read has no result yet when it is invoked.
+            (READ, Kind::Invoke) => Value::Null,
+            (READ, _) => names.numbered(&start.relative(key, value)),
+            _ => names.numbered(value),
+        };
         let key = number("a key", &names.numbered(key)).map_err(unlike)?;
         A::parse(f, key, &value).map_err(unlike)
     };

@@ -151,7 +151,7 @@ impl IsolationLevel {
     }
 
     /// The strongest order whose cycles it forbids.
-    pub(super) fn order(self) -> Order {
+    pub(crate) fn order(self) -> Order {
         match self {
             Self::ReadUncommitted
             | Self::ReadCommitted
