@@ -198,6 +198,9 @@ pub(crate) struct ReplayArgs {
     /// Compare with a trace of the same replay from another Seedbed version
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) against: Option<PathBuf>,
+    /// If a replay diverges, replace it with a nearby run that has the same finding; the old file stays as FILE.old
+    #[arg(long, conflicts_with_all = ["expect", "against"])]
+    pub(crate) refresh: bool,
     /// Print one JSON document on stdout; other output goes to stderr
     #[arg(long)]
     pub(crate) json: bool,

@@ -12,6 +12,7 @@ mod lines;
 mod memory;
 mod panics;
 mod problem;
+mod progress_line;
 mod scenarios;
 mod show;
 mod stopwatch;

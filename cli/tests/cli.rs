@@ -14,6 +14,7 @@ mod pages;
 mod pipeline;
 #[cfg(target_os = "linux")]
 mod real;
+mod refresh;
 #[cfg(unix)]
 mod shards;
 mod storage;

@@ -28,6 +28,7 @@ pub mod hunt;
 pub mod limits;
 mod planning;
 pub mod planting;
+pub mod refresh;
 pub mod registry;
 pub mod replay;
 pub mod scenario;

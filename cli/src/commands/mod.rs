@@ -13,6 +13,7 @@ pub(crate) mod man;
 pub(crate) mod new;
 pub(crate) mod play;
 pub(crate) mod real;
+mod refresh;
 pub(crate) mod replay;
 mod retrace;
 pub(crate) mod run;

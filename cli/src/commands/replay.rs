@@ -15,7 +15,7 @@ use testbed::trail::{Recorder, Trail};
 use testbed::view::page::Chapter;
 use testbed::{Digest, Report, RunContext};
 
-use super::{replay_line, reproduce, retrace};
+use super::{refresh, replay_line, reproduce, retrace};
 use crate::args::{ExpectedResult, ReplayArgs, ScenarioChanges};
 use crate::exit::Exit;
 use crate::lines::LineWriter;
@@ -66,6 +66,8 @@ fn replay_run(
     out: OutputStream,
     term: &Terminal,
 ) -> Result<(Exit, Value), Problem> {
+    let refreshed = if args.refresh { refresh::run(file, replay, term)? } else { None };
+    let replay = refreshed.as_ref().and_then(|outcome| outcome.replay.as_ref()).unwrap_or(replay);
     let (run, timeline) = LineWriter::tracing(args.trace.as_deref(), |trace| {
         let context = RunContext::tracing(trace);
         args.view.run(&replay.spec, context, &mut || None, term).expect("a run without limits should finish")
@@ -88,9 +90,12 @@ fn replay_run(
     } else {
         text += &format!("{}\n", term.paint(out, Style::Red, "diverged"));
         text += &divergence(replay, &report, out, term);
-        text += &locate_divergence(replay, report.digest, args.against.as_deref())?;
+        if !args.refresh {
+            text += &locate_divergence(replay, report.digest, args.against.as_deref())?;
+        }
         Exit::Diverged
     };
+    text.extend(refreshed.as_ref().map(|outcome| outcome.text.as_str()));
     term.write(out, &(text + "\n"));
     if let Some(timeline) = timeline {
         views.add(&chapter(file, replay, &report), timeline)?;
@@ -104,7 +109,11 @@ fn replay_run(
         "set": replay.scenario.set,
         "bug": replay.spec.bugs,
     });
-    Ok((exit, json!({ "file": file, "reproduced": same, "report": report, "saved": saved })))
+    let mut document = json!({ "file": file, "reproduced": same, "report": report, "saved": saved });
+    if let Some(outcome) = refreshed {
+        document["refresh"] = outcome.json;
+    }
+    Ok((exit, document))
 }
 
 /// The chapter for a replay whose rerun produced `report`.
@@ -174,7 +183,8 @@ fn locate_divergence(replay: &SavedRun, digest: Digest, against: Option<&Path>) 
         return Ok(format!("not deterministic: two runs of this binary differ\n{sides}"));
     }
     let mut text =
-        "this binary gives the same digest each time: the code has changed since the replay was saved\n"
+        "this binary gives the same digest each time: the code has changed since the replay was saved\n\
+         `seedbed replay FILE --refresh` searches for a new run with the same finding\n"
             .to_owned();
     if let Some(path) = against {
         let saved = fs::read_to_string(path).map_err(|error| Problem::Read(path.to_owned(), error))?;

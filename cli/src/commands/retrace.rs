@@ -62,6 +62,9 @@ pub(super) fn replay(
     } else {
         let diverged = term.paint(out, Style::Red, "diverged");
         text += &format!("{diverged}\n  saved {}: {}\n  now   {now}\n", trace.law, trace.message);
+        if args.refresh {
+            text += "refresh     only runs can be refreshed; `seedbed explore` finds a new counterexample\n";
+        }
         Exit::Diverged
     };
     term.write(out, &(text + "\n"));

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressDrawTarget};
 use serde_json::json;
 use testbed::RunSpec;
 use testbed::Seed;
@@ -19,15 +18,13 @@ use crate::args::ShrinkArgs;
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
+use crate::progress_line::ProgressLine;
 use crate::scenarios;
 use crate::show;
 use crate::stopwatch::Stopwatch;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{as_called, count, counted, span};
 use crate::thread_pool::ThreadPool;
-
-/// The interval between progress lines when stderr is not a terminal.
-const LINE_EVERY: Duration = Duration::from_secs(30);
 
 /// Shrinks a failing spec and saves the result as a replay.
 pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -42,22 +39,13 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
     };
     let watch = Stopwatch::start();
     let stop = stop_on_interrupt();
-    let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
-    let bar = ProgressBar::with_draw_target(None, target);
-    let mut last_line = Duration::ZERO;
+    let mut line = ProgressLine::new(term);
     let proceed = |progress: Progress| {
-        let text = format!("{} runs: {}", count(progress.runs), size(&progress.size));
-        if term.watched {
-            bar.set_message(text);
-            bar.tick();
-        } else if watch.elapsed() >= last_line + LINE_EVERY {
-            last_line = watch.elapsed();
-            term.write(OutputStream::Stderr, &format!("{} {text}\n", span(last_line)));
-        }
+        line.show(format!("{} runs: {}", count(progress.runs), size(&progress.size)));
         !stop.load(Ordering::Relaxed)
     };
     let shrunk = shrink_spec(&spec, Effort::default(), &ThreadPool::of(args.jobs), proceed);
-    bar.finish_and_clear();
+    drop(line);
     let out = Terminal::people(args.json);
     let shrunk = match shrunk {
         Ok(shrunk) => shrunk,

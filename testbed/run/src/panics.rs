@@ -63,6 +63,11 @@ impl Caught {
     }
 }
 
+/// The message in a [signature](Caught::signature), if it is that of a panic.
+pub fn message_of(signature: &str) -> Option<&str> {
+    Some(signature.strip_prefix(CHECK)?.strip_prefix('/')?.split_once(": ")?.1)
+}
+
 /// Does `work`, with a panic turned into a value.
 pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Caught> {
     static HOOK: Once = Once::new();

@@ -1,0 +1,71 @@
+//! `seedbed replay --refresh`: replaces a replay that diverged with a nearby run that has the same finding.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use testbed::RunContext;
+use testbed::refresh::refresh;
+use testbed::replay::SavedRun;
+use testbed::shrink::Effort;
+
+use super::record;
+use crate::problem::Problem;
+use crate::progress_line::ProgressLine;
+use crate::term::Terminal;
+use crate::text::counted;
+use crate::thread_pool::ThreadPool;
+
+/// What became of a replay that had diverged.
+pub(super) struct RefreshOutcome {
+    /// The new content of the file, if a run was found.
+    pub(super) replay: Option<SavedRun>,
+    pub(super) text: String,
+    pub(super) json: Value,
+}
+
+/// Refreshes a file. Returns `None` if it still reproduces. The file changes only if a run is found.
+pub(super) fn run(file: &Path, saved: &SavedRun, term: &Terminal) -> Result<Option<RefreshOutcome>, Problem> {
+    if saved.is_reproduced_by(&testbed::run_spec(&saved.spec, RunContext::default()).report) {
+        return Ok(None);
+    }
+    let mut progress = ProgressLine::new(term);
+    let result = refresh(saved, Effort::default(), &ThreadPool::of(None), &mut |runs| {
+        progress.show(format!("{}: {}", file.display(), counted(runs, "run")));
+        true
+    });
+    drop(progress);
+    let runs = counted(result.runs, "run");
+    let Some((spec, distance)) = result.found else {
+        let text = format!(
+            "refresh     no run had this verdict in {runs}, so the file is unchanged\n{:12}\
+             if the bug is fixed, use --expect pass\n",
+            ""
+        );
+        let json = json!({ "replaced": false, "runs": result.runs });
+        return Ok(Some(RefreshOutcome { replay: None, text, json }));
+    };
+    let replay = record(saved.scenario.clone(), spec);
+    let old = keep_copy(file)?;
+    replay.save(file)?;
+    let text = format!("refreshed   {distance}; {runs}\nold file    {}\n", old.display());
+    let json = json!({ "replaced": true, "runs": result.runs, "distance": distance, "old": old });
+    Ok(Some(RefreshOutcome { replay: Some(replay), text, json }))
+}
+
+/// Copies a file to the first free name of `FILE.old`, `FILE.old2` and so on. No `*.json` matches those.
+fn keep_copy(file: &Path) -> Result<PathBuf, Problem> {
+    let content = fs::read(file).map_err(|error| Problem::Read(file.to_owned(), error))?;
+    let mut number = 1;
+    loop {
+        let mut path = file.to_owned();
+        path.as_mut_os_string().push(if number == 1 { ".old".to_owned() } else { format!(".old{number}") });
+        let copy = OpenOptions::new().write(true).create_new(true).open(&path);
+        match copy.and_then(|mut copy| copy.write_all(&content).and_then(|()| copy.sync_all())) {
+            Ok(()) => return Ok(path),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+            Err(error) => return Err(Problem::Write(path, error)),
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! Refreshing: from a replay that no longer reproduces to a nearby run with the same finding.
+//!
+//! A change to the code under test moves events, so the saved faults miss the moment that they once hit. The bug is
+//! usually still there. The search tries runs at several [distances](Distance) in turns, and doubles the effort in each
+//! round. Effort is counted in events, so the result does not depend on the machine or the threads.
+
+use std::fmt;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use contract::{Bugs, Seed, Time};
+use rand::Rng;
+use run::{RunContext, RunSpec, panics};
+use serde::Serialize;
+use sim::rng::{Keys, Purpose};
+
+use crate::registry::run_spec;
+use crate::replay::SavedRun;
+use crate::report::{Report, Verdict};
+use crate::scenario::Scenario;
+use crate::shrink::{Effort, Workers, shrink_spec};
+
+/// The events that each distance gets in the first round.
+const FIRST_ROUND_EVENTS: u64 = 200_000;
+/// The number of runs that start together.
+const BATCH: usize = 16;
+/// A run is shrunk if it has more than this many times the saved run's events.
+const GROWTH_MAX: u64 = 4;
+/// The share of the effort that shrinking may add.
+const SHRINK_DIVISOR: u64 = 10;
+
+/// How much of the saved run a new run changes. Each distance includes the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Distance {
+    /// Nothing: only the events of the run differ.
+    Same,
+    /// The seed of latencies, timers and power losses.
+    World,
+    /// The times of faults. The operations that shrinking had removed are back, and the run may last longer.
+    Timing,
+    /// The clients' operations.
+    Operations,
+    /// Everything: it is another seed of the saved scenario.
+    Scenario,
+}
+
+impl fmt::Display for Distance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Same => "the same faults, operations and seed",
+            Self::World => "the same faults and operations, with other latencies",
+            Self::Timing => "the same faults at nearby times",
+            Self::Operations => "the same faults with other operations",
+            Self::Scenario => "another seed of the same scenario",
+        })
+    }
+}
+
+/// The result of a search.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Refresh {
+    /// A run with the saved finding and its distance, if one was found.
+    pub found: Option<(RunSpec, Distance)>,
+    /// How many runs were tried.
+    pub runs: u64,
+}
+
+/// Searches for a run with the verdict of `saved`. `proceed` receives the number of runs so far. If it returns
+/// `false`, the search ends.
+pub fn refresh(
+    saved: &SavedRun,
+    effort: Effort,
+    workers: &dyn Workers,
+    proceed: &mut dyn FnMut(u64) -> bool,
+) -> Refresh {
+    let now = run(&saved.spec);
+    let is_same = has_saved_verdict(saved, &saved.spec, &now);
+    // Almost any run would match a verdict that is no violation.
+    if is_same || !matches!(saved.verdict, Verdict::Violation(_)) {
+        return Refresh { found: is_same.then(|| (saved.spec.clone(), Distance::Same)), runs: 1 };
+    }
+    let scenario = saved.scenario.parse().ok();
+    let mut search = NearbySearch { saved, scenario, workers, runs: 1, events: 0 };
+    let found = search.find(effort, proceed).map(|(spec, distance, events)| {
+        if events <= GROWTH_MAX * now.world.events {
+            return (spec, distance);
+        }
+        let effort = Effort { runs: effort.runs / SHRINK_DIVISOR, events: effort.events / SHRINK_DIVISOR };
+        let shrunk = shrink_spec(&spec, effort, workers, |progress| proceed(search.runs + progress.runs));
+        let shrunk = shrunk.expect("a run that has just failed must fail again");
+        search.runs += shrunk.runs;
+        (shrunk.spec, distance)
+    });
+    Refresh { found, runs: search.runs }
+}
+
+struct NearbySearch<'a> {
+    saved: &'a SavedRun,
+    /// `None` if this version cannot parse the saved text.
+    scenario: Option<Scenario>,
+    workers: &'a dyn Workers,
+    runs: u64,
+    events: u64,
+}
+
+impl NearbySearch<'_> {
+    /// Returns the first run with the saved verdict, its distance and its events.
+    fn find(
+        &mut self,
+        effort: Effort,
+        proceed: &mut dyn FnMut(u64) -> bool,
+    ) -> Option<(RunSpec, Distance, u64)> {
+        let mut round_events = FIRST_ROUND_EVENTS;
+        loop {
+            for distance in [Distance::World, Distance::Timing, Distance::Operations, Distance::Scenario] {
+                let until = self.events + round_events;
+                while self.events < until {
+                    if self.runs >= effort.runs || self.events >= effort.events || !proceed(self.runs) {
+                        return None;
+                    }
+                    let numbers = self.runs..self.runs + BATCH as u64;
+                    let specs: Vec<RunSpec> =
+                        numbers.filter_map(|number| self.spec(distance, number)).collect();
+                    if specs.is_empty() {
+                        break;
+                    }
+                    if let Some((spec, events)) = self.try_all(specs) {
+                        return Some((spec, distance, events));
+                    }
+                }
+            }
+            round_events *= 2;
+        }
+    }
+
+    fn try_all(&mut self, specs: Vec<RunSpec>) -> Option<(RunSpec, u64)> {
+        let (saved, outcomes) = (self.saved, [const { OnceLock::new() }; BATCH]);
+        self.workers.until(specs.len(), &|index| {
+            let report = run(&specs[index]);
+            let matches = has_saved_verdict(saved, &specs[index], &report);
+            outcomes[index].get_or_init(|| (matches, report.world.events)).0
+        });
+        for (spec, outcome) in specs.into_iter().zip(outcomes) {
+            let (matches, events) =
+                outcome.into_inner().expect("workers must finish every job up to a success");
+            (self.runs, self.events) = (self.runs + 1, self.events + events);
+            if matches {
+                return Some((spec, events));
+            }
+        }
+        None
+    }
+
+    /// The run with this number at a distance.
+    fn spec(&self, distance: Distance, number: u64) -> Option<RunSpec> {
+        let mut spec = self.saved.spec.clone();
+        let rng = &mut Keys::new(spec.seed).stream(Purpose::new("refresh"), number);
+        let seed = Seed(rng.random::<u32>().into());
+        if distance == Distance::Scenario {
+            return self.scenario.as_ref()?.spec(seed, spec.bugs.0).ok();
+        }
+        spec.world.seed = seed;
+        if distance == Distance::World {
+            return Some(spec);
+        }
+        if distance == Distance::Operations {
+            spec.seed = seed;
+        }
+        spec.only = None;
+        // A shrunk run ends at its failure. A run with a quiet tail or expectations is judged by its own times.
+        if spec.quiet_from == spec.until && spec.expectations.is_empty() {
+            spec.until = spec.until + Duration::from_millis(rng.random_range(0..2_000));
+            spec.quiet_from = spec.until;
+        }
+        // From 1 ms to a quarter of a second, with each doubling equally likely.
+        let (reach, last) = (1_000_000_i64 << rng.random_range(0..=8), spec.quiet_from.0.saturating_sub(1));
+        for time in spec.schedule.iter_mut().filter_map(|entry| entry.time_mut()) {
+            *time = Time(time.0.saturating_add_signed(rng.random_range(-reach..=reach)).min(last));
+        }
+        spec.sort_schedule();
+        Some(spec)
+    }
+}
+
+fn run(spec: &RunSpec) -> Report {
+    run_spec(spec, RunContext::default()).report
+}
+
+/// Whether a run has the saved verdict for the saved reason. With a planted bug, it must pass without that bug.
+fn has_saved_verdict(saved: &SavedRun, spec: &RunSpec, report: &Report) -> bool {
+    // An assertion that has moved to another file is still the same one.
+    let is_same_assertion = matches!((&saved.verdict, &report.verdict), (Verdict::Violation(then), Verdict::Violation(now))
+        if panics::message_of(&then.signature).is_some_and(|it| Some(it) == panics::message_of(&now.signature)));
+    let needs_its_bug = || {
+        let mut healthy = spec.clone();
+        healthy.bugs = Bugs::NONE;
+        !matches!(run(&healthy).verdict, Verdict::Violation(_))
+    };
+    (saved.fails_alike(report) || is_same_assertion) && (spec.bugs == Bugs::NONE || needs_its_bug())
+}
