@@ -1,7 +1,11 @@
 //! The server's planted bugs. Each function leaves the server unchanged unless its bug is planted.
 
+use std::collections::BTreeSet;
+
 use contract::{Bug, Bugs};
 
+use crate::inventory::POINTER;
+use crate::shared::JOURNAL_DIR;
 use crate::snapshot::{APPLIED, KeyValuePairs};
 
 /// [`Bug::SnapshotIncomplete`]: a snapshot lacks the last pair of family 0, unless that is the applied mark. In the
@@ -10,4 +14,16 @@ pub(crate) fn drop_last_pair(bugs: Bugs, families: &mut [KeyValuePairs]) {
     if bugs.has(Bug::SnapshotIncomplete) {
         families[0].pop_if(|(key, _)| key != APPLIED);
     }
+}
+
+/// [`Bug::LostJournalIgnored`] and [`Bug::LostPointerIgnored`]: the check of a folder passes although those files are
+/// gone. Returns whether that happened, and then unlists them.
+pub(crate) fn ignores_loss(bugs: Bugs, paths: &BTreeSet<String>, listed: &mut BTreeSet<String>) -> bool {
+    let is_ignored = |path: &str| {
+        bugs.has(Bug::LostJournalIgnored) && path.starts_with(JOURNAL_DIR)
+            || bugs.has(Bug::LostPointerIgnored) && path == POINTER
+    };
+    let before = listed.len();
+    listed.retain(|path| paths.contains(path) || !is_ignored(path));
+    listed.len() < before
 }

@@ -25,6 +25,7 @@ mod group;
 pub mod inventory;
 mod leader_hints;
 pub mod lineage;
+mod listed_fs;
 mod persist;
 mod queue;
 pub mod server;
@@ -33,6 +34,7 @@ mod shared;
 mod snapshot;
 
 pub use group::PacketOf;
+pub use listed_fs::ListedFs;
 pub use server::Server;
 pub use setup::{HostError, HostOptions, HostStats, Setup};
 pub use shared::JOURNAL_DIR;

@@ -92,6 +92,19 @@ fn tokio_service_survives_faults(bed: &mut Testbed) {
     bed.requests(request);
 }
 
+#[seedbed::test(
+    keys = 1,
+    seeds = 0..10,
+    mix = "{ get = 0.5, put = 0.5 }",
+    set = "swarm.on=0",
+    set = "fault=[{ kind = \"pause\", target = \"@clients\", every = \"300ms\", for = \"250ms\" }]"
+)]
+fn tokio_clients_resume_after_a_pause(bed: &mut Testbed) {
+    bed.on_tokio();
+    bed.servers(serve);
+    bed.requests(request);
+}
+
 /// Timers fire up to two milliseconds late, as on a real machine. Tokio's clock shows the simulated time.
 #[seedbed::test(faults = "none", mix = "{ get = 1 }", seeds = 0..10)]
 fn tokio_timers_follow_the_simulated_clock(bed: &mut Testbed) {

@@ -46,6 +46,8 @@ pub(crate) struct EventGates {
     costly: bool,
     /// Events always wait, until a [machine](crate::machine) admits them. The clients then share a last gate.
     all_shut: bool,
+    nodes: usize,
+    /// The nodes' gates come first. A client gets one when it is first paused.
     gates: Vec<EventGate>,
 }
 
@@ -53,7 +55,7 @@ impl EventGates {
     pub(crate) fn new(cpu: CpuConfig, nodes: usize) -> Self {
         let mut gates = Vec::new();
         gates.resize_with(nodes, EventGate::default);
-        Self { cpu, shut: 0, costly: !cpu.is_free(), all_shut: false, gates }
+        Self { cpu, shut: 0, costly: !cpu.is_free(), all_shut: false, nodes, gates }
     }
 
     /// Hands the gates over to a machine.
@@ -77,7 +79,7 @@ impl EventGates {
         }
     }
 
-    /// Whether an endpoint's events must wait now. Clients wait only on a machine.
+    /// Whether an endpoint's events must wait now. Clients wait only on a machine, or for a pause.
     pub(crate) fn is_shut(&self, endpoint: u32, now: Time) -> bool {
         self.all_shut
             || self.gates.get(endpoint as usize).is_some_and(|gate| {
@@ -123,8 +125,7 @@ impl EventGates {
 
     /// The nanoseconds that a message costs an endpoint.
     fn cost(&self, endpoint: u32, bytes: usize) -> u64 {
-        let nodes = &self.gates[..self.gates.len() - usize::from(self.all_shut)];
-        let Some(gate) = nodes.get(endpoint as usize) else { return 0 };
+        let Some(gate) = self.gates[..self.nodes].get(endpoint as usize) else { return 0 };
         let own = nanos(self.cpu.per_message) + bytes as u64 * self.cpu.ps_per_byte / 1000;
         gate.slow.map_or(own, |(permille, extra)| own * permille / 1000 + extra)
     }
@@ -141,6 +142,7 @@ impl EventGates {
 
     /// Pauses an endpoint. Returns whether it was running.
     pub(crate) fn pause(&mut self, endpoint: u32) -> bool {
+        self.gates.resize_with(self.gates.len().max(endpoint as usize + 1), EventGate::default);
         let was_running = !std::mem::replace(&mut self.gates[endpoint as usize].paused, true);
         self.update(endpoint);
         was_running
@@ -216,9 +218,10 @@ impl KernelState {
             },
             _ => return false,
         };
-        // A busy or paused node handles its timers late. A client's timers are never delayed: they model a waiting
-        // user, who needs no CPU.
-        let shut = (endpoint as usize) < self.disks.len() && self.gates.is_shut(endpoint, self.now);
+        // A busy or paused endpoint handles its timers late. A machine does not delay a client's timers: they model a
+        // waiting user, who needs no CPU.
+        let needs_no_cpu = self.machine.is_some() && endpoint as usize >= self.disks.len();
+        let shut = !needs_no_cpu && self.gates.is_shut(endpoint, self.now);
         if shut {
             self.hold(endpoint, HeldEvent::Event(topic, ticket));
         }
@@ -248,7 +251,7 @@ impl KernelState {
         pending
     }
 
-    /// Pauses a node, unless it is down or already paused.
+    /// Pauses a node or a client, unless it is down or already paused.
     pub(crate) fn pause(&mut self, node: u32, clock_stops: bool) -> Option<Incarnation> {
         if !self.is_up(node) || !self.gates.pause(node) {
             return None;

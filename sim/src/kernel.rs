@@ -38,7 +38,7 @@ pub(crate) struct Endpoint {
     /// Odd while it is up: counts starts and crashes.
     pub(crate) incarnation: u32,
     /// Whether its machine has power; its software may be down all the same.
-    powered: bool,
+    pub(crate) powered: bool,
     pub(crate) clock: Clock,
     /// How long its clock has stood still in pauses.
     pub(crate) frozen: Duration,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use contract::{Address, Env, File, Fs, NodeId, OpenMode, Seed, Time, TimerId, WireSize};
 use seedbed_sim::config::{CpuConfig, Latency, NetConfig};
-use seedbed_sim::fault::{ClockDrift, ClockJump, Kill, Pause, SlowCpu, Wipe};
+use seedbed_sim::fault::{ClockDrift, ClockJump, Kill, LostFile, Pause, Rollback, SlowCpu, Wipe};
 use seedbed_sim::{Event, Fault, Injected, World, WorldConfig, disk_profile};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -260,6 +260,38 @@ fn page_cache_survives_a_process_kill() {
         assert_eq!(world.inject(&Fault::Wipe(Wipe { node: ONE })), Injected::Crash(ONE));
     };
     assert!((0..20).all(|seed| !survives(seed, wipe)));
+}
+
+/// Creates a durable file, and returns the names in the root afterwards.
+fn create(world: &World<NumberMessage>, name: &'static str) -> Vec<String> {
+    let (fs, (sender, names)) = (world.fs(ONE), std::sync::mpsc::channel());
+    world.env(ONE).spawn(async move {
+        fs.open(name, OpenMode::Create).await.expect("the root directory should exist");
+        fs.sync_dir("").await.expect("file I/O should succeed without disk faults");
+        sender.send(fs.list("").await).expect("the receiver is open");
+    });
+    assert_eq!(world.next(Time::FAR), None);
+    names.recv().expect("the task should have ended").expect("the root directory should exist")
+}
+
+#[test]
+fn rollback_restarts_a_node_on_its_earlier_files() {
+    let world = free();
+    create(&world, "early");
+    let rollback = world.inject(&Fault::Rollback(Rollback::new(ONE)));
+    assert_eq!(create(&world, "late"), ["early", "late"]);
+    assert_eq!(world.recover(rollback), Some(ONE));
+    assert_eq!(create(&world, "next"), ["early", "next"]);
+}
+
+#[test]
+fn lost_file_takes_one_file_and_names_it() {
+    let (world, fault) = (free(), LostFile::new(ONE));
+    create(&world, "a");
+    create(&world, "b");
+    assert_eq!(world.recover(world.inject(&fault.clone().into())), Some(ONE));
+    let left = if &*fault.path(&world).expect("the disk had files") == "a" { "b" } else { "a" };
+    assert_eq!(create(&world, "c"), [left, "c"]);
 }
 
 #[test]

@@ -72,8 +72,11 @@ impl Scenario {
     /// [`Scenario::spec`] as a plan.
     ///
     /// # Errors
-    /// If the protocol refuses the options that this seed draws.
+    /// If the protocol refuses the options that this seed draws, or if a fault names a client.
     pub fn plan(&self, seed: Seed, bug: Option<Bug>) -> Result<Plan, ScenarioError> {
+        if let Some(fault) = self.faults.iter().find(|fault| !fault.clients.is_empty()) {
+            return Err(self.error_at(&fault.span, "a `Plan` cannot name clients; call `Scenario::spec`"));
+        }
         self.spec(seed, bug).map(Plan::from)
     }
 

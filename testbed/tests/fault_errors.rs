@@ -62,7 +62,7 @@ target = "@leadr"
 "#;
     let errors = refused(&text[1..], &[]);
     let expected = r#"
-x.toml:6:10: `@leadr` names no node
+x.toml:6:10: `@leadr` names no node or client
 6 | target = "@leadr"
   |          ^^^^^^^^
   = help: did you mean `@leader`?

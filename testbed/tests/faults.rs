@@ -43,7 +43,14 @@ fn of_protocols() -> impl Iterator<Item = &'static KindInfo> {
 fn random_faults_cover_every_kind_and_obey_the_overlap_limit() {
     let mut on: BTreeMap<Kind, u32> = BTreeMap::new();
     for seed in 0..200 {
-        let plan = plan(SWARM, &[], seed);
+        let usual = plan(SWARM, &[], seed);
+        assert!(
+            usual.faults.iter().all(|fault| !matches!(fault.action.kind, Kind::Rollback | Kind::LostFile))
+        );
+        let named = plan(SWARM, &[r#"swarm.kinds=["rollback", "lost-file"]"#], seed);
+        let named: BTreeSet<Kind> = named.faults.iter().map(|fault| fault.action.kind).collect();
+        named.into_iter().for_each(|kind| *on.entry(kind).or_default() += 1);
+        let plan = usual;
         let kinds: BTreeSet<Kind> = plan.faults.iter().map(|fault| fault.action.kind).collect();
         kinds.into_iter().for_each(|kind| *on.entry(kind).or_default() += 1);
         let timed = plan.faults.iter().filter_map(|fault| match fault.trigger {
@@ -170,6 +177,23 @@ restart-after = "50ms"
 [budget]
 time = "6s"
 "#;
+
+#[test]
+fn server_that_lost_a_file_restarts_and_refuses_to_take_part() {
+    let text = WIPES.replace("\"wipe\"\nevery = \"400ms\"", "\"lost-file\"\nat = \"2s\"");
+    for seed in 0..8 {
+        let (sender, lines) = std::sync::mpsc::channel();
+        let trace = Box::new(move |line: &str| sender.send(line.to_owned()).expect("the receiver is open"));
+        let spec = (&plan(&text, &["budget.time=3s"], seed)).into();
+        let report =
+            seedbed_testbed::run_spec(&spec, seedbed_testbed::RunContext::tracing(Some(trace))).report;
+        assert_eq!(report.verdict, Verdict::Ok, "seed {seed}");
+        let what = &report.fired[0].what;
+        let path = what.split_once(", /").and_then(|(_, rest)| rest.split_once(';')).expect(what).0;
+        let refusal = format!("stopped by itself, it stays down: {path}");
+        assert!(lines.try_iter().any(|line| line.contains(&refusal)), "seed {seed}: {what}");
+    }
+}
 
 #[test]
 fn disk_wipes_break_safety_only_when_their_number_is_unlimited() {

@@ -3,7 +3,9 @@
 use std::fs;
 use std::path::Path;
 
+use seedbed_testbed::refresh::refresh;
 use seedbed_testbed::replay::{Replay, SavedRun};
+use seedbed_testbed::shrink::{Effort, InTurn};
 use seedbed_testbed::{Bugs, RunOptions, Verdict, run};
 
 pub(crate) fn replays() -> Vec<(String, Replay)> {
@@ -42,6 +44,20 @@ fn saved_replays_pass_when_their_planted_bug_is_removed() {
 
 pub(crate) fn replay(name: &str) -> Replay {
     Replay::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../replays/{name}.json"))).expect(name)
+}
+
+#[test]
+fn refresh_finds_the_saved_failure_in_another_world_unless_the_bug_is_gone() {
+    let mut saved = SavedRun::from(replay("lost-journal-ignored"));
+    let search =
+        |saved: &SavedRun, runs| refresh(saved, Effort { runs, events: 1_000_000 }, &InTurn, &mut |_| true);
+    saved.spec.world.seed.0 += 1;
+    let result = search(&saved, 5_000);
+    let (spec, _) = result.found.expect("a nearby run should fail");
+    assert!(result.runs > 1, "the changed seed should have hidden the failure");
+    assert!(seedbed_testbed::run_spec(&spec, Default::default()).report.verdict.agrees(&saved.verdict));
+    saved.spec.bugs = Bugs::NONE;
+    assert!(search(&saved, 200).found.is_none());
 }
 
 fn finding_of(name: &str) -> seedbed_testbed::report::Finding {

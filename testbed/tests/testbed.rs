@@ -1,6 +1,7 @@
 //! Scenarios, plans, runs, sweeps, shrinking and exploration.
 
 mod branches;
+mod client_faults;
 mod courses;
 mod determinism;
 mod expectations;

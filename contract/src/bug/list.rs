@@ -452,6 +452,14 @@ bugs! {
     /// A Raft leader does not count itself when it checks its quorum (dissertation §6.2).
     QuorumCheckWithoutSelf "quorum-check-without-self"
         "raft: a leader steps down although it has a bare majority; breaks stability";
+    /// A server that lost its journal, or a segment of it, starts with the rest (Alagappan and others, FAST'18: a node
+    /// that rejoins with a shorter log can form a majority with a lagging node).
+    LostJournalIgnored "lost-journal-ignored"
+        "journal: a server starts although it lost segments; breaks durability when another server lags";
+    /// A server without the file `STATE` takes its first store for the current one, and deletes the others (Seedbed
+    /// 0.2.0).
+    LostPointerIgnored "lost-pointer-ignored"
+        "services: a server that lost the pointer to its store deletes the store; breaks recovery";
 }
 
 impl Bug {

@@ -11,7 +11,7 @@ use std::rc::Rc;
 
 use contract::{DirLock, File, Fs, FsError, OpenMode};
 use futures::lock::Mutex;
-use node::inventory::Inventory;
+use node::ListedFs;
 use storage::{StdFile, StdFs};
 
 use crate::pace::WorkPacer;
@@ -35,13 +35,11 @@ pub(crate) async fn create_folder(path: &Path) -> Result<(), FsError> {
 
 #[derive(Clone)]
 pub(crate) struct Disk {
-    fs: StdFs,
+    fs: ListedFs<StdFs>,
     /// Reads block, so they count as work.
     pacer: WorkPacer,
     /// `None` unless a kill should lose unflushed writes.
     unflushed: Option<Rc<RefCell<PendingWritesByPath>>>,
-    /// `None` unless a server runs on this disk.
-    inventory: Option<Rc<Inventory<StdFs>>>,
 }
 
 type PendingWritesByPath = BTreeMap<String, Rc<PendingWrites>>;
@@ -62,22 +60,13 @@ pub(crate) struct DiskFile {
 }
 
 impl Disk {
-    pub(crate) fn new(fs: StdFs, pacer: WorkPacer, lose_unflushed: bool) -> Self {
-        Self { fs, pacer, unflushed: lose_unflushed.then(Rc::default), inventory: None }
+    pub(crate) fn new(fs: ListedFs<StdFs>, pacer: WorkPacer, lose_unflushed: bool) -> Self {
+        Self { fs, pacer, unflushed: lose_unflushed.then(Rc::default) }
     }
 
-    /// Reports each file that appears or goes to `inventory`.
-    pub(crate) fn with_inventory(self, inventory: Rc<Inventory<StdFs>>) -> Self {
-        Self { inventory: Some(inventory), ..self }
-    }
-
-    fn opened(&self, path: &str) {
-        self.inventory.iter().for_each(|inventory| inventory.opened(path));
-    }
-
-    async fn unlist(&self, path: &str) -> Result<(), FsError> {
-        let Some(inventory) = &self.inventory else { return Ok(()) };
-        Box::pin(inventory.unlist(path)).await
+    /// A disk for tools, which neither keep the list of files nor lose writes.
+    pub(crate) fn plain(fs: StdFs) -> Self {
+        Self::new(ListedFs::plain(fs), WorkPacer::default(), false)
     }
 
     fn with_unflushed<T>(&self, change: impl FnOnce(&mut PendingWritesByPath) -> T) -> Option<T> {
@@ -90,7 +79,6 @@ impl Fs for Disk {
 
     async fn open(&self, path: &str, mode: OpenMode) -> Result<DiskFile, FsError> {
         let file = self.fs.open(path, mode).await?;
-        self.opened(path);
         let unflushed = self.with_unflushed(|files| Rc::clone(files.entry(path.to_owned()).or_default()));
         if let (Some(unflushed), OpenMode::Truncate) = (&unflushed, mode) {
             unflushed.writes.borrow_mut().clear();
@@ -103,23 +91,16 @@ impl Fs for Disk {
     }
 
     async fn create_dir(&self, path: &str) -> Result<(), FsError> {
-        self.fs.create_dir(path).await?;
-        self.inventory.iter().for_each(|inventory| inventory.created_dir(path));
-        Ok(())
+        self.fs.create_dir(path).await
     }
 
     async fn remove_dir(&self, path: &str) -> Result<(), FsError> {
-        if let Some(inventory) = &self.inventory {
-            Box::pin(inventory.unlist_dir(path)).await?;
-        }
         self.with_unflushed(|files| files.retain(|file, _| !Path::new(file).starts_with(path)));
         self.fs.remove_dir(path).await
     }
 
     async fn rename(&self, from: &str, to: &str) -> Result<(), FsError> {
-        self.unlist(from).await?;
         self.fs.rename(from, to).await?;
-        self.opened(to);
         self.with_unflushed(|files| {
             let moved = files.remove(from).unwrap_or_default();
             files.insert(to.to_owned(), moved)
@@ -129,7 +110,6 @@ impl Fs for Disk {
 
     async fn link(&self, from: &str, to: &str) -> Result<(), FsError> {
         self.fs.link(from, to).await?;
-        self.opened(to);
         self.with_unflushed(|files| {
             let shared = Rc::clone(files.entry(from.to_owned()).or_default());
             files.insert(to.to_owned(), shared)
@@ -138,7 +118,6 @@ impl Fs for Disk {
     }
 
     async fn remove(&self, path: &str) -> Result<(), FsError> {
-        self.unlist(path).await?;
         self.with_unflushed(|files| files.remove(path));
         self.fs.remove(path).await
     }
@@ -148,10 +127,7 @@ impl Fs for Disk {
     }
 
     async fn sync_dir(&self, dir: &str) -> Result<(), FsError> {
-        match &self.inventory {
-            Some(inventory) => Box::pin(inventory.sync_dir(dir)).await,
-            None => self.fs.sync_dir(dir).await,
-        }
+        self.fs.sync_dir(dir).await
     }
 
     async fn lock(&self, dir: &str, file: &str) -> Result<DirLock, FsError> {
@@ -248,7 +224,7 @@ mod tests {
     #[test]
     fn unflushed_writes_can_be_read_back_before_they_reach_the_disk() {
         let folder = tempfile::tempdir().expect("creating a temporary folder should succeed");
-        let disk = Disk::new(StdFs::new(folder.path()), WorkPacer::default(), true);
+        let disk = Disk::new(ListedFs::plain(StdFs::new(folder.path())), WorkPacer::default(), true);
         let (mut random, mut name) = (fastrand::Rng::with_seed(1), "a");
         let (mut written, mut flushed) = (Vec::new(), Vec::new());
         for _ in 0..2000 {

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::{fs, io};
 
-use contract::FsError;
-use node::JOURNAL_DIR;
-use node::inventory::{self, FolderDamage, LIST, POINTER};
+use contract::{Bugs, FsError};
+use node::inventory::{self, FolderDamage, LIST, POINTER, is_subfolder};
 
 use crate::error::ServerError;
 use crate::identity::{self, NodeIdentity};
@@ -41,19 +40,15 @@ pub(crate) fn names(root: &Path, dir: &str) -> Result<Vec<String>, ServerError> 
     Ok(names)
 }
 
-fn is_store(name: &str) -> bool {
-    name == JOURNAL_DIR || name.starts_with("state-")
-}
-
 /// Checks that the folder lost nothing, and that no peer refused it. Returns the listed files.
-pub(crate) fn check(root: &Path, needs_list: bool) -> Result<BTreeSet<String>, ServerError> {
+pub(crate) fn check(root: &Path, needs_list: bool, bugs: Bugs) -> Result<BTreeSet<String>, ServerError> {
     if let Some(why) = read(root, REFUSED)? {
         let why = String::from_utf8_lossy(&why).trim_end().to_owned();
         return Err(ServerError::Refused { folder: root.to_owned(), why });
     }
     let (list, pointer, mut paths) = (read(root, LIST)?, read(root, POINTER)?, BTreeSet::new());
     for name in names(root, "")? {
-        if is_store(&name) {
+        if is_subfolder(&name) {
             for file in names(root, &name)? {
                 paths.insert(format!("{name}/{file}"));
             }
@@ -62,7 +57,7 @@ pub(crate) fn check(root: &Path, needs_list: bool) -> Result<BTreeSet<String>, S
     }
     let checked = match list {
         None if needs_list => Err(FolderDamage::Missing(LIST.to_owned())),
-        _ => inventory::check(&paths, list.as_deref(), pointer.as_deref()),
+        _ => inventory::check(&paths, list.as_deref(), pointer.as_deref(), bugs),
     };
     checked.map_err(|damage| ServerError::Incomplete { folder: root.to_owned(), damage })
 }
@@ -77,14 +72,16 @@ pub fn verify_folder(root: &Path) -> Result<(), ServerError> {
     let has = |wanted: &str| names.iter().any(|name| name == wanted);
     // One name could be chance, so a server's folder is known by two.
     if !(has(identity::NAME) || has(LIST))
-        || !names.iter().any(|name| name == identity::LOCK || is_store(name))
+        || !names.iter().any(|name| name == identity::LOCK || is_subfolder(name))
     {
         return Ok(());
     }
     let incomplete = |damage| ServerError::Incomplete { folder: root.to_owned(), damage };
     let verify = || {
-        let Some(identity) = NodeIdentity::read(root)? else { return check(root, false).map(drop) };
-        check(root, identity.is_current())?;
+        let Some(identity) = NodeIdentity::read(root)? else {
+            return check(root, false, Bugs::NONE).map(drop);
+        };
+        check(root, identity.is_current(), Bugs::NONE)?;
         if identity.is_current() {
             let stamps = read(root, peer_stamps::NAME)?;
             peer_stamps::decode(stamps.as_deref(), identity.nodes).map_err(incomplete)?;

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use contract::{Fs, FsError, NodeId};
-use node::JOURNAL_DIR;
-use node::inventory::{Inventory, LIST, replace_file};
+use node::inventory::{LIST, replace_file};
 use node::lineage::{Lineage, Stamp};
+use node::{JOURNAL_DIR, ListedFs};
 use serde::{Deserialize, Serialize};
 use storage::{Journal, StdFs};
 
@@ -19,7 +19,6 @@ use crate::disk::Disk;
 use crate::error::ServerError;
 use crate::folder;
 use crate::observer::log_cut;
-use crate::pace::WorkPacer;
 use crate::peer_stamps::{self, PeerStamps};
 
 pub(crate) const NAME: &str = "NODE";
@@ -31,7 +30,7 @@ const FORMAT: u32 = 2;
 /// A folder that passed its checks, and has recorded this start.
 pub(crate) struct StartedFolder {
     pub(crate) identity: NodeIdentity,
-    pub(crate) inventory: Inventory<StdFs>,
+    pub(crate) listed_fs: ListedFs<StdFs>,
     pub(crate) peer_stamps: PeerStamps,
 }
 
@@ -96,18 +95,18 @@ impl NodeIdentity {
         let _lock = fs.lock("", LOCK).await.map_err(failed())?;
         let (mut identity, accepted) = find()?;
         // Recovery deletes what looks like leftovers. So these checks come first, and only read.
-        let listed = folder::check(root, identity.is_current())?;
-        let disk = Disk::new(fs.clone(), WorkPacer::default(), false);
+        let listed = folder::check(root, identity.is_current(), config.bugs)?;
+        let disk = Disk::plain(fs.clone());
         let surveyed = Journal::survey(&disk, JOURNAL_DIR, config.bugs).await;
         let (position, torn) = surveyed.map_err(ServerError::storage(root))?;
         torn.iter().for_each(log_cut);
         // The new format promises both files, so they must exist before it does.
-        let inventory = Inventory::create(fs.clone(), listed).await.map_err(failed())?;
+        let listed_fs = ListedFs::checked(fs.clone(), listed).await.map_err(failed())?;
         let peer_stamps = PeerStamps::open(fs, root, identity.nodes, identity.is_current()).await?;
         (identity.format, identity.starts) = (FORMAT, identity.starts + 1);
         identity.lineage.begin(Stamp::new(identity.starts, fastrand::u32(..), position));
         identity.write(fs).await.map_err(failed())?;
-        Ok((StartedFolder { identity, inventory, peer_stamps }, accepted))
+        Ok((StartedFolder { identity, listed_fs, peer_stamps }, accepted))
     }
 
     /// `None` for a folder in which no server has started yet.

@@ -18,6 +18,8 @@ mod disk;
 mod env;
 mod error;
 mod folder;
+#[cfg(test)]
+mod fuzz;
 mod handshake;
 mod identity;
 mod links;

@@ -44,7 +44,7 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
     let listener = listen(config.listen)?;
     let scrapes = config.metrics.map(listen).transpose()?;
     let fs = disk::folder(&config.data);
-    let (StartedFolder { identity, inventory, peer_stamps }, settings) =
+    let (StartedFolder { identity, listed_fs, peer_stamps }, settings) =
         NodeIdentity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
     let NodeIdentity { nodes, protocol, engine, .. } = &identity;
     tracing::info!("node {me} of {nodes}, {protocol} on {engine}, in {:?}", config.data);
@@ -52,9 +52,7 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
         tracing::warn!("{protocol} keeps its log in memory: a majority must never be down at once");
     }
     let (env, observer) = (RealEnv::new(&identity), Rc::new(ReplicaObserver::default()));
-    let inventory = Rc::new(inventory);
-    let disk =
-        Disk::new(fs.clone(), env.pacer.clone(), config.lose_unflushed).with_inventory(Rc::clone(&inventory));
+    let disk = Disk::new(listed_fs, env.pacer.clone(), config.lose_unflushed);
     let (protocol, channel) = (settings.protocol.kind, settings.channel());
     let replica = settings.start(env.clone(), disk, Rc::clone(&observer));
     let node = Rc::new(LocalNode {
@@ -73,7 +71,6 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
     let serving = async {
         until(|| node.view().is_some()).await;
         node.replica.torn_tails(GROUP).iter().for_each(log_cut);
-        inventory.list_opened().await.map_err(ServerError::storage(&config.data))?;
         let frontend = open(config, &node, listener, scrapes);
         while !stop.load(Ordering::Relaxed) {
             sleep(Duration::from_millis(50)).await;

@@ -13,7 +13,6 @@ use crate::config::engine_options;
 use crate::disk::{Disk, create_folder};
 use crate::error::ServerError;
 use crate::identity;
-use crate::pace::WorkPacer;
 
 /// A store that is open, and locked against other processes.
 pub struct Store {
@@ -36,7 +35,7 @@ fn poll_to_end<T>(future: impl Future<Output = T>) -> T {
 /// # Errors
 /// If the store is damaged.
 pub fn verify_store(root: &Path, folder: &str, kind: Kind) -> Result<Sound, Box<dyn Error>> {
-    poll_to_end(verify_on(&Disk::new(StdFs::new(root), WorkPacer::default(), false), folder, kind))
+    poll_to_end(verify_on(&Disk::plain(StdFs::new(root)), folder, kind))
 }
 
 impl Store {
@@ -90,8 +89,7 @@ impl Store {
     }
 
     fn open_engine(folder: &Path, engine: &str) -> Result<Self, ServerError> {
-        let (disk, options) =
-            (Disk::new(StdFs::new(folder), WorkPacer::default(), false), engine_options(engine, Bugs::NONE)?);
+        let (disk, options) = (Disk::plain(StdFs::new(folder)), engine_options(engine, Bugs::NONE)?);
         let engine =
             poll_to_end(AnyEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
         Ok(Self { folder: folder.to_owned(), engine })

@@ -128,14 +128,21 @@ impl Links {
 
     /// The links between nodes that are in no group together: what a partition cuts.
     pub fn between_groups(groups: &[Vec<NodeId>]) -> Vec<Self> {
-        let addresses = |group: &[NodeId]| group.iter().map(|node| Address::Node(*node)).collect();
-        let pairs = groups.iter().enumerate().flat_map(|(at, one)| {
-            groups[at + 1..].iter().map(move |other| (one.as_slice(), other.as_slice()))
-        });
-        let filled = pairs.filter(|(one, other)| !one.is_empty() && !other.is_empty());
-        filled
-            .map(|(one, other)| Self { from: addresses(one), to: addresses(other), both_ways: true })
-            .collect()
+        let addresses = |group: &Vec<NodeId>| group.iter().map(|node| Address::Node(*node)).collect();
+        Self::between_endpoints(groups.iter().map(addresses).collect())
+    }
+
+    /// Like [`Links::between_groups`], for groups of nodes and clients.
+    pub fn between_endpoints(mut groups: Vec<Vec<Address>>) -> Vec<Self> {
+        // An empty list would mean everyone.
+        groups.retain(|group| !group.is_empty());
+        let mut links = Vec::new();
+        for (at, one) in groups.iter().enumerate() {
+            for other in &groups[at + 1..] {
+                links.push(Self { from: one.clone(), to: other.clone(), both_ways: true });
+            }
+        }
+        links
     }
 
     /// The links to cut so that only the pairs of `nodes` that `joined` accepts can talk, both ways.

@@ -69,13 +69,15 @@ pub(crate) enum FaultDecisionKind {
     SyncError,
     /// The position of damaged sectors.
     Damage,
+    /// The file that is lost.
+    LostFile,
 }
 
 /// The active faults of one disk.
 #[derive(Debug)]
 pub(crate) struct DiskFaults {
     pub(super) key: u64,
-    draw_counts: [u64; 7],
+    draw_counts: [u64; 8],
     in_force: Vec<(DiskFaultId, DiskFault)>,
     begun: u64,
     sum: Option<Box<DiskFault>>,
@@ -83,7 +85,7 @@ pub(crate) struct DiskFaults {
 
 impl DiskFaults {
     pub(crate) fn new(key: u64) -> Self {
-        Self { key, draw_counts: [0; 7], in_force: Vec::new(), begun: 0, sum: None }
+        Self { key, draw_counts: [0; 8], in_force: Vec::new(), begun: 0, sum: None }
     }
 
     /// The combined effects of the active faults, if there are any.

@@ -52,6 +52,8 @@ pub(crate) struct Disk {
     pub(crate) faults: DiskFaults,
     /// Requests that were done while the device was stalled.
     pub(crate) stalled: Vec<SlabTicket>,
+    /// The result of the latest [`Disk::lose_file`].
+    pub(crate) lost_file: Option<Rc<str>>,
 }
 
 impl Disk {
@@ -71,6 +73,7 @@ impl Disk {
             reads_directly: false,
             faults: DiskFaults::new(keys.key(Purpose::TROUBLE, node)),
             stalled: Vec::new(),
+            lost_file: None,
         }
     }
 
@@ -144,6 +147,16 @@ impl Disk {
     /// Empties the disk. Draw positions are kept, so that no draw repeats.
     pub(crate) fn wipe(&mut self) {
         self.tree = DirectoryTree::default();
+    }
+
+    /// Removes a random file or folder from a disk without power. Returns its path.
+    pub(crate) fn lose_file(&mut self) -> Option<Rc<str>> {
+        let (paths, draw) = (self.tree.below(""), self.faults.draw(FaultDecisionKind::LostFile));
+        let last = paths.len().checked_sub(1);
+        self.lost_file =
+            last.map(|last| Rc::clone(&paths[up_to(last as u64, wide(draw[0], draw[1])) as usize]));
+        self.tree.lose(self.lost_file.as_ref()?);
+        self.lost_file.clone()
     }
 
     /// Whether the device answers nothing.

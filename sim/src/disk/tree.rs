@@ -102,6 +102,15 @@ impl DirectoryTree {
         self.change(vec![(path.into(), None)], None);
     }
 
+    /// Drops a name and all below it for good. No change may be unsynced, or a power loss could bring a name back.
+    pub(crate) fn lose(&mut self, path: &str) {
+        assert!(self.unsynced.is_empty(), "a file can be lost only after a power loss");
+        for below in self.below(path) {
+            self.nodes.remove(&below);
+        }
+        self.nodes.remove(path);
+    }
+
     /// With `flushes_first`, a rename over a file is durable only after the new content.
     pub(crate) fn rename(&mut self, from: &str, to: &str, file: SharedInode, flushes_first: bool) {
         let generation = (flushes_first && self.exists(to)).then(|| file.borrow_mut().mark());

@@ -6,6 +6,7 @@
 //! is never injected costs nothing and shifts no draw.
 
 pub(crate) mod bit_rot;
+mod client_pause;
 pub(crate) mod clock_drift;
 pub(crate) mod clock_jump;
 pub(crate) mod corrupt;
@@ -18,6 +19,7 @@ pub(crate) mod io_error;
 pub(crate) mod kill;
 pub(crate) mod latent_sector;
 pub(crate) mod loss;
+pub(crate) mod lost_file;
 pub(crate) mod lost_write;
 pub(crate) mod lying_flush;
 pub(crate) mod misdirected_write;
@@ -26,6 +28,7 @@ mod parameters;
 pub(crate) mod partition;
 pub(crate) mod pause;
 pub(crate) mod reorder;
+pub(crate) mod rollback;
 pub(crate) mod short_read;
 pub(crate) mod slow_cpu;
 pub(crate) mod slow_disk;
@@ -42,9 +45,11 @@ use std::fmt;
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
+pub use self::client_pause::ClientPause;
 use self::parameters::FaultTarget;
 pub use self::parameters::{Harm, Length, Measure, Parameters, Scope, Setting, Struck, Unit, Word};
 use crate::config::Links;
+use crate::crash_states::Image;
 use crate::digest::{DigestEventKind, content_hash};
 use crate::disk::faults::{DiskFault, DiskFaultId};
 use crate::kernel::{Incarnation, KernelState};
@@ -143,6 +148,10 @@ macro_rules! faults {
                 "disk requests hang until the fault ends" }
             SlowDisk { "slow-disk" slow_disk::SlowDisk, Nodes, For, None, [Factor 2.0 to 50.0], [],
                 "disk requests take several times as long" }
+            Rollback { "rollback" rollback::Rollback, Nodes, For, Loses, [], [],
+                "at the end, a node restarts on a copy of its disk from the beginning" }
+            LostFile { "lost-file" lost_file::LostFile, Nodes, Restart, Loses, [], [],
+                "a node crashes and loses one file or folder" }
             $($more)*
         }
     };
@@ -210,6 +219,8 @@ macro_rules! world {
         #[serde(rename_all = "kebab-case")]
         pub enum Fault {
             $(#[doc = concat!("`", $name, "`: ", $about, ".")] $fault($fault),)*
+            /// `pause`, with a client as its target.
+            ClientPause(ClientPause),
         }
 
         $(impl From<$fault> for Fault {
@@ -220,13 +231,16 @@ macro_rules! world {
 
         impl fmt::Display for Fault {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                match self { $(Self::$fault(fault) => fault.fmt(f),)* }
+                match self { $(Self::$fault(fault) => fault.fmt(f),)* Self::ClientPause(pause) => pause.fmt(f) }
             }
         }
 
         impl Fault {
             fn apply<M>(&self, world: &World<M>) -> Injected {
-                match self { $(Self::$fault(fault) => fault.apply(world),)* }
+                match self {
+                    $(Self::$fault(fault) => fault.apply(world),)*
+                    Self::ClientPause(pause) => pause.apply(world),
+                }
             }
         }
 
@@ -273,6 +287,7 @@ pub(crate) enum UndoAction {
     Resume(Incarnation),
     Set(u32, NodeProperty),
     DiskFault(NodeId, DiskFaultId),
+    Restore(NodeId, Image),
 }
 
 /// A node property that a fault overrides, with a value.
@@ -363,23 +378,16 @@ impl KernelState {
             None => drop(self.set(node, before)),
         }
     }
-
-    fn undo(&mut self, number: u64, undo: UndoAction) {
-        match undo {
-            UndoAction::RemoveDisturbance(id) => self.network.remove_disturbance(id),
-            UndoAction::Swizzle(number) => self.end_swizzle(number),
-            UndoAction::Resume(paused) => self.resume(paused),
-            UndoAction::Set(node, before) => self.set_back(number, node, before),
-            UndoAction::DiskFault(node, id) => self.end_disk_fault(node, id),
-        }
-    }
 }
 
 impl<M> World<M> {
     /// Injects a fault now.
     pub fn inject(&self, fault: &Fault) -> Injected {
-        // Record the fault in the digest and the trace. Skip the four kinds whose `apply` already records them.
-        if !matches!(fault, Fault::Partition(_) | Fault::Cut(_) | Fault::Crash(_) | Fault::Kill(_)) {
+        // Record the fault in the digest and the trace. Skip the kinds whose `apply` already records them.
+        if !matches!(
+            fault,
+            Fault::Partition(_) | Fault::Cut(_) | Fault::Crash(_) | Fault::Kill(_) | Fault::ClientPause(_)
+        ) {
             let state = &mut *self.kernel().state.borrow_mut();
             state.fault_event(content_hash(fault), || fault.to_string());
         }
@@ -402,16 +410,27 @@ impl<M> World<M> {
                 self.restart(node);
                 Some(node)
             }
-            Injected::Fault(FaultId(number)) => {
-                let state = &mut *self.kernel().state.borrow_mut();
-                if let Some(undo) = state.faults.in_force.remove(&number) {
-                    state.digest.event(DigestEventKind::FaultEnds, [state.now.0, number]);
-                    state.trace(|_| format!("fault {number} ends"));
-                    state.undo(number, undo);
-                }
-                None
+            Injected::Fault(FaultId(number)) => self.undo(number),
+        }
+    }
+
+    fn undo(&self, number: u64) -> Option<NodeId> {
+        let mut state = self.kernel().state.borrow_mut();
+        let (undo, now) = (state.faults.in_force.remove(&number)?, state.now);
+        state.digest.event(DigestEventKind::FaultEnds, [now.0, number]);
+        state.trace(|_| format!("fault {number} ends"));
+        match undo {
+            UndoAction::RemoveDisturbance(id) => state.network.remove_disturbance(id),
+            UndoAction::Swizzle(number) => state.end_swizzle(number),
+            UndoAction::Resume(paused) => state.resume(paused),
+            UndoAction::Set(node, before) => state.set_back(number, node, before),
+            UndoAction::DiskFault(node, id) => state.end_disk_fault(node, id),
+            UndoAction::Restore(node, backup) => {
+                drop(state);
+                return self.restore(node, backup);
             }
         }
+        None
     }
 
     /// Cuts the power of a node, and its disk is empty afterwards.

@@ -11,6 +11,7 @@
 //! | [`Moment`], [`Measure`] | [`Sample`] |
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -108,6 +109,7 @@ impl From<&Plan> for RunSpec {
         let engine = engine.unwrap_or(EnginePlan { name: &plan.engine, ..EnginePlan::default() });
         let mut settings = WorldSettings::default();
         settings.machine = engine.machine;
+        let lists_files = plan.faults.iter().any(|fault| fault.action.kind == Kind::LostFile);
         let entry = |fault: PlannedFault| match fault.branch() {
             Some(branch) => ScheduleEntry::Branch { id: fault.id, branch },
             None => ScheduleEntry::Fault(fault),
@@ -117,13 +119,14 @@ impl From<&Plan> for RunSpec {
             seed: plan.seed,
             bugs: plan.bugs,
             system: system_of(&plan.protocol, plan.options),
-            engine: engine.to_spec(plan.memtable_bytes),
+            engine: EngineSpec { lists_files, ..engine.to_spec(plan.memtable_bytes) },
             world: plan.world,
             settings,
             workloads: plan.workloads,
             transactions: plan.transactions,
             only: plan.only,
             schedule: plan.faults.into_iter().map(entry).collect(),
+            client_targets: BTreeMap::new(),
             limits: plan.limits,
             zones: plan.zones,
             founders: plan.founders,
@@ -143,6 +146,7 @@ pub fn system_of(protocol: &str, options: serde_json::Value) -> SystemSpec {
 }
 
 impl From<RunSpec> for Plan {
+    /// A plan cannot hold [`RunSpec::client_targets`].
     fn from(spec: RunSpec) -> Self {
         let engine = EnginePlan {
             name: &spec.engine.name,
@@ -286,6 +290,7 @@ impl<'a> EnginePlan<'a> {
             cache_bytes: self.cache,
             flush_every: self.flush_every,
             journal_bytes: self.journal,
+            lists_files: false,
         }
     }
 }
@@ -477,7 +482,8 @@ impl Nemesis {
         alarms: SharedAlarms,
         ground: &impl FaultTarget,
     ) -> Self {
-        Self::of_spec(&plan.into(), model, drift_bound, alarms, RECORDER.with_borrow(Clone::clone), ground)
+        let recorder = RECORDER.with_borrow(Clone::clone);
+        Self::of_spec(&plan.into(), model, drift_bound, alarms, recorder, Box::new(Vec::new), ground)
     }
 }
 

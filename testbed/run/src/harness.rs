@@ -121,8 +121,10 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     ) -> Result<RunResult, Unfinished> {
         let (model, drift_bound) = (system.failure_model(), system.clock_drift_bound());
         let alarms = Rc::clone(&self.alarms);
+        let (records, recorder) = (Rc::clone(&self.records), self.recorder.clone());
+        let lock_holders = Box::new(move || records.borrow().lock_holders.clients());
         let mut nemesis =
-            Nemesis::of_spec(&self.spec, model, drift_bound, alarms, self.recorder.clone(), &system);
+            Nemesis::of_spec(&self.spec, model, drift_bound, alarms, recorder, lock_holders, &system);
         let mut expectations = MetricSnapshots::schedule(&self.spec, &system);
         let clock = self.world.clone();
         self.coverage.set_clock(Some(Box::new(move || (clock.now(), clock.stats().events))));

@@ -2,29 +2,29 @@
 
 use std::collections::BTreeMap;
 
+use contract::ClientId;
+
 use crate::counts::LockAcquisitionCounts;
 
-/// How many clients hold each lock.
+/// The lock that each client holds.
 #[derive(Debug, Default)]
 pub(crate) struct LockHolders {
-    holders: BTreeMap<u32, u64>,
+    locks: BTreeMap<ClientId, u32>,
     pub(crate) counts: LockAcquisitionCounts,
 }
 
 impl LockHolders {
-    /// Records that a client released the lock `from` and acquired the lock `to`.
-    pub(crate) fn record_change(&mut self, from: Option<u32>, to: Option<u32>) {
-        if let Some(lock) = from {
-            *self
-                .holders
-                .get_mut(&lock)
-                .expect("a lock that is being released should have a recorded holder") -= 1;
-        }
-        if let Some(lock) = to {
-            let holders = self.holders.entry(lock).or_default();
+    /// Records that a client now holds another lock, or none.
+    pub(crate) fn record_change(&mut self, client: ClientId, held: Option<u32>) {
+        self.locks.remove(&client);
+        if let Some(lock) = held {
             self.counts.taken += 1;
-            self.counts.shared += u64::from(*holders > 0);
-            *holders += 1;
+            self.counts.shared += u64::from(self.locks.values().any(|other| *other == lock));
+            self.locks.insert(client, lock);
         }
+    }
+
+    pub(crate) fn clients(&self) -> Vec<ClientId> {
+        self.locks.keys().copied().collect()
     }
 }

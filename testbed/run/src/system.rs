@@ -89,6 +89,7 @@ pub fn node_taken_down(fault: &Fault) -> Option<NodeId> {
         Fault::Crash(crash) => Some(crash.node),
         Fault::Kill(kill) => Some(kill.node),
         Fault::Wipe(wipe) => Some(wipe.node),
+        Fault::LostFile(lost) => Some(lost.node),
         _ => None,
     }
 }
@@ -99,6 +100,9 @@ pub fn inject<M: Clone + Hash + WireSize>(world: &World<M>, fault: &Fault) -> (I
     let injected = world.inject(fault);
     if node_taken_down(fault).is_none() {
         return (injected, None);
+    }
+    if let Fault::LostFile(lost) = fault {
+        return (injected, lost.path(world).map(|path| format!("/{path}")));
     }
     let after = world.stats().lost;
     let lost = |report: CrashReport| report.sectors_dropped + report.sectors_torn + report.sectors_garbage;

@@ -4,11 +4,10 @@
 //! The functions of [`boxed`] are not generic and box their futures. That keeps the engines' code in this crate.
 
 use contract::{Batch, Durability, Engine, EngineError, EngineStats, Family, Range, ReadStore, TornTail};
-use sim::SimFs;
 
-use crate::engine::{AnyEngine, AnyOptions};
+use crate::engine::{AnyEngine, AnyOptions, ServerFs};
 
-type AnySnapshot = storage::any::AnySnapshot<SimFs>;
+type AnySnapshot = storage::any::AnySnapshot<ServerFs>;
 type PairVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]);
 
 /// [`AnyEngine`], with one allocation for each call.
@@ -32,7 +31,7 @@ mod boxed {
     }
 
     functions! {
-        open(fs: &'a SimFs, dir: &'a str, options: &'a AnyOptions) -> AnyEngine = AnyEngine::open;
+        open(fs: &'a ServerFs, dir: &'a str, options: &'a AnyOptions) -> AnyEngine = AnyEngine::open;
         write(engine: &'a AnyEngine, batch: Batch, durability: Durability) -> () = Engine::write;
         sync(engine: &'a AnyEngine) -> () = Engine::sync;
         checkpoint(engine: &'a AnyEngine, dir: &'a str) -> () = Engine::checkpoint;
@@ -47,11 +46,11 @@ mod boxed {
 }
 
 impl Engine for BoxedEngine {
-    type Fs = SimFs;
+    type Fs = ServerFs;
     type Options = AnyOptions;
     type Snapshot = BoxedSnapshot;
 
-    async fn open(fs: &SimFs, dir: &str, options: &AnyOptions) -> Result<Self, EngineError> {
+    async fn open(fs: &ServerFs, dir: &str, options: &AnyOptions) -> Result<Self, EngineError> {
         boxed::open(fs, dir, options).await.map(Self)
     }
 

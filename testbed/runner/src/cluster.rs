@@ -3,10 +3,10 @@
 use std::rc::Rc;
 
 use contract::{
-    Address, Cluster, Control, Engine, FailureModel, GroupId, Membership, NodeId, OpId, Packet,
+    Address, Cluster, Control, Engine, FailureModel, FsError, GroupId, Membership, NodeId, OpId, Packet,
     ProtocolOptions, Replica, Role, Seed, Time,
 };
-use node::{HostOptions, HostStats, Setup};
+use node::{HostError, HostOptions, HostStats, Setup};
 use protocols::KvService;
 use protocols::any::{self, AnyReplica};
 use run::limit::{Ask, Unfinished};
@@ -20,13 +20,13 @@ use run::stability::{self, Connectivity};
 use run::watch::{Seen, Watch};
 use run::{Harness, RunContext, RunResult, RunSpec, SystemUnderTest, inject, node_taken_down};
 use sim::fault::Fault;
-use sim::{Event, Injected, SimEnv, SimFs, World};
+use sim::{Event, Injected, SimEnv, World};
 use storage::journal::JournalOptions;
 
 use crate::boxed_engine::BoxedEngine;
 use crate::client_env::ClientEnv;
 use crate::clients::AnyClient;
-use crate::engine::{self, AnyEngine, AnyOptions};
+use crate::engine::{self, AnyEngine, AnyOptions, ServerFs};
 use crate::minority::RequestsToMinority;
 use crate::service::AnyService;
 use crate::transaction::operator::maintenance_tasks;
@@ -37,8 +37,8 @@ type Env<R> = SimEnv<PacketOf<R>>;
 type Server<R, E> = node::Server<R, AnyService, E, Env<R>>;
 
 /// The engines on a simulated disk: [`AnyEngine`] for the built-in protocols, and [`BoxedEngine`] for users'.
-trait Engines: Engine<Fs = SimFs, Options = AnyOptions> {}
-impl<E: Engine<Fs = SimFs, Options = AnyOptions>> Engines for E {}
+trait Engines: Engine<Fs = ServerFs, Options = AnyOptions> {}
+impl<E: Engine<Fs = ServerFs, Options = AnyOptions>> Engines for E {}
 
 /// The size of one segment of a node's journal, unless the spec sets it.
 const SEGMENT_BYTES: usize = 256 * 1024;
@@ -78,15 +78,25 @@ struct ProtocolCluster<R: Replica, E: Engines> {
 
 impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     fn start_server(&mut self, node: NodeId) {
+        let fs = match self.spec.engine.lists_files {
+            true => ServerFs::checked_on_lock(self.world.fs(node), self.spec.bugs),
+            false => ServerFs::plain(self.world.fs(node)),
+        };
         let groups = (0..).map(GroupId).zip(&self.watches);
-        let groups: Vec<_> = groups.map(|(group, watch)| self.group(node, group, watch)).collect();
+        let groups: Vec<_> = groups.map(|(group, watch)| self.group(node, &fs, group, watch)).collect();
         let report_every =
             self.spec.transactions.as_ref().and_then(|transactions| transactions.balance_every);
         self.servers[node.slot()] = Some(node::Server::start(groups.into_iter(), report_every));
     }
 
     /// Returns the setup and the service of a server's replica in a group.
-    fn group(&self, node: NodeId, group: GroupId, watch: &Rc<Watch<R>>) -> (Setup<R, E, Env<R>>, AnyService) {
+    fn group(
+        &self,
+        node: NodeId,
+        fs: &ServerFs,
+        group: GroupId,
+        watch: &Rc<Watch<R>>,
+    ) -> (Setup<R, E, Env<R>>, AnyService) {
         let (bugs, sizes) = (self.spec.bugs, &self.spec.engine);
         let mut cluster = Cluster::new(node, self.spec.world.nodes, self.options.clone());
         cluster.group = group;
@@ -95,7 +105,7 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
         let setup = Setup {
             cluster,
             env: self.world.env(node),
-            fs: self.world.fs(node),
+            fs: fs.clone(),
             engine: self.engine,
             options: HostOptions {
                 journal: JournalOptions {
@@ -377,7 +387,14 @@ impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
 
     fn stop(&self, node: NodeId) -> Option<Stop> {
         let failure = self.servers[node.slot()].as_ref()?.failure()?;
-        Some(Stop { why: failure.to_string(), corrupt: failure.is_corruption() })
+        // A lost file stays lost, so a reboot would not help.
+        let lost_a_file =
+            self.detects_lost_files() && matches!(failure, HostError::Fs(FsError::NotFound { .. }));
+        Some(Stop { why: failure.to_string(), corrupt: failure.is_corruption() || lost_a_file })
+    }
+
+    fn detects_lost_files(&self) -> bool {
+        self.spec.engine.lists_files
     }
 
     fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {

@@ -16,8 +16,11 @@ pub const ENGINES: &[Named] = &{
     all
 };
 
+/// A server's simulated disk.
+pub(crate) type ServerFs = node::ListedFs<SimFs>;
+
 /// Any of the engines, on a simulated disk.
-pub(crate) type AnyEngine = storage::any::AnyEngine<SimFs>;
+pub(crate) type AnyEngine = storage::any::AnyEngine<ServerFs>;
 
 /// Returns the engine options of a run.
 ///

@@ -6,7 +6,7 @@ use sim::rng::Keys;
 
 use super::RandomStreams;
 use super::schedule::FaultPlanner;
-use crate::plan::{Branch, Kind, PlannedFault, Trigger};
+use crate::plan::{Branch, Kind, PlannedFault, Trigger, origin};
 use crate::registry;
 use crate::report::Fired;
 use crate::scenario::Scenario;
@@ -119,10 +119,10 @@ impl Scenario {
         });
         let mut future = planner.plan(&rules, swarm);
         future.retain_mut(|fault| {
-            let origin = fault.name.split('#').next();
-            let is_of_origin = |fault: &PlannedFault| fault.name.split('#').next() == origin;
+            let name = origin(&fault.name);
+            let is_of_origin = |fault: &PlannedFault| origin(&fault.name) == name;
             let mut earlier = past.iter().filter(|strike| strike.entry.fault().is_some_and(is_of_origin));
-            let schedule = rules.iter().find(|rule| Some(&*rule.name) == origin).map(|rule| &rule.schedule);
+            let schedule = rules.iter().find(|rule| rule.name == name).map(|rule| &rule.schedule);
             let is_open = match (&mut fault.trigger, schedule) {
                 (Trigger::When { at_most, .. }, _) => {
                     *at_most = at_most.saturating_sub(earlier.count() as u32);

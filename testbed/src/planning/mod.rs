@@ -136,6 +136,9 @@ impl Scenario {
         spec.founders = founders;
         spec.limits = if file.limits.text == "any" { Limits::Any } else { Limits::Survivable };
         spec.zones = zones;
+        for fault in self.faults.iter().filter(|fault| !fault.clients.is_empty()) {
+            spec.client_targets.insert(fault.name.clone(), fault.clients.clone());
+        }
         spec.expectations = self.expectations(choices, until);
         spec.quiet_from = quiet_from;
         spec.events = choices.make("budget.events", &file.budget.events.value);
@@ -191,6 +194,8 @@ impl Scenario {
             sizes.map(|(path, size)| Some(choices.make(path, &size.as_ref()?.value).0 as usize));
         engine.flush_every =
             given.flush_every.as_ref().map(|it| choices.make("engine.flush-every", &it.value) as usize);
+        engine.lists_files = self.faults.iter().any(|fault| fault.action.kind == Kind::LostFile)
+            || self.swarm.as_ref().is_some_and(|swarm| swarm.kinds.contains(&Kind::LostFile));
         engine
     }
 

@@ -18,13 +18,19 @@ use crate::plan::{KINDS, Target};
 use crate::registry;
 use crate::spec::EngineSpec;
 use crate::units::format_duration;
-use crate::workload::{own_operations, transactions};
+use crate::workload::{lock, own_operations, transactions};
 
 /// The bounds of a run, over all seeds.
 #[derive(Clone, Copy)]
 pub(super) struct ScenarioBounds {
     /// The fewest nodes that a seed can draw.
     pub(super) nodes: u16,
+    /// The fewest clients that a seed can draw.
+    pub(super) clients: u16,
+    /// Whether a workload takes locks.
+    pub(super) locks: bool,
+    /// Whether all nodes and clients share a machine.
+    pub(super) machine: bool,
     /// The latest moment at which faults may still strike.
     pub(super) quiet: Duration,
     /// The latest end.
@@ -113,7 +119,16 @@ pub(super) fn check(file: &File, problems: &mut ProblemList) -> (Vec<FaultSpec>,
     check_zones(file, nodes, problems);
     let zones = file.net.zones.is_some();
     let programs = registry::is_program(file.cluster.protocol.text);
-    let bounds = ScenarioBounds { nodes, quiet: end.max() - tail, end: end.max(), zones, programs };
+    let bounds = ScenarioBounds {
+        nodes,
+        clients: file.cluster.clients.value.min(),
+        locks: file.workloads.iter().any(|workload| workload.value.kind.value.text == lock::KIND),
+        machine: file.machine.is_some(),
+        quiet: end.max() - tail,
+        end: end.max(),
+        zones,
+        programs,
+    };
     let swarm = file.swarm.as_ref().and_then(|swarm| fault::check_swarm(swarm, bounds, problems));
     (fault::check(&file.faults, bounds, problems), swarm)
 }
@@ -140,7 +155,10 @@ fn check_load(file: &File, problems: &mut ProblemList) {
         .as_ref()
         .map_or(0.0, |given| f64::from(given.value.shards.value.max()) + f64::from(given.value.spares.max()));
     let faults = file.swarm.as_ref().map_or(0.0, |swarm| {
-        let of_protocols = KINDS.iter().filter(|info| !info.kind.is_of_programs()).count();
+        let of_protocols = KINDS
+            .iter()
+            .filter(|info| info.kind.is_in_default_swarm() && !info.kind.is_of_programs())
+            .count();
         let kinds = swarm.value.kinds.as_ref().map_or(of_protocols, Vec::len);
         time.as_secs_f64() / swarm.value.every.value.min().as_secs_f64().max(1e-3) * kinds as f64
     });

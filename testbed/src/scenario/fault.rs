@@ -1,20 +1,18 @@
-//! Validates the keys and targets of a scenario's faults.
+//! Validates the keys of a scenario's faults.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use contract::NodeId;
-
 use super::check::ScenarioBounds;
 use super::decode::WithSpan;
 use super::diagnostic::{ProblemList, Span};
+use super::fault_targets::{client_groups, no_such_node, targets};
 use super::names::{Faults, ValidatedName};
 use super::numbered;
 use super::scalar::{Proportion, RandomizableField};
 use super::sections::{Fault, Swarm};
-use super::target::PartitionGroups;
 use crate::plan::{
-    Action, Draw, KINDS, Kind, KindInfo, Length, Measures, Predicate, Scope, Settings, Target, Targets,
+    Action, ClientGroups, Draw, KINDS, Kind, KindInfo, Length, Measures, Predicate, Scope, Settings, Target,
 };
 use crate::units::format_duration;
 
@@ -28,6 +26,8 @@ pub(crate) struct FaultSpec {
     pub(crate) schedule: FaultTiming,
     /// The action, with its draws not yet made.
     pub(crate) action: Action,
+    /// Empty if the fault names no client.
+    pub(crate) clients: ClientGroups,
     /// The span of its `kind`.
     pub(crate) span: Span,
 }
@@ -84,8 +84,9 @@ pub(super) fn check(
         }
         let schedule = schedule(fault, span, bounds, problems);
         let action = action(fault, info, span, bounds, problems);
+        let clients = client_groups(fault, info, bounds, problems);
         if let (Some(schedule), Some(action), true) = (schedule, action, fault.enabled) {
-            specs.push(FaultSpec { name, schedule, action, span: fault.kind.span.clone() });
+            specs.push(FaultSpec { name, schedule, action, clients, span: fault.kind.span.clone() });
         }
     }
     specs
@@ -172,7 +173,7 @@ fn check_point(fault: &Fault, span: &Span, problems: &mut ProblemList) {
         problems.add_with_help::<()>(when.span.clone(), "a chance cannot have `when`", help);
     }
     let targets = fault.target.iter().flat_map(|targets| &targets.value.0);
-    for target in targets.filter(|target| target.value.is_role()) {
+    for target in targets.filter(|target| target.value.node().is_some_and(Target::is_role)) {
         let message = format!("a chance cannot target the role `{}`", target.value);
         problems.add_with_help::<()>(target.span.clone(), message, "test the role in the program");
     }
@@ -322,157 +323,6 @@ fn action(
     Some(Action { kind: info.kind, aim: aim?, measures, settings, lasts })
 }
 
-/// The targets of a fault.
-fn targets(
-    fault: &Fault,
-    info: &KindInfo,
-    bounds: ScenarioBounds,
-    problems: &mut ProblemList,
-) -> Option<Targets> {
-    let state_aware = fault.when.is_some();
-    let targets = match &fault.target {
-        None => None,
-        Some(targets) => Some(check_targets(&targets.value.0, &targets.span, state_aware, bounds, problems)?),
-    };
-    let usual = if state_aware { Target::Subject } else { info.kind.target() };
-    if info.scope != Scope::Groups {
-        let usual = if info.scope == Scope::Links { Target::Rest } else { usual };
-        return Some(Targets::Nodes(targets.unwrap_or_else(|| vec![usual])));
-    }
-    if bounds.nodes < 2 {
-        return problems.add(fault.kind.span.clone(), "a partition needs two nodes");
-    }
-    let middle = match (targets.as_deref(), &fault.target) {
-        (None, _) => usual,
-        (Some([one]), _) if one.least(bounds.nodes) == 1 && !matches!(one, Target::Rest | Target::Zone) => {
-            *one
-        }
-        (_, target) => {
-            let span = target
-                .as_ref()
-                .expect("`target` is set here, because an earlier match arm handles `None`")
-                .span
-                .clone();
-            return problems.add(span, "a partition's `target` must be one node");
-        }
-    };
-    let has_middle = matches!(
-        fault.groups.as_ref().map(|groups| &groups.value),
-        Some(PartitionGroups::IsolateOne | PartitionGroups::Shape(_))
-    );
-    if let (Some(target), false) = (&fault.target, has_middle) {
-        let message = "`target` is the centre of a shape, but this partition has no shape";
-        problems.add_with_help::<()>(target.span.clone(), message, "for example groups = \"isolate-one\"");
-    }
-    match fault.groups.as_ref().map(|groups| (&groups.value, &groups.span)) {
-        None | Some((PartitionGroups::RandomHalves, _)) => Some(Targets::Groups(Vec::new())),
-        Some((PartitionGroups::IsolateOne, _)) => {
-            Some(Targets::Groups(vec![vec![middle], vec![Target::Rest]]))
-        }
-        Some((PartitionGroups::Shape(shape), _)) => Some(Targets::Shape(*shape, vec![middle, Target::Rest])),
-        Some((PartitionGroups::Listed(listed), span)) => groups(listed, span, state_aware, bounds, problems),
-    }
-}
-
-fn check_targets(
-    targets: &[WithSpan<Target>],
-    span: &Span,
-    state_aware: bool,
-    bounds: ScenarioBounds,
-    problems: &mut ProblemList,
-) -> Option<Vec<Target>> {
-    if targets.is_empty() {
-        return problems.add(span.clone(), "the list of targets is empty");
-    }
-    let checked: Vec<_> =
-        targets.iter().map(|target| check_target(target, state_aware, bounds, problems)).collect();
-    let checked: Vec<Target> = checked.into_iter().collect::<Option<_>>()?;
-    check_number(&checked, span, bounds, problems)?;
-    Some(checked)
-}
-
-/// Reports targets that need more nodes than the cluster has.
-fn check_number(
-    targets: &[Target],
-    span: &Span,
-    bounds: ScenarioBounds,
-    problems: &mut ProblemList,
-) -> Option<()> {
-    let needed: u32 = targets.iter().map(|target| u32::from(target.least(bounds.nodes))).sum();
-    if needed <= u32::from(bounds.nodes) {
-        return Some(());
-    }
-    problems.add(span.clone(), format!("this needs {needed} nodes, and there are {}", bounds.nodes))
-}
-
-fn no_such_node<T>(
-    node: NodeId,
-    span: &Span,
-    bounds: ScenarioBounds,
-    problems: &mut ProblemList,
-) -> Option<T> {
-    let nodes = bounds.nodes;
-    let help =
-        if nodes == 1 { "the only node is n1".to_owned() } else { format!("the nodes are n1 to n{nodes}") };
-    problems.add_with_help(span.clone(), format!("there is no node {node}"), help)
-}
-
-fn check_target(
-    target: &WithSpan<Target>,
-    state_aware: bool,
-    bounds: ScenarioBounds,
-    problems: &mut ProblemList,
-) -> Option<Target> {
-    match target.value {
-        Target::Node(node) if node.0 > bounds.nodes => no_such_node(node, &target.span, bounds, problems),
-        Target::Subject if !state_aware => problems.add_with_help(
-            target.span.clone(),
-            "`@subject` is the node that matches `when`, but this fault has no `when`",
-            "use it with `when`, or choose `@leader` or `@random`",
-        ),
-        Target::Zone if !bounds.zones => problems.add_with_help(
-            target.span.clone(),
-            "there are no zones",
-            "name them, as in [net] zones = [[\"n1\", \"n2\"], [\"n3\"]]",
-        ),
-        known => Some(known),
-    }
-}
-
-fn groups(
-    listed: &[WithSpan<Vec<WithSpan<Target>>>],
-    span: &Span,
-    state_aware: bool,
-    bounds: ScenarioBounds,
-    problems: &mut ProblemList,
-) -> Option<Targets> {
-    if listed.len() < 2 {
-        let help = "add [\"*\"] for all other nodes";
-        return problems.add_with_help(span.clone(), "a partition has at least two groups", help);
-    }
-    let mut fits = true;
-    let mut named: Vec<Target> = Vec::new();
-    for group in listed {
-        if group.value.is_empty() {
-            fits = false;
-            problems.add::<()>(group.span.clone(), "the group is empty");
-        }
-        for target in &group.value {
-            fits &= check_target(target, state_aware, bounds, problems).is_some();
-            if target.value != Target::Random && named.contains(&target.value) {
-                fits = false;
-                problems.add::<()>(target.span.clone(), format!("`{}` is in a group already", target.value));
-            }
-            named.push(target.value);
-        }
-    }
-    if fits {
-        check_number(&named, span, bounds, problems)?;
-    }
-    let plain = listed.iter().map(|group| group.value.iter().map(|target| target.value).collect());
-    fits.then(|| Targets::Groups(plain.collect()))
-}
-
 /// Validates the swarm.
 pub(super) fn check_swarm(
     swarm: &WithSpan<Swarm>,
@@ -491,7 +341,7 @@ pub(super) fn check_swarm(
         kinds: match &swarm.kinds {
             Some(kinds) => kinds.iter().map(|name| kind(&name.value)).collect(),
             None => {
-                let all = KINDS.iter().map(|info| info.kind);
+                let all = KINDS.iter().map(|info| info.kind).filter(|kind| kind.is_in_default_swarm());
                 all.filter(|kind| bounds.programs || !kind.is_of_programs()).collect()
             }
         },

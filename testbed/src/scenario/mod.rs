@@ -24,6 +24,7 @@ mod condition;
 mod decode;
 mod diagnostic;
 pub(crate) mod fault;
+mod fault_targets;
 pub(crate) mod latency;
 mod maxima;
 mod names;

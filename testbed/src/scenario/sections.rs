@@ -320,7 +320,7 @@ section! {
         "at-most" at_most: Option<WithSpan<RandomizableField<u32>>>,
         /// The groups or shape of a partition. The default is `random-halves`.
         "groups" groups: Option<WithSpan<PartitionGroups>>,
-        /// The nodes that the fault strikes. A link fault strikes their links, by default all links. Other faults
+        /// The nodes or clients that the fault strikes. A link fault strikes their links, by default all links. Other faults
         /// default to the node that matched `when`, or otherwise usually a random node. For a partition with a shape,
         /// it is the node at the centre.
         "target" target: Option<WithSpan<TargetList>>,
@@ -333,7 +333,7 @@ section! {
 
     /// Randomly generated faults. Each seed turns each kind on or off, and draws every magnitude.
     Swarm {
-        /// Fault kinds to draw from. All by default.
+        /// Fault kinds to draw from. By default all but `rollback` and `lost-file`.
         "kinds" kinds: Option<Vec<WithSpan<ValidatedName<Faults>>>>,
         /// Share of kinds enabled per seed.
         "on" on: WithSpan<RandomizableField<Proportion>> = "0.5",

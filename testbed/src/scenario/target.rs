@@ -1,26 +1,87 @@
 //! Decodes the targets of faults.
 
 use std::borrow::Cow;
+use std::fmt;
 
-use contract::NodeId;
+use contract::{ClientId, NodeId};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use toml::de::DeValue;
 
 use super::decode::{Decode, TomlValue, WithSpan, mismatch};
 use super::diagnostic::{ProblemList, suggest};
-use crate::plan::{Shape, Target};
+use crate::plan::{ClientTarget, Shape, Target};
 
-impl Decode for Target {
+/// A node or a client, by its name or its role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Endpoint {
+    Node(Target),
+    Client(ClientTarget),
+}
+
+impl Endpoint {
+    fn parse(text: &str) -> Option<Self> {
+        let number = |prefix| text.strip_prefix(prefix)?.parse().ok().filter(|number| *number > 0);
+        let role = Self::roles().find(|(name, _)| *name == text).map(|(_, role)| role);
+        role.or(number('n').map(|number| Self::Node(Target::Node(NodeId(number)))))
+            .or(number('c').map(|number| Self::Client(ClientTarget::Client(ClientId(number)))))
+    }
+
+    fn roles() -> impl Iterator<Item = (&'static str, Self)> + Clone {
+        let of_clients = ClientTarget::ROLES.map(|(name, role)| (name, Self::Client(role)));
+        Target::ROLES.map(|(name, role)| (name, Self::Node(role))).into_iter().chain(of_clients)
+    }
+
+    pub(super) fn node(self) -> Option<Target> {
+        if let Self::Node(target) = self { Some(target) } else { None }
+    }
+
+    pub(super) fn client(self) -> Option<ClientTarget> {
+        if let Self::Client(target) = self { Some(target) } else { None }
+    }
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Node(target) => target.fmt(f),
+            Self::Client(target) => target.fmt(f),
+        }
+    }
+}
+
+impl Decode for Endpoint {
     fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
         let DeValue::String(text) = node.get_ref() else {
             return mismatch(node, "a node such as \"n1\" or \"@leader\"", problems);
         };
-        let role = Target::ROLES.into_iter().find(|(name, _)| name == text).map(|(_, role)| role);
-        let number = || text.strip_prefix('n')?.parse().ok().filter(|number| *number > 0);
-        role.or_else(|| number().map(|number| Self::Node(NodeId(number)))).or_else(|| {
-            let help = suggest(text, ["n1"].into_iter().chain(Target::ROLES.map(|(name, _)| name)));
-            problems.add_with_help(node.span(), format!("`{text}` names no node"), help)
+        Self::parse(text).or_else(|| {
+            let help = suggest(text, ["n1", "c1"].into_iter().chain(Self::roles().map(|(name, _)| name)));
+            problems.add_with_help(node.span(), format!("`{text}` names no node or client"), help)
         })
+    }
+}
+
+impl JsonSchema for Endpoint {
+    fn schema_name() -> Cow<'static, str> {
+        "Endpoint".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "A node or a client, or a role that is resolved when the fault strikes.",
+            "anyOf": [
+                generator.subschema_for::<TargetSchema>(),
+                {"type": "string", "enum": ClientTarget::ROLES.map(|(name, _)| name)},
+                {"type": "string", "pattern": "^c[1-9][0-9]*$"},
+            ],
+        })
+    }
+}
+
+impl Decode for Target {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
+        let endpoint = Endpoint::decode(node, problems)?;
+        endpoint.node().or_else(|| problems.add(node.span(), format!("`{endpoint}` names no node")))
     }
 }
 
@@ -45,7 +106,7 @@ impl JsonSchema for TargetSchema {
 
 /// One or more targets.
 #[derive(Clone, Debug)]
-pub(crate) struct TargetList(pub(crate) Vec<WithSpan<Target>>);
+pub(crate) struct TargetList(pub(crate) Vec<WithSpan<Endpoint>>);
 
 impl Decode for TargetList {
     fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
@@ -62,7 +123,7 @@ impl JsonSchema for TargetList {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let target = generator.subschema_for::<TargetSchema>();
+        let target = generator.subschema_for::<Endpoint>();
         json_schema!({"anyOf": [target, {"type": "array", "minItems": 1, "items": target}]})
     }
 }
@@ -73,7 +134,7 @@ pub(crate) enum PartitionGroups {
     RandomHalves,
     IsolateOne,
     Shape(Shape),
-    Listed(Vec<WithSpan<Vec<WithSpan<Target>>>>),
+    Listed(Vec<WithSpan<Vec<WithSpan<Endpoint>>>>),
 }
 
 /// The names of the shapes of a partition.
@@ -106,7 +167,7 @@ impl JsonSchema for PartitionGroups {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let target = generator.subschema_for::<TargetSchema>();
+        let target = generator.subschema_for::<Endpoint>();
         json_schema!({
             "description": "The groups or shape of a partition.",
             "anyOf": [

@@ -15,8 +15,8 @@ use super::fault_reductions::{isolated, with_nodes};
 use super::reductions::{PLAIN_LATENCY, with_clients};
 use super::search::FailingRun;
 use super::weight::ideal_disk;
-use crate::plan::nano;
 use crate::plan::{Action, Cause, Draw, Event, Kind, PlannedFault, Predicate, Target, Targets, Trigger};
+use crate::plan::{nano, origin};
 use crate::report::Fired;
 use crate::spec::RunSpec;
 
@@ -96,7 +96,7 @@ fn small(base: &RunSpec, struck: &[FiredAction], most: usize, rng: &mut ChaCha8R
 
 /// Picks a strike. All faults of the scenario are equally likely, however often each struck.
 fn draw_strike<'a>(struck: &'a [FiredAction], rng: &mut ChaCha8Rng) -> &'a FiredAction {
-    let origin = |(fired, _): &FiredAction| fired.name.split('#').next().unwrap_or_default().to_owned();
+    let origin = |(fired, _): &FiredAction| origin(&fired.name).to_owned();
     let origins: BTreeSet<String> = struck.iter().map(origin).collect();
     let drawn = origins.iter().choose(rng).expect("cannot pick a fault from a run in which no fault fired");
     struck
@@ -168,7 +168,8 @@ fn draw_aim(aim: &Targets, nodes: u16, rng: &mut ChaCha8Rng) -> Targets {
         return aim.clone();
     }
     match aim {
-        Targets::Nodes(targets) if targets == &[Target::Rest] => aim.clone(),
+        // A fault without nodes strikes only clients.
+        Targets::Nodes(targets) if targets.is_empty() || targets == &[Target::Rest] => aim.clone(),
         Targets::Nodes(_) => {
             let number = *[1, 1, 1, usize::from(nodes / 2 + 1), usize::from(nodes)]
                 .choose(rng)

@@ -5,7 +5,7 @@ use std::time::Duration;
 use contract::{NodeId, Time};
 
 use super::search::FailingRun;
-use crate::plan::{Action, Draw, PlannedFault, Target, Targets, Trigger};
+use crate::plan::{Action, Draw, PlannedFault, Target, Targets, Trigger, origin};
 use crate::planning::branch::{exact_trigger, reschedule};
 use crate::registry;
 use crate::report::Fired;
@@ -142,8 +142,12 @@ pub(super) fn with_nodes(spec: &RunSpec, nodes: u16) -> Option<RunSpec> {
     let mut spec = spec.clone();
     spec.world.nodes = nodes;
     (spec.zones, spec.world.links) = (Vec::new(), Vec::new());
+    let with_clients: Vec<String> = spec.client_targets.keys().cloned().collect();
     for fault in spec.faults_mut() {
+        let has_clients = with_clients.iter().any(|name| name == origin(&fault.name));
         match &mut fault.action.aim {
+            // A group without nodes may still hold clients, and must keep its position.
+            Targets::Groups(groups) if has_clients => groups.iter_mut().for_each(|group| group.retain(stays)),
             Targets::Groups(groups) => {
                 groups.iter_mut().for_each(|group| group.retain(stays));
                 groups.retain(|group| !group.is_empty());
@@ -153,7 +157,7 @@ pub(super) fn with_nodes(spec: &RunSpec, nodes: u16) -> Option<RunSpec> {
             }
             Targets::Nodes(targets) | Targets::Shape(_, targets) => {
                 targets.retain(stays);
-                if targets.is_empty() {
+                if targets.is_empty() && !has_clients {
                     return None;
                 }
             }

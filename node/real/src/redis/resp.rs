@@ -187,6 +187,7 @@ impl Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::redis::glob;
 
     #[test]
     fn incomplete_request_reports_an_upper_bound_on_its_length() {
@@ -224,13 +225,14 @@ mod tests {
     }
 
     #[test]
-    fn parser_never_panics_on_random_input() {
-        let mut random = fastrand::Rng::with_seed(1);
-        let pieces: [&[u8]; 10] =
-            [b"*", b"$", b"1", b"2", b"\r\n", b"\n", b"\"", b" ", b"ab", b"*2\r\n$1\r\n"];
-        for _ in 0..100_000 {
+    fn request_and_pattern_parsers_survive_random_input() {
+        let pieces =
+            Vec::from_iter("*|$|1|2|\r\n|\n|\"| |ab|*2\r\n$1\r\n|'|\\|-|[|]|^|9999999999".split('|'));
+        for mut random in crate::fuzz::generators(100_000) {
             let input: Vec<u8> =
-                (0..random.u8(..12)).flat_map(|_| pieces[random.usize(..10)]).copied().collect();
+                (0..random.u8(..16)).flat_map(|_| pieces[random.usize(..pieces.len())].bytes()).collect();
+            let (pattern, key) = input.split_at(input.len() / 2);
+            assert!(!glob::matches(pattern, key) || key.starts_with(&glob::prefix(pattern)));
             if let Ok(ParseOutcome::Command(_, used)) = parse(&input) {
                 assert!((1..=input.len()).contains(&used));
             }

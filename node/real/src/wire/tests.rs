@@ -69,6 +69,19 @@ fn corrupt_or_partial_frames_are_not_delivered() {
     );
 }
 
+#[test]
+fn frame_parser_survives_random_input() {
+    for mut random in crate::fuzz::generators(20_000) {
+        // Small bytes are valid tags and lengths. The others give huge numbers.
+        let bytes: Vec<u8> =
+            (0..random.u8(..40)).map(|_| random.u8(..) >> [0, 4, 6, 6, 7][random.usize(..5)]).collect();
+        let protocol = ProtocolKind::ALL[random.usize(..ProtocolKind::ALL.len())];
+        if let Ok(frame) = Frame::read(&bytes, protocol) {
+            line(&frame, protocol);
+        }
+    }
+}
+
 /// A line of the golden file: the frame's bytes in hexadecimal, and its content. Checks the round trip too.
 fn line(frame: &Frame, protocol: ProtocolKind) -> String {
     let (mut bytes, mut line) = (Vec::new(), String::new());

@@ -3,7 +3,8 @@
 //!
 //! Replication assumes that nodes keep their durable state. A wiped, rotten or lying disk may lose a durable record
 //! silently. After a restart, its node could contradict its earlier votes or acknowledgements. Such a node is therefore
-//! *written off*: it keeps running on its state in memory, but once it goes down it stays down.
+//! *written off*: it keeps running on its state in memory, but once it goes down it stays down. A server that
+//! detects a lost file may restart after that fault, because it then refuses to take part.
 //!
 //! At most a minority is written off. The other voters must form a quorum, and at least one of them must keep the
 //! state. This holds separately for every membership that was requested or lies on the way to one, since any of them
@@ -34,6 +35,9 @@ pub(super) struct FaultLimiter {
     memberships: Vec<Membership>,
     /// Nodes whose disk may have lost durable data.
     damaged: BTreeSet<NodeId>,
+    /// The damaged nodes that may not notice it.
+    silently_damaged: BTreeSet<NodeId>,
+    pub(super) detects_lost_files: bool,
     /// Nodes whose disk had a fault that they may notice.
     troubled: BTreeSet<NodeId>,
     withheld: u64,
@@ -50,9 +54,17 @@ pub(super) enum FaultRefusalReason {
 
 impl FaultLimiter {
     pub(super) fn new(limits: Limits, model: FailureModel, founders: Membership) -> Self {
-        let memberships = vec![founders];
-        let (damaged, troubled) = (BTreeSet::new(), BTreeSet::new());
-        Self { limits, model, drift_bound: None, memberships, damaged, troubled, withheld: 0 }
+        Self {
+            limits,
+            model,
+            drift_bound: None,
+            memberships: vec![founders],
+            damaged: BTreeSet::new(),
+            silently_damaged: BTreeSet::new(),
+            detects_lost_files: false,
+            troubled: BTreeSet::new(),
+            withheld: 0,
+        }
     }
 
     pub(super) fn with_clocks(self, drift_bound: Option<u32>) -> Self {
@@ -134,6 +146,9 @@ impl FaultLimiter {
         }
         if takes_disk {
             self.damaged.insert(node);
+            if !(kind == Kind::LostFile && self.detects_lost_files) {
+                self.silently_damaged.insert(node);
+            }
         }
         if kind.troubles_disk() {
             self.troubled.insert(node);
@@ -143,6 +158,11 @@ impl FaultLimiter {
 
     /// Whether a node must not come back.
     pub(super) fn is_written_off(&self, node: NodeId) -> bool {
+        self.limits == Limits::Survivable && self.silently_damaged.contains(&node)
+    }
+
+    /// Whether a node may stay down, because it is written off or refuses to start.
+    pub(super) fn may_stay_down(&self, node: NodeId) -> bool {
         self.limits == Limits::Survivable && self.damaged.contains(&node)
     }
 

@@ -9,7 +9,7 @@
 //!    `testbed/src/planning/schedule.rs` draws the open choices from the seed. A swarm becomes ordinary planned faults
 //!    too.
 //! 2. `plan/target.rs` resolves targets to nodes. Random targets of timed faults are drawn with the spec. Roles such as
-//!    `@leader` are resolved when the fault strikes.
+//!    `@leader` are resolved when the fault strikes. `clients.rs` resolves the clients among the targets.
 //! 3. `fault_limit.rs` withholds faults that exceed what the protocol declares to survive.
 //! 4. `strike.rs` turns the action into faults of the world.
 //!
@@ -23,6 +23,7 @@
 //! corrupt data. The reboot drops the page cache, which may hold unwritten data after a failed fsync. A stop or a
 //! corruption that no disk fault explains is a finding.
 
+mod clients;
 mod fault_limit;
 mod requests;
 mod strike;
@@ -31,7 +32,7 @@ mod target;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use contract::{Control, FailureModel, Membership, NodeId, Time};
+use contract::{ClientId, Control, FailureModel, Membership, NodeId, Time};
 use rand::Rng;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
@@ -48,6 +49,7 @@ use crate::plan::{
 };
 use crate::report::{Extent, Fired};
 use crate::spec::{RunSpec, ScheduleEntry};
+use clients::{ClientResolver, LockHolderQuery};
 use fault_limit::{FaultLimiter, FaultRefusalReason};
 pub use target::{Alarms, FaultTarget, FaultTarget as Ground, SharedAlarms, Stop, Wake};
 
@@ -69,6 +71,7 @@ pub struct Nemesis {
     conditions: Vec<Predicate>,
     nodes: u16,
     zones: Vec<Vec<NodeId>>,
+    clients: ClientResolver,
     keys: Keys,
     /// The time of the last branch.
     branched_at: Time,
@@ -99,6 +102,7 @@ impl Nemesis {
         drift_bound: Option<u32>,
         alarms: SharedAlarms,
         recorder: Recorder,
+        lock_holders: LockHolderQuery,
         system: &impl FaultTarget,
     ) -> Self {
         let mut schedule = spec.schedule.clone();
@@ -111,11 +115,14 @@ impl Nemesis {
             }
         }
         system.wake_at(spec.quiet_from, Wake::Quiet);
+        let mut limiter = FaultLimiter::new(spec.limits, model, spec.founders()).with_clocks(drift_bound);
+        limiter.detects_lost_files = system.detects_lost_files();
         Self {
             schedule,
             conditions: spec.conditions(),
             nodes: spec.world.nodes,
             zones: spec.zones.clone(),
+            clients: ClientResolver::new(spec, lock_holders),
             keys: Keys::new(spec.seed),
             branched_at: spec.branches().next_back().map_or(Time::ZERO, |branch| branch.at),
             quiet_from: spec.quiet_from,
@@ -127,7 +134,7 @@ impl Nemesis {
             chances: BTreeMap::new(),
             reached: BTreeMap::new(),
             reboots: 0,
-            limiter: FaultLimiter::new(spec.limits, model, spec.founders()).with_clocks(drift_bound),
+            limiter,
             limits: spec.limits,
             fired: Vec::new(),
             unexplained: None,
@@ -177,8 +184,8 @@ impl Nemesis {
                 }
             }
             Wake::End(number) => {
-                for ActiveFault { injected, .. } in self.in_force.remove(&number).unwrap_or_default() {
-                    self.heal(injected, system);
+                for ActiveFault { fault, injected, .. } in self.in_force.remove(&number).unwrap_or_default() {
+                    self.heal(&fault, injected, system);
                 }
             }
             Wake::Restart(node) => self.start(node, system),
@@ -191,11 +198,17 @@ impl Nemesis {
         }
     }
 
-    fn heal(&self, injected: Injected, system: &mut impl FaultTarget) {
-        match injected {
-            Injected::Nothing => {}
-            Injected::Crash(node) => self.start(node, system),
-            other => system.recover(other),
+    fn heal(&self, fault: &Fault, injected: Injected, system: &mut impl FaultTarget) {
+        match (fault, injected) {
+            (_, Injected::Nothing) => {}
+            (_, Injected::Crash(node)) => self.start(node, system),
+            // The world would restart the node by itself, even one that is written off.
+            (Fault::Rollback(fault::Rollback { node, .. }), _) if system.is_up(*node) => {
+                let _ = system.inject(&Fault::Crash(fault::Crash { node: *node }));
+                system.recover(injected);
+                self.start(*node, system);
+            }
+            _ => system.recover(injected),
         }
     }
 
@@ -216,7 +229,7 @@ impl Nemesis {
                 if node.is_some_and(|node| !core.contains(&node)) {
                     continue;
                 }
-                self.heal(injected, system);
+                self.heal(&fault, injected, system);
                 if let Some(rest) = cut_outside_core(&fault, self.nodes, &core) {
                     let _ = system.inject(&rest);
                 }
@@ -234,7 +247,7 @@ impl Nemesis {
         if self.core == Core::All || self.memberships().len() > 1 {
             return all.collect();
         }
-        let mut healthy: Vec<NodeId> = all.filter(|node| !self.limiter.is_written_off(*node)).collect();
+        let mut healthy: Vec<NodeId> = all.filter(|node| !self.limiter.may_stay_down(*node)).collect();
         healthy.shuffle(&mut self.keys.stream(Purpose::new("core"), 0));
         healthy.truncate(usize::from(self.nodes / 2 + 1));
         healthy.into_iter().collect()
@@ -326,7 +339,9 @@ impl Nemesis {
         mut draws: ChaCha8Rng,
         system: &mut impl FaultTarget,
     ) {
-        let (what, action) = self.strike(self.resolve(&fault.action, cause, &mut draws, system), system);
+        let clients = self.clients.resolve(fault, &self.keys, system.now());
+        let action = self.resolve(&fault.action, cause, &mut draws, system);
+        let (what, action) = self.strike(action, &clients, system);
         self.report(fault.name.clone(), cause, what, action, system);
     }
 
@@ -380,7 +395,12 @@ impl Nemesis {
     }
 
     /// Executes a resolved action. Returns its effect as text and as data.
-    fn strike(&mut self, mut action: Action, system: &mut impl FaultTarget) -> (String, Option<Action>) {
+    fn strike(
+        &mut self,
+        mut action: Action,
+        clients: &[Vec<ClientId>],
+        system: &mut impl FaultTarget,
+    ) -> (String, Option<Action>) {
         let goes_down = action.kind.info().length == Length::Restart;
         let mut stateless = self.stateless(system);
         let (mut skip_reason, mut versions) = (None, Vec::new());
@@ -421,9 +441,10 @@ impl Nemesis {
         if action.kind.is_request() {
             return self.request(action, system);
         }
-        let faults = strike::faults(&action);
+        let faults = strike::faults(&action, clients);
         if faults.is_empty() {
-            return (skip_reason.unwrap_or_else(|| "nothing: there is no such node now".to_owned()), None);
+            let target = if clients.is_empty() { "node" } else { "client" };
+            return (skip_reason.unwrap_or_else(|| format!("nothing: there is no such {target} now")), None);
         }
         let mut texts = Vec::new();
         let mut in_force = Vec::new();

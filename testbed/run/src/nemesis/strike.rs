@@ -1,33 +1,53 @@
 //! Turns a resolved action into faults of the world.
 
-use contract::{Address, NodeId};
+use contract::{Address, ClientId, NodeId};
 use sim::config::Links;
-use sim::fault::{Planned, Struck};
+use sim::fault::{ClientPause, Fault, Planned, Struck};
 
 use crate::plan::{Action, Kind, Scope, Setting, Shape, Target, Targets, Word};
 
-/// Returns the faults that implement an action.
+/// Returns the faults that implement an action. `clients` holds the clients of each group, if the fault names any.
 ///
 /// # Panics
 /// If the action is not fully resolved, or is an operator's request.
-pub(super) fn faults(action: &Action) -> Planned {
+pub(super) fn faults(action: &Action, clients: &[Vec<ClientId>]) -> Planned {
     // Inject an upgrade as a process kill. Unlike a power loss, a kill keeps unsynced writes.
     let kind = if action.kind == Kind::Upgrade { Kind::Kill } else { action.kind };
     let row =
         kind.row().expect("the simulator should implement every kind of fault that is injected into it");
+    let of_group = |group: usize| clients.get(group).map_or(&[][..], Vec::as_slice);
     let struck = match &action.aim {
-        Targets::Groups(groups) => Struck::Groups(groups.iter().map(|group| nodes(group)).collect()),
+        Targets::Groups(groups) if clients.is_empty() => {
+            Struck::Groups(groups.iter().map(|group| nodes(group)).collect())
+        }
+        Targets::Groups(groups) => {
+            let groups = groups.iter().enumerate().map(|(index, group)| addresses(group, of_group(index)));
+            Struck::Shape(Links::between_endpoints(groups.collect()))
+        }
         Targets::Shape(shape, order) => Struck::Shape(shape_links(*shape, &nodes(order))),
         Targets::Nodes(targets) if row.scope == Scope::Links && *targets == [Target::Rest] => {
             Struck::Links(Links::all())
         }
-        Targets::Nodes(targets) if targets.is_empty() => return Vec::new(),
+        Targets::Nodes(targets) if targets.is_empty() && of_group(0).is_empty() => return Vec::new(),
         Targets::Nodes(targets) if row.scope == Scope::Links => {
-            Struck::Links(links(&nodes(targets), action.setting(Setting::Direction)))
+            Struck::Links(links(addresses(targets, of_group(0)), action.setting(Setting::Direction)))
         }
         Targets::Nodes(targets) => Struck::Nodes(nodes(targets)),
     };
-    row.faults(struck, action)
+    let mut faults = row.faults(struck, action);
+    for client in of_group(0).iter().filter(|_| kind == Kind::Pause) {
+        let clock_stops = action.setting(Setting::Clock) == Word::Stops;
+        faults.push((Fault::ClientPause(ClientPause::new(*client, clock_stops)), None));
+    }
+    faults
+}
+
+fn addresses(targets: &[Target], clients: &[ClientId]) -> Vec<Address> {
+    nodes(targets)
+        .into_iter()
+        .map(Address::Node)
+        .chain(clients.iter().copied().map(Address::Client))
+        .collect()
 }
 
 /// Returns the nodes of resolved targets.
@@ -64,8 +84,7 @@ fn shape_links(shape: Shape, order: &[NodeId]) -> Vec<Links> {
     }
 }
 
-fn links(of: &[NodeId], direction: Word) -> Links {
-    let named: Vec<_> = of.iter().copied().map(Address::Node).collect();
+fn links(named: Vec<Address>, direction: Word) -> Links {
     match direction {
         Word::In => Links { to: named, ..Links::default() },
         Word::Out => Links { from: named, ..Links::default() },

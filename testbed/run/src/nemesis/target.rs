@@ -89,6 +89,10 @@ pub trait FaultTarget {
     fn is_up(&self, node: NodeId) -> bool;
     /// Whether a node is up and not recovering its in-memory state.
     fn remembers(&self, node: NodeId) -> bool;
+    /// Whether a node refuses to start if it lost a file that it needs. It may then restart after that fault.
+    fn detects_lost_files(&self) -> bool {
+        false
+    }
     /// Why a node stopped by itself, if it did.
     fn stop(&self, node: NodeId) -> Option<Stop>;
     /// Injects a fault, and describes its side effects.

@@ -26,6 +26,11 @@ pub struct PlannedFault {
     pub action: Action,
 }
 
+/// The scenario's name for a planned or fired fault, without the number of the occurrence.
+pub fn origin(name: &str) -> &str {
+    name.split_once('#').map_or(name, |(origin, _)| origin)
+}
+
 /// When a fault strikes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -163,6 +163,11 @@ impl Kind {
         known.unwrap_or(Target::Random)
     }
 
+    /// Whether a swarm draws the kind if it lists no kinds. A newer kind would change the runs of existing scenarios.
+    pub fn is_in_default_swarm(self) -> bool {
+        !matches!(self, Self::Rollback | Self::LostFile)
+    }
+
     /// Adapts an action on one node for use in a swarm.
     pub fn in_swarm(self, action: &mut Action, rng: &mut ChaCha8Rng) {
         if self.row().is_some_and(|row| row.of_several) {

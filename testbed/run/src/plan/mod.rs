@@ -1,6 +1,7 @@
 //! The parts of a [`RunSpec`](crate::RunSpec): faults, workloads and checks.
 
 mod branch;
+mod clients;
 mod draw;
 mod fault;
 mod kind;
@@ -15,8 +16,9 @@ use contract::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub use self::branch::Branch;
+pub use self::clients::{ClientGroups, ClientTarget};
 pub use self::draw::{Draw, Drawable, nano};
-pub use self::fault::{Action, Cause, Measures, PlannedFault, Settings, Trigger};
+pub use self::fault::{Action, Cause, Measures, PlannedFault, Settings, Trigger, origin};
 pub use self::kind::{KINDS, Kind, KindInfo, Length, Measure, Scope, Setting, Unit, Word};
 pub use self::predicate::{Event, Field, Predicate};
 pub use self::target::{Cast, Roles, Shape, Target, Targets};

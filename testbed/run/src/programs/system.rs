@@ -240,7 +240,7 @@ impl FaultTarget for ProgramCluster {
         if let Some(node) = self.world.recover(injected) {
             self.start_node(node);
         }
-        self.nodes.iter().flatten().for_each(Machine::resume);
+        self.nodes.iter().flatten().chain(&self.clients).for_each(Machine::resume);
     }
 
     fn restart(&mut self, node: NodeId) {

@@ -28,6 +28,10 @@ pub struct EngineSpec {
     /// A segment of the server's journal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal_bytes: Option<usize>,
+    /// Whether a server lists its files and checks them at each start, as a real one does. That costs flushes, so only
+    /// scenarios with the fault `lost-file` do it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_files: bool,
 }
 
 impl EngineSpec {
@@ -48,6 +52,7 @@ impl EngineSpec {
             cache_bytes: None,
             flush_every: None,
             journal_bytes: None,
+            lists_files: false,
         }
     }
 

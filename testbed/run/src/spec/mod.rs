@@ -7,6 +7,7 @@
 mod engine;
 mod schedule;
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use contract::{Bugs, ClientId, Membership, NodeId, Seed, Time};
@@ -17,7 +18,8 @@ pub use self::engine::EngineSpec;
 pub use self::schedule::ScheduleEntry;
 use crate::measure::Expectation;
 use crate::plan::{
-    Branch, Cause, Checks, Limits, PlannedFault, Predicate, TransactionPlan, Trigger, WorkloadPlan,
+    Branch, Cause, Checks, ClientGroups, Limits, PlannedFault, Predicate, TransactionPlan, Trigger,
+    WorkloadPlan,
 };
 
 /// The description of one run.
@@ -50,6 +52,9 @@ pub struct RunSpec {
     pub only: Option<Vec<(ClientId, u64)>>,
     /// The faults and the branches. Timed entries come first, in order of time. At equal times, they fire in this order.
     pub schedule: Vec<ScheduleEntry>,
+    /// The clients that faults strike besides their nodes, by the faults' [`origin`](crate::plan::origin).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub client_targets: BTreeMap<String, ClientGroups>,
     /// The fault limit.
     #[serde(default)]
     pub limits: Limits,
@@ -129,6 +134,7 @@ impl RunSpec {
             transactions: None,
             only: None,
             schedule: Vec::new(),
+            client_targets: BTreeMap::new(),
             limits: Limits::default(),
             zones: Vec::new(),
             founders: None,

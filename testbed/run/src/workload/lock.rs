@@ -55,7 +55,7 @@ enum LockClientState {
 
 /// One client's operations.
 pub struct LockClient {
-    client: ClientId,
+    pub(super) client: ClientId,
     draws: ChaCha8Rng,
     locks: u32,
     value_size: usize,
@@ -259,7 +259,7 @@ mod tests {
                 }
             };
             if client.inside() != before {
-                lock_holders.record_change(before, client.inside());
+                lock_holders.record_change(client.client, client.inside());
             }
         }
         lock_holders.counts

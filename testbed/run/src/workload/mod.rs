@@ -56,9 +56,10 @@ impl OperationGenerator {
     fn tracking_locks<T>(&mut self, records: &SharedRecords, work: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.held_lock();
         let done = work(self);
-        let after = self.held_lock();
-        if before != after {
-            records.borrow_mut().lock_holders.record_change(before, after);
+        if let Self::Lock(client) = self
+            && client.inside() != before
+        {
+            records.borrow_mut().lock_holders.record_change(client.client, client.inside());
         }
         done
     }
