@@ -53,7 +53,7 @@ fn fault_strikes_the_named_clients_and_no_others() {
         ("kind = \"partition\"\ngroups = [[\"@clients\"], [\"*\", \"c2\"]]", vec![1, 2, 3], vec![2]),
         ("kind = \"loss\"\nshare = 1\ntarget = [\"c1\", \"c3\"]", vec![1, 2, 3], vec![2]),
         ("kind = \"pause\"\ntarget = \"c2\"", vec![1, 3], vec![1, 3]),
-        ("kind = \"pause\"\ntarget = \"@clients\"\nclock = \"stops\"", vec![], vec![]),
+        ("kind = \"pause\"\ntarget = \"@clients\"", vec![], vec![]),
     ] {
         let result = run(&spec(&scenario("kv", fault), 0));
         assert_eq!(activity(&result, 2_100, 4_000), [active, answered], "{fault}");
@@ -102,6 +102,7 @@ fn replays_and_branches_strike_the_same_random_client() {
 fn impossible_client_faults_are_refused() {
     for (fault, message) in [
         ("kind = \"slow-disk\"\ntarget = \"c1\"", "the fault `slow-disk` cannot strike a client"),
+        ("kind = \"pause\"\ntarget = \"c1\"\nclock = \"stops\"", "clock cannot stop"),
         ("kind = \"pause\"\ntarget = \"c4\"", "there is no client c4"),
         ("kind = \"pause\"\ntarget = \"@lock-holder\"", "no client takes a lock"),
         ("kind = \"pause\"\ntarget = \"c1\"\n[machine]\ncores = 2", "are one process"),

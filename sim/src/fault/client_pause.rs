@@ -9,21 +9,20 @@ use super::{Injected, UndoAction};
 use crate::digest::content_hash;
 use crate::world::World;
 
-/// A [`Pause`](super::Pause) of a client. It does nothing on a shared [machine](crate::config::Machine), where all
-/// clients are one process.
+/// A [`Pause`](super::Pause) of a client. Its clock keeps running, because that clock times the history.
+///
+/// It does nothing on a shared [machine](crate::config::Machine), where all clients are one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ClientPause {
     /// The client.
     pub client: ClientId,
-    /// Whether its clock stops too.
-    pub clock_stops: bool,
 }
 
 impl ClientPause {
     /// The fault for a client.
-    pub fn new(client: ClientId, clock_stops: bool) -> Self {
-        Self { client, clock_stops }
+    pub fn new(client: ClientId) -> Self {
+        Self { client }
     }
 
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
@@ -31,7 +30,7 @@ impl ClientPause {
         // The position of this fault in `Fault` moves as the table grows, so the digest must not depend on it.
         state.fault_event(content_hash(self), || self.to_string());
         let client = state.index(self.client.into());
-        match state.machine.is_none().then(|| state.pause(client, self.clock_stops)).flatten() {
+        match state.machine.is_none().then(|| state.pause(client, false)).flatten() {
             Some(paused) => state.faults.begin(|_| UndoAction::Resume(paused)).0,
             None => Injected::Nothing,
         }
@@ -40,7 +39,6 @@ impl ClientPause {
 
 impl fmt::Display for ClientPause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let how = if self.clock_stops { ", and its clock" } else { "" };
-        write!(f, "pause {}{how}", self.client)
+        write!(f, "pause {}", self.client)
     }
 }

@@ -7,7 +7,7 @@ use super::decode::WithSpan;
 use super::diagnostic::{ProblemList, Span};
 use super::sections::Fault;
 use super::target::{Endpoint, PartitionGroups};
-use crate::plan::{ClientGroups, ClientTarget, Kind, KindInfo, Scope, Target, Targets};
+use crate::plan::{ClientGroups, ClientTarget, Kind, KindInfo, Scope, Target, Targets, Word};
 
 /// The groups that a fault lists, or else its `target` as a single group.
 fn listed(fault: &Fault) -> Vec<&[WithSpan<Endpoint>]> {
@@ -37,7 +37,14 @@ pub(super) fn client_groups(
             }
         }
     }
-    if groups.iter().all(Vec::is_empty) { Vec::new() } else { groups }
+    if groups.iter().all(Vec::is_empty) {
+        return Vec::new();
+    }
+    for (_, given) in fault.parameters.settings.iter().filter(|(_, given)| given.value.may_be(Word::Stops)) {
+        let message = "a client's clock cannot stop, because it times the history";
+        problems.add_with_help::<()>(given.span.clone(), message, "leave `clock` out");
+    }
+    groups
 }
 
 /// Why a fault cannot strike a client, and the remedy.

@@ -36,8 +36,7 @@ pub(super) fn faults(action: &Action, clients: &[Vec<ClientId>]) -> Planned {
     };
     let mut faults = row.faults(struck, action);
     for client in of_group(0).iter().filter(|_| kind == Kind::Pause) {
-        let clock_stops = action.setting(Setting::Clock) == Word::Stops;
-        faults.push((Fault::ClientPause(ClientPause::new(*client, clock_stops)), None));
+        faults.push((Fault::ClientPause(ClientPause::new(*client)), None));
     }
     faults
 }
