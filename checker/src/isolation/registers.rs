@@ -12,6 +12,7 @@ use super::graph::{Dependency, EdgeList};
 use super::history::{self, Malformed, Outcome, Transaction, TransactionSpan};
 use super::search::ReadWriteSet;
 use super::visibility::Observation;
+use crate::collections::sorting;
 use crate::judge::Budget;
 
 /// What a transaction does to one key.
@@ -200,7 +201,7 @@ impl<'h> RegisterAnalysis<'h> {
         };
         let mut unwritten: Vec<(u64, Option<u64>)> =
             self.seen.iter().filter(|seen| is_there(seen)).map(|seen| (seen.key, seen.value)).collect();
-        unwritten.sort_unstable();
+        sorting::cold_sort_by(&mut unwritten, Ord::cmp);
         unwritten.dedup();
         let of_keys = unwritten.chunk_by(|a, b| a.0 == b.0).filter(|values| values.len() == 1);
         let start: Vec<(u64, Option<u64>)> = of_keys.map(|values| values[0]).collect();
@@ -270,7 +271,7 @@ impl<'h> RegisterAnalysis<'h> {
             in_time.add(of_key[0].key, &members, self.findings.spans());
             writers.push((of_key[0].key, FanOut::new(members, &mut edges)));
         }
-        following.sort_unstable();
+        sorting::cold_sort_by(&mut following, Ord::cmp);
         for ExternalRead { key, value, reader, is_first, .. } in
             self.seen.iter().filter(|seen| seen.is_version)
         {
@@ -346,7 +347,7 @@ struct WritersInTimeOrder {
 impl WritersInTimeOrder {
     fn add(&mut self, key: u64, writers: &[(u32, u64)], spans: &[TransactionSpan]) {
         let mut writers = writers.to_vec();
-        writers.sort_by_key(|(writer, _)| spans[*writer as usize].invoked);
+        sorting::cold_sort_by_key(&mut writers, |(writer, _)| spans[*writer as usize].invoked);
         let first = self.by_process.len();
         let process = |writer: u32| u64::from(spans[writer as usize].process);
         self.by_process.extend((0..).zip(&writers).map(|(at, (writer, _))| (key, process(*writer), at)));

@@ -8,6 +8,7 @@ use contract::kv::{Op, Ret};
 
 use super::kv::Kv;
 use super::latest::LatestReturnTimes;
+use crate::collections::sorting;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{Operation, Part};
 use crate::spec::Reason;
@@ -47,7 +48,7 @@ pub(super) fn reason(part: &Part<'_, Kv>, initial: &Kv, failing: usize) -> Optio
         (Op::Scan { from, to }, Ret::Pairs(pairs)) => {
             let mut keys: Vec<&Bytes> = part.keys.iter().chain(pairs.iter().map(|(key, _)| key)).collect();
             keys.retain(|key| from <= *key && *key < to);
-            keys.sort_unstable();
+            sorting::cold_sort_by(&mut keys, Ord::cmp);
             keys.dedup();
             keys.truncate(8 + SEARCHED_OPERATIONS_MAX / part.operations.len());
             keys.into_iter().find_map(|key| {

@@ -103,7 +103,7 @@ impl Nemesis {
         alarms: SharedAlarms,
         recorder: Recorder,
         lock_holders: LockHolderQuery,
-        system: &impl FaultTarget,
+        system: &dyn FaultTarget,
     ) -> Self {
         let mut schedule = spec.schedule.clone();
         // The nemesis does not inject `Chance` faults. `FaultPoints` fires them, at hooks in the code under test (like
@@ -174,6 +174,11 @@ impl Nemesis {
 
     /// Handles a wake-up from the world.
     pub fn on_wake(&mut self, wake: Wake, system: &mut impl FaultTarget) {
+        // Faults are rare, so all systems share one compiled nemesis.
+        self.wake(wake, system);
+    }
+
+    fn wake(&mut self, wake: Wake, system: &mut dyn FaultTarget) {
         match wake {
             Wake::Fault(id) => {
                 let entry = self.schedule.iter().find(|entry| entry.id() == id);
@@ -198,7 +203,7 @@ impl Nemesis {
         }
     }
 
-    fn heal(&self, fault: &Fault, injected: Injected, system: &mut impl FaultTarget) {
+    fn heal(&self, fault: &Fault, injected: Injected, system: &mut dyn FaultTarget) {
         match (fault, injected) {
             (_, Injected::Nothing) => {}
             (_, Injected::Crash(node)) => self.start(node, system),
@@ -212,14 +217,14 @@ impl Nemesis {
         }
     }
 
-    fn start(&self, node: NodeId, system: &mut impl FaultTarget) {
+    fn start(&self, node: NodeId, system: &mut dyn FaultTarget) {
         if !system.is_up(node) && !self.limiter.is_written_off(node) {
             system.restart(node);
         }
     }
 
     /// Stops firing, and heals the faults of all nodes or of a core.
-    fn end(&mut self, system: &mut impl FaultTarget) {
+    fn end(&mut self, system: &mut dyn FaultTarget) {
         self.quiet = true;
         let core = self.draw_core();
         for faults in std::mem::take(&mut self.in_force).into_values() {
@@ -254,7 +259,7 @@ impl Nemesis {
     }
 
     /// Handles nodes that stopped by themselves. A stop that no disk fault explains is a finding.
-    fn on_stopped(&mut self, system: &mut impl FaultTarget) {
+    fn on_stopped(&mut self, system: &mut dyn FaultTarget) {
         loop {
             let Some(node) = self.alarms.borrow_mut().stopped.pop_front() else { return };
             if !system.is_up(node) {
@@ -279,7 +284,7 @@ impl Nemesis {
         }
     }
 
-    fn on_reached(&mut self, system: &mut impl FaultTarget) {
+    fn on_reached(&mut self, system: &mut dyn FaultTarget) {
         loop {
             let Some((which, node)) = self.alarms.borrow_mut().reached.pop_front() else { return };
             let nth = self.reached.entry((which, node)).or_default();
@@ -322,7 +327,7 @@ impl Nemesis {
     }
 
     /// The nodes that lack their in-memory state, or may lose it at any moment.
-    fn stateless(&self, system: &impl FaultTarget) -> BTreeSet<NodeId> {
+    fn stateless(&self, system: &dyn FaultTarget) -> BTreeSet<NodeId> {
         let troubled = self.in_force.values().flatten().filter(|fault| fault.kind.troubles_disk());
         let nodes = (1..=self.nodes).map(NodeId).filter(|node| !system.remembers(*node));
         nodes.chain(troubled.filter_map(|fault| fault.node)).collect()
@@ -337,7 +342,7 @@ impl Nemesis {
         fault: &PlannedFault,
         cause: Option<&Cause>,
         mut draws: ChaCha8Rng,
-        system: &mut impl FaultTarget,
+        system: &mut dyn FaultTarget,
     ) {
         let clients = self.clients.resolve(fault, &self.keys, system.now());
         let action = self.resolve(&fault.action, cause, &mut draws, system);
@@ -346,7 +351,7 @@ impl Nemesis {
     }
 
     /// Continues the run with a branch's seed.
-    fn branch(&mut self, branch: Branch, system: &mut impl FaultTarget) {
+    fn branch(&mut self, branch: Branch, system: &mut dyn FaultTarget) {
         self.keys = Keys::new(branch.seed);
         system.reseed(branch.seed);
         let what = format!("another seed; clients at {:.0} % of their rate", 100.0 * branch.pace);
@@ -360,7 +365,7 @@ impl Nemesis {
         cause: Option<&Cause>,
         what: String,
         action: Option<Action>,
-        system: &impl FaultTarget,
+        system: &dyn FaultTarget,
     ) {
         let at = system.now();
         let because = cause.map_or_else(|| format!("at {at}"), Cause::to_string);
@@ -374,7 +379,7 @@ impl Nemesis {
         action: &Action,
         cause: Option<&Cause>,
         draws: &mut ChaCha8Rng,
-        system: &impl FaultTarget,
+        system: &dyn FaultTarget,
     ) -> Action {
         let mut action = action.drawn(draws);
         if let Some(Draw::Fixed(lasts)) = &mut action.lasts {
@@ -399,7 +404,7 @@ impl Nemesis {
         &mut self,
         mut action: Action,
         clients: &[Vec<ClientId>],
-        system: &mut impl FaultTarget,
+        system: &mut dyn FaultTarget,
     ) -> (String, Option<Action>) {
         let goes_down = action.kind.info().length == Length::Restart;
         let mut stateless = self.stateless(system);
@@ -466,7 +471,7 @@ impl Nemesis {
     }
 
     /// Sends an operator's request. Returns a description, and the action if it was sent.
-    fn request(&mut self, action: Action, system: &mut impl FaultTarget) -> (String, Option<Action>) {
+    fn request(&mut self, action: Action, system: &mut dyn FaultTarget) -> (String, Option<Action>) {
         let Some(leader) =
             system.leader().or_else(|| (1..=self.nodes).map(NodeId).find(|n| system.is_up(*n)))
         else {
