@@ -1,5 +1,7 @@
 //! Seeds for the tests that feed random input to the server's parsers.
 
+#![expect(clippy::disallowed_types, reason = "the clock only ends a long run, and decides no result")]
+
 use std::time::Instant;
 
 /// `count` generators, and further ones for `SEEDBED_FUZZ_SECONDS`.
