@@ -164,7 +164,8 @@ fn sweep_still_reports_its_failures_after_two_sigterms() {
 #[test]
 fn run_that_exceeds_a_resource_limit_is_reported_as_unfinished() {
     let dir = TestDir::new("not-finished");
-    let run = dir.run(&["run", "small.toml", "--memory", "1MiB"]).exits(3);
+    // On a busy machine, a short run can end between two measurements of its memory.
+    let run = dir.run(&["run", "small.toml", "--memory", "1MiB", "--set", "budget.time=600s"]).exits(3);
     assert!(run.out.starts_with("not finished: the run took more than 1 MiB of memory; "), "{}", run.out);
 
     let sweep = ["sweep", "small.toml", "--seeds", "5..8", "--timeout", "1us", "--jobs", "2"];
