@@ -103,7 +103,7 @@ impl Display for Prewrite {
     }
 }
 
-fn noted(noted: bool) -> &'static str {
+pub(super) fn noted(noted: bool) -> &'static str {
     if noted { " noted" } else { "" }
 }
 

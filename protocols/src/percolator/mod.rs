@@ -78,10 +78,12 @@ mod leaders;
 mod migrate;
 pub mod op;
 mod pessimistic;
+mod range;
 mod reports;
 pub mod scheduler;
 pub mod shard;
 mod span_table;
+mod store;
 mod view;
 mod write;
 
@@ -95,8 +97,10 @@ pub use op::{
     Content, Held, LockInfo, Mutation, MutationKind, Op, Prewrite, Region, Ret, SchedulerOp, ShardOp, Span,
     Stale,
 };
+pub use range::RangeOp;
 pub use scheduler::Scheduler;
 pub use shard::Shard;
+pub use store::{StoreOp, StoreRet, StoreService};
 
 /// The group of the scheduler.
 pub const SCHEDULER: GroupId = GroupId(0);

@@ -404,16 +404,27 @@ pub enum Ret {
 impl Op {
     /// Whether the request changes nothing, and so needs no log entry.
     pub fn is_read(&self) -> bool {
+        match self {
+            Self::Scheduler(op) => op.is_read(),
+            Self::Shard { op, .. } => op.is_read(),
+        }
+    }
+}
+
+impl SchedulerOp {
+    pub(super) fn is_read(&self) -> bool {
+        matches!(self, Self::Regions | Self::Largest { .. })
+    }
+}
+
+impl ShardOp {
+    pub(super) fn is_read(&self) -> bool {
         matches!(
             self,
-            Self::Scheduler(SchedulerOp::Regions | SchedulerOp::Largest { .. })
-                | Self::Shard {
-                    op: ShardOp::Get { noted: false, .. }
-                        | ShardOp::Scan { noted: false, .. }
-                        | ShardOp::Middle { .. }
-                        | ShardOp::Sizes,
-                    ..
-                }
+            Self::Get { noted: false, .. }
+                | Self::Scan { noted: false, .. }
+                | Self::Middle { .. }
+                | Self::Sizes
         )
     }
 }
@@ -431,6 +442,6 @@ impl WireSize for Ret {
 }
 
 /// The size in the compact encoding, which the log uses too.
-fn encoded_size(of: &impl Serialize) -> usize {
+pub(super) fn encoded_size(of: &impl Serialize) -> usize {
     postcard::experimental::serialized_size(of).expect("computing an encoded size cannot fail")
 }

@@ -1,13 +1,13 @@
 //! The service of a data group, which is a replica group that holds regions.
 
-use contract::{Batch, Bugs, Bytes, EngineError, GroupId, Range, ReadStore, Time};
+use contract::{Batch, Bugs, Bytes, EngineError, GroupId, Order, Range, ReadStore, Time};
 
 use crate::mvcc::{GarbageCollection, Timestamp, split_version_key, version_key};
 
 use super::bugs;
 use super::layout::{
-    CLOCKS_KEY, DATA, GARBAGE_KEY, GroupClocks, LOCKS, Lock, SPAN_TABLE_KEY, WRITES, WriteKind, WriteRecord,
-    decode, encode,
+    CLOCKS_KEY, DATA, GARBAGE_KEY, GroupClocks, SPAN_TABLE_KEY, WRITES, WriteKind, WriteRecord, decode,
+    encode,
 };
 use super::op::{Held, Region, Ret, ShardOp, Span};
 use super::pessimistic::PessimisticLockRequest;
@@ -39,7 +39,7 @@ impl Shard {
         })
     }
 
-    async fn clocks(&self, store: &impl ReadStore) -> Result<GroupClocks, EngineError> {
+    pub(super) async fn clocks(&self, store: &impl ReadStore) -> Result<GroupClocks, EngineError> {
         let stored = store.get(CLOCKS_KEY).await?;
         let mut clocks: GroupClocks =
             stored.map_or_else(GroupClocks::default, |bytes| decode(&bytes, "the group's clocks"));
@@ -48,8 +48,8 @@ impl Shard {
     }
 
     /// Whether the data group serves a request's keys at the requested region version.
-    fn serves(&self, span_table: &SpanTable, version: u64, op: &ShardOp) -> bool {
-        let found = match keys(op) {
+    fn serves(&self, span_table: &SpanTable, version: u64, keys: RequiredKeys<'_>) -> bool {
+        let found = match keys {
             RequiredKeys::List(keys) if keys.is_empty() => return !bugs::refuses_empty_request(self.bugs),
             RequiredKeys::List(keys) => span_table.of_keys(keys.into_iter()),
             RequiredKeys::Span(span) => span_table.of_span(span),
@@ -63,6 +63,15 @@ impl Shard {
             SpanState::Gone => false,
         });
         bugs::serves_request(self.bugs, serves)
+    }
+
+    pub(super) async fn serves_span(
+        &self,
+        store: &impl ReadStore,
+        version: u64,
+        span: &Span,
+    ) -> Result<bool, EngineError> {
+        Ok(self.serves(&self.span_table(store).await?, version, RequiredKeys::Span(span)))
     }
 }
 
@@ -111,7 +120,9 @@ impl<S: ReadStore> StoreView<'_, S> {
     async fn effect(&self, op: &ShardOp, batch: &mut Batch) -> Result<Ret, Refusal> {
         match op {
             ShardOp::Get { key, at, .. } => Ok(self.get(key, *at).await?),
-            ShardOp::Scan { span, at, limit, .. } => Ok(self.scan(span, *at, *limit).await?),
+            ShardOp::Scan { span, at, limit, .. } => {
+                Ok(self.scan(span, Order::Ascending, *at, *limit).await?)
+            }
             ShardOp::Middle { span } => Ok(self.middle(span).await?),
             ShardOp::Prewrite(prewrite) => self.prewrite(prewrite, batch).await,
             ShardOp::Commit { keys, start, commit } => self.commit(keys, *start, *commit, batch).await,
@@ -142,13 +153,12 @@ impl<S: ReadStore> StoreView<'_, S> {
     /// started at the safepoint may still need its rollback record.
     async fn collect(&self, safepoint: Timestamp, batch: &mut Batch) -> Result<Ret, Refusal> {
         let Some(below) = safepoint.prev() else { return Ok(Ret::Done) };
-        for (key, bytes) in self.store.scan(Range::all().of(LOCKS), usize::MAX).await? {
-            let lock: Lock = decode(&bytes, "a lock");
-            // Refuse garbage collection while a lock from before the safepoint exists. Resolving that lock needs write
-            // records that the collection would remove.
-            if lock.start < safepoint {
-                return Err(Refusal::Answer(Ret::Locked(self.lock_info(&key, &lock))));
-            }
+        // Refuse garbage collection while a lock from before the safepoint exists. Resolving that lock needs write
+        // records that the collection would remove.
+        if let Some((key, lock)) =
+            self.find_locks(Range::all(), 1, |lock| lock.start < safepoint).await?.pop()
+        {
+            return Err(Refusal::Answer(Ret::Locked(self.lock_info(&key, &lock))));
         }
         let stored = self.store.get(GARBAGE_KEY).await?;
         let mut pass = match &stored {
@@ -195,7 +205,7 @@ impl Shard {
         let mut clocks = before.advance_to(now);
         let mut span_table = self.span_table(store).await?;
         let mut changes = Batch::default();
-        let answer = if self.serves(&span_table, version, &op) {
+        let answer = if self.serves(&span_table, version, keys(&op)) {
             // Track the highest timestamp among reads that have `noted` set. Async and one-phase commits choose a
             // commit timestamp above it, so that they cannot change what those reads saw.
             clocks.noted = clocks.noted.max(noted_by(&op).unwrap_or_default());
@@ -256,13 +266,15 @@ impl Shard {
         store: &impl ReadStore,
     ) -> Result<Ret, EngineError> {
         let span_table = self.span_table(store).await?;
-        if !self.serves(&span_table, version, read) {
+        if !self.serves(&span_table, version, keys(read)) {
             return Ok(Ret::NotHere);
         }
         let view = StoreView { store, bugs: self.bugs, clocks: self.clocks(store).await? };
         match read {
             ShardOp::Get { key, at, noted: false } => view.get(key, *at).await,
-            ShardOp::Scan { span, at, limit, noted: false } => view.scan(span, *at, *limit).await,
+            ShardOp::Scan { span, at, limit, noted: false } => {
+                view.scan(span, Order::Ascending, *at, *limit).await
+            }
             ShardOp::Middle { span } => view.middle(span).await,
             ShardOp::Sizes => Ok(Ret::Held(view.sizes(&span_table).await?)),
             other => panic!("{other} is a write and must go through the log"),
@@ -281,7 +293,7 @@ impl Shard {
         view.sizes(&span_table).await
     }
 
-    fn persist(&mut self, before: GroupClocks, mut clocks: GroupClocks, batch: &mut Batch) {
+    pub(super) fn persist(&mut self, before: GroupClocks, mut clocks: GroupClocks, batch: &mut Batch) {
         assert!(clocks.clock >= before.clock, "the data group's clock moved backwards");
         assert!(clocks.noted >= before.noted, "the highest recorded read timestamp decreased");
         assert!(clocks.safepoint >= before.safepoint, "the safepoint decreased");

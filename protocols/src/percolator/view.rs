@@ -1,6 +1,6 @@
 //! A data group's reads of locks, records and values, before a command takes effect.
 
-use contract::{Bugs, Bytes, EngineError, Range, ReadStore};
+use contract::{Bugs, Bytes, EngineError, Order, Range, ReadStore};
 
 use crate::mvcc::{Timestamp, Versions, split_version_key, version_key};
 
@@ -9,6 +9,9 @@ use super::layout::{
     DATA, GroupClocks, LOCKS, Lock, LockKind, WRITES, WriteKind, WriteRecord, decode, records_from, start_of,
 };
 use super::op::{LockInfo, Ret, Span};
+
+/// How many locks or records one read of the store returns.
+pub(super) const PAGE: usize = 256;
 
 /// The state before a command.
 pub(super) struct StoreView<'a, S> {
@@ -77,6 +80,27 @@ impl<S: ReadStore> StoreView<'_, S> {
         Ok(self.store.get_in(LOCKS, key).await?.map(|bytes| decode(&bytes, "a lock")))
     }
 
+    /// The first `limit` wanted locks of a range. It reads in pages, because one transaction may hold very many.
+    pub(super) async fn find_locks(
+        &self,
+        range: Range<'_>,
+        limit: usize,
+        wanted: impl Fn(&Lock) -> bool,
+    ) -> Result<Vec<(Vec<u8>, Lock)>, EngineError> {
+        let (mut found, mut from) = (Vec::new(), range.from.to_vec());
+        loop {
+            let rest = Range { family: LOCKS, from: &from, to: range.to, order: Order::Ascending };
+            let page = self.store.scan(rest, PAGE).await?;
+            let next = page.get(PAGE - 1).map(|(last, _)| [last, &[0][..]].concat());
+            let locks = page.into_iter().map(|(key, bytes)| (key, decode(&bytes, "a lock")));
+            found.extend(locks.filter(|(_, lock)| wanted(lock)).take(limit - found.len()));
+            match next {
+                Some(next) if found.len() < limit => from = next,
+                _ => return Ok(found),
+            }
+        }
+    }
+
     /// The record at a timestamp.
     pub(super) async fn record_at(
         &self,
@@ -119,7 +143,7 @@ impl<S: ReadStore> StoreView<'_, S> {
 
     /// Whether a reader must wait, because the transaction may commit at or below its timestamp. In Percolator §2.2 a
     /// reader waits for every older lock, but a lock with a later minimum commit timestamp cannot affect it.
-    fn blocks(&self, lock: &Lock, at: Timestamp) -> bool {
+    pub(super) fn blocks(&self, lock: &Lock, at: Timestamp) -> bool {
         matches!(lock.kind, LockKind::Put | LockKind::Delete)
             && lock.min_commit <= at
             && !bugs::read_skips_lock(self.bugs)
@@ -150,22 +174,29 @@ impl<S: ReadStore> StoreView<'_, S> {
         Ok(Ret::Value(bugs::read_value(self.bugs, value)))
     }
 
-    /// The first pairs of a span as of a timestamp. Locks beyond the limit do not block the scan.
-    pub(super) async fn scan(&self, span: &Span, at: Timestamp, limit: u32) -> Result<Ret, EngineError> {
+    /// The first pairs of a span in an order, as of a timestamp. Locks beyond the limit do not block the scan.
+    pub(super) async fn scan(
+        &self,
+        span: &Span,
+        order: Order,
+        at: Timestamp,
+        limit: u32,
+    ) -> Result<Ret, EngineError> {
         let limit = usize::try_from(bugs::scan_limit(self.bugs, limit)).unwrap_or(usize::MAX);
         let from = bugs::scan_start(self.bugs, &span.start);
-        let range = Range { from, to: span.end.as_deref(), ..Range::all() };
+        let range = Range { from, to: span.end.as_deref(), order, ..Range::all() };
         let versions = Versions::new(self.store, WRITES);
         let found = versions.scan(range, bugs::read_timestamp(self.bugs, at), limit).await?;
         // If the scan reached its limit, locks after the last returned key cannot change the result. Skip them.
-        let enough = found.len() == limit;
-        let last = found.last().map(|(key, _)| [key, &[0][..]].concat());
-        let to = if enough { last.as_deref().or(Some(range.from)) } else { range.to };
-        for (key, bytes) in self.store.scan(Range { to, ..range }.of(LOCKS), usize::MAX).await? {
-            let lock: Lock = decode(&bytes, "a lock");
-            if self.blocks(&lock, at) {
-                return Ok(Ret::Locked(self.lock_info(&key, &lock)));
-            }
+        let after_last = found.last().map(|(key, _)| [key, &[0][..]].concat());
+        let read = match (found.last(), order) {
+            _ if found.len() < limit => range,
+            (None, _) => Range { to: Some(range.from), ..range },
+            (Some(_), Order::Ascending) => Range { to: after_last.as_deref(), ..range },
+            (Some((last, _)), Order::Descending) => Range { from: last, ..range },
+        };
+        if let Some((key, lock)) = self.find_locks(read, 1, |lock| self.blocks(lock, at)).await?.pop() {
+            return Ok(Ret::Locked(self.lock_info(&key, &lock)));
         }
         let mut pairs = Vec::with_capacity(found.len());
         for (key, content) in found {

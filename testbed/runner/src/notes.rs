@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use contract::{Address, Packet, Replica, Service, Time};
-use protocols::percolator::{Mutation, MutationKind, Op, Ret, SchedulerOp, ShardOp};
+use protocols::percolator::{Mutation, MutationKind, RangeOp, Ret, SchedulerOp, ShardOp, StoreOp, StoreRet};
 use run::RunSpec;
 use sim::World;
 use timeline::transaction::{Intent, Phases, Reply, Request};
@@ -44,12 +44,16 @@ fn asks(request: &contract::Request<AnyRequest>) -> Detail {
     Detail::Asks(Box::new(Request::new(request.seq, Rc::new(request.op.clone()), command, intent)))
 }
 
-fn intent(op: &Op) -> Option<Intent> {
+fn intent(op: &StoreOp) -> Option<Intent> {
     let op = match op {
-        Op::Scheduler(op) => {
+        StoreOp::Scheduler(op) => {
             return matches!(op, SchedulerOp::Timestamps { .. }).then_some(Intent::Timestamp);
         }
-        Op::Shard { op, .. } => op.clone(),
+        StoreOp::Shard { op, .. } => op.clone(),
+        StoreOp::Range { op: RangeOp::ScanBack { span, at, .. }, .. } => {
+            return Some(Intent::Scan { span: span.clone(), at: at.0 });
+        }
+        _ => return None,
     };
     Some(match op {
         ShardOp::Get { key, at, .. } => Intent::Get { key, at: at.0 },
@@ -90,7 +94,8 @@ fn intent(op: &Op) -> Option<Intent> {
     })
 }
 
-fn reply(answer: &Ret) -> Reply {
+fn reply(answer: &StoreRet) -> Reply {
+    let StoreRet::Percolator(answer) = answer else { return Reply::Done };
     match answer {
         Ret::Timestamp(timestamp) => Reply::Timestamp(timestamp.0),
         Ret::Value(value) => Reply::Value(value.clone()),

@@ -148,9 +148,9 @@ macro_rules! services {
 // Each entry lists an enum variant, how requests and answers are stored (`Box` or `StoredInline`), the service's type
 // and its constructor. A run uses the first constructor that returns `Some`, so the default service comes last.
 services! {
-    Percolator Box protocols::PercolatorService: |spec, group| {
+    Percolator Box protocols::percolator::StoreService: |spec, group| {
         let regions = spec.transactions.as_ref()?.regions();
-        Some(protocols::PercolatorService::new(spec.bugs, group, regions))
+        Some(protocols::percolator::StoreService::new(spec.bugs, group, regions))
     };
     Kv StoredInline KvService: |spec, _| Some(KvService { bugs: spec.bugs });
 }

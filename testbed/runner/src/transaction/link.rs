@@ -8,7 +8,7 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use contract::{Address, GroupId, Response, Time, TimerId};
-use protocols::percolator::{Op, Ret};
+use protocols::percolator::{Op, Ret, StoreRet};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
@@ -85,7 +85,8 @@ impl AsyncSession {
         if timeout.is_zero() {
             return None;
         }
-        let seq = self.0.session.borrow_mut().ask(group, AnyRequest::Percolator(Box::new(op)), timeout);
+        let seq =
+            self.0.session.borrow_mut().ask(group, AnyRequest::Percolator(Box::new(op.into())), timeout);
         let answer = poll_fn(|context| {
             let waiting = &mut *self.0.waiting.borrow_mut();
             if let Some(RequestState::Finished(answer)) = waiting.remove(&seq) {
@@ -95,7 +96,10 @@ impl AsyncSession {
             Poll::Pending
         });
         match answer.await? {
-            AnyAnswer::Percolator(answer) => Some(*answer),
+            AnyAnswer::Percolator(answer) => match *answer {
+                StoreRet::Percolator(answer) => Some(answer),
+                other => unreachable!("expected a Percolator answer, got {other}"),
+            },
             other => unreachable!("expected a Percolator answer, got {other}"),
         }
     }

@@ -1,0 +1,194 @@
+//! The whole store as one service: Percolator's requests, and those that its released enums cannot take.
+
+use std::fmt::{self, Display, Formatter};
+use std::hash::{Hash, Hasher};
+
+use contract::{
+    Batch, Bugs, Bytes, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request, Service,
+    Standing, WireSize,
+};
+use serde::{Deserialize, Serialize};
+
+use super::op::encoded_size;
+use super::{Op, PercolatorService, RangeOp, Region, Ret, SchedulerOp, ShardOp, bugs, layout};
+
+/// A request to any group of the store. It succeeds [`Op`], whose variants keep their encoding, hash and text.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum StoreOp {
+    /// As [`Op::Scheduler`].
+    Scheduler(SchedulerOp),
+    /// As [`Op::Shard`].
+    Shard {
+        /// The version of the region, as far as the client knows.
+        version: u64,
+        /// The operation.
+        op: ShardOp,
+    },
+    /// A request about a span within one region.
+    Range {
+        /// The version of the region, as far as the client knows.
+        version: u64,
+        /// The operation.
+        op: RangeOp,
+    },
+}
+
+/// The answer to a [`StoreOp`]. It succeeds [`Ret`], whose values keep their hash, text and size.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum StoreRet {
+    /// An answer about transactions or regions.
+    Percolator(Ret),
+}
+
+impl From<Op> for StoreOp {
+    fn from(op: Op) -> Self {
+        match op {
+            Op::Scheduler(op) => Self::Scheduler(op),
+            Op::Shard { version, op } => Self::Shard { version, op },
+        }
+    }
+}
+
+impl From<Ret> for StoreRet {
+    fn from(answer: Ret) -> Self {
+        Self::Percolator(answer)
+    }
+}
+
+impl Display for StoreOp {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Scheduler(op) => op.fmt(f),
+            Self::Shard { version, op } => write!(f, "v{version} {op}"),
+            Self::Range { version, op } => write!(f, "v{version} {op}"),
+        }
+    }
+}
+
+impl WireSize for StoreOp {
+    fn wire_size(&self) -> usize {
+        encoded_size(self)
+    }
+}
+
+impl Hash for StoreRet {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        match self {
+            Self::Percolator(answer) => answer.hash(state),
+        }
+    }
+}
+
+impl Display for StoreRet {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Percolator(answer) => answer.fmt(f),
+        }
+    }
+}
+
+impl WireSize for StoreRet {
+    fn wire_size(&self) -> usize {
+        match self {
+            Self::Percolator(answer) => answer.wire_size(),
+        }
+    }
+}
+
+/// The service that a group of the store replicates. It succeeds [`PercolatorService`], and reads its logs and data.
+#[derive(Clone, Debug)]
+pub struct StoreService {
+    percolator: PercolatorService,
+}
+
+impl StoreService {
+    /// The service of a group, as [`PercolatorService::new`].
+    pub fn new(bugs: Bugs, group: GroupId, founding: Vec<Region>) -> Self {
+        Self { percolator: PercolatorService::new(bugs, group, founding) }
+    }
+}
+
+impl Service for StoreService {
+    type Op = StoreOp;
+    type Ret = StoreRet;
+
+    fn families(&self) -> u8 {
+        self.percolator.families()
+    }
+
+    fn is_read(op: &StoreOp) -> bool {
+        match op {
+            StoreOp::Scheduler(op) => op.is_read(),
+            StoreOp::Shard { op, .. } => op.is_read(),
+            StoreOp::Range { op, .. } => op.is_read(),
+        }
+    }
+
+    fn encode(request: &Request<StoreOp>) -> Bytes {
+        layout::encode(request).into()
+    }
+
+    fn encode_answer(answer: &StoreRet) -> Bytes {
+        layout::encode(answer).into()
+    }
+
+    fn decode_answer(answer: &[u8]) -> StoreRet {
+        layout::decode(answer, "an answer")
+    }
+
+    async fn apply(
+        &mut self,
+        entry: &Entry,
+        store: &impl ReadStore,
+        batch: &mut Batch,
+    ) -> Result<Result<StoreRet, Rejection>, EngineError> {
+        let Some(command) = entry.command() else { return Ok(Ok(Ret::Done.into())) };
+        let Request { op, .. }: Request<StoreOp> = layout::decode(&command.data, "a command");
+        Ok(Ok(match (&mut self.percolator, op) {
+            (PercolatorService::Scheduler(scheduler), StoreOp::Scheduler(op)) => {
+                scheduler.apply(op, store, batch).await?.into()
+            }
+            (PercolatorService::Shard(shard), StoreOp::Shard { version, op }) => {
+                bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
+                shard.apply(version, op, command.proposed_at, store, batch).await?.into()
+            }
+            (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
+                bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
+                shard.apply_range(version, &op, command.proposed_at, store, batch).await?.into()
+            }
+            _ => Ret::NotHere.into(),
+        }))
+    }
+
+    async fn query(&self, op: &StoreOp, store: &impl ReadStore) -> Result<StoreRet, EngineError> {
+        Ok(match (&self.percolator, op) {
+            (PercolatorService::Scheduler(scheduler), StoreOp::Scheduler(read)) => {
+                scheduler.query(read, store).await?.into()
+            }
+            (PercolatorService::Shard(shard), StoreOp::Shard { version, op }) => {
+                shard.query(*version, op, store).await?.into()
+            }
+            (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
+                shard.query_range(*version, op, store).await?.into()
+            }
+            _ => Ret::NotHere.into(),
+        })
+    }
+
+    async fn report(
+        &self,
+        standing: &Standing,
+        store: &impl ReadStore,
+    ) -> Result<Vec<(GroupId, StoreOp)>, EngineError> {
+        let reports = self.percolator.report(standing, store).await?;
+        Ok(reports.into_iter().map(|(group, op)| (group, op.into())).collect())
+    }
+
+    fn advice(answer: &StoreRet) -> Option<(GroupId, Control)> {
+        match answer {
+            StoreRet::Percolator(answer) => PercolatorService::advice(answer),
+        }
+    }
+}
