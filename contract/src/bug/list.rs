@@ -460,6 +460,10 @@ bugs! {
     /// 0.2.0).
     LostPointerIgnored "lost-pointer-ignored"
         "services: a server that lost the pointer to its store deletes the store; breaks recovery";
+    /// A serializable transaction locks only the keys that a scan returned (phantoms: Eswaran and others, CACM 1976;
+    /// Berenson and others, SIGMOD'95, P3).
+    RangeNotValidated "range-not-validated"
+        "transactions: a scanned range is not validated; breaks serializability by a phantom";
 }
 
 impl Bug {

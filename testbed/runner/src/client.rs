@@ -1,29 +1,34 @@
 //! A key-value client that runs one operation at a time.
 //!
-//! Each client's operations arrive as a Poisson process. They queue while another operation is in flight. `session.rs`
+//! Each client's operations arrive as a Poisson process. They queue while another operation is in flight. Its session
 //! ensures that each is answered or times out.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use contract::kv::Op;
 use contract::{Address, ClientId, GroupId, OpId, Outcome, Response, Time, TimerId};
 use run::RunSpec;
 use run::arrivals::{Arrivals, arrivals_of_client};
 use run::plan::WorkloadPlan;
 use run::records::SharedRecords;
 use run::workload::OperationGenerator;
+use transaction::{FinishedRequest, Session};
 
 use crate::client_env::Env;
-use crate::service::{AnyAnswer, AnyRequest};
-use crate::session::{ARRIVAL, FinishedRequest, Session};
+use crate::service::AnyAnswer;
+use crate::transport::SimTransport;
 
 pub use run::records::Records;
+
+/// The timer for the next arrival. All other timers of a client belong to its session.
+const ARRIVAL: TimerId = TimerId(0);
 
 /// One client.
 pub(crate) struct KvClientDriver {
     me: ClientId,
     env: Env,
-    session: Session,
+    session: Session<Op>,
     arrivals: Arrivals,
     timeout: Duration,
     ops: OperationGenerator,
@@ -48,11 +53,11 @@ impl KvClientDriver {
         retries: bool,
         records: &SharedRecords,
     ) -> Self {
-        let retry_policy = (workload.retry_after, retries);
+        let (least, most) = workload.retry_after;
         let mut client = Self {
             me,
             env: env.clone(),
-            session: Session::new((me, env), spec.world.nodes, retry_policy, SharedRecords::clone(records)),
+            session: Session::new(me, SimTransport::new(&env, spec, records), least..=most, retries),
             arrivals: Arrivals::new(spec, me),
             timeout: workload.timeout,
             ops: OperationGenerator::new(spec, me),
@@ -100,19 +105,16 @@ impl KvClientDriver {
         let now = self.env.now();
         let id = self.records.borrow_mut().invoke(now, self.me, arrival, op.clone());
         self.under_way = Some((id, now));
-        self.session.ask(GroupId(0), AnyRequest::Kv(op), self.timeout);
+        self.session.ask(GroupId(0), op, self.timeout);
     }
 
-    fn ended(&mut self, ended: Option<FinishedRequest>) {
-        let Some(FinishedRequest { ask, answer, .. }) = ended else { return };
+    fn ended(&mut self, ended: Option<FinishedRequest<Op, AnyAnswer>>) {
+        let Some(FinishedRequest { ask: op, answer, .. }) = ended else { return };
         let under_way = self.under_way.take().expect("a request ended, but no operation is in flight");
         let outcome = match answer {
             Some(AnyAnswer::Kv(ret)) => Outcome::Ok(ret),
             Some(other) => unreachable!("unexpected answer to a key-value request: {other}"),
             None => Outcome::Unknown,
-        };
-        let AnyRequest::Kv(op) = ask else {
-            unreachable!("a key-value client sent {ask}, which is not a key-value request")
         };
         self.ops.learn(&op, &outcome, &self.records);
         self.records.borrow_mut().complete(self.env.now(), self.me, under_way, outcome);

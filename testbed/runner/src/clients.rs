@@ -1,5 +1,8 @@
 //! One type for all kinds of clients in a run.
 
+use std::rc::Rc;
+
+use ::transaction::ClusterLink;
 use contract::{Address, ClientId, Response, TimerId};
 use run::RunSpec;
 use run::records::SharedRecords;
@@ -8,13 +11,13 @@ use crate::client::KvClientDriver;
 use crate::client_env::Env;
 use crate::service::AnyAnswer;
 use crate::transaction::operator::maintenance_tasks;
-use crate::transaction::{self, AsyncSession, StoreMetadata};
+use crate::transaction::{self, StoreMetadata};
 
 /// A client of either kind of store, or an operator.
 pub(crate) enum AnyClient {
     Operations(Box<KvClientDriver>),
     /// A client whose tasks receive events through this link.
-    Tasks(AsyncSession),
+    Tasks(Rc<ClusterLink>),
 }
 
 impl AnyClient {
@@ -46,7 +49,13 @@ impl AnyClient {
     pub(crate) fn on_response(&mut self, from: Address, response: Response<AnyAnswer>) {
         match self {
             Self::Operations(client) => client.on_response(from, response),
-            Self::Tasks(link) => link.on_response(from, response),
+            Self::Tasks(link) => {
+                let result = response.result.map(|answer| match answer {
+                    AnyAnswer::Percolator(answer) => *answer,
+                    other => unreachable!("expected an answer of the store, got {other}"),
+                });
+                link.on_response(from, Response { seq: response.seq, result });
+            }
         }
     }
 

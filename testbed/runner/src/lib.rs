@@ -1,6 +1,6 @@
 //! The built-in cluster: servers that run a protocol, and their clients, as a [`SystemUnderTest`](::run::SystemUnderTest).
 //!
-//! Reading order: [`cluster`], `service.rs`, `session.rs` and [`client`], then `transaction/`. The nemesis, the monitors
+//! Reading order: [`cluster`], `service.rs`, `transport.rs` and [`client`], then `transaction/`. The nemesis, the monitors
 //! and the report are in the crate `seedbed-run`, whose modules are exported here too.
 
 mod boxed_engine;
@@ -13,8 +13,8 @@ pub mod engine;
 mod minority;
 mod notes;
 mod service;
-mod session;
 mod transaction;
+mod transport;
 
 pub use ::run::{Named, NotRecorded, Recorded, TransactionHistory};
 pub use ::run::{

@@ -35,6 +35,7 @@ fn banned(name: &str, module: &str) -> Vec<&'static str> {
         "sim",
         "storage",
         "protocols",
+        "transaction",
         "host",
         "node",
         "checker",
@@ -50,13 +51,15 @@ fn banned(name: &str, module: &str) -> Vec<&'static str> {
     {
         banned.extend(NONDETERMINISTIC);
     }
-    if ["contract", "sim", "storage", "protocols", "host", "node"].contains(&name) && module != "std_fs" {
+    if ["contract", "sim", "storage", "protocols", "transaction", "host", "node"].contains(&name)
+        && module != "std_fs"
+    {
         banned.extend(MACHINE);
     }
     if ["protocols", "host"].contains(&name) {
         banned.extend(IMPURE);
     }
-    if ["host", "node"].contains(&name) {
+    if ["transaction", "host", "node"].contains(&name) {
         banned.extend(IMPLEMENTATIONS);
     }
     banned

@@ -55,7 +55,7 @@ const RESERVED_NAMES: &str = "seedbed test core std alloc proc_macro proc-macro 
 
 /// The packages on the hot path of a run or an exploration. Cargo warns about a name that the lock file lacks. The
 /// feature `cli` brings all of these into the lock file, even while it is off.
-const HOT_PACKAGES: [&str; 18] = [
+const HOT_PACKAGES: [&str; 19] = [
     "async-task",
     "crc32c",
     "libm",
@@ -74,6 +74,7 @@ const HOT_PACKAGES: [&str; 18] = [
     "seedbed-runner",
     "seedbed-sim",
     "seedbed-storage",
+    "seedbed-transaction",
 ];
 
 /// The requested template, if any.

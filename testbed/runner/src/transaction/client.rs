@@ -5,19 +5,19 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use checker::isolation::Outcome;
-use contract::{ClientId, Time};
+use contract::region::Span;
+use contract::{Bytes, ClientId, Order, Time};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use run::RunSpec;
 use run::arrivals::{Arrivals, arrivals_of_client};
 use run::plan::WorkloadPlan;
 use run::records::SharedRecords;
-use run::workload::transactions::{TransactionGenerator, TransactionOutput, TransactionProgram};
+use run::workload::transactions::{self, TransactionGenerator, TransactionOutput, TransactionProgram};
 use sim::rng::{Keys, Purpose};
+use transaction::{ClusterLink, Database, Error, Transaction};
 
-use super::commit::{Transaction, TransactionError};
-use super::database::{Database, StoreMetadata};
-use super::link::AsyncSession;
+use super::store::{StoreClient, StoreMetadata};
 use crate::client_env::Env;
 
 /// Starts a client on a workload. It runs as tasks, which receive events through the
@@ -28,13 +28,14 @@ pub(crate) fn start(
     store: &Rc<StoreMetadata>,
     workload: &WorkloadPlan,
     records: &SharedRecords,
-) -> AsyncSession {
+) -> Rc<ClusterLink> {
     let stream = |purpose| Keys::new(spec.seed).stream(Purpose::new(purpose), u64::from(me.0));
-    let database = Database::open((me, env), spec, store, workload.retry_after, records);
-    let link = database.link.clone();
+    let StoreClient { database, link, records, .. } =
+        StoreClient::open((me, env), spec, store, workload.retry_after, records);
     let client = TransactionClient {
         me,
-        database,
+        database: database.clone(),
+        records,
         arrivals: Arrivals::new(spec, me),
         timeout: workload.timeout,
         only: spec.only.as_ref().map(|only| arrivals_of_client(only, me)),
@@ -42,7 +43,7 @@ pub(crate) fn start(
         draws: stream("transaction client"),
         programs: TransactionGenerator::new(spec.seed, me, workload, &store.layout),
     };
-    link.spawn(client.run());
+    database.spawn(client.run());
     link
 }
 
@@ -50,6 +51,7 @@ pub(crate) fn start(
 struct TransactionClient {
     me: ClientId,
     database: Database,
+    records: SharedRecords,
     arrivals: Arrivals,
     timeout: Duration,
     only: Option<BTreeSet<u64>>,
@@ -60,7 +62,7 @@ struct TransactionClient {
 
 impl TransactionClient {
     async fn run(mut self) {
-        let mut due = self.database.link.now();
+        let mut due = self.database.now();
         for arrival in 0.. {
             due = due + self.arrivals.next_gap();
             // Generate the transaction even if this run skips it, so that later transactions get the same random
@@ -75,18 +77,13 @@ impl TransactionClient {
                     Some(_) => {}
                 }
             }
-            let now = self.database.link.now();
+            let now = self.database.now();
             if due > now {
-                self.database.link.sleep(due.since(now)).await;
+                self.database.sleep(due.since(now)).await;
             }
-            let invoked = self.database.link.now();
-            self.database.records.borrow_mut().arrived(self.me, due);
-            self.database.records.borrow_mut().begin_transaction(
-                invoked,
-                self.me,
-                arrival,
-                program.possible_writes(),
-            );
+            let invoked = self.database.now();
+            self.records.borrow_mut().arrived(self.me, due);
+            self.records.borrow_mut().begin_transaction(invoked, self.me, arrival, program.possible_writes());
             let leaves_after = (leaves < self.leaves).then_some(steps);
             let until = invoked + self.timeout;
             let result = self.attempt(&program, leaves_after, until).await;
@@ -99,37 +96,65 @@ impl TransactionClient {
         program: &TransactionProgram,
         leaves_after: Option<u32>,
         until: Time,
-    ) -> (TransactionOutput, Result<(), TransactionError>) {
+    ) -> (TransactionOutput, Result<(), Error>) {
         let mut output = program.initial_output();
         let may_write = program.keys_to_lock(self.database.locks_reads());
-        let transaction = Transaction::begin(&self.database, &may_write, leaves_after, until).await;
-        let result = match transaction {
-            Err(failed) => Err(failed),
-            Ok(mut transaction) => match program.run(&mut transaction, &mut output).await {
-                Ok(()) => transaction.commit().await,
-                Err(failed) => Err(failed),
-            },
+        let attempt = async {
+            let mut open = OpenTransaction {
+                transaction: self.database.begin_locking(&may_write, until).await?,
+                refusal: Ok(()),
+            };
+            if let Some(steps) = leaves_after {
+                open.transaction.vanish_after(steps);
+            }
+            program.run(&mut open, &mut output).await?;
+            open.refusal?;
+            open.transaction.commit().await
         };
+        let result = attempt.await;
         (output, result)
     }
 
     fn ended(
         &mut self,
         program: &TransactionProgram,
-        (output, result): (TransactionOutput, Result<(), TransactionError>),
+        (output, result): (TransactionOutput, Result<(), Error>),
         leaves: bool,
     ) {
-        let now = self.database.link.now();
+        let now = self.database.now();
         let outcome = match result {
             Ok(()) => Outcome::Committed,
-            Err(TransactionError::Aborted) => Outcome::Aborted,
-            Err(TransactionError::Unknown) => Outcome::Unknown,
+            Err(Error::Conflict | Error::Timeout | Error::TooLarge) => Outcome::Aborted,
+            Err(_) => Outcome::Unknown,
         };
-        let records = &mut *self.database.records.borrow_mut();
+        let records = &mut *self.records.borrow_mut();
         records.counts.clients_gone += u64::from(leaves);
         if let Some(finding) = output.finding.filter(|_| outcome == Outcome::Committed) {
             records.report_finding_about(finding, program.checked_keys());
         }
         records.end_transaction(now, self.me, outcome, output.actions);
+    }
+}
+
+/// A transaction as programs use it.
+struct OpenTransaction {
+    transaction: Transaction,
+    /// The error of a write, which a program cannot receive.
+    refusal: Result<(), Error>,
+}
+
+impl transactions::Transaction for OpenTransaction {
+    type Error = Error;
+
+    async fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, Error> {
+        self.transaction.get(key).await
+    }
+
+    async fn scan(&mut self) -> Result<Vec<(Bytes, Bytes)>, Error> {
+        self.transaction.scan(&Span::all(), Order::Ascending, usize::MAX).await
+    }
+
+    fn put(&mut self, key: Bytes, value: Bytes) {
+        self.refusal = self.refusal.and(self.transaction.put(key, value));
     }
 }

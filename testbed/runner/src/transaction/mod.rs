@@ -1,10 +1,10 @@
-//! Clients of a sharded store. Transactions follow Percolator (Peng and Dabek, OSDI 2010), with TiKV's extensions.
+//! Clients and operators of a sharded store, on the library `seedbed-transaction`.
 //!
 //! ```text
-//!  programs ─▶ client ─▶ Transaction ─▶ Database ─▶ AsyncSession ─▶ Session ─▶ data groups, scheduler
-//!                │         two phases   ▲ regions,    tasks            requests that
-//!                ▼                      │ locks of    that             are sent again
-//!             Records       operators ──┘ others      wait
+//!  programs ─▶ client ─▶ Transaction ─▶ Database ─▶ ClusterLink ─▶ SimTransport ─▶ data groups, scheduler
+//!                │                      ▲
+//!                ▼                      │
+//!             Records       operators ──┘
 //! ```
 //!
 //! In a run with a `[transactions]` table, group 0 is the scheduler, which holds the timestamp oracle and the region
@@ -12,16 +12,9 @@
 //! streams. The groups share the journal, so their writes are flushed together. Their heartbeats and the replies are
 //! coalesced into one packet per peer (`node/src/coalesce.rs`).
 //!
-//! # The path of a transaction
-//!
-//! 1. A client (`client.rs`) gets a timestamp from the scheduler. It reads at that timestamp from the
-//!    data groups that its cached map names (`database.rs`), through its session (`link.rs`). If a group lacks that
-//!    version of the region, the client refreshes the map.
-//! 2. The client locks its written keys in all groups at once, gets a second timestamp and commits the primary key. The
-//!    other keys follow in the background. `commit.rs` has this and the other commit modes.
-//! 3. A client that meets a lock checks the primary, and resolves the lock if its transaction has ended.
-//! 4. Clients record transactions beside operations (`run::records`), and the run passes them to `checker::isolation`.
-//!    Account totals, the order of timestamps and leftover locks are checked separately.
+//! `store.rs` gives the library its environment. Clients (`client.rs`) record transactions beside operations
+//! (`run::records`), and the run passes them to `checker::isolation`. Account totals, the order of timestamps and
+//! leftover locks are checked separately.
 //!
 //! # Maintenance
 //!
@@ -39,17 +32,14 @@
 //! sessions. Every replica evaluates a request when it applies it, so no service has state in memory that a new leader
 //! would miss.
 //!
-//! `bugs.rs` holds the planted bugs of clients and operators.
+//! `bugs.rs` holds the planted bugs of operators.
 
 mod balance;
 mod bugs;
 pub(crate) mod client;
 mod collect;
-mod commit;
-mod database;
-mod link;
 mod mover;
 pub(crate) mod operator;
+mod store;
 
-pub(crate) use database::StoreMetadata;
-pub(crate) use link::AsyncSession;
+pub(crate) use store::StoreMetadata;

@@ -8,11 +8,11 @@ use run::RunSpec;
 use run::plan::TransactionPlan;
 use run::records::SharedRecords;
 use sim::rng::{Keys, Purpose};
+use transaction::{ClusterLink, Order, Span};
 
 use super::collect;
-use super::database::{Database, StoreMetadata};
-use super::link::AsyncSession;
 use super::mover::{self, RegionMovePolicy};
+use super::store::{StoreClient, StoreMetadata};
 use crate::client_env::Env;
 
 /// The number of movers, which race each other.
@@ -52,30 +52,35 @@ impl MaintenanceTask {
         spec: &RunSpec,
         store: &Rc<StoreMetadata>,
         records: &SharedRecords,
-    ) -> AsyncSession {
+    ) -> Rc<ClusterLink> {
         let draws = |name, number| Keys::new(spec.seed).stream(Purpose::new(name), number);
-        let database = Database::open(me, spec, store, spec.workloads[0].retry_after, records);
-        let (link, quiet_from) = (database.link.clone(), spec.quiet_from);
+        let client = StoreClient::open(me, spec, store, spec.workloads[0].retry_after, records);
+        let (database, link, quiet_from) =
+            (client.database.clone(), Rc::clone(&client.link), spec.quiet_from);
         match self {
             Self::Move(moves, every, name, number) => {
-                link.spawn(mover::run(database, moves, every, quiet_from, draws(name, number)));
+                database.spawn(mover::run(client, moves, every, quiet_from, draws(name, number)));
             }
             Self::Collect(every) => {
                 let lifetime = spec.workloads.iter().map(|workload| workload.timeout).max();
                 let lifetime = lifetime.expect("a spec should have at least one workload");
-                link.spawn(collect::run(database, every, lifetime, quiet_from, draws("collector", 1)));
+                database.spawn(collect::run(client, every, lifetime, quiet_from, draws("collector", 1)));
             }
-            Self::Audit(begins) => link.spawn(audit(database, begins)),
+            Self::Audit(begins) => database.spawn(audit(client, begins)),
         }
         link
     }
 }
 
 /// Reads all keys well after the faults end, to check that no lock blocks for ever.
-async fn audit(database: Database, begins: Time) {
-    database.link.sleep(begins.since(database.link.now())).await;
-    database.records.borrow_mut().audit_finished = Some(false);
-    let at = database.timestamp(Time::FAR).await.expect("a request without a deadline cannot time out");
-    database.scan(at, Time::FAR).await.expect("a request without a deadline cannot time out");
-    database.records.borrow_mut().audit_finished = Some(true);
+async fn audit(StoreClient { database, records, .. }: StoreClient, begins: Time) {
+    database.sleep(begins.since(database.now())).await;
+    records.borrow_mut().audit_finished = Some(false);
+    let mut transaction =
+        database.begin(Time::FAR).await.expect("a request without a deadline cannot time out");
+    transaction
+        .scan(&Span::all(), Order::Ascending, usize::MAX)
+        .await
+        .expect("a request without a deadline cannot time out");
+    records.borrow_mut().audit_finished = Some(true);
 }

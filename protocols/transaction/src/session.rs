@@ -6,13 +6,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Address, ClientId, GroupId, NodeId, Rejection, Request, Response, Service as _, TimerId};
-use run::records::SharedRecords;
+use contract::{Address, ClientId, GroupId, NodeId, Rejection, Request, Response, TimerId};
 
-use crate::client_env::Env;
-use crate::service::{AnyAnswer, AnyRequest, AnyService};
+use crate::environment::Transport;
 
 /// How many redirects in a row are followed without a pause. Two servers may each name the other as leader.
 const MAX_REDIRECTS: u8 = 3;
@@ -20,31 +19,26 @@ const MAX_REDIRECTS: u8 = 3;
 /// How long to wait when there is no leader.
 const PAUSE: RangeInclusive<Duration> = Duration::from_millis(20)..=Duration::from_millis(60);
 
-/// The timer for the next arrival. All other timers of a client belong to its session.
-pub(crate) const ARRIVAL: TimerId = TimerId(0);
-
-/// One client's session with all groups.
-pub(crate) struct Session {
+/// One client's session with all groups, for requests of type `Q`.
+pub struct Session<Q> {
     me: ClientId,
-    env: Env,
-    nodes: u16,
+    transport: Rc<dyn Transport<Q>>,
     retry_after: RangeInclusive<Duration>,
     /// Whether a request that may have been lost is sent again.
     retries: bool,
-    records: SharedRecords,
     /// How many requests there were.
     asked: u64,
     /// The requests in flight. Each slot has its own timers.
-    calls: Vec<Option<PendingRequest>>,
+    calls: Vec<Option<PendingRequest<Q>>>,
     /// The presumed leader of each group.
     leaders: BTreeMap<GroupId, NodeId>,
 }
 
 /// A request in flight.
-struct PendingRequest {
+struct PendingRequest<Q> {
     seq: u64,
     group: GroupId,
-    ask: AnyRequest,
+    ask: Q,
     /// The server that was tried last.
     server: NodeId,
     /// The number of redirects since the last pause.
@@ -52,12 +46,14 @@ struct PendingRequest {
 }
 
 /// A finished request.
-pub(crate) struct FinishedRequest {
+#[non_exhaustive]
+pub struct FinishedRequest<Q, A> {
     /// Its number, from 1.
-    pub(crate) seq: u64,
-    pub(crate) ask: AnyRequest,
+    pub seq: u64,
+    /// The request.
+    pub ask: Q,
     /// `None` after a timeout. The request may still take effect.
-    pub(crate) answer: Option<AnyAnswer>,
+    pub answer: Option<A>,
 }
 
 /// The timer for a slot's next attempt, after no answer or after a pause.
@@ -70,38 +66,42 @@ fn timeout_timer(slot: usize) -> TimerId {
     TimerId(2 + 2 * slot as u32)
 }
 
-impl Session {
-    /// Creates a client's session with `nodes` servers. It retries after `least..=most`, if `retries` says that the
-    /// protocol deduplicates requests.
-    pub(crate) fn new(
-        (me, env): (ClientId, Env),
-        nodes: u16,
-        ((least, most), retries): ((Duration, Duration), bool),
-        records: SharedRecords,
+impl<Q: Clone> Session<Q> {
+    /// Creates a client's session. It retries after a time within `retry_after`, if `retries` says that the protocol
+    /// deduplicates requests.
+    pub fn new(
+        me: ClientId,
+        transport: Rc<dyn Transport<Q>>,
+        retry_after: RangeInclusive<Duration>,
+        retries: bool,
     ) -> Self {
-        let (calls, leaders) = (Vec::new(), BTreeMap::new());
-        Self { me, env, nodes, retry_after: least..=most, retries, records, asked: 0, calls, leaders }
+        Self { me, transport, retry_after, retries, asked: 0, calls: Vec::new(), leaders: BTreeMap::new() }
     }
 
     /// Sends a request to a group, with `timeout` as its timeout. Returns the request's number.
-    pub(crate) fn ask(&mut self, group: GroupId, ask: AnyRequest, timeout: Duration) -> u64 {
+    pub fn ask(&mut self, group: GroupId, ask: Q, timeout: Duration) -> u64 {
         self.asked += 1;
-        self.records.borrow_mut().request_started(group, !AnyService::is_read(&ask));
-        let guess = NodeId::new(self.me.0 % self.nodes + 1);
-        let server = *self.leaders.entry(group).or_insert(guess);
+        self.transport.request_started(group, &ask);
+        let server = *self.leaders.entry(group).or_insert_with(|| {
+            // Clients start at different servers.
+            let servers = self.transport.servers(group);
+            servers[usize::from(self.me.0) % servers.len()]
+        });
         let slot = self.calls.iter().position(Option::is_none).unwrap_or(self.calls.len());
         if slot == self.calls.len() {
             self.calls.push(None);
         }
         self.calls[slot] = Some(PendingRequest { seq: self.asked, group, ask, server, redirects: 0 });
-        self.env.set_timer(timeout_timer(slot), timeout..=timeout);
+        self.transport.set_timer(timeout_timer(slot), timeout..=timeout);
         self.send(slot);
         self.asked
     }
 
     /// Handles a timer. Returns the request that it ended, if any.
-    pub(crate) fn on_timer(&mut self, timer: TimerId) -> Option<FinishedRequest> {
-        let slot = (timer.0 as usize - 1) / 2;
+    pub fn on_timer<A>(&mut self, timer: TimerId) -> Option<FinishedRequest<Q, A>> {
+        let slot = (timer.0 as usize).checked_sub(1)? / 2;
+        // A real timer may fire just before it is cancelled.
+        self.calls.get(slot)?.as_ref()?;
         let is_over = timer == timeout_timer(slot);
         if !is_over || !self.retries {
             self.try_next_server(slot);
@@ -114,14 +114,10 @@ impl Session {
     }
 
     /// Handles a response. Returns the request that it ended, if any.
-    pub(crate) fn on_response(
-        &mut self,
-        from: Address,
-        response: Response<AnyAnswer>,
-    ) -> Option<FinishedRequest> {
+    pub fn on_response<A>(&mut self, from: Address, response: Response<A>) -> Option<FinishedRequest<Q, A>> {
         // Ignore a late or duplicate response to a request that has ended.
         let is_meant =
-            |call: &Option<PendingRequest>| call.as_ref().is_some_and(|call| call.seq == response.seq);
+            |call: &Option<PendingRequest<Q>>| call.as_ref().is_some_and(|call| call.seq == response.seq);
         let slot = self.calls.iter().position(is_meant)?;
         let call = self.calls[slot].as_mut()?;
         match response.result {
@@ -136,7 +132,7 @@ impl Session {
             Err(Rejection::Lost | Rejection::Stopped) if !self.retries => {}
             Err(_) => {
                 call.redirects = 0;
-                self.env.set_timer(retry_timer(slot), PAUSE);
+                self.transport.set_timer(retry_timer(slot), PAUSE);
             }
         }
         None
@@ -147,10 +143,9 @@ impl Session {
             self.calls[slot].as_mut().expect("Session::send was called for a slot with no pending request");
         call.server = self.leaders[&call.group];
         let request = Request { client: self.me, seq: call.seq, op: call.ask.clone() };
-        self.records.borrow_mut().counts.requests += 1;
-        self.env.send(call.server, call.group, request);
+        self.transport.send(call.server, call.group, request);
         if self.retries {
-            self.env.set_timer(retry_timer(slot), self.retry_after.clone());
+            self.transport.set_timer(retry_timer(slot), self.retry_after.clone());
         }
     }
 
@@ -162,16 +157,17 @@ impl Session {
             .get_mut(&call.group)
             .expect("the session should have a leader guess for every group with a pending request");
         if *leader == call.server {
-            *leader = NodeId::new(leader.0 % self.nodes + 1);
+            let servers = self.transport.servers(call.group);
+            *leader = *servers.iter().find(|server| **server > call.server).unwrap_or(&servers[0]);
         }
     }
 
-    fn end(&mut self, slot: usize, answer: Option<AnyAnswer>) -> FinishedRequest {
+    fn end<A>(&mut self, slot: usize, answer: Option<A>) -> FinishedRequest<Q, A> {
         let PendingRequest { seq, group, ask, .. } =
             self.calls[slot].take().expect("Session::end was called for a slot with no pending request");
-        self.env.cancel_timer(retry_timer(slot));
-        self.env.cancel_timer(timeout_timer(slot));
-        self.records.borrow_mut().request_ended(group, !AnyService::is_read(&ask));
+        self.transport.cancel_timer(retry_timer(slot));
+        self.transport.cancel_timer(timeout_timer(slot));
+        self.transport.request_ended(group, &ask);
         FinishedRequest { seq, ask, answer }
     }
 }

@@ -1,0 +1,80 @@
+//! The steps of a store's upkeep. Each is idempotent, so any client may run it, even several at once.
+
+use std::collections::BTreeSet;
+
+use contract::{GroupId, Order, Time};
+use protocols::percolator::{Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, StoreOp, Timestamp};
+
+use crate::bugs;
+use crate::database::Database;
+use crate::environment::Event;
+use crate::error::RequestTimeout;
+use crate::scan::Cursor;
+
+impl Database {
+    /// Completes a region's pending move, if it has one.
+    ///
+    /// The old group freezes the region and returns its data, and the new group installs it. The scheduler records
+    /// this, and the old group drops the data (MIT 6.5840, shardkv).
+    pub async fn finish_move(&self, region: Region, until: Time) -> Result<(), RequestTimeout> {
+        let Region { span, version, group, moving_from } = region;
+        let Some(from) = moving_from else { return Ok(()) };
+        let ask = async |group, op| self.call(group, StoreOp::Shard { version, op }, until).await;
+        let content = match ask(from, ShardOp::Freeze { span: span.clone(), version }).await? {
+            Ret::Content(content) => content,
+            // Another mover has already finished this move.
+            Ret::NotHere => return Ok(()),
+            other => unreachable!("unexpected answer to Freeze: {other}"),
+        };
+        match ask(group, ShardOp::Install { span: span.clone(), version, content }).await? {
+            Ret::Done => {}
+            other => unreachable!("unexpected answer to Install: {other}"),
+        }
+        let moved = SchedulerOp::Moved { start: span.start.clone(), version };
+        self.call(SCHEDULER, StoreOp::Scheduler(moved), until).await?;
+        ask(from, ShardOp::Release { span, version }).await?;
+        self.env.observe(Event::RegionMoved);
+        Ok(())
+    }
+
+    /// Runs one round of garbage collection in the groups of the region map, and in `extra_groups`. Each group drops a
+    /// bounded number of versions that no reader at or above the safepoint can see.
+    ///
+    /// Every transaction that began below the safepoint must have ended. To get one, take a [`Database::timestamp`],
+    /// and wait for the longest timeout of any transaction.
+    pub async fn collect_garbage(
+        &self,
+        safepoint: Timestamp,
+        extra_groups: &[GroupId],
+        until: Time,
+    ) -> Result<(), RequestTimeout> {
+        // Resolve all locks before collecting garbage. Resolving a lock needs the commit record of its transaction's
+        // primary key, and garbage collection may delete that record.
+        if !bugs::skips_lock_resolution(self.options.bugs) {
+            self.resolve_all(until).await?;
+        }
+        let mut groups: BTreeSet<GroupId> = self.regions().iter().map(|region| region.group).collect();
+        groups.extend(extra_groups);
+        for group in groups {
+            loop {
+                let op = StoreOp::Shard { version: 0, op: ShardOp::Collect { safepoint } };
+                match self.call(group, op, until).await? {
+                    Ret::Done => break,
+                    Ret::Locked(lock) => self.wait_for(lock, until).await?,
+                    other => unreachable!("unexpected answer to Collect: {other}"),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until every lock that exists at the call is gone.
+    async fn resolve_all(&self, until: Time) -> Result<(), RequestTimeout> {
+        // A scan at the maximum timestamp waits for every lock. The groups must not note it, or they would have to
+        // choose later commit timestamps above the maximum.
+        let mut cursor =
+            Cursor { rest: Some(Span::all()), order: Order::Ascending, at: Timestamp::MAX, noted: false };
+        while self.next_page(&mut cursor, usize::MAX, until).await?.is_some() {}
+        Ok(())
+    }
+}

@@ -1,0 +1,152 @@
+//! Opens the transaction library in the simulator, and records what it observes.
+
+use std::cell::{Cell, RefCell};
+use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+use std::time::Duration;
+
+use contract::{Bugs, ClientId, GroupId, Time};
+use protocols::percolator::{Ret, StoreOp, StoreRet, Timestamp};
+use rand::Rng;
+use rand_chacha::ChaCha8Rng;
+use run::RunSpec;
+use run::plan::{self, TransactionPlan};
+use run::records::SharedRecords;
+use run::report::Finding;
+use sim::rng::{Keys, Purpose};
+use transaction::{
+    ClusterLink, CommitMode, Database, Environment, Event, Isolation, Link, LocalBoxFuture, Options,
+};
+
+use crate::client_env::Env;
+use crate::transport::SimTransport;
+
+/// The state that all clients and operators of a store share.
+pub(crate) struct StoreMetadata {
+    pub(crate) layout: TransactionPlan,
+    /// The latest timestamp that the oracle gave to any client. Only the check of the oracle reads it.
+    latest_timestamp: Cell<Timestamp>,
+}
+
+impl StoreMetadata {
+    pub(crate) fn new(layout: TransactionPlan) -> Rc<Self> {
+        Rc::new(Self { layout, latest_timestamp: Cell::new(Timestamp::ZERO) })
+    }
+}
+
+/// The database of one client or operator, and its place in the run.
+pub(crate) struct StoreClient {
+    pub(crate) database: Database,
+    /// Receives the client's responses and timers.
+    pub(crate) link: Rc<ClusterLink>,
+    pub(crate) store: Rc<StoreMetadata>,
+    pub(crate) bugs: Bugs,
+    pub(crate) records: SharedRecords,
+}
+
+impl StoreClient {
+    /// Opens the store, over a session of its own.
+    pub(crate) fn open(
+        (me, env): (ClientId, Env),
+        spec: &RunSpec,
+        store: &Rc<StoreMetadata>,
+        (least, most): (Duration, Duration),
+        records: &SharedRecords,
+    ) -> Self {
+        let link = ClusterLink::new(me, SimTransport::new(&env, spec, records), least..=most);
+        let draws = Keys::new(spec.seed).stream(Purpose::new("transaction link"), u64::from(me.0)).into();
+        let (store, records) = (Rc::clone(store), Rc::clone(records));
+        let world = Rc::new(SimEnvironment { env, draws, records: Rc::clone(&records) });
+        let checked =
+            OracleCheck { link: Rc::clone(&link), store: Rc::clone(&store), records: Rc::clone(&records) };
+        let options = options(&store.layout, spec.bugs);
+        let database = Database::new(world, Rc::new(checked), store.layout.regions(), options);
+        Self { database, link, store, bugs: spec.bugs, records }
+    }
+}
+
+fn options(layout: &TransactionPlan, bugs: Bugs) -> Options {
+    let mut options = Options::default();
+    options.mode = match layout.mode {
+        plan::CommitMode::Optimistic => CommitMode::Optimistic,
+        plan::CommitMode::Pessimistic => CommitMode::Pessimistic,
+        plan::CommitMode::AsyncCommit => CommitMode::AsyncCommit,
+        plan::CommitMode::OnePhase => CommitMode::OnePhase,
+    };
+    options.isolation = if layout.serializable() { Isolation::Serializable } else { Isolation::Snapshot };
+    options.lock_ttl = layout.lock_ttl;
+    options.scan_page = NonZeroU32::MAX;
+    options.bugs = bugs;
+    options
+}
+
+struct SimEnvironment {
+    env: Env,
+    draws: RefCell<ChaCha8Rng>,
+    records: SharedRecords,
+}
+
+impl Environment for SimEnvironment {
+    fn now(&self) -> Time {
+        self.env.now()
+    }
+
+    fn sleep(&self, duration: Duration) -> LocalBoxFuture<'static, ()> {
+        Box::pin(self.env.sleep(duration))
+    }
+
+    fn spawn(&self, task: LocalBoxFuture<'static, ()>) {
+        self.env.spawn(task);
+    }
+
+    fn draw_pause_ms(&self, within: RangeInclusive<u64>) -> u64 {
+        self.draws.borrow_mut().random_range(within)
+    }
+
+    fn observe(&self, event: Event) {
+        let records = &mut *self.records.borrow_mut();
+        match event {
+            Event::Conflict => records.counts.conflicts += 1,
+            Event::LockMet => records.counts.locks_met += 1,
+            Event::LocksResolved(locks) => records.counts.locks_resolved += locks,
+            Event::RegionResolved => records.counts.locks_resolved += 1,
+            Event::Misdirected => records.counts.misdirected += 1,
+            Event::RegionMoved => records.counts.regions_moved += 1,
+            Event::PrimaryForgotten { primary, start } => {
+                let message =
+                    format!("{primary} holds no trace of the transaction of {start}, which had locked it");
+                records.report_finding(Finding::of_run("primary-forgotten", message, Vec::new()));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// A link that checks each timestamp against those that any client had before the request.
+struct OracleCheck {
+    link: Rc<ClusterLink>,
+    store: Rc<StoreMetadata>,
+    records: SharedRecords,
+}
+
+impl Link for OracleCheck {
+    fn ask(&self, group: GroupId, op: StoreOp, timeout: Duration) -> LocalBoxFuture<'_, Option<StoreRet>> {
+        Box::pin(async move {
+            let before = self.store.latest_timestamp.get();
+            let answer = self.link.ask(group, op, timeout).await;
+            if let Some(StoreRet::Percolator(Ret::Timestamp(timestamp))) = answer {
+                if timestamp <= before {
+                    let message = format!("the oracle gave {timestamp} after it had given {before}");
+                    self.records.borrow_mut().report_finding(Finding::of_run(
+                        "timestamps",
+                        message,
+                        Vec::new(),
+                    ));
+                }
+                self.store.latest_timestamp.update(|latest| latest.max(timestamp));
+            }
+            answer
+        })
+    }
+}

@@ -1,0 +1,80 @@
+//! The network and timers that the simulator gives to a client's session.
+
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+use std::time::Duration;
+
+use contract::{GroupId, NodeId, Request, Service, TimerId};
+use protocols::percolator::{StoreOp, StoreService};
+use run::RunSpec;
+use run::records::SharedRecords;
+use transaction::Transport;
+
+use crate::client_env::Env;
+use crate::service::AnyRequest;
+
+/// A request to one of the services.
+pub(crate) trait ServiceRequest {
+    fn is_write(&self) -> bool;
+    fn into_any(self) -> AnyRequest;
+}
+
+impl ServiceRequest for contract::kv::Op {
+    fn is_write(&self) -> bool {
+        !protocols::KvService::is_read(self)
+    }
+
+    fn into_any(self) -> AnyRequest {
+        AnyRequest::Kv(self)
+    }
+}
+
+impl ServiceRequest for StoreOp {
+    fn is_write(&self) -> bool {
+        !StoreService::is_read(self)
+    }
+
+    fn into_any(self) -> AnyRequest {
+        AnyRequest::Percolator(Box::new(self))
+    }
+}
+
+/// Sends a client's requests, and counts them in the run's records.
+pub(crate) struct SimTransport {
+    env: Env,
+    nodes: u16,
+    records: SharedRecords,
+}
+
+impl SimTransport {
+    pub(crate) fn new(env: &Env, spec: &RunSpec, records: &SharedRecords) -> Rc<Self> {
+        Rc::new(Self { env: Rc::clone(env), nodes: spec.world.nodes, records: Rc::clone(records) })
+    }
+}
+
+impl<Q: ServiceRequest> Transport<Q> for SimTransport {
+    fn servers(&self, _: GroupId) -> Vec<NodeId> {
+        (1..=self.nodes).map(NodeId::new).collect()
+    }
+
+    fn send(&self, server: NodeId, group: GroupId, Request { client, seq, op }: Request<Q>) {
+        self.records.borrow_mut().counts.requests += 1;
+        self.env.send(server, group, Request { client, seq, op: op.into_any() });
+    }
+
+    fn set_timer(&self, timer: TimerId, within: RangeInclusive<Duration>) {
+        self.env.set_timer(timer, within);
+    }
+
+    fn cancel_timer(&self, timer: TimerId) {
+        self.env.cancel_timer(timer);
+    }
+
+    fn request_started(&self, group: GroupId, op: &Q) {
+        self.records.borrow_mut().request_started(group, op.is_write());
+    }
+
+    fn request_ended(&self, group: GroupId, op: &Q) {
+        self.records.borrow_mut().request_ended(group, op.is_write());
+    }
+}
