@@ -1,0 +1,193 @@
+//! Transactions on one local engine, on a simulated disk.
+
+use std::cell::Cell;
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+use std::time::Duration;
+
+use contract::{Bug, Bugs, Bytes, Engine, Env, NodeId, Seed, Time};
+use seedbed_transaction::{
+    CommitMode, Database, Environment, Error, Isolation, LocalBoxFuture, LocalLink, Options, Order, Span,
+    Transaction,
+};
+use sim::{SimEnv, World, WorldConfig};
+use storage::{Lsm, LsmOptions};
+
+const NODE: NodeId = NodeId(1);
+const MODES: [CommitMode; 4] =
+    [CommitMode::Optimistic, CommitMode::Pessimistic, CommitMode::AsyncCommit, CommitMode::OnePhase];
+
+struct SimEnvironment(SimEnv<()>);
+
+impl Environment for SimEnvironment {
+    fn now(&self) -> Time {
+        self.0.now()
+    }
+
+    fn sleep(&self, duration: Duration) -> LocalBoxFuture<'static, ()> {
+        Box::pin(self.0.sleep(duration))
+    }
+
+    fn spawn(&self, task: LocalBoxFuture<'static, ()>) {
+        self.0.spawn(task);
+    }
+
+    fn draw_pause_ms(&self, within: RangeInclusive<u64>) -> u64 {
+        *within.end()
+    }
+}
+
+fn new_world(seed: u64) -> World<()> {
+    World::new(&WorldConfig { seed: Seed(seed), nodes: 1, ..WorldConfig::default() })
+}
+
+/// Opens the node's store and runs `work` on it. Background tasks may still run when this returns.
+fn run(world: &World<()>, options: Options, work: impl AsyncFnOnce(Database) + 'static) {
+    let (env, fs, is_done) = (world.env(NODE), world.fs(NODE), Rc::new(Cell::new(false)));
+    let done = Rc::clone(&is_done);
+    world.env(NODE).spawn(async move {
+        let engine = Lsm::open(&fs, "store", &LsmOptions::default()).await.expect("the store should open");
+        work(LocalLink::new(Rc::new(SimEnvironment(env)), engine).database(options)).await;
+        done.set(true);
+    });
+    let deadline = world.now() + Duration::from_secs(60);
+    while !is_done.get() {
+        assert!(world.now() < deadline, "the transactions should end within a simulated minute");
+        let until = world.now() + Duration::from_micros(200);
+        while world.next(until).is_some() {}
+        world.wait_until(until);
+    }
+}
+
+fn options(change: impl FnOnce(&mut Options)) -> Options {
+    let mut options = Options::default();
+    change(&mut options);
+    options
+}
+
+async fn begin(database: &Database) -> Transaction {
+    database.begin(database.now() + Duration::from_secs(50)).await.expect("a transaction should begin")
+}
+
+async fn write(database: &Database, keys: impl IntoIterator<Item = Bytes>) {
+    let mut transaction = begin(database).await;
+    keys.into_iter().for_each(|key| transaction.put(key, "old".into()).expect("the pair is small"));
+    assert_eq!(transaction.commit().await, Ok(()));
+}
+
+fn span(start: &str, end: &str) -> Span {
+    Span { start: start.into(), end: Some(end.into()) }
+}
+
+async fn scan(transaction: &mut Transaction, span: &Span, order: Order, limit: usize) -> Vec<String> {
+    let pairs = transaction.scan(span, order, limit).await.expect("the scan should be answered");
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    pairs.iter().map(|(key, value)| format!("{}={}", text(key), text(value))).collect()
+}
+
+#[test]
+fn scans_in_both_directions_see_the_snapshot_and_own_writes() {
+    let small_pages = options(|options| options.scan_page = 2.try_into().expect("2 is not zero"));
+    run(&new_world(1), small_pages, async |database| {
+        write(&database, ["a", "b", "c", "e", "f", "h"].map(Bytes::from)).await;
+        let mut transaction = begin(&database).await;
+        write(&database, ["bb".into()]).await;
+        for key in ["c", "d", "g", "z"] {
+            transaction.put(key.into(), "new".into()).expect("the pair is small");
+        }
+        transaction.delete("e".into()).expect("the key is small");
+        let mut expected = ["b=old", "c=new", "d=new", "f=old", "g=new"];
+        for order in [Order::Ascending, Order::Descending] {
+            for limit in 0..=6 {
+                let found = scan(&mut transaction, &span("b", "h"), order, limit).await;
+                assert_eq!(found, expected[..limit.min(5)], "{order:?}, {limit} at most");
+            }
+            expected.reverse();
+        }
+    });
+}
+
+/// Two transactions find a span empty, and each inserts another key into it. Checks the second commit.
+fn assert_second_insert(options: Options, expected: Result<(), Error>) {
+    let mode = options.mode;
+    run(&new_world(1), options, async move |database| {
+        let (mut first, mut second) = (begin(&database).await, begin(&database).await);
+        for (transaction, key) in [(&mut first, "b"), (&mut second, "c")] {
+            assert_eq!(scan(transaction, &span("a", "d"), Order::Ascending, 10).await, [""; 0]);
+            transaction.put(key.into(), "new".into()).expect("the pair is small");
+        }
+        assert_eq!(first.commit().await, Ok(()), "{mode:?}");
+        assert_eq!(second.commit().await, expected, "{mode:?}");
+    });
+}
+
+#[test]
+fn phantom_aborts_a_serializable_transaction_in_every_commit_mode() {
+    for mode in MODES {
+        assert_second_insert(options(|options| options.mode = mode), Err(Error::Conflict));
+    }
+}
+
+#[test]
+fn phantom_commits_under_snapshot_isolation_or_without_validation() {
+    assert_second_insert(options(|options| options.isolation = Isolation::Snapshot), Ok(()));
+    assert_second_insert(options(|options| options.bugs = Bugs(Some(Bug::RangeNotValidated))), Ok(()));
+}
+
+#[test]
+fn scan_that_reached_its_limit_conflicts_only_up_to_its_last_key() {
+    let cases = [
+        (Order::Ascending, "b", Err(Error::Conflict)),
+        (Order::Ascending, "d", Ok(())),
+        (Order::Descending, "b", Ok(())),
+        (Order::Descending, "d", Err(Error::Conflict)),
+    ];
+    for (order, inserted, expected) in cases {
+        run(&new_world(1), Options::default(), async move |database| {
+            write(&database, ["c".into()]).await;
+            let mut transaction = begin(&database).await;
+            assert_eq!(scan(&mut transaction, &span("a", "e"), order, 1).await, ["c=old"]);
+            write(&database, [inserted.into()]).await;
+            transaction.put("z".into(), "new".into()).expect("the pair is small");
+            assert_eq!(transaction.commit().await, expected, "{order:?} with {inserted} inserted");
+        });
+    }
+}
+
+/// Commits `count` keys, loses power, and reads them back.
+fn assert_commit_survives_power_loss(seed: u64, mode: CommitMode, count: usize) {
+    let (world, options) = (new_world(seed), options(|options| options.mode = mode));
+    let keys = move || (0..count).map(|number| Bytes::from(format!("k{number:06}").into_bytes()));
+    run(&world, options.clone(), async move |database| write(&database, keys()).await);
+    world.crash(NODE);
+    world.restart(NODE);
+    run(&world, options, async move |database| {
+        let pairs = begin(&database).await.scan(&Span::all(), Order::Ascending, usize::MAX).await;
+        let found = pairs.expect("the scan should be answered").into_iter().map(|(key, _)| key);
+        assert!(found.eq(keys()), "seed {seed}, {mode:?}: the keys differ from the committed ones");
+    });
+}
+
+#[test]
+fn commit_survives_a_power_loss_in_every_mode() {
+    for (seed, mode) in (0..40).zip(MODES.into_iter().cycle()) {
+        assert_commit_survives_power_loss(seed, mode, 3);
+    }
+}
+
+#[test]
+fn transaction_of_100_000_keys_survives_a_power_loss_whole() {
+    assert_commit_survives_power_loss(1, CommitMode::Optimistic, 100_000);
+}
+
+#[test]
+fn oversized_write_is_refused_and_leaves_the_transaction_unchanged() {
+    run(&new_world(1), options(|options| options.write_bytes_max = 10), async |database| {
+        let mut transaction = begin(&database).await;
+        assert_eq!(transaction.put("a".into(), "12345".into()), Ok(()));
+        assert_eq!(transaction.put("b".into(), "12345".into()), Err(Error::TooLarge));
+        assert_eq!(transaction.commit().await, Ok(()));
+        let found = scan(&mut begin(&database).await, &Span::all(), Order::Ascending, 10).await;
+        assert_eq!(found, ["a=12345"]);
+    });
+}
