@@ -440,6 +440,10 @@ pub trait Replica: Clone + Debug + Eq + Hash + Send + Sync + Sized + 'static {
     /// up to `durable`. This is also called after an installation, possibly just before the installation is reported
     /// durable.
     fn on_applied(&mut self, _applied: Index, _durable: Mark, _fx: &mut Effects<Self>) {}
+    /// The replica keeps old segments of a shared journal from being deleted. It should drop the entries that are
+    /// durably applied, write its remaining state again, and [purge](Effect::Purge).
+    fn release_journal(&mut self, _fx: &mut Effects<Self>) {}
+
     /// The answer to [`Effect::ReadChunk`].
     fn on_chunk(&mut self, to: NodeId, _chunk: SnapshotChunk, _fx: &mut Effects<Self>) {
         unreachable!("a replica that emits ReadChunk must implement on_chunk (chunk for {to})");

@@ -7,17 +7,28 @@ use contract::{
     Batch, Durability, Engine, Entry, Env, Mark, Packet, Replica, Request, RequestId, Service, Standing,
     WireSize,
 };
-use host::{Outgoing, Work};
+use host::Work;
 
 use crate::group::{Group, PacketOf, RunningGroupState, WaitingCaller};
 use crate::server::PresumedLeaders;
 use crate::setup::HostError;
-use crate::snapshot;
+use crate::snapshot::{self, Sender};
+
+/// The memory that a replica needs for an entry of its log, beyond the entry's bytes.
+const ENTRY_OVERHEAD_BYTES: usize = 128;
 
 /// A job for the apply task. Jobs run in order.
 pub(crate) enum ApplyJob {
     Work(Work),
     Report(Rc<PresumedLeaders>),
+    /// A piece of an incoming snapshot.
+    Spool {
+        snapshot: Mark,
+        offset: u64,
+        bytes: Vec<u8>,
+    },
+    /// The journal began a segment, and this group keeps old ones from being deleted.
+    ReleaseJournal,
 }
 
 impl<R, S, E, V> Group<R, S, E, V>
@@ -28,17 +39,28 @@ where
     V: Env<PacketOf<R, S>>,
 {
     pub(crate) async fn apply_loop(&self, mut service: S) {
-        let mut outgoing = Outgoing::default();
+        let (mut sender, mut spool) = (Sender::default(), None);
         loop {
             let done = match self.inner.tasks.pop().await {
                 ApplyJob::Report(leaders) => self.report(&service, &leaders).await,
-                ApplyJob::Work(Work::Apply(entries)) => self.apply(&mut service, entries).await,
+                ApplyJob::Work(Work::Apply(entries)) => self.apply(&mut service, &mut sender, entries).await,
                 ApplyJob::Work(Work::Query(request)) => self.query(&service, request).await,
                 ApplyJob::Work(Work::ReadChunk { to, snapshot, offset }) => {
-                    self.read_chunk(&mut outgoing, service.families(), to, snapshot, offset).await
+                    self.read_chunk(&mut sender, service.families(), to, snapshot, offset).await
                 }
                 ApplyJob::Work(Work::Install { token, snapshot, state }) => {
-                    self.install(token, snapshot, &state).await
+                    sender = Sender::default();
+                    self.install(token, snapshot, spool.take(), &state).await
+                }
+                ApplyJob::Spool { snapshot, offset, bytes } => {
+                    self.spool(&mut spool, snapshot, offset, bytes).await
+                }
+                ApplyJob::ReleaseJournal => {
+                    // An idle group's own log never grows, so the segments that it pins count against a hold.
+                    self.log_grew(&mut sender, self.inner.setup.options.journal.segment_bytes as usize);
+                    self.inner.release_wanted.set(true);
+                    self.flush();
+                    Ok(())
                 }
             };
             if let Err(error) = done {
@@ -52,7 +74,12 @@ where
         self.inner.core.borrow().as_ref().map(|core| (core.store.clone(), core.host.marks().0))
     }
 
-    async fn apply(&self, service: &mut S, entries: Vec<Entry>) -> Result<(), HostError> {
+    async fn apply(
+        &self,
+        service: &mut S,
+        sender: &mut Sender<E::Snapshot>,
+        entries: Vec<Entry>,
+    ) -> Result<(), HostError> {
         let Some((store, _)) = self.store() else { return Ok(()) };
         for entry in &entries {
             self.with_host(|host, _| host.check_turn(entry));
@@ -64,6 +91,7 @@ where
             store.write(batch, Durability::Lazy).await?;
             self.inner.setup.observer.applied(self.inner.setup.cluster.me, entry);
             self.applied(entry.mark, answer);
+            self.log_grew(sender, entry.wire_size() + ENTRY_OVERHEAD_BYTES);
             self.inner.setup.env.computed(bytes).await;
         }
         self.after_applying();
@@ -127,6 +155,12 @@ where
         Ok(())
     }
 
+    /// Starts a flush of the engine, however few entries were applied.
+    pub(crate) fn flush(&self) {
+        self.inner.flush_wanted.set(true);
+        self.inner.chores.push(());
+    }
+
     pub(crate) async fn chore_loop(&self) {
         loop {
             self.inner.chores.pop().await;
@@ -150,6 +184,9 @@ where
             if let Some(applied) = to_flush {
                 store.sync().await?;
                 self.with_host(|host, driver| host.flushed(applied, driver));
+                if self.inner.release_wanted.take() {
+                    self.with_host(|host, driver| host.release_journal(driver));
+                }
             }
             while store.maintain().await? {}
             Ok(())
@@ -162,7 +199,7 @@ where
         }
     }
 
-    fn generation(&self) -> Option<u64> {
+    pub(crate) fn generation(&self) -> Option<u64> {
         self.inner.core.borrow().as_ref().map(|core| core.generation)
     }
 }

@@ -27,3 +27,9 @@ pub(crate) fn ignores_loss(bugs: Bugs, paths: &BTreeSet<String>, listed: &mut BT
     listed.retain(|path| paths.contains(path) || !is_ignored(path));
     listed.len() < before
 }
+
+/// [`Bug::LogTrimmedDuringSnapshot`]: the log is not held for a transfer. Under load it is trimmed past each snapshot
+/// before the follower has that snapshot.
+pub(crate) fn trims_during_snapshot(bugs: Bugs) -> bool {
+    bugs.has(Bug::LogTrimmedDuringSnapshot)
+}

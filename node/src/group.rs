@@ -15,7 +15,7 @@ use crate::persist::SegmentIndex;
 use crate::queue::Queue;
 use crate::setup::{HostError, HostStats, Setup};
 use crate::shared::SharedJournal;
-use crate::snapshot;
+use crate::snapshot::{self, LARGE_BYTES, SpoolBacklog};
 
 /// The packet type for servers of protocol `R` and service `S`, and for their clients.
 pub type PacketOf<R, S> = Packet<<R as Replica>::Message, <S as Service>::Op, <S as Service>::Ret>;
@@ -45,10 +45,13 @@ pub(crate) struct GroupState<R: Replica, S: Service, E: Engine, V> {
     early: RefCell<Option<BufferedEvents<R::Message>>>,
     failure: RefCell<Option<HostError>>,
     pub(crate) writes: Queue<Write<R>>,
-    pub(crate) tasks: Queue<ApplyJob>,
+    pub(crate) tasks: Rc<Queue<ApplyJob>>,
     pub(crate) chores: Queue<()>,
     /// The engine is to be flushed, however few entries were applied.
     pub(crate) flush_wanted: Cell<bool>,
+    /// After the next flush, the replica is to release the journal's old segments.
+    pub(crate) release_wanted: Cell<bool>,
+    pub(crate) backlog: SpoolBacklog<R::Message>,
     pub(crate) snapshots_installed: Cell<u64>,
 }
 
@@ -95,12 +98,16 @@ where
 {
     #[inline]
     fn act(&mut self, action: Action<R, WaitingCaller<S::Op>>) {
-        let GroupState { setup, profile, coalescer, .. } = self.inner;
+        let GroupState { setup, profile, coalescer, backlog, .. } = self.inner;
         let (env, group) = (&setup.env, setup.cluster.group);
         let is_coalesced = |timer| profile.beat == Some(timer) && coalescer.is_shared();
         match action {
+            Action::Send { to, message } if backlog.is_full() => backlog.delay(to, message),
             Action::Send { to, message } => self.inner.send(to, message),
-            Action::Disconnect { peer } => env.close_stream(peer.into(), group.into()),
+            Action::Disconnect { peer } => {
+                backlog.forget(peer);
+                env.close_stream(peer.into(), group.into());
+            }
             Action::SetTimer { timer, within } if is_coalesced(timer) => {
                 coalescer.await_heartbeat(group, within, env)
             }
@@ -110,6 +117,13 @@ where
             Action::Write(write) => self.inner.writes.push(write),
             Action::Work(work) => self.inner.tasks.push(ApplyJob::Work(work)),
             Action::Answer { asked, answer, .. } => self.inner.answer(asked, answer),
+        }
+    }
+
+    fn spool(&mut self, snapshot: Mark, offset: u64, bytes: &mut Vec<u8>) {
+        if bytes.len() >= LARGE_BYTES {
+            self.inner.backlog.grow(bytes.len());
+            self.inner.tasks.push(ApplyJob::Spool { snapshot, offset, bytes: std::mem::take(bytes) });
         }
     }
 
@@ -137,7 +151,7 @@ where
     E: Engine,
     V: Env<PacketOf<R, S>>,
 {
-    fn send(&self, to: NodeId, message: R::Message) {
+    pub(crate) fn send(&self, to: NodeId, message: R::Message) {
         let (env, group) = (&self.setup.env, self.setup.cluster.group);
         match self.profile.channel {
             Channel::Datagram => {
@@ -204,9 +218,11 @@ where
             early: RefCell::new((profile.channel == Channel::Stream).then(Vec::new)),
             failure: RefCell::new(None),
             writes: Queue::default(),
-            tasks: Queue::default(),
+            tasks: Rc::default(),
             chores: Queue::default(),
             flush_wanted: Cell::new(false),
+            release_wanted: Cell::new(false),
+            backlog: SpoolBacklog::new(),
             snapshots_installed: Cell::new(0),
         };
         let group = Self { inner: Rc::new(inner) };
@@ -224,6 +240,9 @@ where
         self.inner.journal.enter(fs).await?;
         let generation = snapshot::current_generation(fs, cluster.group).await?;
         let (journal, found) = self.inner.journal.open(fs, options.journal, cluster.group).await?;
+        if self.inner.coalescer.is_shared() {
+            self.inner.journal.subscribe(cluster.group, Rc::clone(&self.inner.tasks));
+        }
         let mut segments = SegmentIndex::default();
         let mut records = Vec::with_capacity(found.len());
         for record in &found {
@@ -280,6 +299,7 @@ where
         if let Some(early) = &mut *self.inner.early.borrow_mut() {
             return early.push((peer, PeerEvent::Disconnect));
         }
+        self.inner.backlog.forget(peer);
         self.with_host(|host, driver| host.disconnected(peer, driver));
     }
 

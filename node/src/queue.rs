@@ -39,9 +39,13 @@ impl<T> Queue<T> {
         .await
     }
 
-    /// Changes the items that wait.
-    pub(crate) fn change_each(&self, change: impl FnMut(&mut T)) {
-        self.items.borrow_mut().iter_mut().for_each(change);
+    pub(crate) fn len(&self) -> usize {
+        self.items.borrow().len()
+    }
+
+    /// Whether an item after the first `skipped` matches.
+    pub(crate) fn any_after(&self, skipped: usize, matches: impl Fn(&T) -> bool) -> bool {
+        self.items.borrow().iter().skip(skipped).any(matches)
     }
 
     /// The next item, if there is one now.

@@ -162,10 +162,7 @@ where
 
     /// Starts a flush of every group's engine, after which its log can be trimmed up to here.
     pub fn flush(&self) {
-        for group in &self.groups {
-            group.inner.flush_wanted.set(true);
-            group.inner.chores.push(());
-        }
+        self.groups.iter().for_each(Group::flush);
     }
 
     /// [Seals](storage::Journal::seal) the journal for a clean stop. No later write is acknowledged. Pass no more

@@ -1,15 +1,20 @@
 //! The journal that a server's groups share. Their concurrent writes are flushed together.
 //!
-//! **Invariant:** a segment is removed only when no group that wrote to it still needs it. A group that stops writing
-//! therefore pins all segments after its last purge.
+//! **Invariant:** a segment is removed only when no group that wrote to it still needs it. An idle group would thus pin
+//! all later segments. So a group that pins [`PINNED_SEGMENTS_MAX`] is asked to release them.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use contract::{DirLock, Fs, FsError, GroupId};
 use futures::lock::Mutex;
 use storage::journal::{Journal, JournalEntry, JournalError, JournalOptions, JournalStats, SegmentId};
+
+use crate::apply::ApplyJob;
+use crate::queue::Queue;
+
+const PINNED_SEGMENTS_MAX: u64 = 16;
 
 /// The folder of a server's journal. Its other files belong to engines and snapshots.
 pub const JOURNAL_DIR: &str = "journal";
@@ -28,6 +33,10 @@ struct JournalState<F: Fs> {
     folder: Mutex<Option<DirLock>>,
     opened: Mutex<Option<Result<OpenJournal<F>, JournalError>>>,
     needed: RefCell<RetainedSegments>,
+    /// The apply queues of the groups that can be asked to release segments.
+    subscribers: RefCell<BTreeMap<GroupId, Rc<Queue<ApplyJob>>>>,
+    /// The active segment at the latest write.
+    active: Cell<SegmentId>,
     /// Kept for the server, which reads its counters and seals it.
     journal: RefCell<Option<Journal<F>>>,
 }
@@ -69,6 +78,8 @@ impl<F: Fs> SharedJournal<F> {
             folder: Mutex::new(None),
             opened: Mutex::new(None),
             needed: RefCell::default(),
+            subscribers: RefCell::default(),
+            active: Cell::new(SegmentId(0)),
             journal: RefCell::default(),
         }))
     }
@@ -119,7 +130,21 @@ impl<F: Fs> SharedJournal<F> {
 
     /// A group is about to write, so it may need the active segment and all later ones.
     pub(crate) fn writes(&self, group: GroupId, active: SegmentId) {
-        self.0.needed.borrow_mut().writes(group, active);
+        let needed = &mut *self.0.needed.borrow_mut();
+        needed.writes(group, active);
+        if self.0.active.replace(active) == active {
+            return;
+        }
+        for (group, jobs) in &*self.0.subscribers.borrow() {
+            if needed.0.get(group).is_some_and(|first| first.0 + PINNED_SEGMENTS_MAX <= active.0) {
+                jobs.push(ApplyJob::ReleaseJournal);
+            }
+        }
+    }
+
+    /// From now on, a group is told when it pins too many segments.
+    pub(crate) fn subscribe(&self, group: GroupId, jobs: Rc<Queue<ApplyJob>>) {
+        self.0.subscribers.borrow_mut().insert(group, jobs);
     }
 
     /// Records that a group needs nothing before `segment`. Returns the first segment that any group needs.

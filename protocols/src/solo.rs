@@ -98,6 +98,15 @@ impl Solo {
         self.failed.then_some(Rejection::Stopped)
     }
 
+    fn append(&mut self, payload: Payload, fx: &mut Effects<Self>) -> Mark {
+        self.last = self.last.next();
+        let mark = Mark { epoch: EPOCH, index: self.last };
+        let entry = Entry { mark, payload };
+        let token = fx.persist(vec![Record(entry.clone())]);
+        self.writing.push_back((token, entry));
+        mark
+    }
+
     fn commit(&mut self, entries: Vec<Entry>, fx: &mut Effects<Self>) {
         let Some(last) = entries.last() else { return };
         assert_eq!(
@@ -164,15 +173,18 @@ impl Replica for Solo {
         fx.push(Effect::Purge { below: durable.index.next() });
     }
 
+    /// The last entry is all of Solo's state, so a new one replaces it.
+    fn release_journal(&mut self, fx: &mut Effects<Self>) {
+        if self.refusal().is_none() {
+            self.append(Payload::Noop, fx);
+        }
+    }
+
     fn propose(&mut self, request: RequestId, command: Command, fx: &mut Effects<Self>) {
         if let Some(reason) = self.refusal() {
             return fx.push(Effect::Reject { request, reason });
         }
-        self.last = self.last.next();
-        let mark = Mark { epoch: EPOCH, index: self.last };
-        let entry = Entry { mark, payload: Payload::Command(command) };
-        let token = fx.persist(vec![Record(entry.clone())]);
-        self.writing.push_back((token, entry));
+        let mark = self.append(Payload::Command(command), fx);
         fx.push(Effect::Proposed { request, mark });
     }
 

@@ -464,6 +464,10 @@ bugs! {
     /// Berenson and others, SIGMOD'95, P3).
     RangeNotValidated "range-not-validated"
         "transactions: a scanned range is not validated; breaks serializability by a phantom";
+    /// The sender of a large snapshot trims its log as usual, so under load the follower needs one snapshot after
+    /// another (Seedbed 0.2.0).
+    LogTrimmedDuringSnapshot "log-trimmed-during-snapshot"
+        "services: the log is trimmed past a snapshot in transit; breaks the catch-up of a follower under load";
 }
 
 impl Bug {

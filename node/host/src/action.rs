@@ -87,7 +87,7 @@ pub enum Work {
         token: Token,
         /// The last entry that the snapshot includes.
         snapshot: Mark,
-        /// The complete encoded state.
+        /// The encoded state, without the prefix that [`Driver::spool`] took.
         state: Bytes,
     },
 }
@@ -107,6 +107,8 @@ pub enum Answer {
 pub trait Driver<R: Replica, W> {
     /// Performs one action.
     fn act(&mut self, action: Action<R, W>);
+    /// Offers the staged bytes of an incoming snapshot, which begin at `offset`. The driver takes all of them or none.
+    fn spool(&mut self, _snapshot: Mark, _offset: u64, _bytes: &mut Vec<u8>) {}
     /// Called after the replica has handled an event, before its effects are carried out.
     fn stepped(&mut self, _before: &View, _after: &View, _effects: &[Effect<R>]) {}
 }

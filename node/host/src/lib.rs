@@ -48,6 +48,8 @@ pub struct Host<R: Replica, W> {
     applied: Mark,
     /// The last entry that the service has applied durably.
     durable: Mark,
+    /// The replica is told of no durable entry after this one.
+    hold: Option<Mark>,
     staged: StagedSnapshot,
 }
 
@@ -77,6 +79,7 @@ impl<R: Replica, W> Host<R, W> {
             reads: BTreeSet::new(),
             applied,
             durable: applied,
+            hold: None,
             staged: StagedSnapshot::default(),
         }
     }
@@ -201,8 +204,20 @@ impl<R: Replica, W> Host<R, W> {
     pub fn tell_applied(&mut self, driver: &mut impl Driver<R, W>) {
         // The replica compacts its log up to `durable`, so report only a position that survives a power loss.
         let durable = bugs::durable_mark(self.bugs, self.durable, self.applied);
+        let durable = self.hold.filter(|hold| hold.index < durable.index).unwrap_or(durable);
         let applied = self.applied.index;
         self.handle_event(driver, |replica, fx| replica.on_applied(applied, durable, fx));
+    }
+
+    /// Keeps the log after an applied entry, for a peer that receives the snapshot at that entry. `None` ends the hold,
+    /// and so does an installation.
+    pub fn hold_log(&mut self, after: Option<Mark>) {
+        self.hold = after;
+    }
+
+    /// Asks the replica to need no old segment of the journal.
+    pub fn release_journal(&mut self, driver: &mut impl Driver<R, W>) {
+        self.handle_event(driver, |replica, fx| replica.release_journal(fx));
     }
 
     /// The service's state is durable up to a mark.
@@ -224,7 +239,7 @@ impl<R: Replica, W> Host<R, W> {
     /// A snapshot replaced the service's state.
     pub fn replaced(&mut self, snapshot: Mark, driver: &mut impl Driver<R, W>) {
         assert!(snapshot.index > self.applied.index, "an installed snapshot must be past the applied index");
-        (self.applied, self.durable) = (snapshot, snapshot);
+        (self.applied, self.durable, self.hold) = (snapshot, snapshot, None);
         // Fail the pending proposals that the snapshot covers. A snapshot holds no replies, so their outcomes are
         // unknown.
         let later = self.proposals.split_off(&snapshot.index.next());
@@ -302,7 +317,9 @@ impl<R: Replica, W> Host<R, W> {
             Effect::ReadChunk { to, snapshot, offset } => {
                 driver.act(Action::Work(Work::ReadChunk { to, snapshot, offset }));
             }
-            Effect::Stage(chunk) => self.staged.add(&chunk),
+            Effect::Stage(chunk) => {
+                self.staged.add(&chunk, |offset, bytes| driver.spool(chunk.snapshot, offset, bytes))
+            }
             Effect::Install { token, snapshot } => {
                 self.pending.insert(token);
                 let state = self.staged.take(snapshot);

@@ -6,18 +6,25 @@ use contract::{Bytes, Mark, SnapshotChunk};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct StagedSnapshot {
     snapshot: Mark,
+    /// The length of the prefix that the driver has taken.
+    spooled: u64,
     bytes: Vec<u8>,
 }
 
 impl StagedSnapshot {
-    pub(crate) fn add(&mut self, chunk: &SnapshotChunk) {
+    /// Adds a chunk, and offers the staged bytes and their offset to `spool`.
+    pub(crate) fn add(&mut self, chunk: &SnapshotChunk, spool: impl FnOnce(u64, &mut Vec<u8>)) {
         if chunk.offset == 0 {
-            self.snapshot = chunk.snapshot;
+            (self.snapshot, self.spooled) = (chunk.snapshot, 0);
             self.bytes.clear();
         }
         assert_eq!(chunk.snapshot, self.snapshot, "chunks of two snapshots were mixed");
-        assert_eq!(chunk.offset, self.bytes.len() as u64, "a snapshot chunk is missing");
+        assert_eq!(chunk.offset, self.spooled + self.bytes.len() as u64, "a snapshot chunk is missing");
         self.bytes.extend_from_slice(&chunk.data);
+        spool(self.spooled, &mut self.bytes);
+        if self.bytes.is_empty() {
+            self.spooled = chunk.offset + chunk.data.len() as u64;
+        }
     }
 
     pub(crate) fn take(&mut self, snapshot: Mark) -> Bytes {

@@ -287,6 +287,10 @@ macro_rules! define_wrappers {
                 self.act(fx, ReplicaInput::Applied(applied, durable));
             }
 
+            fn release_journal(&mut self, fx: &mut Effects<Self>) {
+                self.act(fx, ReplicaInput::ReleaseJournal);
+            }
+
             fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
                 self.act(fx, ReplicaInput::Chunk(to, chunk));
             }
@@ -359,6 +363,7 @@ enum ReplicaInput {
     Durable(Token),
     Failed(Token),
     Applied(Index, Mark),
+    ReleaseJournal,
     Chunk(NodeId, SnapshotChunk),
     Propose(RequestId, Command),
     Read(RequestId),
@@ -372,6 +377,7 @@ impl ReplicaInput {
             Self::Durable(token) => replica.on_durable(token, fx),
             Self::Failed(token) => replica.on_failed(token, fx),
             Self::Applied(applied, durable) => replica.on_applied(applied, durable, fx),
+            Self::ReleaseJournal => replica.release_journal(fx),
             Self::Chunk(to, chunk) => replica.on_chunk(to, chunk, fx),
             Self::Propose(request, command) => replica.propose(request, command, fx),
             Self::Read(request) => replica.read(request, fx),

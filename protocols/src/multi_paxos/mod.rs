@@ -361,6 +361,16 @@ impl Replica for MultiPaxos {
         self.assert_invariants();
     }
 
+    fn release_journal(&mut self, fx: &mut Effects<Self>) {
+        if self.failed || self.incoming.is_some() {
+            return;
+        }
+        match self.durable.index > self.slots.start().index {
+            true => self.compact(0, fx),
+            false => self.persist_log_start(fx),
+        }
+    }
+
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         self.send_chunk(to, chunk, fx);
     }

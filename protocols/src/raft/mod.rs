@@ -323,6 +323,16 @@ impl Replica for Raft {
         self.assert_invariants();
     }
 
+    fn release_journal(&mut self, fx: &mut Effects<Self>) {
+        if self.failed || self.is_installing() {
+            return;
+        }
+        if self.durable.index > self.log.start().index {
+            self.log.compact(self.durable);
+        }
+        self.persist_log_start(Record::Compacted, fx);
+    }
+
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         self.send_chunk(to, chunk, fx);
     }

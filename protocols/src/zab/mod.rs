@@ -315,6 +315,18 @@ impl Replica for Zab {
         self.assert_invariants();
     }
 
+    fn release_journal(&mut self, fx: &mut Effects<Self>) {
+        if self.failed || self.is_installing() {
+            return;
+        }
+        let mark = self.log.start();
+        self.compact(0, fx);
+        if self.log.start() == mark {
+            let membership = self.log.membership_at(mark.index).clone();
+            self.persist_log_start(Record::Compacted { mark, membership }, fx);
+        }
+    }
+
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
         self.send_chunk(to, chunk, fx);
     }

@@ -1,0 +1,281 @@
+//! Reads snapshots for peers.
+//!
+//! A small state is encoded at once. A large one stays in the engine's own snapshot. A *survey* walks it once in a task
+//! of its own, and cuts it into sections. Each chunk is then read from one section.
+//!
+//! The receiver needs the entries after the snapshot, however long the transfer takes. So the log is *held*: it is not
+//! trimmed past a large snapshot until it has grown by [`HELD_BYTES_MAX`].
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use contract::{
+    Engine, EngineError, Env, Family, Mark, NodeId, Range, ReadStore, Replica, Service, SnapshotChunk,
+};
+use host::{Outgoing, Work};
+
+use super::encoding::{length_bytes, pair_bytes, push_length, push_pair};
+use super::{KeyValuePairs, LARGE_BYTES};
+use crate::apply::ApplyJob;
+use crate::bugs;
+use crate::group::{Group, PacketOf};
+use crate::setup::HostError;
+
+/// How far the log may grow behind a large snapshot. A transfer that takes longer starts again.
+const HELD_BYTES_MAX: usize = 64 << 20;
+/// The pairs that one read of the engine visits.
+const PAGE_PAIRS: usize = 256;
+
+/// The snapshots that a replica sends. The apply task owns them.
+pub(crate) struct Sender<T> {
+    small: Outgoing,
+    large: Option<Rc<LargeSnapshot<T>>>,
+    /// The bytes by which the log may still grow before the hold ends.
+    hold_left: usize,
+}
+
+impl<T> Default for Sender<T> {
+    fn default() -> Self {
+        Self { small: Outgoing::default(), large: None, hold_left: 0 }
+    }
+}
+
+struct LargeSnapshot<T> {
+    mark: Mark,
+    state: T,
+    /// Empty until the survey ends.
+    sections: OnceCell<Vec<Section>>,
+    /// The peers that wait for the survey.
+    waiting: RefCell<BTreeSet<NodeId>>,
+}
+
+/// A family's header, or consecutive pairs of it. They fit into one chunk, unless there is only one.
+struct Section {
+    family: Family,
+    first_key: Vec<u8>,
+    pairs: usize,
+    /// The number of pairs in the family, if this is its header.
+    header: Option<usize>,
+    /// The offset of its end in the encoded state.
+    end: u64,
+}
+
+/// Visits the next page of a family, and moves `from` past it. Returns whether another page may follow.
+async fn visit_page(
+    state: &impl ReadStore,
+    family: Family,
+    from: &mut Vec<u8>,
+    mut visit: impl FnMut(&[u8], &[u8]),
+) -> Result<bool, EngineError> {
+    let mut last = Vec::new();
+    let mut pair = |key: &[u8], value: &[u8]| {
+        key.clone_into(&mut last);
+        visit(key, value);
+    };
+    let visited = state.visit(Range { from, ..Range::all() }.of(family), PAGE_PAIRS, &mut pair).await?;
+    last.push(0);
+    *from = last;
+    Ok(visited == PAGE_PAIRS)
+}
+
+/// Returns the pairs of each family, or `None` if the state is large.
+async fn read_small(state: &impl ReadStore, families: u8) -> Result<Option<Vec<KeyValuePairs>>, EngineError> {
+    let (mut all, mut bytes) = (Vec::new(), 0);
+    for family in (0..families).map(Family) {
+        let (mut pairs, mut from, mut has_more) = (Vec::new(), Vec::new(), true);
+        while has_more {
+            let keep = |key: &[u8], value: &[u8]| {
+                bytes += pair_bytes(key, value);
+                pairs.extend((bytes < LARGE_BYTES).then(|| (key.to_vec(), value.to_vec())));
+            };
+            has_more = visit_page(state, family, &mut from, keep).await?;
+            if bytes >= LARGE_BYTES {
+                return Ok(None);
+            }
+        }
+        all.push(pairs);
+    }
+    Ok(Some(all))
+}
+
+fn encode_small(families: &[KeyValuePairs]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for pairs in families {
+        push_length(&mut bytes, pairs.len());
+        pairs.iter().for_each(|(key, value)| push_pair(&mut bytes, key, value));
+    }
+    bytes
+}
+
+impl<T: ReadStore> LargeSnapshot<T> {
+    async fn survey<P>(
+        &self,
+        families: u8,
+        chunk_bytes: usize,
+        env: &impl Env<P>,
+    ) -> Result<Vec<Section>, EngineError> {
+        let (mut all, mut end) = (Vec::new(), 0);
+        for family in (0..families).map(Family) {
+            // The first key, the pairs and the size of each section.
+            let (mut parts, mut from, mut has_more) =
+                (Vec::<(Vec<u8>, usize, usize)>::new(), Vec::new(), true);
+            while has_more {
+                let mut page_bytes = 0;
+                let count = |key: &[u8], value: &[u8]| {
+                    let bytes = pair_bytes(key, value);
+                    page_bytes += bytes;
+                    match parts.last_mut().filter(|(.., size)| size + bytes <= chunk_bytes) {
+                        Some((_, pairs, size)) => (*pairs, *size) = (*pairs + 1, *size + bytes),
+                        None => parts.push((key.to_vec(), 1, bytes)),
+                    }
+                };
+                has_more = visit_page(&self.state, family, &mut from, count).await?;
+                env.computed(page_bytes).await;
+            }
+            let total = parts.iter().map(|(_, pairs, _)| pairs).sum();
+            end += length_bytes(total) as u64;
+            all.push(Section { family, first_key: Vec::new(), pairs: 0, header: Some(total), end });
+            for (first_key, pairs, size) in parts {
+                end += size as u64;
+                all.push(Section { family, first_key, pairs, header: None, end });
+            }
+        }
+        Ok(all)
+    }
+
+    /// Reads from `offset` to the end of its section, but at most `chunk_bytes`.
+    async fn chunk(
+        &self,
+        sections: &[Section],
+        offset: u64,
+        chunk_bytes: usize,
+    ) -> Result<SnapshotChunk, EngineError> {
+        let index = sections.partition_point(|section| section.end <= offset).min(sections.len() - 1);
+        let (section, mut bytes) = (&sections[index], Vec::new());
+        match section.header {
+            Some(total) => push_length(&mut bytes, total),
+            None => {
+                let range = Range { from: &section.first_key, ..Range::all() }.of(section.family);
+                self.state
+                    .visit(range, section.pairs, &mut |key, value| push_pair(&mut bytes, key, value))
+                    .await?;
+            }
+        }
+        let start = index.checked_sub(1).map_or(0, |before| sections[before].end);
+        assert_eq!(start + bytes.len() as u64, section.end, "an engine's snapshot changed after its survey");
+        let part = host::part(self.mark, &bytes, offset - start, chunk_bytes);
+        Ok(SnapshotChunk {
+            offset: start + part.offset,
+            last: part.last && index == sections.len() - 1,
+            ..part
+        })
+    }
+}
+
+impl<R, S, E, V> Group<R, S, E, V>
+where
+    R: Replica,
+    S: Service,
+    E: Engine,
+    V: Env<PacketOf<R, S>>,
+{
+    /// Reads a chunk of the snapshot `wanted`, or the first chunk of a newer one if that is gone.
+    pub(crate) async fn read_chunk(
+        &self,
+        sender: &mut Sender<E::Snapshot>,
+        families: u8,
+        to: NodeId,
+        wanted: Option<Mark>,
+        offset: u64,
+    ) -> Result<(), HostError> {
+        let (setup, Some((store, applied))) = (&self.inner.setup, self.store()) else { return Ok(()) };
+        if sender.large.is_none() {
+            let (offset, is_due) = sender.small.plan(wanted, offset, applied);
+            if is_due {
+                let state = store.snapshot();
+                match read_small(&state, families).await? {
+                    Some(mut pairs) => {
+                        bugs::drop_last_pair(setup.cluster.bugs, &mut pairs);
+                        setup.observer.holds(setup.cluster.me, applied.index, &pairs);
+                        sender.small.keep(applied, encode_small(&pairs));
+                    }
+                    None => {
+                        let large = Some(self.begin_survey(applied, state, families));
+                        *sender = Sender { small: Outgoing::default(), large, hold_left: HELD_BYTES_MAX };
+                    }
+                }
+            }
+            if sender.large.is_none() {
+                let chunk = sender.small.part(offset, setup.options.chunk_bytes);
+                self.with_host(|host, driver| host.chunk_read(to, chunk, driver));
+                return Ok(());
+            }
+        }
+        self.read_large_chunk(sender, to, wanted, offset).await
+    }
+
+    async fn read_large_chunk(
+        &self,
+        sender: &mut Sender<E::Snapshot>,
+        to: NodeId,
+        wanted: Option<Mark>,
+        offset: u64,
+    ) -> Result<(), HostError> {
+        let Some(large) = &sender.large else { return Ok(()) };
+        let Some(sections) = large.sections.get() else {
+            // Protocols repeat a request that is not answered soon. One answer serves all repeats.
+            large.waiting.borrow_mut().insert(to);
+            return Ok(());
+        };
+        let offset = if wanted == Some(large.mark) { offset } else { 0 };
+        let chunk = large.chunk(sections, offset, self.inner.setup.options.chunk_bytes).await?;
+        let (queued, bytes) = (self.inner.tasks.len(), chunk.data.len());
+        self.with_host(|host, driver| host.chunk_read(to, chunk, driver));
+        // A replica answers a chunk with a request for a new snapshot if its log no longer reaches back to this one.
+        let asks_anew =
+            |job: &ApplyJob| matches!(job, ApplyJob::Work(Work::ReadChunk { snapshot: None, .. }));
+        if self.inner.tasks.any_after(queued, asks_anew) {
+            sender.large = None;
+        }
+        self.inner.setup.env.computed(bytes).await;
+        Ok(())
+    }
+
+    fn begin_survey(&self, mark: Mark, state: E::Snapshot, families: u8) -> Rc<LargeSnapshot<E::Snapshot>> {
+        let large =
+            Rc::new(LargeSnapshot { mark, state, sections: OnceCell::new(), waiting: RefCell::default() });
+        if !bugs::trims_during_snapshot(self.inner.setup.cluster.bugs) {
+            self.with_host(|host, _| host.hold_log(Some(mark)));
+        }
+        let (group, surveyed, generation) = (self.clone(), Rc::clone(&large), self.generation());
+        self.inner.setup.env.spawn(async move {
+            let setup = &group.inner.setup;
+            match surveyed.survey(families, setup.options.chunk_bytes, &setup.env).await {
+                Ok(sections) => _ = surveyed.sections.set(sections),
+                // An installation has replaced the store and deleted its files.
+                Err(_) if group.generation() != generation => return,
+                Err(error) => return group.fail(error.into()),
+            }
+            for to in surveyed.waiting.take() {
+                group.inner.tasks.push(ApplyJob::Work(Work::ReadChunk {
+                    to,
+                    snapshot: Some(mark),
+                    offset: 0,
+                }));
+            }
+        });
+        large
+    }
+
+    /// Counts the growth of the log against a hold. Ends the hold and drops its snapshot at the limit.
+    #[inline]
+    pub(crate) fn log_grew(&self, sender: &mut Sender<E::Snapshot>, bytes: usize) {
+        let left = sender.hold_left;
+        sender.hold_left = left.saturating_sub(bytes);
+        if (1..=bytes).contains(&left) {
+            sender.large = None;
+            self.with_host(|host, _| host.hold_log(None));
+        }
+    }
+}
