@@ -27,10 +27,18 @@ id!(
     /// A client of the cluster. Numbered from 1, as in `c1`.
     ClientId(u16), "c"
 );
-id!(
-    /// A replica group. A node may hold many groups, which share its journal.
-    GroupId(u32), "g"
-);
+/// A replica group. A node may hold many groups, which share its journal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct GroupId(pub u32);
+
+impl fmt::Display for GroupId {
+    /// A packet's group may be a [`Route`](crate::placement::Route).
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        crate::placement::Route::from(*self).fmt(f)
+    }
+}
+
 id!(
     /// One of the streams between two endpoints.
     StreamId(u32), "s"

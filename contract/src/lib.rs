@@ -25,6 +25,7 @@ pub mod kv;
 mod log;
 pub mod membership;
 pub mod observe;
+pub mod placement;
 pub mod region;
 pub mod replica;
 pub mod service;

@@ -28,6 +28,8 @@ pub trait Observer<R: Replica>: 'static {
     fn installed(&self, node: NodeId, snapshot: Mark);
     /// A node stopped itself because its disk failed.
     fn stopped(&self, node: NodeId);
+    /// The scheduler took a server's replica away, and the replica has stopped for good.
+    fn deleted(&self, _node: NodeId, _replica: NodeId) {}
 }
 
 /// Watches nothing.

@@ -8,6 +8,7 @@ use crate::engine::{Batch, EngineError, ReadStore};
 use crate::env::{Rejection, Request, WireSize};
 use crate::ids::{GroupId, NodeId};
 use crate::membership::Membership;
+use crate::placement::{Heartbeat, Orders};
 use crate::replica::{Control, Entry, View};
 
 /// A replica's status when its service is asked for reports.
@@ -65,6 +66,16 @@ pub trait Service: 'static {
     }
     /// The request, if any, that the answer to a report makes of a group's replica on the reporting server.
     fn advice(_answer: &Self::Ret) -> Option<(GroupId, Control)> {
+        None
+    }
+
+    /// A server's heartbeat as a request to group 0, if this service places replicas.
+    fn heartbeat(_heartbeat: Heartbeat) -> Option<Self::Op> {
+        None
+    }
+
+    /// The orders in the answer to a heartbeat.
+    fn orders(_answer: &Self::Ret) -> Option<&Orders> {
         None
     }
 }

@@ -4,8 +4,8 @@
 use std::rc::Rc;
 
 use contract::{
-    Batch, Durability, Engine, Entry, Env, Mark, Packet, Replica, Request, RequestId, Service, Standing,
-    WireSize,
+    Batch, Durability, Engine, Entry, Env, Mark, Packet, Payload, Replica, Request, RequestId, Service,
+    Standing, WireSize,
 };
 use host::Work;
 
@@ -29,6 +29,8 @@ pub(crate) enum ApplyJob {
     },
     /// The journal began a segment, and this group keeps old ones from being deleted.
     ReleaseJournal,
+    /// The scheduler is to learn the size of the state.
+    CountBytes,
 }
 
 impl<R, S, E, V> Group<R, S, E, V>
@@ -40,8 +42,9 @@ where
 {
     pub(crate) async fn apply_loop(&self, mut service: S) {
         let (mut sender, mut spool) = (Sender::default(), None);
-        loop {
-            let done = match self.inner.tasks.pop().await {
+        while let Some(job) = self.inner.tasks.pop().await {
+            let done = match job {
+                ApplyJob::CountBytes => self.count_bytes(service.families()).await,
                 ApplyJob::Report(leaders) => self.report(&service, &leaders).await,
                 ApplyJob::Work(Work::Apply(entries)) => self.apply(&mut service, &mut sender, entries).await,
                 ApplyJob::Work(Work::Query(request)) => self.query(&service, request).await,
@@ -85,12 +88,18 @@ where
             self.with_host(|host, _| host.check_turn(entry));
             let mut batch = Batch::default();
             let answer = service.apply(entry, &store, &mut batch).await?;
-            self.inner.setup.observer.writes(self.inner.setup.cluster.me, entry.mark.index, &batch);
+            self.inner.setup.observer.writes(self.inner.seat.server(), entry.mark.index, &batch);
             snapshot::put_applied_mark(&mut batch, entry.mark);
+            if self.inner.seat.is_placed {
+                self.note_for_scheduler(entry, &mut batch);
+            }
             let bytes = entry.wire_size() + batch.bytes() + answer.as_ref().map_or(0, WireSize::wire_size);
             store.write(batch, Durability::Lazy).await?;
-            self.inner.setup.observer.applied(self.inner.setup.cluster.me, entry);
+            self.inner.setup.observer.applied(self.inner.seat.server(), entry);
             self.applied(entry.mark, answer);
+            if let Payload::Membership(members) = &entry.payload {
+                self.membership_applied(entry.mark.index, members);
+            }
             self.log_grew(sender, entry.wire_size() + ENTRY_OVERHEAD_BYTES);
             self.inner.setup.env.computed(bytes).await;
         }
@@ -124,7 +133,7 @@ where
         let WaitingCaller::Client { from, seq, read: Some(op) } = asked else {
             panic!("only a client's read request may be run as a query");
         };
-        self.inner.setup.observer.queried(self.inner.setup.cluster.me, from, seq, applied);
+        self.inner.setup.observer.queried(self.inner.seat.server(), from, seq, applied);
         let answer = service.query(&op, &store).await?;
         let bytes = op.wire_size() + answer.wire_size();
         self.inner.respond(from, seq, Ok(answer));
@@ -140,7 +149,7 @@ where
             let core = self.inner.core.borrow();
             let Some(core) = core.as_ref() else { return Ok(()) };
             let standing = Standing {
-                server: setup.cluster.me,
+                server: self.inner.seat.server(),
                 view: core.host.view(),
                 membership: core.host.replica().membership().clone(),
             };
@@ -162,8 +171,7 @@ where
     }
 
     pub(crate) async fn chore_loop(&self) {
-        loop {
-            self.inner.chores.pop().await;
+        while self.inner.chores.pop().await.is_some() {
             while self.inner.chores.try_pop().is_some() {}
             if let Err(error) = self.do_chores().await {
                 return self.fail(error);

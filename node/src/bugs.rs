@@ -33,3 +33,13 @@ pub(crate) fn ignores_loss(bugs: Bugs, paths: &BTreeSet<String>, listed: &mut BT
 pub(crate) fn trims_during_snapshot(bugs: Bugs) -> bool {
     bugs.has(Bug::LogTrimmedDuringSnapshot)
 }
+
+/// [`Bug::StaleOrdersBelieved`]: a delayed roster replaces a newer one.
+pub(crate) fn believes_stale_orders(bugs: Bugs) -> bool {
+    bugs.has(Bug::StaleOrdersBelieved)
+}
+
+/// [`Bug::RemovedReplicaKept`]: a removed replica stops, but its files stay.
+pub(crate) fn keeps_removed_replica(bugs: Bugs) -> bool {
+    bugs.has(Bug::RemovedReplicaKept)
+}

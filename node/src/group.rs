@@ -12,7 +12,9 @@ use host::{Action, Answer, Driver, Host, Write};
 use crate::apply::ApplyJob;
 use crate::coalesce::HeartbeatCoalescer;
 use crate::persist::SegmentIndex;
+use crate::placed::PlacedState;
 use crate::queue::Queue;
+use crate::seat::Seat;
 use crate::setup::{HostError, HostStats, Setup};
 use crate::shared::SharedJournal;
 use crate::snapshot::{self, LARGE_BYTES, SpoolBacklog};
@@ -35,6 +37,12 @@ type BufferedEvents<M> = Vec<(NodeId, PeerEvent<M>)>;
 
 pub(crate) struct GroupState<R: Replica, S: Service, E: Engine, V> {
     pub(crate) setup: Setup<R, E, V>,
+    pub(crate) seat: Seat,
+    /// Unused unless the replica is placed.
+    pub(crate) placed: RefCell<PlacedState>,
+    /// How many tasks the group has started, and a notice from each that has ended.
+    spawned: Cell<usize>,
+    ended: Queue<()>,
     /// The protocol's profile.
     profile: Profile<R::Timer>,
     pub(crate) journal: SharedJournal<E::Fs>,
@@ -106,7 +114,9 @@ where
             Action::Send { to, message } => self.inner.send(to, message),
             Action::Disconnect { peer } => {
                 backlog.forget(peer);
-                env.close_stream(peer.into(), group.into());
+                if let Some((server, route)) = self.inner.seat.address(peer) {
+                    env.close_stream(server.into(), route.into());
+                }
             }
             Action::SetTimer { timer, within } if is_coalesced(timer) => {
                 coalescer.await_heartbeat(group, within, env)
@@ -128,8 +138,16 @@ where
     }
 
     fn stepped(&mut self, before: &View, after: &View, effects: &[Effect<R>]) {
-        let setup = &self.inner.setup;
-        setup.observer.stepped(setup.cluster.me, before, after, effects);
+        let GroupState { setup, seat, .. } = self.inner;
+        match seat.is_placed {
+            true => setup.observer.stepped(
+                seat.server(),
+                &seat.of_servers(*before),
+                &seat.of_servers(*after),
+                effects,
+            ),
+            false => setup.observer.stepped(seat.replica, before, after, effects),
+        }
     }
 }
 
@@ -152,7 +170,7 @@ where
     V: Env<PacketOf<R, S>>,
 {
     pub(crate) fn send(&self, to: NodeId, message: R::Message) {
-        let (env, group) = (&self.setup.env, self.setup.cluster.group);
+        let (env, Some((to, group))) = (&self.setup.env, self.seat.address(to)) else { return };
         match self.profile.channel {
             Channel::Datagram => {
                 if let Some(message) = self.coalescer.keep(to, group, message) {
@@ -183,12 +201,15 @@ where
     }
 
     fn controlled(&self, control: &Control, result: Result<(), Rejection>) {
-        self.setup.observer.controlled(self.setup.cluster.me, control, result);
+        self.setup.observer.controlled(self.seat.server(), control, result);
     }
 
     /// Answers a client.
-    pub(crate) fn respond(&self, to: Address, seq: u64, result: Result<S::Ret, Rejection>) {
-        let group = self.setup.cluster.group;
+    pub(crate) fn respond(&self, to: Address, seq: u64, mut result: Result<S::Ret, Rejection>) {
+        let group = self.seat.group;
+        if let Err(Rejection::NotLeader { leader: Some(leader) }) = &mut result {
+            *leader = self.seat.server_of(*leader);
+        }
         self.setup.env.send(to, Packet::Response { group, response: Response { seq, result } });
     }
 }
@@ -204,12 +225,16 @@ where
     pub(crate) fn start(
         setup: Setup<R, E, V>,
         service: S,
+        is_placed: bool,
         journal: SharedJournal<E::Fs>,
         coalescer: HeartbeatCoalescer<R::Message>,
     ) -> Self {
-        let env = setup.env.clone();
         let profile = R::profile(&setup.cluster.options);
         let inner = GroupState {
+            seat: Seat { group: setup.cluster.group, replica: setup.cluster.me, is_placed },
+            placed: RefCell::default(),
+            spawned: Cell::new(0),
+            ended: Queue::default(),
             setup,
             profile,
             journal,
@@ -227,7 +252,7 @@ where
         };
         let group = Self { inner: Rc::new(inner) };
         let recovering = group.clone();
-        env.spawn(async move {
+        group.spawn(async move {
             if let Err(error) = recovering.recover(service).await {
                 recovering.fail(error);
             }
@@ -235,13 +260,53 @@ where
         group
     }
 
+    /// Starts a task that [`Group::stop`] waits for.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
+        let (group, task) = (self.clone(), Box::pin(task));
+        self.inner.spawned.update(|tasks| tasks + 1);
+        self.inner.setup.env.spawn(async move {
+            task.await;
+            group.inner.ended.push(());
+        });
+    }
+
+    /// Stops the replica for good. Its tasks end their present jobs, because those may work on the shared journal.
+    pub(crate) async fn stop(&self) {
+        let GroupState { setup, seat, coalescer, writes, tasks, chores, spawned, ended, .. } = &*self.inner;
+        writes.close();
+        tasks.close();
+        chores.close();
+        coalescer.leave_heartbeats(seat.group);
+        for index in 0..self.halt().map_or(0, |core| core.timers.len()) {
+            setup.env.cancel_timer(coalescer.timer_of_group(seat.group, index));
+        }
+        while spawned.get() > 0 {
+            ended.pop().await;
+            spawned.update(|tasks| tasks - 1);
+        }
+        setup.observer.deleted(seat.server(), seat.replica);
+    }
+
+    /// Takes the running state, and tells the waiting clients.
+    fn halt(&self) -> Option<RunningGroupState<R, S, E>> {
+        *self.inner.early.borrow_mut() = None;
+        let core = self.inner.core.borrow_mut().take()?;
+        for asked in core.host.waiting().values() {
+            if let WaitingCaller::Client { from, seq, .. } = asked {
+                self.inner.respond(*from, *seq, Err(Rejection::Stopped));
+            }
+        }
+        Some(core)
+    }
+
     async fn recover(&self, service: S) -> Result<(), HostError> {
-        let Setup { cluster, env, fs, engine, options, observer } = &self.inner.setup;
+        let Setup { cluster, fs, engine, options, observer, .. } = &self.inner.setup;
+        let (seat, prefix) = (self.inner.seat, self.inner.seat.prefix());
         self.inner.journal.enter(fs).await?;
-        let generation = snapshot::current_generation(fs, cluster.group).await?;
-        let (journal, found) = self.inner.journal.open(fs, options.journal, cluster.group).await?;
+        let generation = snapshot::current_generation(fs, &prefix).await?;
+        let (journal, found) = self.inner.journal.open(fs, options.journal, seat.stream()).await?;
         if self.inner.coalescer.is_shared() {
-            self.inner.journal.subscribe(cluster.group, Rc::clone(&self.inner.tasks));
+            self.inner.journal.subscribe(seat.stream(), Rc::clone(&self.inner.tasks));
         }
         let mut segments = SegmentIndex::default();
         let mut records = Vec::with_capacity(found.len());
@@ -252,19 +317,23 @@ where
             segments.note(record.segment, &decoded);
             records.push(decoded);
         }
-        let store = E::open(fs, &snapshot::directory(cluster.group, generation), engine).await?;
+        let store = E::open(fs, &snapshot::directory(&prefix, generation), engine).await?;
         let applied = snapshot::applied_mark(&store).await?;
+        self.inner.placed.replace(self.read_placed_state(&store).await?);
+        if self.inner.tasks.is_closed() {
+            return Ok(());
+        }
 
         let seen = records.clone();
         let host = Host::recover(cluster, Recovered { records, applied });
-        observer.started(cluster.me, &host.view(), &seen, applied);
+        observer.started(seat.server(), &seat.of_servers(host.view()), &seen, applied);
         let (timers, last_request) = (Vec::new(), RequestId(0));
         *self.inner.core.borrow_mut() =
             Some(RunningGroupState { host, store, generation, timers, last_request });
         let (persisting, applying, tidying) = (self.clone(), self.clone(), self.clone());
-        env.spawn(async move { persisting.persist_loop(journal, segments).await });
-        env.spawn(async move { applying.apply_loop(service).await });
-        env.spawn(async move { tidying.chore_loop().await });
+        self.spawn(async move { persisting.persist_loop(journal, segments).await });
+        self.spawn(async move { applying.apply_loop(service).await });
+        self.spawn(async move { tidying.chore_loop().await });
         self.with_host(|host, driver| host.start(driver));
         let early = self.inner.early.borrow_mut().take();
         for (peer, event) in early.into_iter().flatten() {
@@ -345,14 +414,9 @@ where
         self.with_host(|host, driver| host.control(id, asked, control, driver));
     }
 
-    /// Sends a packet of coalesced messages.
-    pub(crate) fn send_packet(&self, to: NodeId, packet: PacketOf<R, S>) {
-        self.inner.setup.env.send(to.into(), packet);
-    }
-
     /// A write or an installation is durable.
     pub(crate) fn durable(&self, token: Token) {
-        self.inner.setup.observer.durable(self.inner.setup.cluster.me, token);
+        self.inner.setup.observer.durable(self.inner.seat.server(), token);
         self.with_host(|host, driver| host.durable(token, driver));
     }
 
@@ -372,21 +436,14 @@ where
     /// Stops the group until the next restart. Nothing more is acknowledged, so the disk holds at least every
     /// acknowledged write.
     pub(crate) fn fail(&self, error: HostError) {
-        if let Some(core) = self.inner.core.borrow_mut().take() {
-            for asked in core.host.waiting().values() {
-                if let WaitingCaller::Client { from, seq, .. } = asked {
-                    self.inner.respond(*from, *seq, Err(Rejection::Stopped));
-                }
-            }
-        }
-        *self.inner.early.borrow_mut() = None;
+        self.halt();
         self.inner.failure.borrow_mut().get_or_insert(error);
-        self.inner.setup.observer.stopped(self.inner.setup.cluster.me);
+        self.inner.setup.observer.stopped(self.inner.seat.server());
     }
 
-    /// The replica's view; `None` while the group recovers or after it failed.
+    /// The replica's view, which names the leader's server; `None` while the group recovers or after it failed.
     pub(crate) fn view(&self) -> Option<View> {
-        self.inner.core.borrow().as_ref().map(|core| core.host.view())
+        self.inner.core.borrow().as_ref().map(|core| self.inner.seat.of_servers(core.host.view()))
     }
 
     /// The membership, as far as the replica knows; `None` while the group recovers or after it failed.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use contract::{Bugs, File, Fs, FsError, GroupId, OpenMode};
+use contract::{Bugs, File, Fs, FsError, OpenMode};
 
 use crate::shared::JOURNAL_DIR;
 use crate::{bugs, snapshot};
@@ -14,6 +14,8 @@ use crate::{bugs, snapshot};
 pub const LIST: &str = "FILES";
 /// The name of the file that points to the store.
 pub const POINTER: &str = "STATE";
+/// The name of the file that lists a placed server's replicas.
+pub const ROSTER: &str = "REPLICAS";
 const HEADER: &str = "seedbed files 1\n";
 
 /// Why a server must not start on a folder.
@@ -53,6 +55,8 @@ pub fn check(
     }
     match listed.iter().find(|path| !paths.contains(*path)) {
         Some(path) => Err(FolderDamage::Missing(path.clone())),
+        // The replicas of a placed server come and go, so its folder has no fixed layout.
+        None if paths.contains(ROSTER) => Ok(listed),
         None => check_layout(paths, pointer).map(|()| listed),
     }
 }
@@ -60,7 +64,7 @@ pub fn check(
 /// Finds the losses that show without a list. A folder of an older version has none.
 fn check_layout(paths: &BTreeSet<String>, pointer: Option<&[u8]>) -> Result<(), FolderDamage> {
     let generation = pointer.map_or(Some(0), snapshot::decode_pointer);
-    let store = snapshot::directory(GroupId(0), generation.ok_or(FolderDamage::Undecodable(POINTER))?);
+    let store = snapshot::directory("", generation.ok_or(FolderDamage::Undecodable(POINTER))?);
     let has_a_store = paths.iter().any(|path| path.starts_with("state-"));
     let oldest_segment = paths.iter().find(|path| parent(path) == JOURNAL_DIR && path.ends_with(".journal"));
     let is_purged = oldest_segment.is_some_and(|path| !path.ends_with("/0000000001.journal"));

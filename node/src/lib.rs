@@ -16,7 +16,8 @@
 //! **Invariant:** the journal drops an entry only when the engine holds its effects durably.
 //!
 //! Reading order: [`server`], `group`, `coalesce`, `leader_hints`, then `persist`, `apply` and `snapshot`, one task or
-//! concern each. [`inventory`] and [`lineage`] detect a folder that lost files or went back in time.
+//! concern each. `seat`, `placed` and `roster` serve replicas that a scheduler places.
+//! [`inventory`] and [`lineage`] detect a folder that lost files or went back in time.
 
 mod apply;
 mod bugs;
@@ -27,7 +28,10 @@ mod leader_hints;
 pub mod lineage;
 mod listed_fs;
 mod persist;
+mod placed;
 mod queue;
+mod roster;
+mod seat;
 pub mod server;
 mod setup;
 mod shared;
@@ -35,6 +39,6 @@ mod snapshot;
 
 pub use group::PacketOf;
 pub use listed_fs::ListedFs;
-pub use server::Server;
+pub use server::{PlacedSetup, ReplicaFactory, Server};
 pub use setup::{HostError, HostOptions, HostStats, Setup};
 pub use shared::JOURNAL_DIR;

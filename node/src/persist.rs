@@ -45,13 +45,13 @@ where
     V: Env<PacketOf<R, S>>,
 {
     pub(crate) async fn persist_loop(&self, journal: Journal<E::Fs>, mut segments: SegmentIndex) {
-        let group = self.inner.setup.cluster.group;
+        let stream = self.inner.seat.stream();
         let mut tokens = Vec::new();
-        loop {
+        while let Some(first) = self.inner.writes.pop().await {
             let mut payloads = Vec::new();
             let mut written = Vec::new();
             let mut purge = None;
-            let mut next = Some(self.inner.writes.pop().await);
+            let mut next = Some(first);
             // Group commit: all writes queued during the previous flush share the next one.
             while let Some(write) = next {
                 match write {
@@ -65,8 +65,8 @@ where
                 next = self.inner.writes.try_pop();
             }
             if !payloads.is_empty() {
-                self.inner.journal.writes(group, journal.active_segment());
-                let segment = match journal.append(group.0, payloads).await {
+                self.inner.journal.writes(stream, journal.active_segment());
+                let segment = match journal.append(stream, payloads).await {
                     Ok(segment) => segment,
                     Err(error) => {
                         for token in tokens {
@@ -85,7 +85,7 @@ where
             // The records appended above replace those in the old journal segments. Purge the old segments only now
             // that the new records are durable.
             if let Some(keep) = purge.and_then(|below| segments.purge(below)) {
-                let keep = self.inner.journal.needs_from(group, keep);
+                let keep = self.inner.journal.needs_from(stream, keep);
                 if let Err(error) = journal.purge(keep).await {
                     return self.fail(error.into());
                 }

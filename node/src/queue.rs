@@ -1,6 +1,6 @@
 //! A queue between the host and one of its tasks, on one thread.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
@@ -10,11 +10,16 @@ use std::task::{Poll, Waker};
 pub(crate) struct Queue<T> {
     items: RefCell<VecDeque<T>>,
     receiver: RefCell<Option<Waker>>,
+    is_closed: Cell<bool>,
 }
 
 impl<T> Default for Queue<T> {
     fn default() -> Self {
-        Self { items: RefCell::new(VecDeque::new()), receiver: RefCell::new(None) }
+        Self {
+            items: RefCell::new(VecDeque::new()),
+            receiver: RefCell::new(None),
+            is_closed: Cell::new(false),
+        }
     }
 }
 
@@ -22,15 +27,30 @@ impl<T> Queue<T> {
     /// Adds an item and wakes the receiver.
     pub(crate) fn push(&self, item: T) {
         self.items.borrow_mut().push_back(item);
+        self.wake();
+    }
+
+    fn wake(&self) {
         if let Some(receiver) = self.receiver.borrow_mut().take() {
             receiver.wake();
         }
     }
 
+    /// Makes [`Queue::pop`] return `None` from now on.
+    pub(crate) fn close(&self) {
+        self.is_closed.set(true);
+        self.wake();
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.is_closed.get()
+    }
+
     /// The next item, once there is one.
-    pub(crate) async fn pop(&self) -> T {
+    pub(crate) async fn pop(&self) -> Option<T> {
         poll_fn(|context| match self.try_pop() {
-            Some(item) => Poll::Ready(item),
+            _ if self.is_closed() => Poll::Ready(None),
+            Some(item) => Poll::Ready(Some(item)),
             None => {
                 *self.receiver.borrow_mut() = Some(context.waker().clone());
                 Poll::Pending

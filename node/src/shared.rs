@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use contract::{DirLock, Fs, FsError, GroupId};
+use contract::{DirLock, Fs, FsError};
 use futures::lock::Mutex;
 use storage::journal::{Journal, JournalEntry, JournalError, JournalOptions, JournalStats, SegmentId};
 
@@ -15,6 +15,9 @@ use crate::apply::ApplyJob;
 use crate::queue::Queue;
 
 const PINNED_SEGMENTS_MAX: u64 = 16;
+
+/// The tag of one replica's records.
+type StreamTag = u32;
 
 /// The folder of a server's journal. Its other files belong to engines and snapshots.
 pub const JOURNAL_DIR: &str = "journal";
@@ -34,7 +37,7 @@ struct JournalState<F: Fs> {
     opened: Mutex<Option<Result<OpenJournal<F>, JournalError>>>,
     needed: RefCell<RetainedSegments>,
     /// The apply queues of the groups that can be asked to release segments.
-    subscribers: RefCell<BTreeMap<GroupId, Rc<Queue<ApplyJob>>>>,
+    subscribers: RefCell<BTreeMap<StreamTag, Rc<Queue<ApplyJob>>>>,
     /// The active segment at the latest write.
     active: Cell<SegmentId>,
     /// Kept for the server, which reads its counters and seals it.
@@ -43,16 +46,16 @@ struct JournalState<F: Fs> {
 
 /// Per group: the first segment that it needs.
 #[derive(Debug, Default)]
-struct RetainedSegments(BTreeMap<GroupId, SegmentId>);
+struct RetainedSegments(BTreeMap<StreamTag, SegmentId>);
 
 impl RetainedSegments {
     /// A group is about to write, so it may need the active segment and all later ones.
-    fn writes(&mut self, group: GroupId, active: SegmentId) {
+    fn writes(&mut self, group: StreamTag, active: SegmentId) {
         self.0.entry(group).or_insert(active);
     }
 
     /// Records that a group needs nothing before `segment`. Returns the first segment that any group needs.
-    fn release_before(&mut self, group: GroupId, segment: SegmentId) -> SegmentId {
+    fn release_before(&mut self, group: StreamTag, segment: SegmentId) -> SegmentId {
         let before = self.0.insert(group, segment);
         assert!(
             before.is_some_and(|before| before <= segment),
@@ -69,7 +72,7 @@ impl RetainedSegments {
 struct OpenJournal<F: Fs> {
     journal: Journal<F>,
     /// The recovered entries that their groups have not yet fetched.
-    found: BTreeMap<GroupId, Vec<JournalEntry>>,
+    found: BTreeMap<StreamTag, Vec<JournalEntry>>,
 }
 
 impl<F: Fs> SharedJournal<F> {
@@ -94,13 +97,38 @@ impl<F: Fs> SharedJournal<F> {
         Ok(())
     }
 
-    /// Returns the journal and a group's recovered entries. The first caller opens the journal.
+    /// Returns the journal and a group's recovered entries.
     pub(crate) async fn open(
         &self,
         fs: &F,
         options: JournalOptions,
-        group: GroupId,
+        group: StreamTag,
     ) -> Result<(Journal<F>, Vec<JournalEntry>), JournalError> {
+        let take =
+            |open: &mut OpenJournal<F>| (open.journal.clone(), open.found.remove(&group).unwrap_or_default());
+        self.with_open(fs, options, take).await
+    }
+
+    /// Gives up the records of all other replicas, which were deleted.
+    pub(crate) async fn keep_only(
+        &self,
+        fs: &F,
+        options: JournalOptions,
+        kept: &[StreamTag],
+    ) -> Result<(), JournalError> {
+        self.with_open(fs, options, |open| open.found.retain(|stream, _| kept.contains(stream))).await?;
+        self.0.needed.borrow_mut().0.retain(|stream, _| kept.contains(stream));
+        self.0.subscribers.borrow_mut().retain(|stream, _| kept.contains(stream));
+        Ok(())
+    }
+
+    /// The first caller opens the journal.
+    async fn with_open<T>(
+        &self,
+        fs: &F,
+        options: JournalOptions,
+        act: impl FnOnce(&mut OpenJournal<F>) -> T,
+    ) -> Result<T, JournalError> {
         let mut opened = self.0.opened.lock().await;
         if opened.is_none() {
             *opened = Some(Self::read(fs, options).await);
@@ -111,25 +139,21 @@ impl<F: Fs> SharedJournal<F> {
                 *self.0.journal.borrow_mut() = Some(journal.clone());
             }
         }
-        match opened.as_mut().expect("an attempt to open the journal must have been made by now") {
-            Ok(OpenJournal { journal, found }) => {
-                Ok((journal.clone(), found.remove(&group).unwrap_or_default()))
-            }
-            Err(error) => Err(error.clone()),
-        }
+        let opened = opened.as_mut().expect("an attempt to open the journal must have been made by now");
+        opened.as_mut().map(act).map_err(|error| error.clone())
     }
 
     async fn read(fs: &F, options: JournalOptions) -> Result<OpenJournal<F>, JournalError> {
         let (journal, recovery) = Journal::open(fs.clone(), JOURNAL_DIR, options).await?;
         let mut found = BTreeMap::<_, Vec<_>>::new();
         for entry in recovery.entries {
-            found.entry(GroupId(entry.stream)).or_default().push(entry);
+            found.entry(entry.stream).or_default().push(entry);
         }
         Ok(OpenJournal { journal, found })
     }
 
     /// A group is about to write, so it may need the active segment and all later ones.
-    pub(crate) fn writes(&self, group: GroupId, active: SegmentId) {
+    pub(crate) fn writes(&self, group: StreamTag, active: SegmentId) {
         let needed = &mut *self.0.needed.borrow_mut();
         needed.writes(group, active);
         if self.0.active.replace(active) == active {
@@ -143,12 +167,12 @@ impl<F: Fs> SharedJournal<F> {
     }
 
     /// From now on, a group is told when it pins too many segments.
-    pub(crate) fn subscribe(&self, group: GroupId, jobs: Rc<Queue<ApplyJob>>) {
+    pub(crate) fn subscribe(&self, group: StreamTag, jobs: Rc<Queue<ApplyJob>>) {
         self.0.subscribers.borrow_mut().insert(group, jobs);
     }
 
     /// Records that a group needs nothing before `segment`. Returns the first segment that any group needs.
-    pub(crate) fn needs_from(&self, group: GroupId, segment: SegmentId) -> SegmentId {
+    pub(crate) fn needs_from(&self, group: StreamTag, segment: SegmentId) -> SegmentId {
         self.0.needed.borrow_mut().release_before(group, segment)
     }
 
@@ -169,7 +193,7 @@ mod tests {
     #[test]
     fn journal_segment_is_kept_while_any_replica_group_needs_it() {
         let mut needed = RetainedSegments::default();
-        let (one, two) = (GroupId(0), GroupId(1));
+        let (one, two) = (0, 1);
         needed.writes(one, SegmentId(1));
         needed.writes(two, SegmentId(2));
         needed.writes(one, SegmentId(3));
@@ -186,7 +210,7 @@ mod tests {
     #[should_panic(expected = "its first needed segment must not decrease")]
     fn requesting_an_already_released_journal_segment_panics() {
         let mut needed = RetainedSegments::default();
-        needed.writes(GroupId(0), SegmentId(5));
-        needed.release_before(GroupId(0), SegmentId(4));
+        needed.writes(0, SegmentId(5));
+        needed.release_before(0, SegmentId(4));
     }
 }

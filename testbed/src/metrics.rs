@@ -64,6 +64,8 @@ pub const METRICS: &[Metric] = &[
     cost("aborts per commit", "", "aborted", COMMIT),
     cost("requests per commit", "", "requests", COMMIT),
     cost("locks met per commit", "", "locks-met", COMMIT),
+    cost("replicas moved", "", "replicas-deleted", &[]),
+    cost("under-replicated groups", "", "under-replicated", &[]),
 ];
 
 impl Metric {

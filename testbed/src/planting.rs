@@ -17,6 +17,7 @@ struct CodeUnderTest<'a> {
     service: Option<&'a str>,
     has_journal: bool,
     has_locks: bool,
+    is_placed: bool,
 }
 
 impl Scenario {
@@ -38,6 +39,7 @@ impl Scenario {
             service: replicates.then_some(service),
             has_journal: true,
             has_locks: self.file.workloads.iter().any(|given| given.value.kind.value.text == lock::KIND),
+            is_placed: self.file.placement.is_some(),
         };
         parts.spared(bug)
     }
@@ -53,14 +55,22 @@ pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
         service: replicates.then_some("kv"),
         has_journal: false,
         has_locks: false,
+        is_placed: false,
     };
     parts.spared(bug)
 }
 
 /// The reason that a real server cannot reach a planted bug, if there is one. Its service takes none.
 pub fn spared_by_server(protocol: &str, engine: &str, bug: Bug) -> Option<String> {
-    CodeUnderTest { protocol, engines: vec![engine], service: None, has_journal: true, has_locks: false }
-        .spared(bug)
+    CodeUnderTest {
+        protocol,
+        engines: vec![engine],
+        service: None,
+        has_journal: true,
+        has_locks: false,
+        is_placed: false,
+    }
+    .spared(bug)
 }
 
 impl CodeUnderTest<'_> {
@@ -80,6 +90,7 @@ impl CodeUnderTest<'_> {
             "journal" => self.has_journal,
             "engines" => !self.engines.is_empty(),
             "transactions" => self.service == Some("percolator"),
+            "placement" => self.is_placed,
             "lock" => self.has_locks,
             named => {
                 // Match engine variants by prefix: a bug in `btree` also affects `btree-rollback`.
@@ -144,7 +155,17 @@ mod tests {
 
     #[test]
     fn bug_descriptions_name_only_existing_components() {
-        let others = ["peers", "services", "journal", "engines", "kv", "percolator", "transactions", "lock"];
+        let others = [
+            "peers",
+            "services",
+            "journal",
+            "engines",
+            "kv",
+            "percolator",
+            "transactions",
+            "placement",
+            "lock",
+        ];
         let named = |component: &str| {
             registry::ENGINES.iter().chain(&registry::protocols()).any(|known| known.name == component)
         };

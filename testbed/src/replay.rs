@@ -3,10 +3,12 @@
 use std::path::Path;
 
 use checker::formats::text;
+use contract::placement::{GROUPS_MAX, SERVERS_MAX};
 #[cfg(feature = "explore")]
 use explore::Trace;
 use run::saved::{Kind, refuse, save};
 use run::spec::CommandSpec;
+use run::spec::PlacementSpec;
 use run::{RunContext, RunSpec, panics};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -189,7 +191,14 @@ fn unknown_name(spec: &RunSpec) -> Option<(&'static str, String)> {
 fn key_out_of_range(spec: &RunSpec) -> Option<&'static str> {
     let machine = spec.settings.machine.filter(|machine| !machine.is_valid()).map(|_| "machine");
     let branch = spec.branches().find(|branch| !Branch::PACES.contains(&branch.pace)).map(|_| "pace");
-    spec.engine.invalid_field().or(machine).or(branch)
+    let fits = |placement: PlacementSpec| {
+        let groups = spec.transactions.as_ref().map_or(GROUPS_MAX, |store| store.shards);
+        placement.heartbeat >= PlacementSpec::HEARTBEAT_MIN
+            && groups < GROUPS_MAX
+            && spec.world.nodes <= SERVERS_MAX
+    };
+    let placement = (!spec.placement.is_none_or(fits)).then_some("placement");
+    spec.engine.invalid_field().or(placement).or(machine).or(branch)
 }
 
 /// An error that points at the first occurrence of a JSON key.

@@ -533,7 +533,7 @@ x.toml:5:10: there are fewer keys than shards
 x.toml:6:1: `kv` is not a workload of transactions
 6 | [[workload]]
   | ^^^^^^^^^^^^
-  = help: those are list-append, rw-register, write-skew, long-fork, bank, timestamps
+  = help: those are list-append, rw-register, write-skew, long-fork, bank, timestamps, range-read
 "#;
     assert_eq!(errors, expected);
     let errors = refused("name = \"x\"", &["check.history=serializable"]);

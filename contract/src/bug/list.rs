@@ -468,6 +468,21 @@ bugs! {
     /// another (Seedbed 0.2.0).
     LogTrimmedDuringSnapshot "log-trimmed-during-snapshot"
         "services: the log is trimmed past a snapshot in transit; breaks the catch-up of a follower under load";
+    /// A move removes the old voter before the new one votes (CockroachDB #25392).
+    RemovedBeforeAdded "removed-before-added"
+        "placement: a move removes a voter before it adds one; breaks the survival of one lost server";
+    /// A server obeys a delayed roster, and so creates a deleted replica again (TiKV #10533).
+    StaleOrdersBelieved "stale-orders-believed"
+        "placement: a server obeys outdated orders; breaks the promises of a replica that it deletes and creates again";
+    /// A replica that returns to a server gets the id of the deleted one (TiKV #1262).
+    ReplicaIdReused "replica-id-reused"
+        "placement: a new replica takes the id of a deleted one; breaks that replica's promises";
+    /// The files of a removed replica stay on its server (TiKV #10352).
+    RemovedReplicaKept "removed-replica-kept"
+        "placement: a removed replica keeps its files; breaks the clean-up after moves";
+    /// The scheduler takes a learner that is still catching up for an abandoned one (CockroachDB #81119).
+    NewLearnerRemoved "new-learner-removed"
+        "placement: a learner is removed while it catches up; breaks the repair of its group";
 }
 
 impl Bug {

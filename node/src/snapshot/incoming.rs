@@ -104,7 +104,7 @@ where
     ) -> Result<(), HostError> {
         let (setup, backlog, size) = (&self.inner.setup, &self.inner.backlog, bytes.len());
         if offset == 0 {
-            let file = setup.fs.open(&spool_name(setup.cluster.group), OpenMode::Truncate).await?;
+            let file = setup.fs.open(&spool_name(&self.inner.seat.prefix()), OpenMode::Truncate).await?;
             *spool = Some(Spool { snapshot, file, length: 0 });
         }
         let spool = spool.as_mut().expect("the first piece of a snapshot has offset 0");
@@ -126,8 +126,8 @@ where
         rest: &[u8],
     ) -> Result<(), HostError> {
         let (setup, Some(old)) = (&self.inner.setup, self.generation()) else { return Ok(()) };
-        let (group, generation) = (setup.cluster.group, old + 1);
-        let folder = directory(group, generation);
+        let (prefix, generation) = (self.inner.seat.prefix(), old + 1);
+        let folder = directory(&prefix, generation);
         setup.fs.remove_dir(&folder).await?;
         setup.fs.create_dir(&folder).await?;
         let store = E::open(&setup.fs, &folder, &setup.engine).await?;
@@ -141,7 +141,7 @@ where
                 loader.load(&storage::read_at(&spool.file, offset, size).await?).await?;
                 setup.env.computed(size).await;
             }
-            setup.fs.remove(&spool_name(group)).await?;
+            setup.fs.remove(&spool_name(&prefix)).await?;
         }
         loader.load(rest).await?;
         loader.finish().await?;
@@ -150,17 +150,19 @@ where
             snapshot,
             "the last applied entry stored in the snapshot differs from the one that its sender announced"
         );
+        let placed = self.read_placed_state(&store).await?;
         // Switch to the new store only after it is complete and durable, so that a crash cannot expose a partial
         // snapshot.
-        replace_file(&setup.fs, &pointer(group), encode_pointer(generation)).await?;
+        replace_file(&setup.fs, &pointer(&prefix), encode_pointer(generation)).await?;
         match self.inner.core.borrow_mut().as_mut() {
             Some(core) => (core.store, core.generation) = (store, generation),
             None => return Ok(()),
         }
+        self.inner.placed.replace(placed);
         self.with_host(|host, driver| host.replaced(snapshot, driver));
         self.inner.snapshots_installed.set(self.inner.snapshots_installed.get() + 1);
-        setup.observer.installed(setup.cluster.me, snapshot);
-        setup.fs.remove_dir(&directory(group, old)).await?;
+        setup.observer.installed(self.inner.seat.server(), snapshot);
+        setup.fs.remove_dir(&directory(&prefix, old)).await?;
         self.durable(token);
         self.after_applying();
         Ok(())

@@ -9,10 +9,11 @@ mod encoding;
 mod incoming;
 mod outgoing;
 
-use contract::{Batch, Fs, FsError, GroupId, Mark, OpenMode, ReadStore};
+use contract::{Batch, Fs, FsError, Mark, OpenMode, ReadStore};
 
 pub(crate) use self::incoming::SpoolBacklog;
-pub(crate) use self::outgoing::Sender;
+pub(crate) use self::outgoing::{Sender, visit_page};
+use crate::inventory::POINTER;
 use crate::setup::HostError;
 
 /// The host's keys begin with a zero byte; this one holds how far the log has been applied.
@@ -20,26 +21,31 @@ pub(crate) const APPLIED: &[u8] = b"\0applied";
 /// A snapshot of this size is streamed: neither its sender nor its receiver holds it in memory.
 pub(crate) const LARGE_BYTES: usize = 1 << 20;
 
-/// The prefix of a group's file names.
-fn prefix(group: GroupId) -> String {
-    if group == GroupId(0) { String::new() } else { format!("{group}-") }
+const STATES: &str = "state-";
+const SPOOL: &str = "SNAPSHOT.new";
+
+/// The folder of a store. `prefix` is that of its replica's file names.
+pub(crate) fn directory(prefix: &str, generation: u64) -> String {
+    format!("{prefix}{STATES}{generation}")
 }
 
-pub(crate) fn directory(group: GroupId, generation: u64) -> String {
-    format!("{}state-{generation}", prefix(group))
+fn pointer(prefix: &str) -> String {
+    format!("{prefix}{POINTER}")
 }
 
-fn pointer(group: GroupId) -> String {
-    format!("{}STATE", prefix(group))
+fn spool_name(prefix: &str) -> String {
+    format!("{prefix}{SPOOL}")
 }
 
-fn spool_name(group: GroupId) -> String {
-    format!("{}SNAPSHOT.new", prefix(group))
+/// The prefix of the replica that a name in the server's folder belongs to, if any.
+pub(crate) fn prefix_of(name: &str) -> Option<&str> {
+    let of_file = || name.trim_end_matches(".new").strip_suffix(POINTER).or(name.strip_suffix(SPOOL));
+    name.rsplit_once(STATES).map(|(prefix, _)| prefix).or_else(of_file)
 }
 
 /// Returns the generation in use. Removes the directories of other generations, and the spool.
-pub(crate) async fn current_generation<F: Fs>(fs: &F, group: GroupId) -> Result<u64, HostError> {
-    let generation = match fs.open(&pointer(group), OpenMode::Existing).await {
+pub(crate) async fn current_generation<F: Fs>(fs: &F, prefix: &str) -> Result<u64, HostError> {
+    let generation = match fs.open(&pointer(prefix), OpenMode::Existing).await {
         Err(FsError::NotFound { .. }) => 0,
         Err(error) => return Err(error.into()),
         Ok(file) => {
@@ -47,11 +53,11 @@ pub(crate) async fn current_generation<F: Fs>(fs: &F, group: GroupId) -> Result<
             decode_pointer(&bytes).ok_or(HostError::Undecodable { what: "the file STATE" })?
         }
     };
-    let states = format!("{}state-", prefix(group));
+    let states = format!("{prefix}{STATES}");
     for name in fs.list("").await? {
-        if name.starts_with(&states) && name != directory(group, generation) {
+        if name.starts_with(&states) && name != directory(prefix, generation) {
             fs.remove_dir(&name).await?;
-        } else if name == spool_name(group) {
+        } else if name == spool_name(prefix) {
             fs.remove(&name).await?;
         }
     }

@@ -62,7 +62,7 @@ struct Section {
 }
 
 /// Visits the next page of a family, and moves `from` past it. Returns whether another page may follow.
-async fn visit_page(
+pub(crate) async fn visit_page(
     state: &impl ReadStore,
     family: Family,
     from: &mut Vec<u8>,
@@ -197,7 +197,7 @@ where
                 match read_small(&state, families).await? {
                     Some(mut pairs) => {
                         bugs::drop_last_pair(setup.cluster.bugs, &mut pairs);
-                        setup.observer.holds(setup.cluster.me, applied.index, &pairs);
+                        setup.observer.holds(self.inner.seat.server(), applied.index, &pairs);
                         sender.small.keep(applied, encode_small(&pairs));
                     }
                     None => {
@@ -249,7 +249,7 @@ where
             self.with_host(|host, _| host.hold_log(Some(mark)));
         }
         let (group, surveyed, generation) = (self.clone(), Rc::clone(&large), self.generation());
-        self.inner.setup.env.spawn(async move {
+        self.spawn(async move {
             let setup = &group.inner.setup;
             match surveyed.survey(families, setup.options.chunk_bytes, &setup.env).await {
                 Ok(sections) => _ = surveyed.sections.set(sections),

@@ -60,6 +60,7 @@
 //!   scheduler moves regions from fuller to emptier groups ([`SchedulerOp::Balance`]).
 //! - *Leaders are balanced* too. Each leader reports itself ([`SchedulerOp::Leads`]), and is told to hand over if other
 //!   servers lead fewer groups.
+//! - *Replicas are placed* on three of many servers, if the store has a [`Layout`]. Each split then founds a group.
 //! - *Garbage* is collected below a safepoint. An older transaction can no longer prewrite, since the record of its
 //!   outcome may be gone.
 //!
@@ -78,6 +79,7 @@ mod leaders;
 mod migrate;
 pub mod op;
 mod pessimistic;
+mod placement;
 mod range;
 mod reports;
 pub mod scheduler;
@@ -97,6 +99,7 @@ pub use op::{
     Content, Held, LockInfo, Mutation, MutationKind, Op, Prewrite, Region, Ret, SchedulerOp, ShardOp, Span,
     Stale,
 };
+pub use placement::{Layout, PlacementOp};
 pub use range::RangeOp;
 pub use scheduler::Scheduler;
 pub use shard::Shard;

@@ -6,6 +6,7 @@
 //! | `r` | postcard: the regions, in key order |
 //! | `s` | postcard: which groups have reported, and the size that each region had |
 //! | `l` | postcard: which servers live, and which groups they lead |
+//! | `p` | postcard: the [`Layout`], if replicas are placed |
 //!
 //! Percolator's oracle (§2.3) and PD's reserve a window of timestamps, so that most requests need no write. Here each
 //! request is a command in the log, which is batched anyway. The counter is replicated with each request, so it cannot
@@ -19,12 +20,13 @@ use super::layout::{decode, encode};
 use super::leaders::LeaderTable;
 use super::op::{Held, Region, Ret, SchedulerOp, Span};
 use super::reports::RegionReports;
-use super::{SCHEDULER, bugs};
+use super::{Layout, PlacementOp, SCHEDULER, StoreRet, bugs};
 
 const TIMESTAMP_KEY: &[u8] = b"t";
 const REGIONS_KEY: &[u8] = b"r";
 const REPORTS_KEY: &[u8] = b"s";
 const LEADERS_KEY: &[u8] = b"l";
+const LAYOUT_KEY: &[u8] = b"p";
 
 /// The scheduler.
 #[derive(Clone, Debug)]
@@ -223,6 +225,41 @@ impl Scheduler {
                 Ok(to.map_or(Ret::Done, |to| Ret::HandOver { group, to }))
             }
         }
+    }
+
+    /// The effect of a request about placement, and its answer. `first` is the layout of a new store.
+    pub(super) async fn place(
+        &self,
+        op: &PlacementOp,
+        first: &Layout,
+        store: &impl ReadStore,
+        batch: &mut Batch,
+    ) -> Result<StoreRet, EngineError> {
+        let stored = store.get(LAYOUT_KEY).await?;
+        let mut layout = stored.map_or_else(|| first.clone(), |bytes| decode(&bytes, "the layout"));
+        let answer = match op {
+            PlacementOp::Layout => return Ok(StoreRet::Layout(Box::new(layout))),
+            PlacementOp::Heartbeat(heartbeat) => StoreRet::Orders(layout.on_heartbeat(heartbeat, self.bugs)),
+            PlacementOp::Drain(server) => {
+                layout.drain(*server);
+                StoreRet::Layout(Box::new(layout.clone()))
+            }
+            PlacementOp::Split { at, version } => {
+                let mut regions = self.regions(store).await?;
+                let is_meant =
+                    |it: &&Region| it.version == *version && it.span.start < *at && it.span.contains(at);
+                if let Some(from) = regions.iter().find(is_meant).map(|region| region.group)
+                    && let Some(to) = layout.ready_spare()
+                    && split(&mut regions, at, to, self.bugs)
+                {
+                    layout.split(from);
+                    batch.put(REGIONS_KEY, encode(&regions));
+                }
+                Ret::Regions(regions).into()
+            }
+        };
+        batch.put(LAYOUT_KEY, encode(&layout));
+        Ok(answer)
     }
 
     /// Answers a read.

@@ -3,6 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 use std::hash::{Hash, Hasher};
 
+use contract::placement::{Heartbeat, Orders};
 use contract::{
     Batch, Bugs, Bytes, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request, Service,
     Standing, WireSize,
@@ -10,7 +11,9 @@ use contract::{
 use serde::{Deserialize, Serialize};
 
 use super::op::encoded_size;
-use super::{Op, PercolatorService, RangeOp, Region, Ret, SchedulerOp, ShardOp, bugs, layout};
+use super::{
+    Layout, Op, PercolatorService, PlacementOp, RangeOp, Region, Ret, SchedulerOp, ShardOp, bugs, layout,
+};
 
 /// A request to any group of the store. It succeeds [`Op`], whose variants keep their encoding, hash and text.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -32,6 +35,8 @@ pub enum StoreOp {
         /// The operation.
         op: RangeOp,
     },
+    /// A request to the scheduler about placement.
+    Placement(PlacementOp),
 }
 
 /// The answer to a [`StoreOp`]. It succeeds [`Ret`], whose values keep their hash, text and size.
@@ -40,6 +45,10 @@ pub enum StoreOp {
 pub enum StoreRet {
     /// An answer about transactions or regions.
     Percolator(Ret),
+    /// The answer to a heartbeat.
+    Orders(Orders),
+    /// The servers and groups.
+    Layout(Box<Layout>),
 }
 
 impl From<Op> for StoreOp {
@@ -61,6 +70,7 @@ impl Display for StoreOp {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Scheduler(op) => op.fmt(f),
+            Self::Placement(op) => op.fmt(f),
             Self::Shard { version, op } => write!(f, "v{version} {op}"),
             Self::Range { version, op } => write!(f, "v{version} {op}"),
         }
@@ -77,6 +87,8 @@ impl Hash for StoreRet {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
             Self::Percolator(answer) => answer.hash(state),
+            Self::Orders(orders) => orders.hash(state),
+            Self::Layout(layout) => layout.hash(state),
         }
     }
 }
@@ -85,6 +97,11 @@ impl Display for StoreRet {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Percolator(answer) => answer.fmt(f),
+            Self::Orders(Orders { roster, steps, .. }) => {
+                write!(f, "roster v{} of {} replicas", roster.version, roster.replicas.len())?;
+                steps.iter().try_for_each(|step| write!(f, "; {} {}", step.group, step.control))
+            }
+            Self::Layout(layout) => write!(f, "layout of {} groups", layout.groups().count()),
         }
     }
 }
@@ -93,6 +110,7 @@ impl WireSize for StoreRet {
     fn wire_size(&self) -> usize {
         match self {
             Self::Percolator(answer) => answer.wire_size(),
+            Self::Orders(_) | Self::Layout(_) => encoded_size(self),
         }
     }
 }
@@ -101,12 +119,34 @@ impl WireSize for StoreRet {
 #[derive(Clone, Debug)]
 pub struct StoreService {
     percolator: PercolatorService,
+    /// The first layout, if replicas are placed.
+    layout: Option<Layout>,
 }
 
 impl StoreService {
     /// The service of a group, as [`PercolatorService::new`].
     pub fn new(bugs: Bugs, group: GroupId, founding: Vec<Region>) -> Self {
-        Self { percolator: PercolatorService::new(bugs, group, founding) }
+        Self { percolator: PercolatorService::new(bugs, group, founding), layout: None }
+    }
+
+    /// Makes the scheduler place replicas. Each replica must get the same first layout, at each start.
+    #[must_use]
+    pub fn placed(self, first: Layout) -> Self {
+        Self { layout: Some(first), ..self }
+    }
+
+    async fn place(
+        &self,
+        op: &PlacementOp,
+        store: &impl ReadStore,
+        batch: &mut Batch,
+    ) -> Result<StoreRet, EngineError> {
+        match (&self.percolator, &self.layout) {
+            (PercolatorService::Scheduler(scheduler), Some(first)) => {
+                scheduler.place(op, first, store, batch).await
+            }
+            _ => Ok(Ret::NotHere.into()),
+        }
     }
 }
 
@@ -123,6 +163,7 @@ impl Service for StoreService {
             StoreOp::Scheduler(op) => op.is_read(),
             StoreOp::Shard { op, .. } => op.is_read(),
             StoreOp::Range { op, .. } => op.is_read(),
+            StoreOp::Placement(op) => *op == PlacementOp::Layout,
         }
     }
 
@@ -158,6 +199,7 @@ impl Service for StoreService {
                 bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
                 shard.apply_range(version, &op, command.proposed_at, store, batch).await?.into()
             }
+            (_, StoreOp::Placement(op)) => self.place(&op, store, batch).await?,
             _ => Ret::NotHere.into(),
         }))
     }
@@ -173,6 +215,7 @@ impl Service for StoreService {
             (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
                 shard.query_range(*version, op, store).await?.into()
             }
+            (_, StoreOp::Placement(read)) => self.place(read, store, &mut Batch::default()).await?,
             _ => Ret::NotHere.into(),
         })
     }
@@ -189,6 +232,15 @@ impl Service for StoreService {
     fn advice(answer: &StoreRet) -> Option<(GroupId, Control)> {
         match answer {
             StoreRet::Percolator(answer) => PercolatorService::advice(answer),
+            StoreRet::Orders(_) | StoreRet::Layout(_) => None,
         }
+    }
+
+    fn heartbeat(heartbeat: Heartbeat) -> Option<StoreOp> {
+        Some(StoreOp::Placement(PlacementOp::Heartbeat(heartbeat)))
+    }
+
+    fn orders(answer: &StoreRet) -> Option<&Orders> {
+        if let StoreRet::Orders(orders) = answer { Some(orders) } else { None }
     }
 }

@@ -54,6 +54,8 @@ pub enum Event {
     Misdirected,
     /// The client finished a region's move.
     RegionMoved,
+    /// The client finished a region's split.
+    RegionSplit,
     /// A primary key holds no trace of the transaction that locked it. The store has lost data.
     PrimaryForgotten {
         /// The key.

@@ -43,7 +43,8 @@
 //!
 //! # Maintenance
 //!
-//! The owner of a store calls [`Database::collect_garbage`] and [`Database::finish_move`] from time to time.
+//! The owner of a store calls [`Database::collect_garbage`] and [`Database::finish_move`] from time to time. If
+//! the replicas are placed, it calls [`Database::split_regions`] instead of the latter.
 //!
 //! Reading order: `transaction.rs`, `commit.rs`, `database.rs`, `locks.rs`, then `link.rs` or `local.rs`. Calls to
 //! `bugs::` are planted bugs, which a reader can skip.
@@ -61,6 +62,7 @@ mod options;
 mod promise;
 mod scan;
 mod session;
+mod splits;
 mod transaction;
 mod waves;
 

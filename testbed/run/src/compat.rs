@@ -125,6 +125,7 @@ impl From<&Plan> for RunSpec {
             workloads: plan.workloads,
             key_accesses: Vec::new(),
             transactions: plan.transactions,
+            placement: None,
             only: plan.only,
             schedule: plan.faults.into_iter().map(entry).collect(),
             client_targets: BTreeMap::new(),

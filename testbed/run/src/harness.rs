@@ -92,28 +92,39 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     /// Creates the watch of a replica group, which alerts the nemesis. The system must [close](Watch::close) it, because
     /// the watch holds the world.
     pub fn watch<R: Replica>(&self, group: GroupId, log: LogShape) -> Watch<R> {
-        let (alarms, clock, world) = (Rc::clone(&self.alarms), self.world.clone(), self.world.clone());
-        let alarm = Box::new(move |alert| {
-            match alert {
-                Alert::Reached(condition, node) => alarms.borrow_mut().reached.push_back((condition, node)),
-                Alert::Stopped(node) => alarms.borrow_mut().stopped.push_back(node),
-            }
-            world.schedule(world.now(), Wake::Alarm.encode());
-        });
-        let callbacks = Surroundings { alarm, clock: Box::new(move || clock.now()) };
-        let (spec, records) = (&self.spec, Rc::clone(&self.records));
-        let nodes = usize::from(spec.world.nodes);
-        let watch = Watch::with_log_shape(
-            (group, log),
-            &spec.checks.monitors,
-            nodes,
-            spec.conditions(),
-            records,
-            callbacks,
-        )
-        .observed_by(&self.recorder, &self.coverage);
-        watch.cover(|replicas| replicas.founded_by(spec.founders()));
-        watch
+        self.watches(log)(group)
+    }
+
+    /// Returns a function that creates the [watch](Harness::watch) of a group. It holds the world too.
+    pub fn watches<R: Replica>(&self, log: LogShape) -> impl Fn(GroupId) -> Watch<R> + use<R, M> {
+        let (spec, world, records, alarms) =
+            (Rc::clone(&self.spec), self.world.clone(), Rc::clone(&self.records), Rc::clone(&self.alarms));
+        let (recorder, coverage) = (self.recorder.clone(), self.coverage.clone());
+        move |group| {
+            let (alarms, clock, world) = (Rc::clone(&alarms), world.clone(), world.clone());
+            let alarm = Box::new(move |alert| {
+                match alert {
+                    Alert::Reached(condition, node) => {
+                        alarms.borrow_mut().reached.push_back((condition, node))
+                    }
+                    Alert::Stopped(node) => alarms.borrow_mut().stopped.push_back(node),
+                }
+                world.schedule(world.now(), Wake::Alarm.encode());
+            });
+            let callbacks = Surroundings { alarm, clock: Box::new(move || clock.now()) };
+            let (monitors, nodes) = (&spec.checks.monitors, usize::from(spec.world.nodes));
+            let watch = Watch::with_log_shape(
+                (group, log),
+                monitors,
+                nodes,
+                spec.conditions(),
+                Rc::clone(&records),
+                callbacks,
+            )
+            .observed_by(&recorder, &coverage);
+            watch.cover(|replicas| replicas.founded_by(spec.founders()));
+            watch
+        }
     }
 
     /// Whether the checker uses [`SystemUnderTest::operation_order`]. Otherwise the system should not collect the order,

@@ -32,6 +32,7 @@ pub mod nemesis;
 pub mod observe;
 mod order;
 pub mod panics;
+mod placement;
 pub mod plan;
 pub mod programs;
 mod recording;

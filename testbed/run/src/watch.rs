@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use contract::placement::Assignment;
 use contract::{
     Address, Batch, Control, Effect, Entry, Epoch, GroupId, Index, JournalRecord, LogShape, Mark, NodeId,
     Observer, OpId, Rejection, Replica, Role, Time, Token, View, WireSize,
@@ -18,6 +19,7 @@ use crate::losses::LostWriteDetector;
 use crate::monitor::{self, Monitor};
 use crate::observe;
 use crate::order::{OperationOrder, RequestOf};
+use crate::placement::{self, PlacementMonitor};
 use crate::plan::{Event, Predicate};
 use crate::records::Records;
 use crate::replica_progress::GroupProgress;
@@ -58,6 +60,7 @@ struct GroupMonitoringState<R: Replica> {
     /// `None` if the order is not collected.
     order: Option<OperationOrder>,
     progress: GroupProgress,
+    placement: Option<PlacementMonitor>,
 }
 
 /// Watches all replicas of a run.
@@ -119,6 +122,7 @@ impl<R: Replica> Watch<R> {
             losses: Vec::new(),
             order: None,
             progress: GroupProgress::default(),
+            placement: None,
         };
         Self {
             group,
@@ -173,6 +177,23 @@ impl<R: Replica> Watch<R> {
         if let Some(replicas) = &self.coverage {
             update(&mut replicas.borrow_mut());
         }
+    }
+
+    /// Checks a replica that a scheduler has placed, before it starts.
+    pub fn assigned(&self, assignment: &Assignment) {
+        let state = &mut *self.state.borrow_mut();
+        let monitor = state.placement.get_or_insert_with(|| {
+            self.cover(|replicas| replicas.founded_by(assignment.founders.clone()));
+            PlacementMonitor::new(assignment)
+        });
+        if let Err(message) = monitor.assigned(assignment.replica) {
+            self.report_violation(&mut state.finding, placement::NAME, message);
+        }
+    }
+
+    /// How many placed replicas were deleted.
+    pub fn replicas_deleted(&self) -> usize {
+        self.state.borrow().placement.as_ref().map_or(0, PlacementMonitor::deletions)
     }
 
     /// Checks stability under these faults from now on.
@@ -444,6 +465,9 @@ impl<R: Replica> Observer<R> for Watch<R> {
             if let Some(order) = &mut state.order {
                 order.applied(entry);
             }
+            if let Some(Err(message)) = state.placement.as_ref().map(|monitor| monitor.applied(entry)) {
+                self.report_violation(&mut state.finding, placement::NAME, message);
+            }
         }
         self.check_monitors(|monitor| monitor.applied(node, entry));
     }
@@ -469,6 +493,15 @@ impl<R: Replica> Observer<R> for Watch<R> {
             self.set_applied(state, node, snapshot.index);
         }
         self.check_monitors(|monitor| monitor.installed(node, snapshot));
+    }
+
+    fn deleted(&self, node: NodeId, replica: NodeId) {
+        self.went_down(node);
+        let state = &mut *self.state.borrow_mut();
+        state.loss_detectors[node.slot()] = LostWriteDetector::new(self.log);
+        state.logs[node.slot()] = (Index::ZERO, Index::ZERO);
+        state.placement.iter_mut().for_each(|monitor| monitor.deleted(replica));
+        self.cover(|replicas| replicas.deleted(node));
     }
 
     fn stopped(&self, node: NodeId) {

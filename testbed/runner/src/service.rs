@@ -4,11 +4,13 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
+use contract::placement::{Heartbeat, Orders};
 use contract::{
     Batch, Bytes, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request, Service, Standing,
     WireSize,
 };
 use protocols::KvService;
+use protocols::percolator::{Layout, StoreService};
 use run::RunSpec;
 
 type OpOf<S> = <S as Service>::Op;
@@ -121,6 +123,14 @@ macro_rules! services {
             fn advice(answer: &AnyAnswer) -> Option<(GroupId, Control)> {
                 match answer { $(AnyAnswer::$name(answer) => <$service>::advice(answer.borrow()),)* }
             }
+
+            fn heartbeat(heartbeat: Heartbeat) -> Option<AnyRequest> {
+                StoreService::heartbeat(heartbeat).map(|op| AnyRequest::Percolator(op.into()))
+            }
+
+            fn orders(answer: &AnyAnswer) -> Option<&Orders> {
+                match answer { $(AnyAnswer::$name(answer) => <$service>::orders(answer.borrow()),)* }
+            }
         }
     };
     (@transparent $any:ident $($name:ident)*) => {
@@ -145,12 +155,21 @@ macro_rules! services {
     };
 }
 
+/// The layout at the start of a run, if its replicas are placed.
+pub(crate) fn first_layout(spec: &RunSpec) -> Option<Layout> {
+    Some(Layout::new(
+        spec.world.nodes,
+        1 + spec.transactions.as_ref()?.shards,
+        spec.placement?.missed_heartbeats(),
+    ))
+}
+
 // Each entry lists an enum variant, how requests and answers are stored (`Box` or `StoredInline`), the service's type
 // and its constructor. A run uses the first constructor that returns `Some`, so the default service comes last.
 services! {
-    Percolator Box protocols::percolator::StoreService: |spec, group| {
-        let regions = spec.transactions.as_ref()?.regions();
-        Some(protocols::percolator::StoreService::new(spec.bugs, group, regions))
+    Percolator Box StoreService: |spec, group| {
+        let service = StoreService::new(spec.bugs, group, spec.transactions.as_ref()?.regions());
+        Some(first_layout(spec).into_iter().fold(service, StoreService::placed))
     };
     Kv StoredInline KvService: |spec, _| Some(KvService { bugs: spec.bugs });
 }

@@ -15,6 +15,7 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use run::cost::COSTS;
+use run::spec::PlacementSpec;
 use sim::config::{
     self, Bandwidth, CpuConfig, DiskConfig, LinkRule, Machine, NetConfig, PageCache, WorldConfig,
 };
@@ -143,6 +144,7 @@ impl Scenario {
         spec.key_accesses = self.key_accesses(choices);
         spec.warm_up = file.budget.warm_up.as_ref().map(|given| choices.make("budget.warm-up", &given.value));
         spec.transactions = transactions;
+        spec.placement = self.placement(choices);
         spec.founders = founders;
         spec.limits = if file.limits.text == "any" { Limits::Any } else { Limits::Survivable };
         spec.zones = zones;
@@ -239,7 +241,12 @@ impl Scenario {
         let workloads = self.workloads(choices);
         Some(TransactionPlan {
             shards: choices.make("transactions.shards", &given.shards.value),
-            spares: choices.make("transactions.spares", &given.spares),
+            // With placement, each split founds its own group.
+            spares: if self.file.placement.is_some() {
+                0
+            } else {
+                choices.make("transactions.spares", &given.spares)
+            },
             keys: workloads
                 .iter()
                 .map(|workload| workload.keys)
@@ -266,6 +273,15 @@ impl Scenario {
                 .map(|every| choices.make("transactions.collect-every", &every.value)),
             leaves: choices.make("transactions.leave", &given.leave).0,
         })
+    }
+
+    fn placement(&self, choices: RandomStreams) -> Option<PlacementSpec> {
+        let given = &self.file.placement.as_ref()?.value;
+        Some(PlacementSpec::new(
+            choices.make("placement.heartbeat", &given.heartbeat.value),
+            choices.make("placement.down-after", &given.down_after),
+            choices.make("placement.region-size", &given.region_size).0,
+        ))
     }
 
     fn net(&self, choices: RandomStreams) -> NetConfig {

@@ -10,6 +10,7 @@ pub const WORKLOADS: &[Named] = &[
     Named { name: "rw-register", about: "transactions that read registers and write them" },
     Named { name: "long-fork", about: "transactions that append to one list or read two" },
     Named { name: "timestamps", about: "transactions that only get a start timestamp from the oracle" },
+    Named { name: "range-read", about: "transactions that write registers and scan ranges of them" },
     Named { name: "write-skew", about: "transactions that read two lists and append to one of them" },
     Named { name: "bank", about: "transactions that move amounts between accounts, or sum them all up" },
 ];

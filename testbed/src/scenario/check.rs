@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use contract::placement::{GROUPS_MAX, SERVERS_MAX};
 use sim::config::Machine;
 
 use super::decode::WithSpan;
@@ -16,7 +17,7 @@ use crate::limits::{self, RunSize};
 use crate::plan::Draw;
 use crate::plan::{KINDS, Target};
 use crate::registry;
-use crate::spec::{CommandSpec, EngineSpec};
+use crate::spec::{CommandSpec, EngineSpec, PlacementSpec};
 use crate::units::format_duration;
 use crate::workload::{lock, own_operations, transactions};
 
@@ -111,6 +112,7 @@ pub(super) fn check(
     }
     check_load(file, problems);
     check_transactions(file, problems);
+    check_placement(file, problems);
     check_roles(&file.cluster, problems);
     let fewest_clients = usize::from(file.cluster.clients.value.min());
     match file.workloads.get(fewest_clients) {
@@ -397,7 +399,7 @@ fn check_transactions(file: &File, problems: &mut ProblemList) {
     }
     // For a user's program, the only supported transactional workloads are those that record list-append histories.
     let fits = |recorded| of_program.is_none() || recorded == Some(Recorded::Lists);
-    let kinds = transactions::KINDS.into_iter().filter(|(_, recorded)| fits(*recorded));
+    let kinds = transactions::kinds().filter(|(_, recorded)| fits(*recorded));
     let kinds: Vec<&str> = kinds.map(|(kind, _)| kind).collect();
     for (span, kind) in workloads.filter(|(_, kind)| !kinds.contains(kind)) {
         let message = format!("`{kind}` is not a workload of transactions");
@@ -424,6 +426,34 @@ fn check_transactions(file: &File, problems: &mut ProblemList) {
     if file.check.history.as_ref().is_some_and(|given| given.text == "linearizable") {
         let message = "transactions are judged by an isolation level";
         problems.add_with_help::<()>(span.clone(), message, "leave `check.history` out, or name a level");
+    }
+}
+
+/// Checks that the scheduler can place the store's replicas, and that nothing else decides about them.
+fn check_placement(file: &File, problems: &mut ProblemList) {
+    let Some(WithSpan { value: given, span }) = &file.placement else { return };
+    at_least(&given.heartbeat, PlacementSpec::HEARTBEAT_MIN, "give at least 1ms", problems);
+    let (cluster, mut refuse) = (&file.cluster, |message: &str, help: &str| {
+        problems.add_with_help::<()>(span.clone(), message, help);
+    });
+    let Some(store) = file.transactions.as_ref().map(|store| &store.value) else {
+        return refuse("only a transactional store has replicas to place", "add a table [transactions]");
+    };
+    if !["raft", "multi-paxos", "zab"].contains(&cluster.protocol.text) {
+        refuse("placement needs learners and leadership transfers", "choose raft, multi-paxos or zab");
+    }
+    if cluster.nodes.value.max() > SERVERS_MAX || store.shards.value.max() >= GROUPS_MAX {
+        let message = format!("placement takes at most {SERVERS_MAX} servers and {} regions", GROUPS_MAX - 1);
+        refuse(&message, "lower `cluster.nodes` or `transactions.shards`");
+    }
+    if store.move_every.is_some() || store.balance_every.is_some() {
+        refuse("placement moves replicas, not regions", "leave out `move-every` and `balance-every`");
+    }
+    if [&cluster.spares, &cluster.learners, &cluster.witnesses].iter().any(|part| part.value.max() > 0) {
+        refuse(
+            "the scheduler chooses the members",
+            "leave out `spares`, `learners` and `witnesses` of [cluster]",
+        );
     }
 }
 

@@ -37,6 +37,8 @@ section! {
         "engine" engine: Engine = "{}",
         /// A transactional store over several replica groups. Without it, servers hold a single key-value store.
         "transactions" transactions: Option<WithSpan<Transactions>>,
+        /// Places each group of that store on three of the servers.
+        "placement" placement: Option<WithSpan<Placement>>,
         /// The network model.
         "net" net: Net = "{}",
         /// The disk model.
@@ -193,6 +195,16 @@ section! {
         "collect-every" collect_every: Option<WithSpan<RandomizableField<Duration>>>,
         /// Share of transactions that clients abandon mid-commit.
         "leave" leave: RandomizableField<Proportion> = "0",
+    }
+
+    /// A scheduler places each group on three of the servers, and each split founds a group.
+    Placement {
+        /// Interval of each server's heartbeats to the scheduler.
+        "heartbeat" heartbeat: WithSpan<RandomizableField<Duration>> = "100ms",
+        /// Silence after which a server's replicas are replaced. At least two heartbeats count.
+        "down-after" down_after: RandomizableField<Duration> = "1s",
+        /// Size of keys and values, with old versions, above which a region splits.
+        "region-size" region_size: RandomizableField<ByteSize> = "1MiB",
     }
 
     /// The network model. Keys given here override the profile's.

@@ -135,6 +135,8 @@ fn shorter(action: &Action) -> impl Iterator<Item = Action> {
 /// branch, or the protocol's options need more nodes.
 pub(super) fn with_nodes(spec: &RunSpec, nodes: u16) -> Option<RunSpec> {
     let suits = registry::check_system(&spec.system, Some(usize::from(nodes))).is_ok();
+    // Fewer servers would give each group fewer replicas.
+    let suits = suits && (spec.placement.is_none() || usize::from(nodes) >= contract::placement::REPLICAS);
     if spec.founders.is_some() || spec.branches().next().is_some() || !suits {
         return None;
     }

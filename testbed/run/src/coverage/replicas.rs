@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use contract::placement::server_of;
 use contract::{
     Batch, Change, Effect, Epoch, Index, JournalRecord, LogShape, Mark, Membership, NodeId, Payload, Replica,
     Role, Token, View,
@@ -80,6 +81,10 @@ impl GroupCoverage {
 
     pub(crate) fn founded_by(&mut self, founders: Membership) {
         self.voters = founders.voters;
+    }
+
+    pub(crate) fn deleted(&mut self, node: NodeId) {
+        self.nodes[node.slot()] = NodeCoverage::default();
     }
 
     /// The first index that was written in an epoch after the last committed entry's.
@@ -204,6 +209,7 @@ impl GroupCoverage {
         let is_newer =
             |other: &NodeCoverage| other.view.is_some_and(|other| other.last.epoch > before.last.epoch);
         let passes_over = is_elected && self.nodes.iter().any(is_newer);
+        let servers = self.nodes.len();
         let node = &mut self.nodes[id.slot()];
         (node.view, node.is_down) = (Some(*after), false);
         if is_elected {
@@ -244,7 +250,11 @@ impl GroupCoverage {
                                 entries.iter().filter(|entry| entry.mark.index > self.committed.index)
                             {
                                 if let Payload::Membership(members) = &entry.payload {
-                                    self.voters = members.voters.clone();
+                                    // A placed replica's id may differ from its server's.
+                                    let server = |voter: &NodeId| {
+                                        if voter.slot() < servers { *voter } else { server_of(*voter) }
+                                    };
+                                    self.voters = members.voters.iter().map(server).collect();
                                 }
                             }
                             self.committed = last;

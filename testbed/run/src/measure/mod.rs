@@ -56,6 +56,22 @@ pub struct EngineActivity {
     pub live_bytes: u64,
 }
 
+/// The replicas that a scheduler has placed.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct PlacementCensus {
+    /// The groups, with the scheduler's.
+    pub groups: u64,
+    /// The replicas deleted so far.
+    pub deleted: u64,
+    /// The groups with fewer live voters than at their start.
+    pub under_replicated: u64,
+    /// The stores on live servers that belong to no member of a group.
+    pub strays: u64,
+    /// The difference in replicas between the fullest live server and the emptiest.
+    pub apart: u64,
+}
+
 /// The measurements at one moment. All except the gauges are monotonic.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
@@ -80,6 +96,8 @@ pub struct Sample {
     pub engines: EngineActivity,
     /// The longest time so far from a node's restart until it had applied all entries from before.
     pub catch_up: Duration,
+    /// All zero unless a scheduler places the replicas.
+    pub placement: PlacementCensus,
     /// Further counters of the disks.
     pub(crate) disks: DiskActivity,
     /// How many operations have ended.
@@ -189,6 +207,11 @@ measures! {
         |s| s.seen.longest_leaderless.as_millis() as u64;
     false "requests" "requests that clients of transactions sent, with retries" |s| s.transactions.requests;
     false "locks-met" "times that a transaction met another's lock" |s| s.transactions.locks_met;
+    true "groups" "groups that the scheduler has placed, with its own" |s| s.placement.groups;
+    false "replicas-deleted" "replicas that servers deleted after a move" |s| s.placement.deleted;
+    true "under-replicated" "placed groups with fewer than three live voters" |s| s.placement.under_replicated;
+    true "stray-replicas" "stores on live servers that belong to no member of a group" |s| s.placement.strays;
+    true "replicas-apart" "replicas that the fullest live server has beyond the emptiest" |s| s.placement.apart;
 }
 
 /// Returns the name and the one-line description of every measure.

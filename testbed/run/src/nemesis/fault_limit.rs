@@ -10,6 +10,9 @@
 //! state. This holds separately for every membership that was requested or lies on the way to one, since any of them
 //! may be in force. A fault beyond the limit is withheld, and the verdict says so.
 //!
+//! If a scheduler places the replicas, any two servers may come to share a group. So a further disk is lost only after
+//! all damaged servers are down and replaced.
+//!
 //! Some guarantees, such as leases, depend on clocks. In that case, faults that stop a clock or exceed the declared
 //! drift bound are withheld too.
 //!
@@ -38,6 +41,8 @@ pub(super) struct FaultLimiter {
     /// The damaged nodes that may not notice it.
     silently_damaged: BTreeSet<NodeId>,
     pub(super) detects_lost_files: bool,
+    /// How many of the damaged nodes are replaced, if a scheduler places the replicas.
+    pub(super) replaced: Option<usize>,
     /// Nodes whose disk had a fault that they may notice.
     troubled: BTreeSet<NodeId>,
     withheld: u64,
@@ -62,6 +67,7 @@ impl FaultLimiter {
             damaged: BTreeSet::new(),
             silently_damaged: BTreeSet::new(),
             detects_lost_files: false,
+            replaced: None,
             troubled: BTreeSet::new(),
             withheld: 0,
         }
@@ -133,7 +139,9 @@ impl FaultLimiter {
         };
         let takes_disk = kind.takes_durable(settings);
         let takes_memory = kind.may_stop(settings) && !self.model.stable_storage;
-        let withheld = if takes_disk && !fits(self.damaged.clone()) {
+        let awaits_repair =
+            self.replaced.is_some_and(|it| it < self.damaged.len() && !self.damaged.contains(&node));
+        let withheld = if takes_disk && (awaits_repair || !fits(self.damaged.clone())) {
             Some(FaultRefusalReason::Disk)
         } else if takes_memory && !fits(self.without_memory(stateless)) {
             Some(FaultRefusalReason::Memory)
@@ -154,6 +162,15 @@ impl FaultLimiter {
             self.troubled.insert(node);
         }
         Ok(())
+    }
+
+    /// Asks whether the scheduler has replaced all damaged nodes, if that is still open.
+    pub(super) fn note_repairs(&mut self, has_replaced: impl FnOnce(&[NodeId]) -> bool) {
+        if self.replaced.is_some_and(|replaced| replaced < self.damaged.len())
+            && has_replaced(&self.damaged())
+        {
+            self.replaced = Some(self.damaged.len());
+        }
     }
 
     /// Whether a node must not come back.

@@ -117,6 +117,7 @@ impl Nemesis {
         system.wake_at(spec.quiet_from, Wake::Quiet);
         let mut limiter = FaultLimiter::new(spec.limits, model, spec.founders()).with_clocks(drift_bound);
         limiter.detects_lost_files = system.detects_lost_files();
+        limiter.replaced = spec.placement.map(|_| 0);
         Self {
             schedule,
             conditions: spec.conditions(),
@@ -248,8 +249,8 @@ impl Nemesis {
     /// Draws the nodes whose faults end.
     fn draw_core(&self) -> BTreeSet<NodeId> {
         let all = (1..=self.nodes).map(NodeId);
-        // After a membership change was requested, the current voters are unknown, so heal all nodes.
-        if self.core == Core::All || self.memberships().len() > 1 {
+        // The voters are unknown if a membership change was requested or a scheduler places them. So heal all nodes.
+        if self.core == Core::All || self.memberships().len() > 1 || self.limiter.replaced.is_some() {
             return all.collect();
         }
         let mut healthy: Vec<NodeId> = all.filter(|node| !self.limiter.may_stay_down(*node)).collect();
@@ -412,6 +413,7 @@ impl Nemesis {
         if !self.limiter.admits_clock(&action) {
             return ("withheld: promises rest on clocks".to_owned(), None);
         }
+        self.limiter.note_repairs(|damaged| system.has_replaced(damaged));
         if let Targets::Nodes(targets) = &mut action.aim {
             targets.retain(|target| {
                 let Target::Node(node) = *target else { return true };

@@ -93,6 +93,10 @@ pub trait FaultTarget {
     fn detects_lost_files(&self) -> bool {
         false
     }
+    /// Whether no group depends on these nodes any more. Only a system that places replicas is asked.
+    fn has_replaced(&self, _nodes: &[NodeId]) -> bool {
+        false
+    }
     /// Why a node stopped by itself, if it did.
     fn stop(&self, node: NodeId) -> Option<Stop>;
     /// Injects a fault, and describes its side effects.

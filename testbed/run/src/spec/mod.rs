@@ -7,6 +7,7 @@
 mod commands;
 mod engine;
 mod keys;
+mod placement;
 mod schedule;
 
 use std::collections::BTreeMap;
@@ -22,6 +23,7 @@ pub use self::commands::{
 };
 pub use self::engine::EngineSpec;
 pub use self::keys::{KeyAccess, KeyDistribution};
+pub use self::placement::PlacementSpec;
 pub use self::schedule::ScheduleEntry;
 use crate::measure::Expectation;
 use crate::plan::{
@@ -59,6 +61,9 @@ pub struct RunSpec {
     /// The store's layout and commit mode, if clients run transactions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<TransactionPlan>,
+    /// If given, each group of that store is on three of the servers. Otherwise every server has every group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub placement: Option<PlacementSpec>,
     /// If given, only these operations are invoked. Each is a client and an arrival number, from 0. The others still
     /// arrive and are skipped, so the listed ones do not change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -155,6 +160,7 @@ impl RunSpec {
             workloads,
             key_accesses: Vec::new(),
             transactions: None,
+            placement: None,
             only: None,
             schedule: Vec::new(),
             client_targets: BTreeMap::new(),

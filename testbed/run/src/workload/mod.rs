@@ -3,6 +3,7 @@
 mod keys;
 pub mod kv;
 pub mod lock;
+mod ranges;
 pub mod transactions;
 
 use contract::kv::{Op, Ret};

@@ -1,11 +1,14 @@
-//! Transaction workloads: list appends, bank transfers with a constant total, and pairs that invite write skew.
+//! Transaction workloads: list appends, bank transfers with a constant total, range reads, and pairs that invite write
+//! skew.
 
 use checker::isolation::{lists, registers};
-use contract::{Bytes, ClientId, Seed};
+use contract::region::Span;
+use contract::{Bytes, ClientId, Order, Seed};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
+use super::ranges::{self, RangeRead};
 use crate::plan::{TransactionPlan, WorkloadPlan, key_name};
 use crate::records::{Recorded, TransactionActions};
 use crate::report::Finding;
@@ -23,6 +26,23 @@ pub trait Transaction {
     fn put(&mut self, key: Bytes, value: Bytes);
     /// Reads all pairs.
     fn scan(&mut self) -> impl Future<Output = Result<Vec<(Bytes, Bytes)>, Self::Error>>;
+    /// Reads the first `limit` pairs of a span, in an order. By default it reads all pairs, and drops the others.
+    fn scan_range(
+        &mut self,
+        span: &Span,
+        order: Order,
+        limit: usize,
+    ) -> impl Future<Output = Result<Vec<(Bytes, Bytes)>, Self::Error>> {
+        async move {
+            let mut pairs = self.scan().await?;
+            pairs.retain(|(key, _)| span.contains(key));
+            if order == Order::Descending {
+                pairs.reverse();
+            }
+            pairs.truncate(limit);
+            Ok(pairs)
+        }
+    }
 }
 
 /// The operations of one transaction.
@@ -35,6 +55,8 @@ pub(crate) enum TransactionBody {
     Lists(Vec<TransactionOp>),
     /// Reads registers and writes registers, in order.
     Registers(Vec<TransactionOp>),
+    /// Writes registers, and then reads ranges of them, which must show those writes.
+    Ranges { writes: Vec<TransactionOp>, reads: Vec<RangeRead> },
     /// Only gets a timestamp.
     Nothing,
     /// Moves an amount between two accounts, if the first has enough.
@@ -71,7 +93,7 @@ pub struct TransactionGenerator {
     made: u64,
 }
 
-/// The transaction workloads, each with the kind of history that it records.
+/// The first six of [`kinds`].
 pub const KINDS: [(&str, Option<Recorded>); 6] = [
     ("list-append", Some(Recorded::Lists)),
     ("rw-register", Some(Recorded::Registers)),
@@ -81,9 +103,14 @@ pub const KINDS: [(&str, Option<Recorded>); 6] = [
     ("timestamps", None),
 ];
 
-/// The workload's entry among [`KINDS`], if its clients run transactions.
+/// The transaction workloads, each with the kind of history that it records.
+pub fn kinds() -> impl Iterator<Item = (&'static str, Option<Recorded>)> {
+    KINDS.into_iter().chain([("range-read", Some(Recorded::Registers))])
+}
+
+/// The workload's entry among [`kinds`], if its clients run transactions.
 pub fn kind(name: &str) -> Option<(&'static str, Option<Recorded>)> {
-    KINDS.into_iter().find(|(kind, _)| *kind == name)
+    kinds().find(|(kind, _)| *kind == name)
 }
 
 impl TransactionGenerator {
@@ -111,6 +138,7 @@ impl TransactionGenerator {
         TransactionProgram(match self.kind {
             "list-append" => TransactionBody::Lists(self.ops()),
             "rw-register" => TransactionBody::Registers(self.ops()),
+            "range-read" => self.ranges(),
             "long-fork" => self.fork(),
             "timestamps" => TransactionBody::Nothing,
             "write-skew" => self.skew(),
@@ -137,6 +165,18 @@ impl TransactionGenerator {
             }
         };
         (0..ops).map(op).collect()
+    }
+
+    /// Turns each read into a scan that begins at its key.
+    fn ranges(&mut self) -> TransactionBody {
+        let (mut writes, mut reads) = (Vec::new(), Vec::new());
+        for op in self.ops() {
+            match op {
+                TransactionOp::Read(first) => reads.push(RangeRead::draw(first, self.keys, &mut self.draws)),
+                TransactionOp::Write(..) => writes.push(op),
+            }
+        }
+        TransactionBody::Ranges { writes, reads }
     }
 
     /// Appends to one list or reads two, to test whether all readers see single writes in the same order.
@@ -181,7 +221,7 @@ fn account_name(index: u32) -> Bytes {
     [&key_name(index)[..], &[ACCOUNT]].concat().into()
 }
 
-fn register_name(index: u32) -> Bytes {
+pub(super) fn register_name(index: u32) -> Bytes {
     [&key_name(index)[..], b"r"].concat().into()
 }
 
@@ -190,7 +230,7 @@ impl TransactionProgram {
     pub fn possible_writes(&self) -> TransactionActions {
         match &self.0 {
             TransactionBody::Lists(ops) => TransactionActions::Lists(ops.iter().filter_map(append).collect()),
-            TransactionBody::Registers(ops) => {
+            TransactionBody::Registers(ops) | TransactionBody::Ranges { writes: ops, .. } => {
                 TransactionActions::Registers(ops.iter().filter_map(write).collect())
             }
             TransactionBody::Nothing | TransactionBody::Transfer { .. } | TransactionBody::Total { .. } => {
@@ -225,7 +265,9 @@ impl TransactionProgram {
         };
         let mut keys: Vec<Bytes> = match &self.0 {
             TransactionBody::Lists(ops) => keys_of(ops, key_name),
-            TransactionBody::Registers(ops) => keys_of(ops, register_name),
+            TransactionBody::Registers(ops) | TransactionBody::Ranges { writes: ops, .. } => {
+                keys_of(ops, register_name)
+            }
             TransactionBody::Transfer { from, to, .. } => [*from, *to].map(account_name).to_vec(),
             TransactionBody::Total { .. } | TransactionBody::Nothing => Vec::new(),
         };
@@ -244,6 +286,10 @@ impl TransactionProgram {
         match &self.0 {
             TransactionBody::Lists(ops) => run_lists(ops, transaction, output).await?,
             TransactionBody::Registers(ops) => run_registers(ops, transaction, output).await?,
+            TransactionBody::Ranges { writes, reads } => {
+                run_registers(writes, transaction, output).await?;
+                ranges::run(reads, transaction, output).await?;
+            }
             TransactionBody::Nothing => {}
             TransactionBody::Transfer { from, to, amount } => {
                 let (from, to) = (account_name(*from), account_name(*to));
@@ -334,7 +380,7 @@ fn encode_number(number: u64) -> Bytes {
     number.to_string().into_bytes().into()
 }
 
-fn decode_number(stored: Bytes) -> u64 {
+pub(super) fn decode_number(stored: Bytes) -> u64 {
     let decode = |bytes: &Bytes| std::str::from_utf8(bytes).ok()?.parse().ok();
     decode(&stored).expect("the stored value should be a decimal number")
 }

@@ -151,7 +151,16 @@ impl transactions::Transaction for OpenTransaction {
     }
 
     async fn scan(&mut self) -> Result<Vec<(Bytes, Bytes)>, Error> {
-        self.transaction.scan(&Span::all(), Order::Ascending, usize::MAX).await
+        self.scan_range(&Span::all(), Order::Ascending, usize::MAX).await
+    }
+
+    async fn scan_range(
+        &mut self,
+        span: &Span,
+        order: Order,
+        limit: usize,
+    ) -> Result<Vec<(Bytes, Bytes)>, Error> {
+        self.transaction.scan(span, order, limit).await
     }
 
     fn put(&mut self, key: Bytes, value: Bytes) {

@@ -9,6 +9,7 @@ use protocols::percolator::SchedulerOp;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use run::arrivals::exponential_delay;
+use run::spec::PlacementSpec;
 
 use super::balance;
 use super::store::StoreClient;
@@ -55,5 +56,19 @@ pub(crate) async fn run(
                 break;
             }
         }
+    }
+}
+
+/// Splits large regions until the faults end, then finishes the pending splits.
+pub(crate) async fn split(
+    StoreClient { database, .. }: StoreClient,
+    placement: PlacementSpec,
+    quiet_from: Time,
+) {
+    loop {
+        database.sleep(2 * placement.heartbeat).await;
+        let region_bytes = if database.now() < quiet_from { placement.region_bytes } else { u64::MAX };
+        // After a timeout, the next round resumes the split.
+        let _ = database.split_regions(region_bytes, database.now() + TIMEOUT).await;
     }
 }

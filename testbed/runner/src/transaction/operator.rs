@@ -7,6 +7,7 @@ use contract::{ClientId, Time};
 use run::RunSpec;
 use run::plan::TransactionPlan;
 use run::records::SharedRecords;
+use run::spec::PlacementSpec;
 use sim::rng::{Keys, Purpose};
 use transaction::{ClusterLink, Order, Span};
 
@@ -22,6 +23,8 @@ const MOVERS: u64 = 2;
 pub(crate) enum MaintenanceTask {
     /// Splits and moves regions. The name and the number key its draws.
     Move(RegionMovePolicy, Duration, &'static str, u64),
+    /// Splits the regions of a store with placement.
+    Split(PlacementSpec),
     /// Collects garbage.
     Collect(Duration),
     /// Reads all keys, starting at this time.
@@ -41,7 +44,8 @@ pub(crate) fn maintenance_tasks(spec: &RunSpec) -> Vec<MaintenanceTask> {
         .liveness
         .map(|liveness| MaintenanceTask::Audit(spec.quiet_from + liveness.after_heal / 2));
     let others = [balancer, collect_every.map(MaintenanceTask::Collect), audit];
-    (1..=MOVERS).map(mover).chain(others).flatten().collect()
+    let splitters = (1..=MOVERS).map(|_| spec.placement.map(MaintenanceTask::Split));
+    (1..=MOVERS).map(mover).chain(splitters).chain(others).flatten().collect()
 }
 
 impl MaintenanceTask {
@@ -61,6 +65,7 @@ impl MaintenanceTask {
             Self::Move(moves, every, name, number) => {
                 database.spawn(mover::run(client, moves, every, quiet_from, draws(name, number)));
             }
+            Self::Split(placement) => database.spawn(mover::split(client, placement, quiet_from)),
             Self::Collect(every) => {
                 let lifetime = spec.workloads.iter().map(|workload| workload.timeout).max();
                 let lifetime = lifetime.expect("a spec should have at least one workload");

@@ -112,6 +112,7 @@ impl Environment for SimEnvironment {
             Event::LocksResolved(locks) => records.counts.locks_resolved += locks,
             Event::RegionResolved => records.counts.locks_resolved += 1,
             Event::Misdirected => records.counts.misdirected += 1,
+            Event::RegionSplit => records.counts.regions_split += 1,
             Event::RegionMoved => records.counts.regions_moved += 1,
             Event::PrimaryForgotten { primary, start } => {
                 let message =

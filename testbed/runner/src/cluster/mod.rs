@@ -1,16 +1,19 @@
 //! The servers and clients of a protocol, as a system under test.
 
+mod census;
+mod factory;
+
 use std::rc::Rc;
 
 use contract::{
-    Address, Cluster, Control, Engine, FailureModel, FsError, GroupId, Membership, NodeId, OpId, Packet,
+    Address, Control, Engine, FailureModel, FsError, GroupId, Membership, NodeId, OpId, Packet,
     ProtocolOptions, Replica, Role, Seed, Time,
 };
-use node::{HostError, HostOptions, HostStats, Setup};
+use node::{HostError, HostStats};
 use protocols::KvService;
 use protocols::any::{self, AnyReplica};
 use run::limit::{Ask, Unfinished};
-use run::measure::{Gauges, Sample};
+use run::measure::Sample;
 use run::nemesis::{FaultTarget, Nemesis, SharedAlarms, Stop, Wake};
 use run::panics::Caught;
 use run::plan::Event as NodeEvent;
@@ -21,8 +24,8 @@ use run::watch::{Seen, Watch};
 use run::{Harness, RunContext, RunResult, RunSpec, SystemUnderTest, inject, node_taken_down};
 use sim::fault::Fault;
 use sim::{Event, Injected, SimEnv, World};
-use storage::journal::JournalOptions;
 
+use self::factory::{ServerFactory, Watches};
 use crate::boxed_engine::BoxedEngine;
 use crate::client_env::ClientEnv;
 use crate::clients::AnyClient;
@@ -41,27 +44,16 @@ type Server<R, E> = node::Server<R, AnyService, E, Env<R>>;
 trait Engines: Engine<Fs = ServerFs, Options = AnyOptions> {}
 impl<E: Engine<Fs = ServerFs, Options = AnyOptions>> Engines for E {}
 
-/// The size of one segment of a node's journal, unless the spec sets it.
-const SEGMENT_BYTES: usize = 256 * 1024;
-/// How many entries a node applies before it flushes its engine, unless the spec sets it.
-const FLUSH_EVERY: usize = 256;
-/// The size of one part of a snapshot.
-const CHUNK_BYTES: usize = 64 * 1024;
-/// How many requests may wait at one node.
-const WAITING_REQUESTS: usize = 10_000;
-
 /// The monitor whose findings are about a message.
 const LAWS: &str = "protocol-laws";
 
 /// The servers and clients of a run.
 struct ProtocolCluster<R: Replica, E: Engines> {
     spec: Rc<RunSpec>,
-    options: R::Options,
+    factory: Rc<ServerFactory<R>>,
     failure_model: FailureModel,
-    engine: AnyOptions,
     world: World<PacketOf<R>>,
-    /// One for each group.
-    watches: Vec<Rc<Watch<R>>>,
+    watches: Rc<Watches<R>>,
     servers: Vec<Option<Server<R, E>>>,
     minority: RequestsToMinority,
     /// The statistics of hosts that have crashed.
@@ -80,48 +72,7 @@ struct ProtocolCluster<R: Replica, E: Engines> {
 
 impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     fn start_server(&mut self, node: NodeId) {
-        let fs = match self.spec.engine.lists_files {
-            true => ServerFs::checked_on_lock(self.world.fs(node), self.spec.bugs),
-            false => ServerFs::plain(self.world.fs(node)),
-        };
-        self.watches.iter().for_each(|watch| watch.restarts(node));
-        let groups = (0..).map(GroupId).zip(&self.watches);
-        let groups: Vec<_> = groups.map(|(group, watch)| self.group(node, &fs, group, watch)).collect();
-        let report_every =
-            self.spec.transactions.as_ref().and_then(|transactions| transactions.balance_every);
-        self.servers[node.slot()] = Some(node::Server::start(groups.into_iter(), report_every));
-    }
-
-    /// Returns the setup and the service of a server's replica in a group.
-    fn group(
-        &self,
-        node: NodeId,
-        fs: &ServerFs,
-        group: GroupId,
-        watch: &Rc<Watch<R>>,
-    ) -> (Setup<R, E, Env<R>>, AnyService) {
-        let (bugs, sizes) = (self.spec.bugs, &self.spec.engine);
-        let mut cluster = Cluster::new(node, self.spec.world.nodes, self.options.clone());
-        cluster.group = group;
-        cluster.founders = self.spec.founders();
-        cluster.bugs = bugs;
-        let setup = Setup {
-            cluster,
-            env: self.world.env(node),
-            fs: fs.clone(),
-            engine: self.engine,
-            options: HostOptions {
-                journal: JournalOptions {
-                    segment_bytes: sizes.journal_bytes.unwrap_or(SEGMENT_BYTES) as u64,
-                    bugs,
-                },
-                flush_every: sizes.flush_every.unwrap_or(FLUSH_EVERY) as u64,
-                chunk_bytes: CHUNK_BYTES,
-                waiting_requests: WAITING_REQUESTS,
-            },
-            observer: Rc::<Watch<R>>::clone(watch),
-        };
-        (setup, AnyService::of(&self.spec, group))
+        self.servers[node.slot()] = Some(self.factory.start(node));
     }
 
     #[cold]
@@ -137,44 +88,11 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     /// The replica counters of all groups.
     fn seen(&self) -> Seen {
         self.watches
+            .all()
             .iter()
             .map(|watch| watch.seen())
             .reduce(Seen::merge)
             .expect("a run should have at least one group")
-    }
-
-    fn gauges(&self) -> Gauges {
-        let up = (1..).map(NodeId).zip(&self.servers);
-        let up: Vec<_> = up.filter_map(|(node, server)| Some((node, server.as_ref()?))).collect();
-        let membership = FaultTarget::membership(self);
-        let mut gauges = Gauges { voters: membership.voters.len() as u64, ..Gauges::default() };
-        for (group, watch) in (0..).map(GroupId).zip(&self.watches) {
-            let (mut least, mut most) = (u64::MAX, 0);
-            for (node, view) in up.iter().filter_map(|(node, server)| Some((*node, server.view(group)?))) {
-                let (applied, entries) = watch.applied_and_log_length(node, view.last.index);
-                (least, most) = (least.min(applied.0), most.max(applied.0));
-                gauges.leaders += u64::from(view.role == Role::Leader);
-                gauges.epoch = gauges.epoch.max(view.epoch.0);
-                gauges.log_entries = gauges.log_entries.max(entries);
-            }
-            gauges.leaders_apart =
-                gauges.leaders_apart.max(self.leadership_surplus(group).unwrap_or(0) as u64);
-            gauges.lag = gauges.lag.max(most.saturating_sub(least));
-        }
-        gauges
-    }
-
-    /// How many more groups a group's leader leads than the idlest node that could replace it. Groups may have different
-    /// members, because a membership change can fail in some of them.
-    fn leadership_surplus(&self, group: GroupId) -> Option<usize> {
-        let server =
-            |node: &NodeId| self.servers[node.slot()].as_ref().filter(|server| server.failure().is_none());
-        let led =
-            |server: &Server<R, E>| server.views().filter(|(_, view)| view.role == Role::Leader).count();
-        let leader = server(&self.leader_of(group)?)?;
-        let members = leader.membership(group)?;
-        led(leader)
-            .checked_sub(members.voters.difference(&members.witnesses).filter_map(server).map(led).min()?)
     }
 
     fn leader_of(&self, group: GroupId) -> Option<NodeId> {
@@ -198,7 +116,7 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
     }
 
     fn clock_drift_bound(&self) -> Option<u32> {
-        self.options.clock_drift_bound()
+        self.factory.options.clock_drift_bound()
     }
 
     fn start(&mut self) {
@@ -267,7 +185,7 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
             let links: Vec<bool> =
                 nodes().flat_map(|from| nodes().map(move |to| reaches(from, to))).collect();
             let reaches = |from: NodeId, to: NodeId| links[from.slot() * self.servers.len() + to.slot()];
-            self.watches[0].set_connectivity(Connectivity::under_faults(
+            self.watches.of(GroupId(0)).set_connectivity(Connectivity::under_faults(
                 nemesis,
                 self.spec.world.nodes,
                 reaches,
@@ -276,7 +194,7 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
     }
 
     fn finding(&self) -> Option<Finding> {
-        let mut finding = self.watches.iter().find_map(|watch| watch.finding())?;
+        let mut finding = self.watches.all().iter().find_map(|watch| watch.finding())?;
         finding.message.extend(self.input.clone());
         Some(finding)
     }
@@ -290,7 +208,9 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
             engine_compactions: engine.compactions,
         };
         (sample.seen, sample.gauges, sample.minority) = (self.seen(), self.gauges(), self.minority.counts);
-        sample.catch_up = self.watches.iter().map(|watch| watch.longest_catch_up()).max().unwrap_or_default();
+        sample.catch_up =
+            self.watches.all().iter().map(|watch| watch.longest_catch_up()).max().unwrap_or_default();
+        sample.placement = self.spec.placement.map_or_else(Default::default, |_| self.census());
         let nodes = (1..=self.spec.world.nodes).map(NodeId);
         let engines = &mut sample.engines;
         engines.stats = engine;
@@ -298,10 +218,13 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
             self.past_write_stalls + self.servers.iter().flatten().map(Server::write_stalls).sum::<u64>();
         engines.file_bytes =
             nodes.map(|node| engine::file_bytes(&self.world.disk_entries(node))).max().unwrap_or(0);
-        engines.live_bytes = self.watches.iter().map(|watch| watch.live_bytes()).sum();
+        engines.live_bytes = self.watches.all().iter().map(|watch| watch.live_bytes()).sum();
     }
 
     fn describe_nodes(&self) -> Vec<String> {
+        if self.spec.placement.is_some() {
+            return self.describe_groups();
+        }
         let mut lines = Vec::new();
         let mut up = 0;
         for (node, server) in (1..).map(NodeId).zip(&self.servers) {
@@ -332,8 +255,8 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
         let leader =
             FaultTarget::leader(self).map_or("nobody leads".to_owned(), |node| format!("{node} leads"));
         lines.push(format!("{leader}, after {} elections", self.seen().elections));
-        let others = (0..).map(GroupId).zip(&self.watches).skip(1);
-        lines.extend(others.map(|(group, _)| match self.leader_of(group) {
+        let others = (1..self.watches.all().len() as u32).map(GroupId);
+        lines.extend(others.map(|group| match self.leader_of(group) {
             Some(node) => format!("{node} leads {group}"),
             None => format!("nobody leads {group}"),
         }));
@@ -353,11 +276,14 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
                 })
             })
         };
-        self.options.ignores_outsiders() || !(0..self.watches.len() as u32).map(GroupId).any(is_disrupted)
+        // The scheduler deletes a removed replica, so that cannot disrupt its group for long.
+        self.spec.placement.is_some()
+            || self.factory.options.ignores_outsiders()
+            || !(0..self.watches.all().len() as u32).map(GroupId).any(is_disrupted)
     }
 
     fn close(&mut self) {
-        self.watches.iter().for_each(|watch| watch.close());
+        self.watches.close();
     }
 
     fn finding_of_panic(&self, panic: &Caught) -> Finding {
@@ -365,11 +291,11 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
     }
 
     fn lost_writes(&self) -> Vec<String> {
-        self.watches.iter().flat_map(|watch| watch.lost_writes()).collect()
+        self.watches.all().iter().flat_map(|watch| watch.lost_writes()).collect()
     }
 
     fn operation_order(&self, records: &Records) -> Vec<OpId> {
-        self.watches[0].take_order(records)
+        self.watches.of(GroupId(0)).take_order(records)
     }
 }
 
@@ -394,7 +320,7 @@ impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
         let server = self.servers[node.slot()].as_ref();
         let Some(server) = server else { return false };
         let recovered = server.views().filter(|(_, view)| view.role != Role::Recovering);
-        recovered.count() == self.watches.len()
+        recovered.count() == self.watches.all().len()
     }
 
     fn stop(&self, node: NodeId) -> Option<Stop> {
@@ -403,6 +329,11 @@ impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
         let lost_a_file =
             self.detects_lost_files() && matches!(failure, HostError::Fs(FsError::NotFound { .. }));
         Some(Stop { why: failure.to_string(), corrupt: failure.is_corruption() || lost_a_file })
+    }
+
+    fn has_replaced(&self, nodes: &[NodeId]) -> bool {
+        !nodes.iter().any(|node| self.is_up(*node) || self.is_member(*node))
+            && self.census().under_replicated == 0
     }
 
     fn detects_lost_files(&self) -> bool {
@@ -417,7 +348,7 @@ impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
         }
         let struck = inject(&self.world, fault);
         if let Some(node) = down {
-            self.watches.iter().for_each(|watch| watch.went_down(node));
+            self.watches.all().iter().for_each(|watch| watch.went_down(node));
         }
         struck
     }
@@ -434,23 +365,29 @@ impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
     }
 
     fn membership(&self) -> Membership {
-        let leader = FaultTarget::leader(self).and_then(|node| self.servers[node.slot()].as_ref());
+        // Placed groups have no membership in common, so all servers count.
+        let leader = FaultTarget::leader(self).filter(|_| self.spec.placement.is_none());
+        let leader = leader.and_then(|node| self.servers[node.slot()].as_ref());
         let known = leader.and_then(|leader| leader.membership(GroupId(0)));
         known.unwrap_or_else(|| self.spec.founders())
     }
 
     fn steps(&self, node: NodeId, to: &Membership) -> Vec<Membership> {
+        // A placed server ignores the request.
+        if self.spec.placement.is_some() {
+            return Vec::new();
+        }
         // An earlier membership change may have failed in some groups, so plan the change separately from each
         // group's current membership.
-        let others = (1..self.watches.len() as u32).map(GroupId);
+        let others = (1..self.watches.all().len() as u32).map(GroupId);
         let others = others.filter_map(|group| self.servers[node.slot()].as_ref()?.membership(group));
         let starts = [FaultTarget::membership(self)].into_iter().chain(others);
-        starts.flat_map(|from| self.options.steps(node, &from, to)).collect()
+        starts.flat_map(|from| self.factory.options.steps(node, &from, to)).collect()
     }
 
     fn control(&mut self, node: NodeId, control: Control) {
         // Reset the stability monitor: a requested election must not count as instability.
-        self.watches[0].set_connectivity(Connectivity::default());
+        self.watches.of(GroupId(0)).set_connectivity(Connectivity::default());
         if let Some(server) = &self.servers[node.slot()] {
             server.control(&control);
         }
@@ -540,14 +477,13 @@ fn run_once<R: Replica, E: Engines>(
     let harness = Harness::new(spec, context, operators, || None);
     notes::begin::<R>(recorder, &harness.world, spec);
     let groups = spec.transactions.as_ref().map_or(1, |transactions| 1 + transactions.groups());
-    let watches: Vec<_> =
-        (0..groups).map(|group| Rc::new(harness.watch(GroupId(group), profile.log))).collect();
+    let watches = Rc::new(Watches::new(groups, Box::new(harness.watches(profile.log))));
     if spec.conditions().iter().any(|condition| condition.mentions(NodeEvent::EngineFlushPending)) {
-        watch_flushes(&harness.world, Rc::clone(&watches[0]), Rc::clone(&harness.alarms));
+        watch_flushes(&harness.world, watches.of(GroupId(0)), Rc::clone(&harness.alarms));
     }
     if harness.uses_operation_order() {
         harness.records.borrow_mut().history.reserve(2 * spec.expected_operations());
-        watches[0].collect_order(|command| {
+        watches.of(GroupId(0)).collect_order(|command| {
             let request = KvService::decode(command);
             (request.client, request.seq)
         });
@@ -558,9 +494,14 @@ fn run_once<R: Replica, E: Engines>(
             && spec.checks.monitors.iter().any(|name| name == stability::NAME),
         names_input,
         input: None,
-        options: protocol,
+        factory: Rc::new(ServerFactory {
+            spec: Rc::clone(&harness.spec),
+            options: protocol,
+            engine: engine::options(spec),
+            world: harness.world.clone(),
+            watches: Rc::clone(&watches),
+        }),
         failure_model: profile.failures,
-        engine: engine::options(spec),
         world: harness.world.clone(),
         watches,
         servers: (0..spec.world.nodes).map(|_| None).collect(),

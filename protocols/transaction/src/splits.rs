@@ -1,0 +1,68 @@
+//! Splits the regions of a store whose replicas are placed. Any client may do so, even several at once.
+
+use std::cmp::Reverse;
+
+use contract::Time;
+use protocols::percolator::{
+    Layout, PlacementOp, Region, Ret, SCHEDULER, SchedulerOp, ShardOp, StoreOp, StoreRet,
+};
+
+use crate::database::Database;
+use crate::environment::Event;
+use crate::error::RequestTimeout;
+
+impl Database {
+    /// Reads the servers and groups. Returns `None` if the store's replicas are not placed.
+    pub async fn layout(&self, until: Time) -> Result<Option<Layout>, RequestTimeout> {
+        let answer = self.ask_scheduler(StoreOp::Placement(PlacementOp::Layout), until).await?;
+        Ok(if let StoreRet::Layout(layout) = answer { Some(*layout) } else { None })
+    }
+
+    /// Finishes the splits in progress, and works on that of the largest region above `region_bytes`. A split takes
+    /// several calls, because its new group must first elect a leader.
+    pub async fn split_regions(&self, region_bytes: u64, until: Time) -> Result<(), RequestTimeout> {
+        let regions = self.ask_for_regions(SchedulerOp::Regions, until).await?;
+        if regions.iter().any(|region| region.moving_from.is_some()) {
+            return self.finish_splits(regions, until).await;
+        }
+        let Some(layout) = self.layout(until).await? else { return Ok(()) };
+        let mut large = Vec::from_iter(layout.groups().filter(|(.., bytes)| *bytes > region_bytes));
+        large.sort_by_key(|(.., bytes)| Reverse(*bytes));
+        for region in large.iter().filter_map(|(group, ..)| regions.iter().find(|it| it.group == *group)) {
+            let (version, op) = (region.version, ShardOp::Middle { span: region.span.clone() });
+            // A region with a single key has no middle.
+            let Ret::Middle(Some(at)) =
+                self.call(region.group, StoreOp::Shard { version, op }, until).await?
+            else {
+                continue;
+            };
+            return match self
+                .call(SCHEDULER, StoreOp::Placement(PlacementOp::Split { at, version }), until)
+                .await?
+            {
+                Ret::Regions(regions) => self.finish_splits(regions, until).await,
+                other => unreachable!("unexpected answer to Split: {other}"),
+            };
+        }
+        Ok(())
+    }
+
+    /// Unlike [`Database::finish_move`], this tells the scheduler last. A move stays in the map until the old group has
+    /// dropped its half, so an interruption leaks no data.
+    async fn finish_splits(&self, regions: Vec<Region>, until: Time) -> Result<(), RequestTimeout> {
+        for Region { span, version, group, moving_from } in regions {
+            let Some(from) = moving_from else { continue };
+            let ask = async |group, op| self.call(group, StoreOp::Shard { version, op }, until).await;
+            // Without content, the half was installed and released already.
+            if let Ret::Content(content) = ask(from, ShardOp::Freeze { span: span.clone(), version }).await? {
+                let installed = ask(group, ShardOp::Install { span: span.clone(), version, content }).await?;
+                assert_eq!(installed, Ret::Done, "a new group must take its region");
+                ask(from, ShardOp::Release { span: span.clone(), version }).await?;
+            }
+            let moved = SchedulerOp::Moved { start: span.start, version };
+            self.call(SCHEDULER, StoreOp::Scheduler(moved), until).await?;
+            self.env.observe(Event::RegionSplit);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,49 @@
+//! The monitor `placement`: a group never has fewer voters than at its start, and a deleted replica never returns.
+//!
+//! Either breach does harm only after further faults. The monitor does not wait for those.
+
+use std::collections::BTreeSet;
+
+use contract::placement::Assignment;
+use contract::{Entry, GroupId, NodeId, Payload};
+
+pub(crate) const NAME: &str = "placement";
+
+pub(crate) struct PlacementMonitor {
+    group: GroupId,
+    voters: usize,
+    deleted: BTreeSet<NodeId>,
+}
+
+impl PlacementMonitor {
+    pub(crate) fn new(first: &Assignment) -> Self {
+        Self { group: first.group, voters: first.founders.voters.len(), deleted: BTreeSet::new() }
+    }
+
+    pub(crate) fn assigned(&self, replica: NodeId) -> Result<(), String> {
+        match self.deleted.contains(&replica) {
+            true => Err(format!(
+                "replica {replica} of {} starts again, without the state that was deleted",
+                self.group
+            )),
+            false => Ok(()),
+        }
+    }
+
+    pub(crate) fn applied(&self, entry: &Entry) -> Result<(), String> {
+        match &entry.payload {
+            Payload::Membership(members) if members.voters.len() < self.voters => {
+                Err(format!("{} began with {} voters, and now has only {members}", self.group, self.voters))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn deleted(&mut self, replica: NodeId) {
+        self.deleted.insert(replica);
+    }
+
+    pub(crate) fn deletions(&self) -> usize {
+        self.deleted.len()
+    }
+}
