@@ -7,7 +7,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use seedbed_testbed::scenario::Scenario;
-use seedbed_testbed::{Bug, Bugs, Report, RunOptions, Seed, Verdict, run};
+use seedbed_testbed::{Bug, Bugs, Report, RunOptions, Seed, Verdict, run, run_spec};
 
 fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
@@ -58,11 +58,11 @@ fn assert_rows_detect_bugs(is_selected: impl Fn(&str) -> bool) {
         let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
         let bug = bug.parse().expect("the table should name a known bug");
         let mut plan = scenario
-            .plan(Seed(seed.parse().expect("the seed should be a number")), Some(bug))
+            .spec(Seed(seed.parse().expect("the seed should be a number")), Some(bug))
             .expect("the scenario should yield a plan");
-        let with = run(&plan, RunOptions::default()).report;
+        let with = run_spec(&plan, Default::default()).report;
         plan.bugs = Bugs::NONE;
-        let without = run(&plan, RunOptions::default()).report;
+        let without = run_spec(&plan, Default::default()).report;
         assert_eq!(without.verdict, Verdict::Ok, "{line}: the run should pass without the bug");
         match (with.verdict.clone(), shows.strip_prefix("reaches ")) {
             (Verdict::Ok, Some(situation)) => {

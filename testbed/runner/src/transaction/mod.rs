@@ -8,7 +8,7 @@
 //! ```
 //!
 //! In a run with a `[transactions]` table, group 0 is the scheduler, which holds the timestamp oracle and the region
-//! map. The others are data groups. On a server (`node/src/server.rs`), each group has its own host, engine and
+//! map. The others are data groups. On a server (`node/src/server/`), each group has its own host, engine and
 //! streams. The groups share the journal, so their writes are flushed together. Their heartbeats and the replies are
 //! coalesced into one packet per peer (`node/src/coalesce.rs`).
 //!
