@@ -4,6 +4,7 @@ mod bad_input;
 mod cluster;
 mod courses;
 mod folders;
+mod members;
 mod sessions;
 mod torture;
 

@@ -29,6 +29,10 @@ pub struct Config {
     pub peers: Vec<SocketAddr>,
     /// This node's position in `peers`, from 1. By default the position of `listen`.
     pub id: Option<u16>,
+    /// Servers of a running cluster, which a new folder asks for an id. `peers` must then be empty.
+    pub join: Vec<SocketAddr>,
+    /// The server that leaves once this one has joined.
+    pub replaces: Option<NodeId>,
     /// The cluster's name. By default the addresses of its nodes.
     pub cluster: Option<String>,
     /// One of [`PROTOCOLS`](crate::PROTOCOLS). By default `raft`.
@@ -54,7 +58,7 @@ pub struct Config {
 }
 
 /// Whether only this machine can reach an address. An IPv4 address mapped into IPv6 counts as itself.
-fn is_loopback(address: SocketAddr) -> bool {
+pub(crate) fn is_loopback(address: SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
 }
 
@@ -69,6 +73,8 @@ impl Config {
             listen,
             peers: Vec::new(),
             id: None,
+            join: Vec::new(),
+            replaces: None,
             cluster: None,
             protocol: None,
             engine: None,
@@ -90,11 +96,14 @@ impl Config {
 
     /// Checks all addresses, and returns which node this is.
     pub(crate) fn check(&self) -> Result<NodeId, ServerError> {
-        let mut all = [&self.listen].into_iter().chain(&self.metrics).chain(&self.peers);
+        let mut all = [&self.listen].into_iter().chain(&self.metrics).chain(&self.peers).chain(&self.join);
         if let Some(exposed) = all.find(|address| !is_loopback(**address) && !self.insecure) {
             return Err(ServerError::Exposed(*exposed));
         }
         let (nodes, refuse) = (self.nodes(), |why| Err(ServerError::Peers(why)));
+        if !self.join.is_empty() && !self.peers.is_empty() {
+            return refuse("a server that joins learns its peers from the cluster".to_owned());
+        }
         if nodes.len() > usize::from(NODES_MAX) {
             return refuse(format!("{} nodes are more than {NODES_MAX}", nodes.len()));
         }
@@ -129,7 +138,7 @@ impl Config {
             journal: JournalOptions { bugs: self.bugs, ..JournalOptions::default() },
             flush_every: FLUSH_EVERY,
             chunk_bytes: 1 << 20,
-            waiting_requests: usize::from(SESSIONS) * self.nodes().len(),
+            waiting_requests: usize::from(SESSIONS) * usize::from(NODES_MAX),
         }
     }
 }

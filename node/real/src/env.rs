@@ -1,7 +1,7 @@
 //! The [`Env`] of a real server. It only queues things, so the replica is never entered twice.
 
 use std::any::Any;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::ops::{Deref, RangeInclusive};
 use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use crate::identity::NodeIdentity;
 use crate::links::PeerLink;
+use crate::members::{Directory, IDS_MAX};
 use crate::pace::{ITEM_BYTES, WorkPacer};
 use crate::sessions::{SessionPool, owner};
 use crate::timers::Timers;
@@ -31,7 +32,9 @@ pub(crate) struct EnvState {
     pub(crate) pacer: WorkPacer,
     pub(crate) timers: Timers,
     pub(crate) sessions: SessionPool,
-    /// One for each node. This node's own stays unused.
+    /// The latest list of servers that this node knows.
+    pub(crate) directory: RefCell<Directory>,
+    /// One for each possible id. This node's own stays unused.
     links: Vec<PeerLink>,
     panic: Cell<Option<Box<dyn Any + Send>>>,
     panicked: Notify,
@@ -46,14 +49,15 @@ impl Deref for RealEnv {
 }
 
 impl RealEnv {
-    pub(crate) fn new(identity: &NodeIdentity) -> Self {
+    pub(crate) fn new(identity: &NodeIdentity, directory: Directory) -> Self {
         Self(Rc::new(EnvState {
             me: identity.node,
             started: Instant::now(),
             pacer: WorkPacer::default(),
             timers: Timers::default(),
             sessions: SessionPool::new(identity.node, identity.starts),
-            links: (0..identity.nodes).map(|_| PeerLink::default()).collect(),
+            directory: RefCell::new(directory),
+            links: (0..IDS_MAX).map(|_| PeerLink::default()).collect(),
             panic: Cell::default(),
             panicked: Notify::new(),
         }))
@@ -66,7 +70,10 @@ impl RealEnv {
 
     /// The other nodes.
     pub(crate) fn peers(&self) -> impl Iterator<Item = NodeId> {
-        (1..=self.links.len() as u16).map(NodeId::new).filter(|node| *node != self.me)
+        Vec::from_iter(
+            self.directory.borrow().present().map(|(node, _)| node).filter(|node| *node != self.me),
+        )
+        .into_iter()
     }
 
     /// The peers that have a connection now.

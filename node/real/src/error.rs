@@ -8,7 +8,7 @@ use node::HostError;
 use node::inventory::FolderDamage;
 
 pub(crate) const REFUSED_HELP: &str =
-    "start it on its latest folder, or leave it down; see Backups in docs/cluster.md";
+    "start it on its latest folder, or replace it; see Backups in docs/cluster.md";
 
 /// An error of a server or a store. [`ServerError::help`] names the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -77,6 +77,14 @@ pub enum ServerError {
         /// The failure.
         cause: HostError,
     },
+    /// The cluster gave a new server no id.
+    #[error("cannot join through {server}: {why}")]
+    Join {
+        /// The server that was asked last.
+        server: SocketAddr,
+        /// Its reply, or the failure.
+        why: String,
+    },
     /// An address cannot be bound.
     #[error("cannot listen on {0}: {1}")]
     Listen(SocketAddr, io::Error),
@@ -99,12 +107,13 @@ impl ServerError {
             Self::Unknown { .. } => "`seedbed serve --help` lists the names; a newer build may know more",
             Self::Mismatch { .. } => "give the folder's own setting, or a new folder",
             Self::Foreign { help, .. } => help,
-            Self::Incomplete { .. } => "put it back, or leave this node down; see Backups in docs/cluster.md",
+            Self::Incomplete { .. } => "put it back, or replace this node; see Backups in docs/cluster.md",
             Self::Refused { .. } => REFUSED_HELP,
             Self::Storage { cause, .. } if cause.is_corruption() => {
                 "`seedbed storage verify` shows what is damaged"
             }
             Self::Storage { .. } => "the folder must be writable, have free space, and be open nowhere else",
+            Self::Join { .. } => "--join names a running server, and a majority of its cluster must be up",
             Self::Listen(..) => "stop what uses that port, or choose another",
             Self::Runtime(_) => "raise the limit on open files (`ulimit -n`)",
         }

@@ -9,6 +9,7 @@ use tokio::net::TcpStream;
 
 use crate::links::PeerConnection;
 use crate::local_node::LocalNode;
+use crate::members::MemberState;
 use crate::wire::{self, GREETING_BYTES_MAX, HEADER_BYTES, HandshakeMessage, MAGIC, PeerHello, STAMPED};
 
 /// Why no connection came about.
@@ -161,6 +162,9 @@ impl LocalNode {
         // A lineage does not fit into a greeting, so each node checks its own against the peer's stamp.
         if let Some(Err(rollback)) = theirs.saw.map(|seen| identity.lineage.check(seen)) {
             self.withdraw(&went_back(peer, me, &rollback)).await;
+        }
+        if self.env.directory.borrow().state(peer) == Some(MemberState::Gone) {
+            return HandshakeMessage::Outdated(format!("{peer} was removed from its cluster"));
         }
         let known = identity.folders.get(&peer);
         if known.is_some_and(|known| *known != theirs.folder) {

@@ -18,6 +18,7 @@ use crate::config::Config;
 use crate::disk::Disk;
 use crate::error::ServerError;
 use crate::folder;
+use crate::members::{self, Directory, Welcome};
 use crate::observer::log_cut;
 use crate::peer_stamps::{self, PeerStamps};
 
@@ -48,6 +49,14 @@ pub(crate) struct NodeIdentity {
     pub(crate) folders: BTreeMap<NodeId, String>,
     #[serde(default)]
     pub(crate) lineage: Lineage,
+    /// `None` until the members change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) directory: Option<Directory>,
+}
+
+/// The servers that a folder knows of. Returns `None` if its cluster's members never changed, or if it is unreadable.
+pub fn members_of_folder(folder: &Path) -> Option<Directory> {
+    NodeIdentity::read(folder).ok()??.directory
 }
 
 impl NodeIdentity {
@@ -65,7 +74,13 @@ impl NodeIdentity {
             starts: 0,
             folders: [(node, format!("{:016x}", fastrand::u64(..)))].into(),
             lineage: Lineage::default(),
+            directory: None,
         }
+    }
+
+    /// The identity of a new folder whose server joins a cluster.
+    fn joined(config: &Config, Welcome { node, cluster, protocol, founders, directory }: Welcome) -> Self {
+        Self { cluster, protocol, nodes: founders, directory: Some(directory), ..Self::new(config, node) }
     }
 
     /// Whether a build that writes `FILES` and `PEERS` has started on the folder.
@@ -83,8 +98,15 @@ impl NodeIdentity {
     ) -> Result<(StartedFolder, T), ServerError> {
         let root = &config.data;
         let failed = || ServerError::storage::<FsError>(root);
+        let mut new = Self::new(config, me);
+        if !config.join.is_empty() && Self::read(root)?.is_none() {
+            // An id is spent once it is given, so a bad setting or folder must show first.
+            accept(&new)?;
+            crate::disk::create_folder(root).await.map_err(failed())?;
+            new = Self::joined(config, members::join(config).await?);
+        }
         let find = || {
-            let identity = Self::read(root)?.unwrap_or_else(|| Self::new(config, me));
+            let identity = Self::read(root)?.unwrap_or_else(|| new.clone());
             identity.check(config, me)?;
             accept(&identity).map(|accepted| (identity, accepted))
         };
@@ -129,18 +151,25 @@ impl NodeIdentity {
             (Some(format), _) if !(1..=FORMAT.into()).contains(&format) => {
                 foreign(format!("{NAME} has format {format}"), "start it with the build that wrote it")
             }
-            (_, Ok(identity)) if identity.folders.contains_key(&identity.node) => Ok(Some(identity)),
+            (_, Ok(identity))
+                if identity.folders.contains_key(&identity.node)
+                    && identity.directory.iter().all(Directory::is_valid) =>
+            {
+                Ok(Some(identity))
+            }
             (_, read) => {
-                let why = read.map_or_else(|error| error.to_string(), |_| "it lacks its own id".to_owned());
+                let why = read.map_or_else(|error| error.to_string(), |_| "it lacks an id".to_owned());
                 foreign(format!("{NAME} is damaged: {why}"), "repair that file; a peer's shows its form")
             }
         }
     }
 
     fn check(&self, config: &Config, me: NodeId) -> Result<(), ServerError> {
+        // A server that joined has its id and its peers from the cluster.
+        let is_listed = self.node.0 <= self.nodes || !config.peers.is_empty();
         let settings = [
-            ("number of nodes", self.nodes.to_string(), Some(config.nodes().len().to_string())),
-            ("node", self.node.to_string(), Some(me.to_string())),
+            ("number of nodes", self.nodes.to_string(), is_listed.then(|| config.nodes().len().to_string())),
+            ("node", self.node.to_string(), is_listed.then(|| me.to_string())),
             ("cluster id", self.cluster.clone(), config.cluster.clone()),
             ("protocol", self.protocol.clone(), config.protocol.clone()),
             ("engine", self.engine.clone(), config.engine.clone()),

@@ -10,7 +10,8 @@
 //! A runtime on io_uring would save that hand-over, but containers often forbid io_uring.
 //!
 //! Reading order: `config`, `identity`, `folder`, `serve`, `replica`, `local_node`, `env`; then `wire`, `handshake`,
-//! `peer_stamps`, `links` and `peers`; then `clients` and `redis`. [`Store`] uses an engine without a server.
+//! `peer_stamps`, `links` and `peers`; then `clients`, `redis` and `members`.
+//! [`Store`] uses an engine without a server.
 
 mod clients;
 mod config;
@@ -24,6 +25,7 @@ mod handshake;
 mod identity;
 mod links;
 mod local_node;
+mod members;
 mod memory;
 mod metrics;
 mod observer;
@@ -41,6 +43,8 @@ mod wire;
 pub use config::{Config, FLUSH_EVERY, NODES_MAX};
 pub use error::ServerError;
 pub use folder::verify_folder;
+pub use identity::members_of_folder;
+pub use members::{Directory, Member, MemberState};
 pub use replica::{PROTOCOLS, Protocol};
 pub use serve::serve;
 pub use store::{Store, verify_store};

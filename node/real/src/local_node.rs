@@ -50,6 +50,8 @@ pub(crate) struct LocalNode {
     pub(crate) refusal: OnceCell<String>,
     /// The replica gets no more input, because the node has withdrawn or stops.
     pub(crate) is_halted: Cell<bool>,
+    /// Whether servers may have addresses beyond loopback.
+    pub(crate) is_insecure: bool,
 }
 
 impl LocalNode {
@@ -63,8 +65,8 @@ impl LocalNode {
         }
     }
 
-    /// Leaves the cluster for good, because a peer knew a later state of this node. The process stays, so that it can
-    /// tell clients and peers why.
+    /// Leaves the cluster for good, because this node was removed or a peer knew a later state of it. The process stays,
+    /// so that it can tell clients and peers why.
     pub(crate) async fn withdraw(&self, why: &str) {
         let why = why.replace(char::is_control, "?");
         if self.refusal.set(why.clone()).is_err() {
@@ -99,6 +101,7 @@ impl LocalNode {
             // Reject the request: its client id does not belong to the sending peer, or its sequence number is 0.
             Frame::Request(_) => return Err(undecodable()),
             Frame::Response(client, response) => self.env.sessions.answer(client, response),
+            Frame::Directory(directory) => self.learn(directory),
             Frame::Position(position) => {
                 let Stamp { start, id, .. } = self.env.link(from).start.get().ok_or_else(undecodable)?;
                 let recorded = self.peer_stamps.set(from, Stamp::new(start, id, position));

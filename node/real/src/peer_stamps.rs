@@ -19,7 +19,7 @@ use crate::folder;
 
 pub(crate) const NAME: &str = "PEERS";
 const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
-/// The slots of all nodes fit into one sector, so no write is torn.
+/// The slots of the first 21 nodes fit into one sector, so no write to them is torn.
 const SLOT_BYTES: usize = 24;
 
 pub(crate) struct PeerStamps {
@@ -45,7 +45,10 @@ pub(crate) fn decode(file: Option<&[u8]>, nodes: u16) -> Result<Vec<Option<Stamp
         let stamp = Stamp::new(u64::from_le_bytes(*start), id, u64::from_le_bytes(*position));
         (encode(Some(stamp)) == slot).then_some((stamp.start > 0).then_some(stamp))
     };
-    (0..nodes.into()).map(|index| slot(index).ok_or(FolderDamage::Undecodable(NAME))).collect()
+    // A server that joins later adds its slot.
+    (0..(file.len() / SLOT_BYTES).max(nodes.into()))
+        .map(|index| slot(index).ok_or(FolderDamage::Undecodable(NAME)))
+        .collect()
 }
 
 impl PeerStamps {
@@ -73,9 +76,13 @@ impl PeerStamps {
     }
 
     pub(crate) fn set(&self, peer: NodeId, stamp: Stamp) -> Result<(), FsError> {
-        self.stamps.borrow_mut()[peer.slot()] = Some(stamp);
+        let stamps = &mut *self.stamps.borrow_mut();
+        let first = peer.slot().min(stamps.len());
+        stamps.resize(stamps.len().max(peer.slot() + 1), None);
+        stamps[peer.slot()] = Some(stamp);
         self.changed.notify_one();
-        let write = self.file.write_at((peer.slot() * SLOT_BYTES) as u64, encode(Some(stamp)));
+        let slots = stamps[first..=peer.slot()].iter().copied().flat_map(encode).collect();
+        let write = self.file.write_at((first * SLOT_BYTES) as u64, slots);
         write.now_or_never().expect("a small write completes on its first poll").0
     }
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::handshake::{self, HandshakeError};
 use crate::links::{PeerConnection, PeerLink};
 use crate::local_node::LocalNode;
-use crate::wire::{self, Frame, HEADER_BYTES, PAYLOAD_BYTES_MAX, STAMPED};
+use crate::wire::{self, Frame, HEADER_BYTES, PAYLOAD_BYTES_MAX, STAMPED, WITH_DIRECTORY};
 
 /// An idle connection sends a ping this often.
 const PING: Duration = Duration::from_millis(500);
@@ -101,7 +101,7 @@ async fn expire_frames(node: &LocalNode, peer: NodeId) -> Infallible {
 }
 
 async fn send(node: &LocalNode, link: &PeerLink, mut to: WriteHalf<'_>) -> io::Result<Infallible> {
-    let (mut buffer, mut announced) = (Vec::new(), None);
+    let (mut buffer, mut announced, mut told_version) = (Vec::new(), None, 0);
     loop {
         let position = node.replica.journal_position();
         if link.version.get() >= Some(STAMPED) && announced.replace(position) != Some(position) {
@@ -110,6 +110,12 @@ async fn send(node: &LocalNode, link: &PeerLink, mut to: WriteHalf<'_>) -> io::R
                 .expect("a position frame is below the size limit");
             // The position goes first, so that the peer records it before it counts an acknowledgement or a vote.
             buffer.rotate_left(others);
+        }
+        if link.version.get() >= Some(WITH_DIRECTORY) && node.env.directory.borrow().version > told_version {
+            let directory = node.env.directory.borrow().clone();
+            told_version = directory.version;
+            wire::push(&mut buffer, |out| Frame::Directory(directory).write(out))
+                .expect("a directory is below the size limit");
         }
         to.write_all(&buffer).await?;
         buffer.clear();

@@ -4,7 +4,7 @@
 
 use std::rc::Rc;
 
-use contract::{Channel, Cluster, GroupId, ProtocolOptions, Replica};
+use contract::{Channel, Cluster, GroupId, NodeId, ProtocolOptions, Replica};
 use node::{HostOptions, Server, Setup};
 use protocols::MultiService;
 use protocols::any::{AnyOptions, AnyReplica, ProtocolKind};
@@ -96,7 +96,11 @@ impl ReplicaSettings {
             .map_err(ServerError::Options)?;
         Ok(Self {
             protocol,
-            cluster: Cluster { bugs: config.bugs, ..Cluster::new(identity.node, identity.nodes, options) },
+            cluster: Cluster {
+                me: identity.node,
+                bugs: config.bugs,
+                ..Cluster::new(NodeId(1), identity.nodes, options)
+            },
             engine: config.engine_options(&identity.engine)?,
             host: config.host_options(),
         })

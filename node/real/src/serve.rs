@@ -19,9 +19,10 @@ use crate::env::RealEnv;
 use crate::error::ServerError;
 use crate::identity::{NodeIdentity, StartedFolder};
 use crate::local_node::LocalNode;
+use crate::members::{self, Directory};
+use crate::metrics;
 use crate::observer::{ReplicaObserver, log_cut};
 use crate::replica::{GROUP, ReplicaSettings};
-use crate::{metrics, peers};
 
 /// How long a stop waits for the commands in flight.
 const DRAIN: Duration = Duration::from_secs(1);
@@ -46,12 +47,14 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
     let fs = disk::folder(&config.data);
     let (StartedFolder { identity, listed_fs, peer_stamps }, settings) =
         NodeIdentity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
-    let NodeIdentity { nodes, protocol, engine, .. } = &identity;
+    let NodeIdentity { node: me, protocol, engine, .. } = &identity;
+    let directory = identity.directory.clone().unwrap_or_else(|| Directory::of_founders(config.nodes()));
+    let nodes = directory.present().count();
     tracing::info!("node {me} of {nodes}, {protocol} on {engine}, in {:?}", config.data);
     if !settings.protocol.is_durable {
         tracing::warn!("{protocol} keeps its log in memory: a majority must never be down at once");
     }
-    let (env, observer) = (RealEnv::new(&identity), Rc::new(ReplicaObserver::default()));
+    let (env, observer) = (RealEnv::new(&identity, directory), Rc::new(ReplicaObserver::default()));
     let disk = Disk::new(listed_fs, env.pacer.clone(), config.lose_unflushed);
     let (protocol, channel) = (settings.protocol.kind, settings.channel());
     let replica = settings.start(env.clone(), disk, Rc::clone(&observer));
@@ -67,6 +70,7 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
         logged_refusals: RefCell::default(),
         refusal: OnceCell::new(),
         is_halted: Cell::new(false),
+        is_insecure: config.insecure,
     });
     let serving = async {
         until(|| node.view().is_some()).await;
@@ -127,10 +131,8 @@ fn open(
             trim_node.replica.flush();
         }
     });
-    for peer in env.peers() {
-        let (node, address) = (Rc::clone(node), config.nodes()[peer.slot()]);
-        env.run(async move { peers::keep_connected(&node, peer, address).await });
-    }
+    env.run(members::follow_directory(Rc::clone(node), config.peers.clone()));
+    env.run(members::reconcile(Rc::clone(node)));
     if let Some(scrapes) = scrapes {
         let _ = scrapes.local_addr().inspect(|address| tracing::info!("metrics at http://{address}/metrics"));
         env.run(metrics::serve(Rc::clone(&frontend), scrapes));

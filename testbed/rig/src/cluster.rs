@@ -81,6 +81,14 @@ impl Cluster {
         Ok(Self { nodes })
     }
 
+    /// Adds a node that is down, with the next id and a folder in `folder`. It has no `{peers}`, and its port is not held.
+    pub fn add(&mut self, folder: &Path, address: SocketAddr) -> NodeId {
+        let node = NodeId::new(self.nodes.len() as u16 + 1);
+        let data = folder.join(node.to_string());
+        self.nodes.push(ServerProcess { address, _held: None, peers: Vec::new(), data, child: None });
+        node
+    }
+
     /// All nodes.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.nodes.len() as u16).map(NodeId::new)

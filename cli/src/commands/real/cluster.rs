@@ -7,16 +7,20 @@ use std::time::Duration;
 use clap::{ValueHint, value_parser};
 use rig::RigError;
 use rig::cluster::Cluster;
-use server::{NODES_MAX, Protocol};
+use server::{Directory, MemberState, NODES_MAX, Protocol, members_of_folder};
 
 use super::ServerOptions;
+use super::members::{self, MemberCommand};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
 use crate::term::{OutputStream, Style, Terminal};
 
 #[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct ClusterArgs {
+    #[command(subcommand)]
+    change: Option<MemberCommand>,
     /// How many servers
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u16).range(1..=NODES_MAX.into()))]
     nodes: u16,
@@ -31,12 +35,19 @@ pub(crate) struct ClusterArgs {
 }
 
 pub(crate) fn run(args: &ClusterArgs, term: &Terminal) -> Result<Exit, Problem> {
+    if let Some(change) = &args.change {
+        return rig::block_on(members::run(change, term));
+    }
     let stop = stop_on_interrupt();
     let launch = args.server.launch("local", &[])?;
     rig::block_on(async {
         let mut cluster = Cluster::new(&args.data, args.nodes, args.port)?;
-        cluster.start_all(&launch)?;
-        let watched = watch(&mut cluster, &stop, term).await;
+        let directory = latest_directory(args);
+        for node in cluster.nodes().filter(|node| directory.state(*node) != Some(MemberState::Gone)) {
+            cluster.start(node, &launch)?;
+        }
+        follow_members(&mut cluster, args, &|_| ()).await?;
+        let watched = watch(&mut cluster, args, &stop, term).await;
         cluster.stop(&Vec::from_iter(cluster.nodes())).await;
         watched?;
         term.write(OutputStream::Stdout, &format!("stopped; the data stays in {}\n", args.data.display()));
@@ -44,20 +55,64 @@ pub(crate) fn run(args: &ClusterArgs, term: &Terminal) -> Result<Exit, Problem> 
     })
 }
 
+/// The newest list of servers in the nodes' folders. It is empty if the members never changed.
+fn latest_directory(args: &ClusterArgs) -> Directory {
+    let folders = std::fs::read_dir(&args.data).into_iter().flatten().flatten().map(|entry| entry.path());
+    let known = folders.filter(|path| path.is_dir()).filter_map(|folder| members_of_folder(&folder));
+    known.max_by_key(|directory| directory.version).unwrap_or_default()
+}
+
+/// Starts the servers that were added, and stops those that were removed.
+async fn follow_members(
+    cluster: &mut Cluster,
+    args: &ClusterArgs,
+    say: &dyn Fn(String),
+) -> Result<(), Problem> {
+    let directory = latest_directory(args);
+    for (node, member) in &directory.members {
+        if node.slot() == cluster.nodes().count() {
+            let running = cluster.nodes().filter(|node| cluster.process(*node).is_some());
+            let join = Vec::from_iter(running.map(|node| format!("--join={}", cluster.address(node))));
+            let replace = member.replaces.filter(|_| !join.is_empty()).map(|old| format!("--replace={old}"));
+            let more = Vec::from_iter(join.iter().chain(&replace).map(String::as_str));
+            cluster.add(&args.data, member.address);
+            if member.state != MemberState::Gone {
+                cluster.start(*node, &args.server.launch_with(&more)?)?;
+                say(format!(
+                    "{node}  {}  process {}",
+                    member.address,
+                    cluster.process(*node).unwrap_or_default()
+                ));
+            }
+        } else if member.state == MemberState::Gone && cluster.process(*node).is_some() {
+            cluster.stop(&[*node]).await;
+            say(format!("{node} was removed"));
+        }
+    }
+    Ok(())
+}
+
 /// Prints each change of leader. A node that ends later stays down, so that users can watch a failover.
-async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Terminal) -> Result<(), Problem> {
+async fn watch(
+    cluster: &mut Cluster,
+    args: &ClusterArgs,
+    stop: &AtomicBool,
+    term: &Terminal,
+) -> Result<(), Problem> {
     let say = |text: String| term.write(OutputStream::Stdout, &format!("{text}\n"));
     let (mut is_up, mut last_printed) = (false, None);
     while !stop.load(Ordering::Relaxed) {
         match cluster.check() {
             Err(RigError::Exited { node, status, log, .. })
-                if is_up && cluster.nodes().any(|node| cluster.process(node).is_some()) =>
+                if (is_up || has_majority(cluster, args).await)
+                    && cluster.nodes().any(|node| cluster.process(node).is_some()) =>
             {
                 say(format!("{node} ended ({status}); see {}", log.display()));
             }
             Err(error) => return Err(Problem::refused(error.to_string(), "its log tells why")),
             Ok(()) if !is_up => is_up = list_nodes(cluster, term).await,
             Ok(()) => {
+                follow_members(cluster, args, &say).await?;
                 let leader = cluster.leader().await;
                 if last_printed.replace(leader.clone().ok()) != Some(leader.clone().ok()) {
                     say(leader.map_or_else(|why| format!("waiting: {why}"), |node| format!("{node} leads")));
@@ -69,10 +124,18 @@ async fn watch(cluster: &mut Cluster, stop: &AtomicBool, term: &Terminal) -> Res
     Ok(())
 }
 
-/// Lists the nodes, if all of them answer.
+/// Whether the other nodes can serve without one that did not start. That one can then be replaced.
+async fn has_majority(cluster: &mut Cluster, args: &ClusterArgs) -> bool {
+    let members = Some(latest_directory(args).present().count()).filter(|count| *count > 0);
+    let running = cluster.nodes().filter(|node| cluster.process(*node).is_some()).count();
+    2 * running > members.unwrap_or(args.nodes.into())
+        && cluster.settle(Duration::from_secs(10)).await.is_ok()
+}
+
+/// Lists the running nodes, if all of them answer.
 async fn list_nodes(cluster: &Cluster, term: &Terminal) -> bool {
     let (mut text, mut runs) = (String::new(), (String::new(), String::new()));
-    for node in cluster.nodes() {
+    for node in cluster.nodes().filter(|node| cluster.process(*node).is_some()) {
         let (Some(mut info), Some(process)) = (cluster.info(node).await, cluster.process(node)) else {
             return false;
         };

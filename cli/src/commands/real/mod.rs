@@ -3,6 +3,7 @@
 pub(crate) mod calibrate;
 pub(crate) mod cluster;
 pub(crate) mod kv;
+mod members;
 pub(crate) mod serve;
 pub(crate) mod torture;
 
@@ -10,6 +11,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use clap::builder::PossibleValuesParser;
+use contract::NodeId;
 use rig::RigError;
 use rig::cluster::Launch;
 use server::{PROTOCOLS, Protocol, ServerError};
@@ -65,6 +67,12 @@ fn address(text: &str) -> Result<SocketAddr, String> {
         .ok_or_else(|| format!("give an IP address and a port, like {ADDRESS}"))
 }
 
+/// A node, such as `n3` or `3`.
+fn node(text: &str) -> Result<NodeId, String> {
+    let number = text.strip_prefix('n').unwrap_or(text).parse().ok().filter(|number| *number > 0);
+    number.map(NodeId).ok_or_else(|| "name a node like n3".to_owned())
+}
+
 impl ServerOptions {
     fn protocol(&self) -> Protocol {
         self.protocol.as_deref().and_then(Protocol::named).unwrap_or(PROTOCOLS[0])
@@ -76,9 +84,13 @@ impl ServerOptions {
 
     /// How a node of a cluster on this machine is started.
     fn launch(&self, cluster: &str, more: &[&str]) -> Result<Launch, Problem> {
+        let founder = ["--id", "{id}", "--peers", "{peers}", "--cluster-id", cluster];
+        self.launch_with(&[&founder, more].concat())
+    }
+
+    fn launch_with(&self, more: &[&str]) -> Result<Launch, Problem> {
         let program = std::env::current_exe().map_err(|error| Problem::Read("seedbed".into(), error))?;
-        let usual =
-            "serve --data {data} --listen 127.0.0.1:{port} --id {id} --peers {peers} --stop-with-stdin";
+        let usual = "serve --data {data} --listen 127.0.0.1:{port} --stop-with-stdin";
         let (bug, filter_bits) =
             (self.bug.map(|bug| bug.to_string()), self.filter_bits.map(|it| it.to_string()));
         let given = [
@@ -90,7 +102,7 @@ impl ServerOptions {
             ("bug", &bug),
         ];
         let given = given.iter().filter_map(|(name, value)| Some(format!("--{name}={}", value.as_ref()?)));
-        let words = usual.split(' ').chain(["--cluster-id", cluster]).chain(more.iter().copied());
+        let words = usual.split(' ').chain(more.iter().copied());
         Ok(Launch { program: program.into(), arguments: words.map(str::to_owned).chain(given).collect() })
     }
 }

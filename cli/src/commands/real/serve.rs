@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use clap::ValueHint;
+use contract::NodeId;
 use server::Config;
 use testbed::Bugs;
 use tracing::level_filters::LevelFilter;
 
-use super::{ADDRESS, ServerOptions, address};
+use super::{ADDRESS, ServerOptions, address, node};
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
@@ -31,6 +32,12 @@ pub(crate) struct ServeArgs {
     /// This node's place in --peers, from 1 [default: that of --listen]
     #[arg(long, value_name = "N")]
     id: Option<u16>,
+    /// Servers of a running cluster; a new folder joins it
+    #[arg(long, value_name = "ADDR,ADDR", value_parser = address, value_delimiter = ',', conflicts_with_all = ["peers", "id"])]
+    join: Vec<SocketAddr>,
+    /// With --join: the node that leaves once this one has caught up
+    #[arg(long, value_name = "NODE", value_parser = node, requires = "join")]
+    replace: Option<NodeId>,
     /// The name by which peers know their cluster [default: the first --peers]
     #[arg(long, value_name = "NAME", value_parser = name)]
     cluster_id: Option<String>,
@@ -64,6 +71,7 @@ fn name(text: &str) -> Result<String, String> {
 pub(crate) fn run(args: ServeArgs) -> Result<Exit, Problem> {
     let mut config = Config::new(args.data, args.listen);
     (config.peers, config.id, config.cluster) = (args.peers, args.id, args.cluster_id);
+    (config.join, config.replaces) = (args.join, args.replace);
     (config.protocol, config.engine) = (args.server.protocol, args.server.engine);
     config.compresses = args.server.compression.is_some_and(|name| name == "lz4");
     config.filter_bits = args.server.filter_bits;

@@ -1,6 +1,7 @@
 //! `INFO`: sections of `field:value` lines.
 
 use crate::clients::ClientFrontend;
+use crate::replica::GROUP;
 
 /// Clients choose their features by `redis_version`. This version introduced `HELLO` and RESP3.
 pub(super) const REDIS_VERSION: &str = "6.0.0";
@@ -26,6 +27,7 @@ pub(super) async fn info(frontend: &ClientFrontend, wanted: &[&[u8]]) -> String 
         format!("applied_index:{}", node.observer.applied.get()),
         format!("snapshots_installed:{}", node.replica.stats().snapshots_installed),
     ];
+    cluster.extend(node.replica.membership(GROUP).map(|members| format!("members:{members}")));
     cluster.extend(env.peers().map(|peer| match env.link(peer).version.get() {
         Some(version) => format!("peer_{peer}:connected,wire={version}"),
         None => format!("peer_{peer}:disconnected"),

@@ -1,6 +1,7 @@
 //! Redis's commands, each as one atomic list of operations. Replies and errors follow Redis 7, and `IFEQ` follows
 //! Valkey 8.1.
 
+mod cluster;
 mod glob;
 mod info;
 pub(crate) mod resp;
@@ -19,7 +20,7 @@ pub(crate) use self::scan::ScanCursors;
 use crate::clients::ClientFrontend;
 use crate::local_node::COMMAND_TIMEOUT;
 
-const KEY_BYTES_MAX: usize = 4000;
+pub(crate) const KEY_BYTES_MAX: usize = 4000;
 /// The commands whose number of arguments can be wrong.
 const KNOWN: &str = "get set setnx getset append strlen del exists mget mset scan ping echo select client";
 
@@ -151,6 +152,7 @@ async fn command(frontend: &ClientFrontend, name: &str, arguments: &[&[u8]]) -> 
             first(arguments.chunks(2).map(put).collect::<Result<_, Reply>>()?).await
         }
         ("scan", [cursor, options @ ..]) => Box::pin(scan::scan(frontend, cursor, options)).await,
+        ("cluster", _) => Box::pin(cluster::cluster(&frontend.node, arguments)).await,
         ("info", _) => Ok(Reply::Text(Box::pin(info::info(frontend, arguments)).await)),
         _ if KNOWN.split(' ').any(|known| known == name) => {
             Err(Reply::error(format!("ERR wrong number of arguments for '{name}' command")))

@@ -9,7 +9,7 @@ use contract::Bytes;
 use protocols::multi::{Step, Stepped};
 
 use super::resp::{Reply, number};
-use super::{CommandResult, glob, run, syntax};
+use super::{CommandResult, KEY_BYTES_MAX, glob, run, syntax};
 use crate::clients::ClientFrontend;
 
 const CURSORS_MAX: usize = 4096;
@@ -68,7 +68,8 @@ pub(super) async fn scan(frontend: &ClientFrontend, cursor: &[u8], options: &[&[
     let Some(Stepped::Keys(mut keys)) = run(frontend, vec![page]).await?.pop() else {
         unreachable!("Step::Keys must be answered with Stepped::Keys");
     };
-    keys.retain(|key| is_wanted && key.starts_with(&prefix));
+    // The directory of servers has a longer key than any client's.
+    keys.retain(|key| is_wanted && key.len() <= KEY_BYTES_MAX && key.starts_with(&prefix));
     let next = if keys.len() as u64 > count { keys.pop() } else { None };
     let cursor = next.map_or(0, |next| frontend.cursors.add(next));
     let mut matching = Vec::new();

@@ -6,12 +6,16 @@ use protocols::any::{AnyMessage, ProtocolKind};
 use protocols::multi::{Multi, Outcome};
 use serde::{Deserialize, Serialize};
 
+use crate::members::Directory;
+
 /// Opens a connection between peers. No Redis command begins with its first byte.
 pub(crate) const MAGIC: [u8; 8] = *b"\xffSBpeer\n";
 /// The oldest and the newest version that this build speaks.
-pub(crate) const VERSIONS: (u32, u32) = (1, 2);
+pub(crate) const VERSIONS: (u32, u32) = (1, 3);
 /// The first version with stamps and verdicts.
 pub(crate) const STAMPED: u32 = 2;
+/// The first version in which members can change.
+pub(crate) const WITH_DIRECTORY: u32 = 3;
 pub(crate) const HEADER_BYTES: usize = 8;
 /// The longest payload of a greeting.
 pub(crate) const GREETING_BYTES_MAX: usize = 4 << 10;
@@ -66,6 +70,8 @@ pub(crate) enum Frame<M = AnyMessage> {
     Response(ClientId, Response<Outcome>),
     /// The position of the sender's journal. No later frame depends on a write beyond it.
     Position(u64),
+    /// The latest list of servers that the sender knows.
+    Directory(Directory),
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -132,6 +138,7 @@ impl Frame {
                 Frame::Request(request) => Self::Request(request),
                 Frame::Response(client, response) => Self::Response(client, response),
                 Frame::Position(position) => Self::Position(position),
+                Frame::Directory(directory) => Self::Directory(directory),
             };
             postcard::Result::Ok((frame, from.finalize()?))
         };

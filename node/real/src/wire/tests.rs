@@ -119,6 +119,13 @@ fn wire_version_2_adds_the_position_and_verdicts() {
     assert_eq!(texts, [r#""accepted""#, r#"{"outdated":"why"}"#]);
 }
 
+#[test]
+fn wire_version_3_adds_the_directory() {
+    let mut bytes = Vec::new();
+    Frame::Directory(Directory::of_founders(&[([127, 0, 0, 1], 300).into()])).write(&mut bytes);
+    assert_eq!(bytes, [5, 0, 1, 1, 0, 127, 0, 0, 1, 0xac, 2, 1, 0]);
+}
+
 /// Other builds rely on these bytes. If they must change, that is a new version beside this one.
 #[test]
 fn wire_version_1_matches_golden_bytes() {
