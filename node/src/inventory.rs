@@ -36,6 +36,11 @@ pub fn is_subfolder(name: &str) -> bool {
     name == JOURNAL_DIR || generation.is_some_and(|generation| generation.parse::<u64>().is_ok())
 }
 
+/// The prefix that the names of one replica's files share, if the path is one of them.
+pub fn replica_prefix(path: &str) -> Option<&str> {
+    snapshot::prefix_of(path)
+}
+
 /// Checks the folder of a server, and returns the listed files.
 ///
 /// `paths` holds the names in the folder and in its subfolders. `list` and `pointer` are the contents of [`LIST`] and

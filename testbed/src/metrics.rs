@@ -64,7 +64,6 @@ pub const METRICS: &[Metric] = &[
     cost("aborts per commit", "", "aborted", COMMIT),
     cost("requests per commit", "", "requests", COMMIT),
     cost("locks met per commit", "", "locks-met", COMMIT),
-    cost("replicas moved", "", "replicas-deleted", &[]),
     cost("under-replicated groups", "", "under-replicated", &[]),
 ];
 

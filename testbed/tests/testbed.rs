@@ -14,6 +14,7 @@ mod machine;
 mod matrix;
 mod monitors;
 mod override_errors;
+mod placement;
 mod released;
 mod replays;
 mod scenario_errors;

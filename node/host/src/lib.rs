@@ -222,7 +222,8 @@ impl<R: Replica, W> Host<R, W> {
 
     /// The service's state is durable up to a mark.
     pub fn flushed(&mut self, up_to: Mark, driver: &mut impl Driver<R, W>) {
-        self.durable = self.durable.max(up_to);
+        // Compare the indices alone, because epochs may fall along a log of slots.
+        self.durable = std::cmp::max_by_key(self.durable, up_to, |mark| mark.index);
         self.tell_applied(driver);
     }
 

@@ -265,6 +265,11 @@ where
         Some(self.group(group)?.inner.seat.replica)
     }
 
+    /// Whether it is deleting replicas that the scheduler took away.
+    pub fn is_deleting(&self) -> bool {
+        self.placement.as_ref().is_some_and(|placement| placement.is_deleting.get())
+    }
+
     /// The error that stopped one of the groups, if any.
     pub fn failure(&self) -> Option<HostError> {
         self.all().find_map(|group| group.failure()).or_else(|| self.placement.as_ref()?.failure())

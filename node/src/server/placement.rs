@@ -74,6 +74,7 @@ pub(super) struct Placement<R: Replica, S: Service, E: Engine, V> {
     /// The leaders as of the latest orders.
     leaders: RefCell<Vec<(GroupId, NodeId)>>,
     rosters: Queue<Roster>,
+    pub(super) is_deleting: Cell<bool>,
     failure: RefCell<Option<HostError>>,
 }
 
@@ -93,7 +94,7 @@ where
     ) -> Self {
         let (groups, report_every) = (GroupTable::default(), Some(setup.heartbeat));
         let (journal, coalescer) = (SharedJournal::new(), HeartbeatCoalescer::new(GROUPS_MAX));
-        let (scheduler, leaders, rosters, failure) = Default::default();
+        let (scheduler, leaders, rosters, is_deleting, failure) = Default::default();
         let placement = Rc::new(Placement {
             setup,
             env: env.clone(),
@@ -102,6 +103,7 @@ where
             scheduler,
             leaders,
             rosters,
+            is_deleting,
             failure,
         });
         let (this, its_journal, its_coalescer) = (Rc::clone(&placement), journal.clone(), coalescer.clone());
@@ -182,7 +184,9 @@ where
         journal.enter(fs).await?;
         let mut current = roster::open(fs, self.setup.first.clone()).await?;
         loop {
+            self.is_deleting.set(true);
             self.delete_others(&current, fs, journal).await?;
+            self.is_deleting.set(false);
             for assignment in &current.replicas {
                 let slot = assignment.group.0 as usize;
                 if self.groups.borrow().get(slot).is_none_or(Option::is_none) {

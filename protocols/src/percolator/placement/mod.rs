@@ -15,8 +15,8 @@
 //! **Invariant:** a replica's id is never used again. The replica is deleted only after its removal is durable on the
 //! live voters. Until then Multi-Paxos and ZAB may need it to recover the old membership's decisions.
 //!
-//! Failure detection uses no clock. A *round* ends when some server sends its second heartbeat of the round. So a
-//! scheduler that was itself cut off suspects nobody.
+//! Failure detection uses no clock. A *round* has as many heartbeats as there are live servers. So a scheduler that was
+//! itself cut off suspects nobody.
 
 mod bugs;
 mod steps;
@@ -74,6 +74,8 @@ pub struct Layout {
     /// The version of all rosters.
     version: u64,
     round: u64,
+    /// The heartbeats in this round so far.
+    heard: usize,
     /// A server is down once it has missed more rounds than this.
     down_after: u64,
     /// The round of each server's latest heartbeat.
@@ -96,6 +98,8 @@ struct GroupRecord {
     /// The generation of each server's latest replica.
     generations: BTreeMap<NodeId, u8>,
     leader: Option<(Epoch, NodeId)>,
+    /// The round and the target of the latest transfer for balance.
+    transfer: Option<(u64, NodeId)>,
     bytes: u64,
 }
 
@@ -151,6 +155,7 @@ impl Layout {
         Self {
             version: 0,
             round: 0,
+            heard: 0,
             down_after,
             servers: all().map(|server| (server, 0)).collect(),
             draining: BTreeSet::new(),
@@ -182,7 +187,7 @@ impl Layout {
 
     /// Whether a server has sent a heartbeat lately.
     pub fn is_up(&self, server: NodeId) -> bool {
-        self.servers.get(&server).is_some_and(|heard| self.round - heard <= self.down_after)
+        self.servers.get(&server).is_some_and(|heard| self.round - heard <= self.down_after + 1)
     }
 
     /// Whether a server may keep and take replicas.
@@ -196,8 +201,11 @@ impl Layout {
 
     pub(super) fn on_heartbeat(&mut self, heartbeat: &Heartbeat, bugs: Bugs) -> Orders {
         let server = heartbeat.server;
-        self.round += u64::from(self.servers.get(&server) == Some(&self.round));
         self.servers.insert(server, self.round);
+        self.heard += 1;
+        if self.heard >= self.servers.keys().filter(|server| self.is_up(**server)).count() {
+            (self.round, self.heard) = (self.round + 1, 0);
+        }
         for report in &heartbeat.replicas {
             if let Some(record) = self.groups.get_mut(report.group.0 as usize) {
                 record.on_report(report);

@@ -6,6 +6,9 @@ use contract::{Bugs, Control, GroupId, NodeId};
 use super::{GroupRecord, Layout, bugs};
 use crate::percolator::SCHEDULER;
 
+/// A transfer interrupts its group, so the next one for balance waits this long.
+const TRANSFER_ROUNDS: u64 = 20;
+
 /// The load of leading a group. The scheduler's leader takes part in every transaction.
 fn leadership_weight(group: GroupId) -> usize {
     if group == SCHEDULER { 2 } else { 1 }
@@ -13,22 +16,20 @@ fn leadership_weight(group: GroupId) -> usize {
 
 impl Layout {
     /// The steps for the groups that a heartbeat's server leads.
-    pub(super) fn steps(&self, heartbeat: &Heartbeat, bugs: Bugs) -> Vec<Step> {
-        let (mut steps, mut has_balanced) = (Vec::new(), false);
+    pub(super) fn steps(&mut self, heartbeat: &Heartbeat, bugs: Bugs) -> Vec<Step> {
+        let mut steps = Vec::new();
         for report in &heartbeat.replicas {
             let Some(record) = self.groups.get(report.group.0 as usize) else { continue };
             if report.leads.is_none() || record.leader != report.leads.zip(Some(report.replica)) {
                 continue;
             }
-            let mut control = self.next_control(record, report.replica, bugs);
-            // The counts of leaders hold for one transfer only.
-            if record.is_settled() && !has_balanced {
-                control = self
-                    .lighter_leader(report.group, record, report.replica)
-                    .map(|to| Control::Transfer { to });
-                has_balanced = control.is_some();
+            let (since, mut control) =
+                (record.applied.since, self.next_control(record, report.replica, bugs));
+            if let Some(to) = self.lighter_leader(report.group, record, report.replica) {
+                self.groups[report.group.0 as usize].transfer = Some((self.round, to));
+                control = Some(Control::Transfer { to });
             }
-            steps.extend(control.map(|control| Step::new(report.group, record.applied.since, control)));
+            steps.extend(control.map(|control| Step::new(report.group, since, control)));
         }
         steps
     }
@@ -50,7 +51,10 @@ impl Layout {
         match (members.learners.iter().find(is_abandoned), joining, leaving) {
             // The move that added this learner was given up.
             (Some(abandoned), ..) => _ = to.learners.remove(abandoned),
-            (_, Some(new), _) if !members.contains(new) => _ = to.learners.insert(new),
+            // The new replica must run first. It would miss the leader's first call, and the next may be late.
+            (_, Some(new), _) if !members.contains(new) => {
+                _ = to.learners.insert(record.replicas[&new].map(|_| new)?)
+            }
             (_, Some(learner), _) if record.is_current(learner) => {
                 to.learners.remove(&learner);
                 to.voters.insert(learner);
@@ -64,9 +68,16 @@ impl Layout {
         Some(Control::Reconfigure { to })
     }
 
+    fn recent_transfer(&self, record: &GroupRecord) -> Option<NodeId> {
+        record.transfer.filter(|(round, _)| self.round < round + TRANSFER_ROUNDS).map(|(_, to)| to)
+    }
+
+    /// The leaderships of a replica's server. A transfer counts before it is reported, or several groups would choose
+    /// the same server.
     fn led_by(&self, replica: NodeId) -> usize {
+        let leader = |record: &GroupRecord| self.recent_transfer(record).or(record.leader.map(|(_, it)| it));
         let leads =
-            |record: &GroupRecord| record.leader.is_some_and(|(_, it)| server_of(it) == server_of(replica));
+            |record: &GroupRecord| leader(record).is_some_and(|it| server_of(it) == server_of(replica));
         self.records().filter(|(_, record)| leads(record)).map(|(group, _)| leadership_weight(group)).sum()
     }
 
@@ -82,6 +93,7 @@ impl Layout {
     /// The successor, if a transfer narrows the gap between the two servers.
     fn lighter_leader(&self, group: GroupId, record: &GroupRecord, leader: NodeId) -> Option<NodeId> {
         self.successor(record, leader)
+            .filter(|_| record.is_settled() && self.recent_transfer(record).is_none())
             .filter(|to| self.led_by(leader) > self.led_by(*to) + leadership_weight(group))
     }
 }

@@ -66,7 +66,7 @@ pub struct PlacementCensus {
     pub deleted: u64,
     /// The groups with fewer live voters than at their start.
     pub under_replicated: u64,
-    /// The stores on live servers that belong to no member of a group.
+    /// The deleted replicas whose files are still on a live server.
     pub strays: u64,
     /// The difference in replicas between the fullest live server and the emptiest.
     pub apart: u64,
@@ -210,7 +210,7 @@ measures! {
     true "groups" "groups that the scheduler has placed, with its own" |s| s.placement.groups;
     false "replicas-deleted" "replicas that servers deleted after a move" |s| s.placement.deleted;
     true "under-replicated" "placed groups with fewer than three live voters" |s| s.placement.under_replicated;
-    true "stray-replicas" "stores on live servers that belong to no member of a group" |s| s.placement.strays;
+    true "stray-replicas" "deleted replicas whose files are still on a live server" |s| s.placement.strays;
     true "replicas-apart" "replicas that the fullest live server has beyond the emptiest" |s| s.placement.apart;
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use contract::placement::{REPLICAS, server_of};
 use contract::{GroupId, Membership, NodeId, Replica, Role};
-use node::inventory::is_subfolder;
+use node::inventory::replica_prefix;
 use run::measure::{Gauges, PlacementCensus};
 use run::nemesis::FaultTarget;
 
@@ -86,10 +86,12 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
             census.under_replicated += u64::from(voters < REPLICAS.min(self.servers.len()));
             census.groups += 1;
         }
-        for (node, _) in self.live_servers() {
-            let is_store = |path: &str| is_subfolder(path) && path != node::JOURNAL_DIR;
-            let stores = self.world.disk_entries(node).iter().filter(|entry| is_store(&entry.path)).count();
-            census.strays += (stores as u64).saturating_sub(replicas[node.slot()]);
+        for (node, server) in self.live_servers().filter(|(_, server)| !server.is_deleting()) {
+            let entries = self.world.disk_entries(node);
+            let owners: BTreeSet<_> =
+                entries.iter().filter_map(|entry| replica_prefix(&entry.path)).collect();
+            census.strays +=
+                owners.len().saturating_sub(self.groups().filter_map(|it| server.replica(it)).count()) as u64;
         }
         let counts = || self.live_servers().map(|(node, _)| replicas[node.slot()]);
         census.apart = counts().max().unwrap_or(0) - counts().min().unwrap_or(0);

@@ -1,0 +1,77 @@
+//! The scenarios of placement, large snapshots and range reads find their planted bugs, and pass without them.
+
+use std::path::Path;
+
+use seedbed_testbed::scenario::Scenario;
+use seedbed_testbed::show::record;
+use seedbed_testbed::timeline::Keep;
+use seedbed_testbed::view::story::{Length, tell};
+use seedbed_testbed::{Bug, RunSpec, Seed, Verdict, run_spec};
+
+fn spec(file: &str, row: Option<&str>, seed: u64, bug: Option<Bug>) -> RunSpec {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(file);
+    let scenario = Scenario::load_row(&path, &[], row).unwrap_or_else(|error| panic!("{error}"));
+    scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec")
+}
+
+fn verdict(spec: &RunSpec) -> Verdict {
+    run_spec(spec, Default::default()).report.verdict
+}
+
+/// Asserts that one of the first seeds shows the bug by this check, and passes without it.
+fn assert_found(file: &str, row: Option<&str>, bug: Bug, check: &str) {
+    let shows = |seed: &u64| matches!(verdict(&spec(file, row, *seed, Some(bug))), Verdict::Violation(it) if it.check == check);
+    let seed = (0..40).find(shows).unwrap_or_else(|| panic!("no seed shows {bug} by {check}"));
+    assert_eq!(verdict(&spec(file, row, seed, None)), Verdict::Ok, "{bug}, seed {seed}");
+}
+
+#[test]
+fn swarm_finds_each_bug_of_placement() {
+    for (bug, check) in [
+        (Bug::RemovedBeforeAdded, "placement"),
+        (Bug::StaleOrdersBelieved, "placement"),
+        (Bug::ReplicaIdReused, "placement"),
+        (Bug::RemovedReplicaKept, "expect/no-data-left-behind"),
+        (Bug::NewLearnerRemoved, "expect/three-live-replicas"),
+    ] {
+        assert_found("percolator/placement.toml", Some("raft"), bug, check);
+    }
+}
+
+#[test]
+fn follower_catches_up_only_if_the_log_is_held() {
+    assert_found(
+        "raft/slow-snapshot.toml",
+        None,
+        Bug::LogTrimmedDuringSnapshot,
+        "expect/the-follower-catches-up",
+    );
+}
+
+#[test]
+fn range_reads_show_phantoms() {
+    assert_found("percolator/phantoms.toml", None, Bug::RangeNotValidated, "isolation");
+}
+
+#[test]
+fn failure_with_placed_replicas_has_a_story() {
+    let spec = spec("course/placement.toml", Some("removed-and-added-again"), 0, Some(Bug::ReplicaIdReused));
+    let (result, timeline) = record(&spec, Keep::default(), None);
+    assert_eq!(result.report.digest, run_spec(&spec, Default::default()).report.digest);
+    assert!(tell(&timeline, Length::Short).pop().is_some_and(|step| step.breaks.is_some()));
+}
+
+/// The timestamps go to the scheduler alone, so the data groups write nothing after their elections.
+#[test]
+fn idle_group_does_not_pin_the_journal() {
+    for protocol in ["raft", "multi-paxos", "zab", "solo"] {
+        let text = format!(
+            "name = 'idle'\ncluster.protocol = '{protocol}'\nengine.journal = '1KiB'\nengine.memtable = '4KiB'\n\
+             budget.time = '20s'\n[transactions]\n[[workload]]\nkind = 'timestamps'\nrate = 200.0\n\
+             [[expect]]\nname = 'small'\nthat = 'disk-bytes < 100000'\n[[expect]]\nname = 'busy'\nthat = 'committed > 3000'"
+        );
+        let scenario = Scenario::parse("idle.toml", &text, &[]).unwrap_or_else(|error| panic!("{error}"));
+        let spec = scenario.spec(Seed(0), None).expect("the scenario should yield a spec");
+        assert_eq!(verdict(&spec), Verdict::Ok, "{protocol}");
+    }
+}
