@@ -355,3 +355,51 @@ finally:
     };
     assert!((0..6000).any(has_ended), "the guests {guests} should end");
 }
+
+/// Three of our own servers, and a fourth that replaces one of them while clients write and nodes lose power.
+#[test]
+fn own_server_replaces_a_node_in_the_simulator() {
+    let Some(dir) = dir("own-server", &[]) else { return };
+    let serve = format!(
+        "{} serve --data {{data}}/node --listen {{address}}:7001 --insecure",
+        env!("CARGO_BIN_EXE_seedbed")
+    );
+    let founders = "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001";
+    let text = format!(
+        r#"
+name = "own-server"
+[cluster]
+nodes = 4
+clients = 4
+command = "{serve} --peers {founders}"
+node.n4.command = "{serve} --join {founders} --replace n3"
+client = {{ speaks = "redis", port = 7001 }}
+[[workload]]
+rate = 50.0
+keys = 4
+mix = {{ get = 1, append = 1 }}
+timeout = "300ms"
+[[fault]]
+kind = "crash"
+at = {{ min = "100ms", max = "1500ms" }}
+target = "@random"
+restart-after = "200ms"
+# Only n2 and n4 remain. They are a majority only if n4 has replaced n3.
+[[fault]]
+name = "two-down"
+kind = "crash"
+at = "5s"
+target = ["n1", "n3"]
+restart-after = "3s"
+[[expect]]
+name = "the-new-majority-serves"
+that = "answered >= 5"
+from = "6s"
+until = "8s"
+[budget]
+time = "9s"
+"#
+    );
+    dir.write("own.toml", &text);
+    dir.line("sweep own.toml --seeds 0..3").exits(0);
+}

@@ -100,14 +100,14 @@ impl<M> HeartbeatCoalescer<M> {
     }
 
     /// Arms the report timer.
-    pub(crate) fn await_report<P>(&self, after: Duration, env: &impl Env<P>) {
+    pub(crate) fn await_report<P>(&self, within: RangeInclusive<Duration>, env: &impl Env<P>) {
         let timers = &mut *self.0.timers.borrow_mut();
         let index =
             timers.iter().position(|timer| matches!(timer, ServerTimer::Report)).unwrap_or_else(|| {
                 timers.push(ServerTimer::Report);
                 timers.len() - 1
             });
-        env.set_timer(self.timer_id(self.0.groups, index), after..=after);
+        env.set_timer(self.timer_id(self.0.groups, index), within);
     }
 
     /// Registers a group for the next heartbeat of this interval. If the timer is already armed, it fires early for

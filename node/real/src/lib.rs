@@ -41,6 +41,7 @@ mod timers;
 mod wire;
 
 pub use config::{Config, FLUSH_EVERY, NODES_MAX};
+pub use contract::NodeId;
 pub use error::ServerError;
 pub use folder::verify_folder;
 pub use identity::members_of_folder;

@@ -77,7 +77,9 @@ where
 
     fn await_report(&self) {
         if let Some(every) = self.report_every {
-            self.coalescer.await_report(every, &self.env);
+            // Heartbeats in lockstep reach a busy scheduler in the same order, and it would refuse the same ones.
+            let jitter = if self.placement.is_some() { every / 4 } else { Duration::ZERO };
+            self.coalescer.await_report(every - jitter..=every + jitter, &self.env);
         }
     }
 
@@ -152,6 +154,10 @@ where
     /// Handles the answer to a report. The next report makes up for a refused one.
     fn on_answer(&self, group: GroupId, from: NodeId, answer: Result<S::Ret, Rejection>) {
         if let Some(placement) = &self.placement {
+            // A refused heartbeat is repeated early, or a busy scheduler would take this server for dead.
+            if let (Err(Rejection::Overloaded), Some(every)) = (&answer, self.report_every) {
+                self.coalescer.await_report(every / 10..=every / 4, &self.env);
+            }
             return placement.on_answer(from, answer);
         }
         self.leader_hints.answered(group, from, answer.as_ref().err().copied());

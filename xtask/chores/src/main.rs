@@ -5,6 +5,7 @@
 mod against;
 mod bench;
 mod bugs;
+mod catch_up;
 mod cost;
 mod dist;
 #[cfg(target_os = "linux")]
@@ -85,6 +86,8 @@ enum Chore {
     Soak(soak::SoakArgs),
     /// Find known bugs in unmodified Redis and etcd, and sweep their correct versions. This takes half an hour.
     Real(real::RealArgs),
+    /// Stop a real follower while 300 MB are written, and check that it catches up under load.
+    CatchUp,
     /// Count the seeds that it takes to find each planted bug in its replay's scenario.
     Bugs {
         /// How many seeds are tried at most, in each of five ranges.
@@ -165,6 +168,10 @@ fn main() -> ExitCode {
         }
         Chore::Soak(options) => exit_code("soak", soak::run(root, &options)),
         Chore::Real(options) => exit_code("real", real::run(root, &options)),
+        Chore::CatchUp => exit_code(
+            "catch-up",
+            catch_up::run(root).map_err(|error| error.to_string()).map_err(std::io::Error::other),
+        ),
         Chore::Race(race) => exit_code("race", race.run(root)),
         Chore::Scenarios { judging } if judging.judge => exit_code("scenarios", labs::judge(root, &judging)),
         Chore::Scenarios { .. } => exit_code(

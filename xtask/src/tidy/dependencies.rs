@@ -62,7 +62,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["contract", "host", "sim", "storage", "program", "checker", "run", "testbed", "cli", "macros"],
     ),
     ("xtask", &[]),
-    ("chores", &["allocator", "pins", "contract", "host", "sim", "storage", "protocols", "testbed"]),
+    ("chores", &["allocator", "pins", "contract", "host", "sim", "storage", "protocols", "testbed", "rig"]),
 ];
 
 pub(super) fn check(member: &Member) -> Vec<String> {

@@ -3,9 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use contract::NodeId;
 use rig::client::{Connection, Reply};
-use server::{Directory, MemberState};
+use server::{Directory, MemberState, NodeId};
 
 use super::{ADDRESS, address, node};
 use crate::exit::Exit;

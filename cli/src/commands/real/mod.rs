@@ -11,10 +11,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use clap::builder::PossibleValuesParser;
-use contract::NodeId;
 use rig::RigError;
 use rig::cluster::Launch;
-use server::{PROTOCOLS, Protocol, ServerError};
+use server::{NodeId, PROTOCOLS, Protocol, ServerError};
 use testbed::Bug;
 use testbed::storage::any::NAMES;
 

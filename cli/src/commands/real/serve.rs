@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use clap::ValueHint;
-use contract::NodeId;
-use server::Config;
+use server::{Config, NodeId};
 use testbed::Bugs;
 use tracing::level_filters::LevelFilter;
 
