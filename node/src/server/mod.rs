@@ -39,6 +39,8 @@ pub struct Server<R: Replica, S: Service, E: Engine, V> {
 /// The server's replica of each group, by the group's number.
 type GroupTable<R, S, E, V> = Rc<RefCell<Vec<Option<Group<R, S, E, V>>>>>;
 
+type GroupRef<'a, R, S, E, V> = Ref<'a, Group<R, S, E, V>>;
+
 /// The presumed leader of each group, to which reports are sent.
 pub(crate) type PresumedLeaders = Vec<Option<NodeId>>;
 
@@ -85,11 +87,11 @@ where
 
     /// The replica of a group, if this server has one.
     #[inline]
-    fn group(&self, group: GroupId) -> Option<Ref<'_, Group<R, S, E, V>>> {
+    fn group(&self, group: GroupId) -> Option<GroupRef<'_, R, S, E, V>> {
         Ref::filter_map(self.groups.borrow(), |groups| groups.get(group.0 as usize)?.as_ref()).ok()
     }
 
-    fn all(&self) -> impl Iterator<Item = Ref<'_, Group<R, S, E, V>>> {
+    fn all(&self) -> impl Iterator<Item = GroupRef<'_, R, S, E, V>> {
         let count = self.groups.borrow().len() as u32;
         (0..count).filter_map(|group| self.group(GroupId(group)))
     }
@@ -100,7 +102,7 @@ where
             return placement
                 .send_heartbeat(self.all().filter_map(|group| group.report_to_scheduler()).collect());
         }
-        let leader = |group: Ref<'_, Group<R, S, E, V>>| {
+        let leader = |group: GroupRef<'_, R, S, E, V>| {
             let (cluster, view) = (&group.inner.setup.cluster, group.view());
             let leads = view.is_some_and(|view| view.role == Role::Leader);
             let followed = if leads { Some(cluster.me) } else { view.and_then(|view| view.leader) };
@@ -135,7 +137,7 @@ where
 
     /// The replica at this end of a route from a server, and its peer.
     #[inline]
-    fn ends(&self, route: GroupId, from: NodeId) -> Option<(Ref<'_, Group<R, S, E, V>>, NodeId)> {
+    fn ends(&self, route: GroupId, from: NodeId) -> Option<(GroupRef<'_, R, S, E, V>, NodeId)> {
         let group = self.group(Route::from(route).group())?;
         group.inner.seat.sender(from, route).map(|peer| (group, peer))
     }

@@ -1,5 +1,7 @@
 //! `cargo xtask catch-up`: a real follower is stopped while 300 MB are written, and must catch up under further writes.
 
+#![expect(clippy::disallowed_types, reason = "it paces real servers")]
+
 use std::error::Error;
 use std::path::Path;
 use std::time::{Duration, Instant};
