@@ -381,23 +381,22 @@ mix = {{ get = 1, append = 1 }}
 timeout = "300ms"
 [[fault]]
 kind = "crash"
-at = {{ min = "100ms", max = "1500ms" }}
+at = {{ min = "100ms", max = "1s" }}
 target = "@random"
 restart-after = "200ms"
-# Only n2 and n4 remain. They are a majority only if n4 has replaced n3.
+# Only n2 and n4 remain. They are a majority only if n4 has replaced n3. A removed node would refuse to start.
 [[fault]]
 name = "two-down"
 kind = "crash"
 at = "5s"
 target = ["n1", "n3"]
-restart-after = "3s"
+restart-after = "1h"
 [[expect]]
 name = "the-new-majority-serves"
 that = "answered >= 5"
 from = "6s"
-until = "8s"
 [budget]
-time = "9s"
+time = "8s"
 "#
     );
     dir.write("own.toml", &text);

@@ -184,7 +184,7 @@ fn peer_with_bad_handshake_or_frame_is_disconnected() {
             .rest()
     };
     assert!(greet("other", [1, 1], 1, b"").contains(r#"{"refused":"n2 has the cluster id \"test\""#));
-    assert!(greet("test", [3, 4], 1, b"").contains("wire versions"));
+    assert!(greet("test", [4, 5], 1, b"").contains("wire versions"));
     for from in [0, 2, 9] {
         assert!(greet("test", [1, 1], from, b"").contains("only from lower ids"));
     }
@@ -194,7 +194,7 @@ fn peer_with_bad_handshake_or_frame_is_disconnected() {
         (frame(b"\x01\x63"), "does not decode"),
         (frame(&[0; 100])[..50].to_vec(), "it was silent"),
     ] {
-        assert!(greet("test", [1, 1], 1, &bad).contains(r#"{"hello":{"versions":[1,2]"#));
+        assert!(greet("test", [1, 1], 1, &bad).contains(r#"{"hello":{"versions":[1,3]"#));
         eventually(why, || servers.log(n2).contains(why));
     }
     // From version 2 on, the node that connects can refuse the other and say why.
