@@ -50,7 +50,7 @@ fn follower_catches_up_only_if_the_log_is_held() {
 
 #[test]
 fn range_reads_show_phantoms() {
-    assert_found("percolator/phantoms.toml", None, Bug::RangeNotValidated, "isolation");
+    assert_found("percolator/phantoms.toml", None, Bug::RangeNotValidated, "strict serializable");
 }
 
 #[test]

@@ -301,6 +301,7 @@ fn schema_lists_every_key_and_requires_only_the_scenario_name() {
             "machine",
             "name",
             "net",
+            "placement",
             "row",
             "swarm",
             "tags",

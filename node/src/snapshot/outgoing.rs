@@ -48,6 +48,10 @@ struct LargeSnapshot<T> {
     sections: OnceCell<Vec<Section>>,
     /// The peers that wait for the survey.
     waiting: RefCell<BTreeSet<NodeId>>,
+    /// The peers that were sent the last chunk.
+    finished: RefCell<BTreeSet<NodeId>>,
+    /// The latest chunk. A protocol asks for it again if the disk is slow, and another read would slow it further.
+    latest: RefCell<Option<SnapshotChunk>>,
 }
 
 /// A family's header, or consecutive pairs of it. They fit into one chunk, unless there is only one.
@@ -190,6 +194,8 @@ where
         offset: u64,
     ) -> Result<(), HostError> {
         let (setup, Some((store, applied))) = (&self.inner.setup, self.store()) else { return Ok(()) };
+        // A peer that has had all of a snapshot, and asks for a new one, needs a later state.
+        sender.large.take_if(|large| wanted.is_none() && large.finished.borrow().contains(&to));
         if sender.large.is_none() {
             let (offset, is_due) = sender.small.plan(wanted, offset, applied);
             if is_due {
@@ -229,7 +235,12 @@ where
             return Ok(());
         };
         let offset = if wanted == Some(large.mark) { offset } else { 0 };
-        let chunk = large.chunk(sections, offset, self.inner.setup.options.chunk_bytes).await?;
+        let chunk = match large.latest.take().filter(|latest| latest.offset == offset) {
+            Some(latest) => latest,
+            None => large.chunk(sections, offset, self.inner.setup.options.chunk_bytes).await?,
+        };
+        large.latest.replace(Some(chunk.clone()));
+        large.finished.borrow_mut().extend(chunk.last.then_some(to));
         let (queued, bytes) = (self.inner.tasks.len(), chunk.data.len());
         self.with_host(|host, driver| host.chunk_read(to, chunk, driver));
         // A replica answers a chunk with a request for a new snapshot if its log no longer reaches back to this one.
@@ -243,8 +254,8 @@ where
     }
 
     fn begin_survey(&self, mark: Mark, state: E::Snapshot, families: u8) -> Rc<LargeSnapshot<E::Snapshot>> {
-        let large =
-            Rc::new(LargeSnapshot { mark, state, sections: OnceCell::new(), waiting: RefCell::default() });
+        let (sections, waiting, finished, latest) = Default::default();
+        let large = Rc::new(LargeSnapshot { mark, state, sections, waiting, finished, latest });
         if !bugs::trims_during_snapshot(self.inner.setup.cluster.bugs) {
             self.with_host(|host, _| host.hold_log(Some(mark)));
         }

@@ -29,6 +29,10 @@ impl Zab {
                 learner.sent = mark.index;
             }
         }
+        // A small counter may end each epoch before its first periodic invitation, and an absent observer would starve.
+        if self.counter_of(mark) == self.cluster.options.max_counter.div_ceil(2) {
+            self.invite_absent(fx);
+        }
         mark
     }
 

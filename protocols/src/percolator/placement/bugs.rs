@@ -12,7 +12,7 @@ pub(super) fn next_generation(bugs: Bugs, last: u8) -> u8 {
     last + u8::from(!bugs.has(Bug::ReplicaIdReused))
 }
 
-/// [`Bug::NewLearnerRemoved`]: a move starts again and again, unless its learner catches up within a heartbeat.
-pub(super) fn removes_new_learner(bugs: Bugs, has_caught_up: bool) -> bool {
-    !has_caught_up && bugs.has(Bug::NewLearnerRemoved)
+/// [`Bug::NewLearnerRemoved`]: every learner counts as left over, so each move starts again and again.
+pub(super) fn removes_new_learner(bugs: Bugs) -> bool {
+    bugs.has(Bug::NewLearnerRemoved)
 }

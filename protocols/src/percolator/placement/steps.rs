@@ -46,8 +46,7 @@ impl Layout {
             .copied()
             .next()
             .filter(|_| !bugs::removes_first(bugs, leaving));
-        let is_abandoned =
-            |it: &&NodeId| !target.contains(it) || bugs::removes_new_learner(bugs, record.is_current(**it));
+        let is_abandoned = |it: &&NodeId| !target.contains(it) || bugs::removes_new_learner(bugs);
         match (members.learners.iter().find(is_abandoned), joining, leaving) {
             // The move that added this learner was given up.
             (Some(abandoned), ..) => _ = to.learners.remove(abandoned),
