@@ -6,7 +6,7 @@ use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::show::record;
 use seedbed_testbed::timeline::Keep;
 use seedbed_testbed::view::story::{Length, tell};
-use seedbed_testbed::{Bug, RunSpec, Seed, Verdict, run_spec};
+use seedbed_testbed::{Bug, RunContext, RunSpec, Seed, Verdict, run_spec};
 
 fn spec(file: &str, row: Option<&str>, seed: u64, bug: Option<Bug>) -> RunSpec {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(file);
@@ -66,12 +66,18 @@ fn failure_with_placed_replicas_has_a_story() {
 fn idle_group_does_not_pin_the_journal() {
     for protocol in ["raft", "multi-paxos", "zab", "solo"] {
         let text = format!(
-            "name = 'idle'\ncluster.protocol = '{protocol}'\nengine.journal = '1KiB'\nengine.memtable = '4KiB'\n\
-             budget.time = '20s'\n[transactions]\n[[workload]]\nkind = 'timestamps'\nrate = 200.0\n\
-             [[expect]]\nname = 'small'\nthat = 'disk-bytes < 100000'\n[[expect]]\nname = 'busy'\nthat = 'committed > 3000'"
+            "name = 'idle'\ncluster.protocol = '{protocol}'\nengine.journal = '1KiB'\nbudget.time = '20s'\n\
+             [transactions]\n[[workload]]\nkind = 'timestamps'\nrate = 200.0"
         );
         let scenario = Scenario::parse("idle.toml", &text, &[]).unwrap_or_else(|error| panic!("{error}"));
-        let spec = scenario.spec(Seed(0), None).expect("the scenario should yield a spec");
-        assert_eq!(verdict(&spec), Verdict::Ok, "{protocol}");
+        let mut context = RunContext::default();
+        context.keep_disks = true;
+        let result =
+            run_spec(&scenario.spec(Seed(0), None).expect("the scenario should yield a spec"), context);
+        assert_eq!(result.report.verdict, Verdict::Ok, "{protocol}");
+        let segments =
+            Vec::from_iter(result.disks[0].iter().map(|it| &it.path).filter(|it| it.ends_with(".journal")));
+        let has_written_many = segments.iter().any(|path| &path[..] > "journal/0000000080.journal");
+        assert!(has_written_many && segments.len() <= 40, "{protocol}: {segments:?}");
     }
 }
