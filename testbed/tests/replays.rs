@@ -6,39 +6,49 @@ use std::path::Path;
 use seedbed_testbed::refresh::refresh;
 use seedbed_testbed::replay::{Replay, SavedRun};
 use seedbed_testbed::shrink::{Effort, InTurn};
-use seedbed_testbed::{Bugs, RunOptions, Verdict, run};
+use seedbed_testbed::{Bugs, Report, RunOptions, RunSpec, Verdict, run, run_spec};
 
-pub(crate) fn replays() -> Vec<(String, Replay)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../replays");
+/// The replays in a folder, by path.
+fn saved_runs(folder: &str) -> Vec<(String, SavedRun)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let mut found: Vec<_> = fs::read_dir(&folder)
         .into_iter()
         .flatten()
         .map(|entry| entry.expect("the folder should be readable").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "json"))
-        .map(|path| (path.display().to_string(), Replay::load(&path).expect("the replay should load")))
+        .map(|path| (path.display().to_string(), SavedRun::load(&path).expect("the replay should load")))
         .collect();
     found.sort_by(|a, b| a.0.cmp(&b.0));
-    assert!(!found.is_empty(), "the replays folder should contain at least one replay");
+    assert!(!found.is_empty(), "{} should contain at least one replay", folder.display());
     found
+}
+
+/// The replays that the released type can hold. A `Plan` has no placement.
+pub(crate) fn replays() -> Vec<(String, Replay)> {
+    let unplaced = saved_runs("../replays").into_iter().filter(|(_, saved)| saved.spec.placement.is_none());
+    let load = |path: &str| Replay::load(Path::new(path)).expect("the replay should load");
+    unplaced.map(|(path, _)| (path.clone(), load(&path))).collect()
+}
+
+fn report_of(spec: &RunSpec) -> Report {
+    run_spec(spec, Default::default()).report
 }
 
 /// The digests were made by an optimised build on another machine: this test also shows that digests depend on neither.
 #[test]
 fn saved_replays_reproduce_their_failure_and_digest() {
-    for (path, replay) in replays() {
-        let report = run(&replay.plan, RunOptions::default()).report;
-        assert_eq!(report.digest, replay.digest, "{path}");
-        assert!(SavedRun::from(replay).is_reproduced_by(&report), "{path}: {}", report.verdict);
+    for (path, saved) in saved_runs("../replays") {
+        let report = report_of(&saved.spec);
+        assert_eq!(report.digest, saved.digest, "{path}");
+        assert!(saved.is_reproduced_by(&report), "{path}: {}", report.verdict);
     }
 }
 
 #[test]
 fn saved_replays_pass_when_their_planted_bug_is_removed() {
-    for (path, replay) in replays() {
-        let mut plan = replay.plan;
-        plan.bugs = Bugs::NONE;
-        let report = run(&plan, RunOptions::default()).report;
-        assert_eq!(report.verdict, Verdict::Ok, "{path}");
+    for (path, mut saved) in saved_runs("../replays") {
+        saved.spec.bugs = Bugs::NONE;
+        assert_eq!(report_of(&saved.spec).verdict, Verdict::Ok, "{path}");
     }
 }
 
@@ -55,7 +65,7 @@ fn refresh_finds_the_saved_failure_in_another_world_unless_the_bug_is_gone() {
     let result = search(&saved, 5_000);
     let (spec, _) = result.found.expect("a nearby run should fail");
     assert!(result.runs > 1, "the changed seed should have hidden the failure");
-    assert!(seedbed_testbed::run_spec(&spec, Default::default()).report.verdict.agrees(&saved.verdict));
+    assert!(report_of(&spec).verdict.agrees(&saved.verdict));
     saved.spec.bugs = Bugs::NONE;
     assert!(search(&saved, 200).found.is_none());
 }
@@ -102,17 +112,9 @@ fn failed_assertion_is_reported_with_its_node_and_time() {
 /// Each of these failed without a planted bug: through a bug of Seedbed's own, or as a false alarm.
 #[test]
 fn replays_of_fixed_bugs_pass() {
-    let files = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixed"))
-        .expect("tests/fixed should be readable");
-    for path in files.map(|file| file.expect("the folder entry should be readable").path()) {
-        let replay = Replay::load(&path).expect("the replay should load");
-        assert_ne!(replay.verdict, Verdict::Ok, "{}", path.display());
-        assert_eq!(
-            run(&replay.plan, RunOptions::default()).report.verdict,
-            Verdict::Ok,
-            "{}",
-            path.display()
-        );
+    for (path, saved) in saved_runs("tests/fixed") {
+        assert_ne!(saved.verdict, Verdict::Ok, "{path}");
+        assert_eq!(report_of(&saved.spec).verdict, Verdict::Ok, "{path}");
     }
 }
 

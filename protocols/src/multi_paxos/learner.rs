@@ -160,10 +160,12 @@ impl MultiPaxos {
         self.ask(peer, goal, fx);
     }
 
-    /// The member after `peer`, in round-robin order.
+    /// The member after `peer`, in round-robin order. The proposer counts as one, because every member that a lagging
+    /// replica knows may have left since.
     fn next_member(&self, peer: NodeId) -> NodeId {
-        let others = || self.config.members.all().filter(|member| *member != self.cluster.me);
-        others().find(|member| *member > peer).or_else(|| others().next()).unwrap_or(peer)
+        let members = || self.config.members.all().chain(self.promised.owner());
+        let others = || members().filter(|member| *member != self.cluster.me);
+        others().filter(|member| *member > peer).min().or_else(|| others().min()).unwrap_or(peer)
     }
 
     /// Sends the decided entries from slot `first` on.
