@@ -32,6 +32,8 @@ pub struct Session<Q> {
     calls: Vec<Option<PendingRequest<Q>>>,
     /// The presumed leader of each group.
     leaders: BTreeMap<GroupId, NodeId>,
+    /// The servers that have not answered since a request got no response, each with that request's group.
+    silent: BTreeMap<NodeId, GroupId>,
 }
 
 /// A request in flight.
@@ -43,6 +45,8 @@ struct PendingRequest<Q> {
     server: NodeId,
     /// The number of redirects since the last pause.
     redirects: u8,
+    /// Whether that server has refused the request.
+    is_refused: bool,
 }
 
 /// A finished request.
@@ -75,26 +79,39 @@ impl<Q: Clone> Session<Q> {
         retry_after: RangeInclusive<Duration>,
         retries: bool,
     ) -> Self {
-        Self { me, transport, retry_after, retries, asked: 0, calls: Vec::new(), leaders: BTreeMap::new() }
+        let (calls, leaders, silent) = Default::default();
+        Self { me, transport, retry_after, retries, asked: 0, calls, leaders, silent }
     }
 
     /// Sends a request to a group, with `timeout` as its timeout. Returns the request's number.
     pub fn ask(&mut self, group: GroupId, ask: Q, timeout: Duration) -> u64 {
         self.asked += 1;
         self.transport.request_started(group, &ask);
-        let server = *self.leaders.entry(group).or_insert_with(|| {
-            // Clients start at different servers.
-            let servers = self.transport.servers(group);
-            servers[usize::from(self.me.0) % servers.len()]
-        });
+        let server = self.first_server(group);
         let slot = self.calls.iter().position(Option::is_none).unwrap_or(self.calls.len());
         if slot == self.calls.len() {
             self.calls.push(None);
         }
-        self.calls[slot] = Some(PendingRequest { seq: self.asked, group, ask, server, redirects: 0 });
+        self.calls[slot] =
+            Some(PendingRequest { seq: self.asked, group, ask, server, redirects: 0, is_refused: false });
         self.transport.set_timer(timeout_timer(slot), timeout..=timeout);
         self.send(slot);
         self.asked
+    }
+
+    /// Chooses the server for a request's first attempt.
+    fn first_server(&mut self, group: GroupId) -> NodeId {
+        let leader = self.leaders.entry(group).or_insert_with(|| {
+            // Clients start at different servers.
+            let servers = self.transport.servers(group);
+            servers[usize::from(self.me.0) % servers.len()]
+        });
+        // Otherwise a scan would wait for the same dead server once in each region. Retries still try all servers.
+        if self.silent.get(leader).is_some_and(|finder| *finder != group) {
+            let mut servers = self.transport.servers(group).into_iter();
+            *leader = servers.find(|server| !self.silent.contains_key(server)).unwrap_or(*leader);
+        }
+        *leader
     }
 
     /// Handles a timer. Returns the request that it ended, if any.
@@ -115,6 +132,9 @@ impl<Q: Clone> Session<Q> {
 
     /// Handles a response. Returns the request that it ended, if any.
     pub fn on_response<A>(&mut self, from: Address, response: Response<A>) -> Option<FinishedRequest<Q, A>> {
+        if let Address::Node(server) = from {
+            self.silent.remove(&server);
+        }
         // Ignore a late or duplicate response to a request that has ended.
         let is_meant =
             |call: &Option<PendingRequest<Q>>| call.as_ref().is_some_and(|call| call.seq == response.seq);
@@ -131,7 +151,7 @@ impl<Q: Clone> Session<Q> {
             // The request may still take effect, and a retry could apply it twice. Wait for the timeout.
             Err(Rejection::Lost | Rejection::Stopped) if !self.retries => {}
             Err(_) => {
-                call.redirects = 0;
+                (call.redirects, call.is_refused) = (0, true);
                 self.transport.set_timer(retry_timer(slot), PAUSE);
             }
         }
@@ -141,7 +161,7 @@ impl<Q: Clone> Session<Q> {
     fn send(&mut self, slot: usize) {
         let call =
             self.calls[slot].as_mut().expect("Session::send was called for a slot with no pending request");
-        call.server = self.leaders[&call.group];
+        (call.server, call.is_refused) = (self.leaders[&call.group], false);
         let request = Request { client: self.me, seq: call.seq, op: call.ask.clone() };
         self.transport.send(call.server, call.group, request);
         if self.retries {
@@ -152,6 +172,9 @@ impl<Q: Clone> Session<Q> {
     /// Moves on from an unresponsive server, unless another request has already done so.
     fn try_next_server(&mut self, slot: usize) {
         let call = self.calls[slot].as_ref().expect("a timer fired for a slot with no pending request");
+        if !call.is_refused {
+            self.silent.insert(call.server, call.group);
+        }
         let leader = self
             .leaders
             .get_mut(&call.group)
