@@ -13,11 +13,18 @@ pub(crate) struct PlacementMonitor {
     group: GroupId,
     voters: usize,
     deleted: BTreeSet<NodeId>,
+    /// Whether any replica has applied a command.
+    pub(crate) has_served: bool,
 }
 
 impl PlacementMonitor {
     pub(crate) fn new(first: &Assignment) -> Self {
-        Self { group: first.group, voters: first.founders.voters.len(), deleted: BTreeSet::new() }
+        Self {
+            group: first.group,
+            voters: first.founders.voters.len(),
+            deleted: BTreeSet::new(),
+            has_served: false,
+        }
     }
 
     pub(crate) fn assigned(&self, replica: NodeId) -> Result<(), String> {
@@ -30,7 +37,8 @@ impl PlacementMonitor {
         }
     }
 
-    pub(crate) fn applied(&self, entry: &Entry) -> Result<(), String> {
+    pub(crate) fn applied(&mut self, entry: &Entry) -> Result<(), String> {
+        self.has_served |= entry.command().is_some();
         match &entry.payload {
             Payload::Membership(members) if members.voters.len() < self.voters => {
                 Err(format!("{} began with {} voters, and now has only {members}", self.group, self.voters))

@@ -191,6 +191,11 @@ impl<R: Replica> Watch<R> {
         }
     }
 
+    /// Whether a placed replica has applied a command.
+    pub fn has_served(&self) -> bool {
+        self.state.borrow().placement.as_ref().is_some_and(|monitor| monitor.has_served)
+    }
+
     /// How many placed replicas were deleted.
     pub fn replicas_deleted(&self) -> usize {
         self.state.borrow().placement.as_ref().map_or(0, PlacementMonitor::deletions)
@@ -465,7 +470,7 @@ impl<R: Replica> Observer<R> for Watch<R> {
             if let Some(order) = &mut state.order {
                 order.applied(entry);
             }
-            if let Some(Err(message)) = state.placement.as_ref().map(|monitor| monitor.applied(entry)) {
+            if let Some(Err(message)) = state.placement.as_mut().map(|monitor| monitor.applied(entry)) {
                 self.report_violation(&mut state.finding, placement::NAME, message);
             }
         }

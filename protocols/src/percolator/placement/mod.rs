@@ -180,7 +180,7 @@ impl Layout {
         roster
     }
 
-    /// Each group's latest membership, and the size of its state in bytes.
+    /// Each group's latest membership, and the size of its state in bytes. An abandoned group has no members.
     pub fn groups(&self) -> impl Iterator<Item = (GroupId, &Membership, u64)> {
         self.records().map(|(group, record)| (group, &record.applied.members, record.bytes))
     }

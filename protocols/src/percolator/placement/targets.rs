@@ -42,11 +42,21 @@ impl Layout {
     }
 
     pub(super) fn update_targets(&mut self, bugs: Bugs) {
+        self.abandon_spare();
         for group in 0..self.groups.len() {
             self.retire(group);
             self.repair(group, bugs);
         }
         self.balance(bugs);
+    }
+
+    /// Gives up a spare group that has lost its quorum. It has no data, and would block all later splits.
+    fn abandon_spare(&mut self) {
+        let Some(spare) = self.spare.map(|group| group.0 as usize) else { return };
+        if !self.groups[spare].applied.members.is_quorum(|voter| self.is_up(server_of(voter))) {
+            (self.groups[spare], self.spare) = (GroupRecord::default(), None);
+            self.version += 1;
+        }
     }
 
     /// Takes the replicas out of the rosters that the group no longer needs.
@@ -91,7 +101,8 @@ impl Layout {
             return;
         }
         let loads = self.loads();
-        let moves = self.groups.iter().enumerate().filter_map(|(group, record)| {
+        // The scheduler is so small that every gap would move it, and each move would delay all transactions.
+        let moves = self.groups.iter().enumerate().skip(1).filter_map(|(group, record)| {
             let to = record.leader.filter(|_| record.is_settled()).and_then(|_| record.emptiest(&loads))?;
             let load = |replica: &NodeId| Some((*loads.get(&server_of(*replica))?, *replica));
             let (most, from) = record.target.iter().filter_map(load).max()?;
@@ -118,10 +129,13 @@ impl Layout {
         target.insert(to);
     }
 
-    /// The group for the next split, once it has a leader. The first call founds it on the emptiest servers.
+    /// The group for the next split, once it has a leader and all its voters run. The first call founds it on the emptiest servers.
     pub(in crate::percolator) fn ready_spare(&mut self) -> Option<GroupId> {
         if let Some(spare) = self.spare {
-            return self.groups[spare.0 as usize].leader.map(|_| spare);
+            let record = &self.groups[spare.0 as usize];
+            // A founder may have died unnoticed. The region would then begin with too few copies.
+            let runs = |voter: &NodeId| record.is_current(*voter) && self.is_up(server_of(*voter));
+            return record.leader.filter(|_| record.applied.members.voters.iter().all(runs)).map(|_| spare);
         }
         let mut servers = Vec::from_iter(self.loads().into_iter().map(|(server, load)| (load, server)));
         servers.sort_unstable();

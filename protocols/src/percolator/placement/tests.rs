@@ -105,10 +105,17 @@ fn new_servers_take_an_even_share_of_replicas_and_leaders() {
 
 #[test]
 fn balance_weighs_bytes_and_makes_no_move_that_only_shifts_the_gap() {
-    let mut servers = Servers::new(6, &[1 << 20, 0, 0, 0]);
+    let mut servers = Servers::new(6, &[0, 1 << 20, 0, 0]);
     servers.run(200);
-    assert_eq!(servers.replicas(), [1, 1, 1, 3, 3, 3]);
-    assert!(servers.changes.iter().all(|change| !change.starts_with("g0")), "{:?}", servers.changes);
+    assert_eq!(servers.replicas(), [3, 3, 3, 1, 1, 1]);
+    assert!(servers.changes.iter().all(|change| !change.starts_with("g1")), "{:?}", servers.changes);
+}
+
+#[test]
+fn scheduler_is_not_moved_for_balance() {
+    let mut servers = Servers::new(6, &[0, 0, 1 << 20]);
+    servers.run(50);
+    assert_eq!(servers.changes, [""; 0]);
 }
 
 #[test]
@@ -128,4 +135,35 @@ fn delayed_heartbeat_brings_no_old_membership_back() {
     let before = servers.layout.groups.clone();
     assert_eq!(servers.layout.on_heartbeat(&old, Bugs::NONE).steps, []);
     assert_eq!(servers.layout.groups, before);
+}
+
+/// Founds a spare group on n4, n5 and n6, of which `dead` have just died.
+fn with_spare(dead: &[u16]) -> Servers {
+    let mut servers = Servers::new(7, &[0]);
+    servers.run(1);
+    dead.iter().for_each(|server| _ = servers.up.remove(&NodeId(*server)));
+    assert_eq!(servers.layout.ready_spare(), None);
+    let mut report = ReplicaReport::default();
+    (report.group, report.replica, report.leads) = (GroupId(1), NodeId(4), Some(Epoch(1)));
+    report.applied.members = Membership::of([4, 5, 6].map(NodeId));
+    servers.groups.push(report);
+    servers
+}
+
+#[test]
+fn spare_takes_no_region_until_its_dead_founder_is_replaced() {
+    let mut servers = with_spare(&[6]);
+    servers.run(2);
+    assert_eq!(servers.layout.ready_spare(), None);
+    servers.run(12);
+    assert_eq!(servers.layout.ready_spare(), Some(GroupId(1)));
+}
+
+#[test]
+fn spare_without_a_quorum_is_abandoned_for_another() {
+    let mut servers = with_spare(&[5, 6]);
+    servers.run(8);
+    assert_eq!(servers.layout.roster(NodeId(4)).replicas, []);
+    servers.layout.ready_spare();
+    assert_eq!(servers.layout.spare, Some(GroupId(2)));
 }

@@ -80,6 +80,10 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
         let (mut census, mut replicas) = (PlacementCensus::default(), vec![0; self.servers.len()]);
         for group in self.groups() {
             let members = self.members(group);
+            // The scheduler may abandon a new group that has held no data.
+            if members.voters.is_empty() && !self.watches.of(group).has_served() {
+                continue;
+            }
             let running: BTreeSet<_> = members.all().filter(|replica| self.runs(group, *replica)).collect();
             running.iter().for_each(|replica| replicas[server_of(*replica).slot()] += 1);
             let voters = members.voters.intersection(&running).count();
