@@ -37,6 +37,8 @@ pub enum StoreOp {
     },
     /// A request to the scheduler about placement.
     Placement(PlacementOp),
+    /// Asks a data group whether its pass of garbage collection needs another [`ShardOp::Collect`].
+    IsCollecting,
 }
 
 /// The answer to a [`StoreOp`]. It succeeds [`Ret`], whose values keep their hash, text and size.
@@ -49,6 +51,8 @@ pub enum StoreRet {
     Orders(Orders),
     /// The servers and groups.
     Layout(Box<Layout>),
+    /// The answer to [`StoreOp::IsCollecting`].
+    Collecting(bool),
 }
 
 impl From<Op> for StoreOp {
@@ -71,6 +75,7 @@ impl Display for StoreOp {
         match self {
             Self::Scheduler(op) => op.fmt(f),
             Self::Placement(op) => op.fmt(f),
+            Self::IsCollecting => f.write_str("is-collecting"),
             Self::Shard { version, op } => write!(f, "v{version} {op}"),
             Self::Range { version, op } => write!(f, "v{version} {op}"),
         }
@@ -89,6 +94,7 @@ impl Hash for StoreRet {
             Self::Percolator(answer) => answer.hash(state),
             Self::Orders(orders) => orders.hash(state),
             Self::Layout(layout) => layout.hash(state),
+            Self::Collecting(is_collecting) => is_collecting.hash(state),
         }
     }
 }
@@ -102,6 +108,7 @@ impl Display for StoreRet {
                 steps.iter().try_for_each(|step| write!(f, "; {} {}", step.group, step.control))
             }
             Self::Layout(layout) => write!(f, "layout of {} groups", layout.groups().count()),
+            Self::Collecting(is_collecting) => write!(f, "collecting: {is_collecting}"),
         }
     }
 }
@@ -110,7 +117,7 @@ impl WireSize for StoreRet {
     fn wire_size(&self) -> usize {
         match self {
             Self::Percolator(answer) => answer.wire_size(),
-            Self::Orders(_) | Self::Layout(_) => encoded_size(self),
+            Self::Orders(_) | Self::Layout(_) | Self::Collecting(_) => encoded_size(self),
         }
     }
 }
@@ -150,6 +157,10 @@ impl StoreService {
     }
 }
 
+async fn is_collecting(store: &impl ReadStore) -> Result<StoreRet, EngineError> {
+    Ok(StoreRet::Collecting(store.get(layout::GARBAGE_KEY).await?.is_some()))
+}
+
 impl Service for StoreService {
     type Op = StoreOp;
     type Ret = StoreRet;
@@ -164,6 +175,7 @@ impl Service for StoreService {
             StoreOp::Shard { op, .. } => op.is_read(),
             StoreOp::Range { op, .. } => op.is_read(),
             StoreOp::Placement(op) => *op == PlacementOp::Layout,
+            StoreOp::IsCollecting => true,
         }
     }
 
@@ -200,6 +212,7 @@ impl Service for StoreService {
                 shard.apply_range(version, &op, command.proposed_at, store, batch).await?.into()
             }
             (_, StoreOp::Placement(op)) => self.place(&op, store, batch).await?,
+            (_, StoreOp::IsCollecting) => is_collecting(store).await?,
             _ => Ret::NotHere.into(),
         }))
     }
@@ -216,6 +229,7 @@ impl Service for StoreService {
                 shard.query_range(*version, op, store).await?.into()
             }
             (_, StoreOp::Placement(read)) => self.place(read, store, &mut Batch::default()).await?,
+            (_, StoreOp::IsCollecting) => is_collecting(store).await?,
             _ => Ret::NotHere.into(),
         })
     }
@@ -232,7 +246,7 @@ impl Service for StoreService {
     fn advice(answer: &StoreRet) -> Option<(GroupId, Control)> {
         match answer {
             StoreRet::Percolator(answer) => PercolatorService::advice(answer),
-            StoreRet::Orders(_) | StoreRet::Layout(_) => None,
+            StoreRet::Orders(_) | StoreRet::Layout(_) | StoreRet::Collecting(_) => None,
         }
     }
 

@@ -1,9 +1,12 @@
 //! The steps of a store's upkeep. Each is idempotent, so any client may run it, even several at once.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use contract::{GroupId, Order, Time};
-use protocols::percolator::{Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, StoreOp, Timestamp};
+use protocols::percolator::{
+    Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, StoreOp, StoreRet, Timestamp,
+};
 
 use crate::bugs;
 use crate::database::Database;
@@ -56,16 +59,41 @@ impl Database {
         let mut groups: BTreeSet<GroupId> = self.regions().iter().map(|region| region.group).collect();
         groups.extend(extra_groups);
         for group in groups {
-            loop {
-                let op = StoreOp::Shard { version: 0, op: ShardOp::Collect { safepoint } };
-                match self.call(group, op, until).await? {
-                    Ret::Done => break,
-                    Ret::Locked(lock) => self.wait_for(lock, until).await?,
-                    other => unreachable!("unexpected answer to Collect: {other}"),
-                }
+            self.collect_batch(group, safepoint, until).await?;
+        }
+        Ok(())
+    }
+
+    /// Completes the passes that [`Database::collect_garbage`] has begun with the same safepoint. Each request may take
+    /// `timeout`.
+    pub async fn finish_collection(
+        &self,
+        safepoint: Timestamp,
+        timeout: Duration,
+    ) -> Result<(), RequestTimeout> {
+        let until = || self.now() + timeout;
+        for group in BTreeSet::from_iter(self.regions().iter().map(|region| region.group)) {
+            while self.ask_group(group, StoreOp::IsCollecting, until()).await? == StoreRet::Collecting(true) {
+                self.collect_batch(group, safepoint, until()).await?;
             }
         }
         Ok(())
+    }
+
+    async fn collect_batch(
+        &self,
+        group: GroupId,
+        safepoint: Timestamp,
+        until: Time,
+    ) -> Result<(), RequestTimeout> {
+        loop {
+            let op = StoreOp::Shard { version: 0, op: ShardOp::Collect { safepoint } };
+            match self.call(group, op, until).await? {
+                Ret::Done => return Ok(()),
+                Ret::Locked(lock) => self.wait_for(lock, until).await?,
+                other => unreachable!("unexpected answer to Collect: {other}"),
+            }
+        }
     }
 
     /// Waits until every lock that exists at the call is gone.

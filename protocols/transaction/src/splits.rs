@@ -11,6 +11,9 @@ use crate::database::Database;
 use crate::environment::Event;
 use crate::error::RequestTimeout;
 
+/// A larger region is not split, because its upper half would move as one log entry.
+const SPLIT_BYTES_MAX: u64 = 32 << 20;
+
 impl Database {
     /// Reads the servers and groups. Returns `None` if the store's replicas are not placed.
     pub async fn layout(&self, until: Time) -> Result<Option<Layout>, RequestTimeout> {
@@ -19,14 +22,15 @@ impl Database {
     }
 
     /// Finishes the splits in progress, and works on that of the largest region above `region_bytes`. A split takes
-    /// several calls, because its new group must first elect a leader.
+    /// several calls, because its new group must first elect a leader. A region above 32 MiB stays whole.
     pub async fn split_regions(&self, region_bytes: u64, until: Time) -> Result<(), RequestTimeout> {
         let regions = self.ask_for_regions(SchedulerOp::Regions, until).await?;
         if regions.iter().any(|region| region.moving_from.is_some()) {
             return self.finish_splits(regions, until).await;
         }
         let Some(layout) = self.layout(until).await? else { return Ok(()) };
-        let mut large = Vec::from_iter(layout.groups().filter(|(.., bytes)| *bytes > region_bytes));
+        let is_due = |bytes: u64| bytes > region_bytes && bytes <= SPLIT_BYTES_MAX;
+        let mut large = Vec::from_iter(layout.groups().filter(|(.., bytes)| is_due(*bytes)));
         large.sort_by_key(|(.., bytes)| Reverse(*bytes));
         for region in large.iter().filter_map(|(group, ..)| regions.iter().find(|it| it.group == *group)) {
             let (version, op) = (region.version, ShardOp::Middle { span: region.span.clone() });
