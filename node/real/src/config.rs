@@ -39,6 +39,10 @@ pub struct Config {
     pub protocol: Option<String>,
     /// One of [`storage::any::NAMES`]. By default `lsm`.
     pub engine: Option<String>,
+    /// Whether a new cluster divides its keys into regions, each on three of its servers.
+    pub sharded: bool,
+    /// The size in bytes above which a region is split. The setting of the scheduler's leader counts.
+    pub region_bytes: u64,
     /// Whether an LSM compresses the blocks of new tables with LZ4.
     pub compresses: bool,
     /// The bits per key in the Bloom filters of an LSM's new tables. By default 10.
@@ -66,6 +70,9 @@ impl Config {
     /// The default for [`Config::max_clients`], as in Redis.
     pub const MAX_CLIENTS: usize = 10_000;
 
+    /// The default for [`Config::region_bytes`].
+    pub const REGION_BYTES: u64 = 4 << 20;
+
     /// The default settings of a single server.
     pub fn new(data: PathBuf, listen: SocketAddr) -> Self {
         Self {
@@ -78,6 +85,8 @@ impl Config {
             cluster: None,
             protocol: None,
             engine: None,
+            sharded: false,
+            region_bytes: Self::REGION_BYTES,
             compresses: false,
             filter_bits: None,
             options: serde_json::Map::new(),
@@ -126,8 +135,10 @@ impl Config {
         }
     }
 
-    pub(crate) fn engine_options(&self, name: &str) -> Result<AnyOptions, ServerError> {
+    pub(crate) fn engine_options(&self, name: &str, is_sharded: bool) -> Result<AnyOptions, ServerError> {
         let mut tuning = Tuning::default();
+        // Each of a server's many replicas has an engine of its own.
+        tuning.cache_bytes = is_sharded.then_some(1 << 20);
         tuning.compression = self.compresses.then_some(Compression::Lz4);
         (tuning.filter_bits, tuning.bugs) = (self.filter_bits.map(usize::from), self.bugs);
         Ok(engine_options(name)?.tuned(&tuning))

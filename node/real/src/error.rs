@@ -9,6 +9,7 @@ use node::inventory::FolderDamage;
 
 pub(crate) const REFUSED_HELP: &str =
     "start it on its latest folder, or replace it; see Backups in docs/cluster.md";
+pub(crate) const REMOVED_HELP: &str = "stop it and delete its folder; a new folder can --join";
 
 /// An error of a server or a store. [`ServerError::help`] names the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -69,6 +70,12 @@ pub enum ServerError {
         /// The peer's reason.
         why: String,
     },
+    /// The node was removed from its cluster.
+    #[error("{}: its node was removed from its cluster", .0.display())]
+    Removed(PathBuf),
+    /// The protocol cannot change its members, which a sharded store needs.
+    #[error("--sharded: the members of a group on {0} are fixed")]
+    Unshardable(&'static str),
     /// The journal, the engine or the file system failed.
     #[error("{}: {cause}", folder.display())]
     Storage {
@@ -109,6 +116,8 @@ impl ServerError {
             Self::Foreign { help, .. } => help,
             Self::Incomplete { .. } => "put it back, or replace this node; see Backups in docs/cluster.md",
             Self::Refused { .. } => REFUSED_HELP,
+            Self::Removed(_) => REMOVED_HELP,
+            Self::Unshardable(_) => "use raft, multi-paxos or zab",
             Self::Storage { cause, .. } if cause.is_corruption() => {
                 "`seedbed storage verify` shows what is damaged"
             }

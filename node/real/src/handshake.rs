@@ -123,6 +123,7 @@ impl LocalNode {
             cluster: identity.cluster.clone(),
             protocol: identity.protocol.clone(),
             nodes: identity.nodes,
+            sharded: identity.sharded,
             from: identity.node,
             to,
             folder: identity.folders[&identity.node].clone(),

@@ -18,7 +18,7 @@ use crate::config::Config;
 use crate::disk::Disk;
 use crate::error::ServerError;
 use crate::folder;
-use crate::members::{self, Directory, Welcome};
+use crate::members::{self, Directory, MemberState, Welcome};
 use crate::observer::log_cut;
 use crate::peer_stamps::{self, PeerStamps};
 
@@ -43,6 +43,8 @@ pub(crate) struct NodeIdentity {
     pub(crate) nodes: u16,
     pub(crate) protocol: String,
     pub(crate) engine: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) sharded: bool,
     /// How often the node has started.
     pub(crate) starts: u64,
     /// The folder id of this node, and of each peer that it has met.
@@ -71,6 +73,7 @@ impl NodeIdentity {
             nodes: addresses.len() as u16,
             protocol: or(&config.protocol, "raft"),
             engine: or(&config.engine, "lsm"),
+            sharded: config.sharded,
             starts: 0,
             folders: [(node, format!("{:016x}", fastrand::u64(..)))].into(),
             lineage: Lineage::default(),
@@ -79,8 +82,16 @@ impl NodeIdentity {
     }
 
     /// The identity of a new folder whose server joins a cluster.
-    fn joined(config: &Config, Welcome { node, cluster, protocol, founders, directory }: Welcome) -> Self {
-        Self { cluster, protocol, nodes: founders, directory: Some(directory), ..Self::new(config, node) }
+    fn joined(config: &Config, welcome: Welcome) -> Self {
+        let Welcome { node, cluster, protocol, sharded, founders, directory } = welcome;
+        Self {
+            cluster,
+            protocol,
+            sharded,
+            nodes: founders,
+            directory: Some(directory),
+            ..Self::new(config, node)
+        }
     }
 
     /// Whether a build that writes `FILES` and `PEERS` has started on the folder.
@@ -165,14 +176,19 @@ impl NodeIdentity {
     }
 
     fn check(&self, config: &Config, me: NodeId) -> Result<(), ServerError> {
+        if self.directory.as_ref().and_then(|it| it.state(self.node)) == Some(MemberState::Gone) {
+            return Err(ServerError::Removed(config.data.clone()));
+        }
         // A server that joined has its id and its peers from the cluster.
         let is_listed = self.node.0 <= self.nodes || !config.peers.is_empty();
+        let store = |is_sharded| if is_sharded { "sharded" } else { "one group" }.to_owned();
         let settings = [
             ("number of nodes", self.nodes.to_string(), is_listed.then(|| config.nodes().len().to_string())),
             ("node", self.node.to_string(), is_listed.then(|| me.to_string())),
             ("cluster id", self.cluster.clone(), config.cluster.clone()),
             ("protocol", self.protocol.clone(), config.protocol.clone()),
             ("engine", self.engine.clone(), config.engine.clone()),
+            ("store", store(self.sharded), config.sharded.then(|| store(true))),
         ];
         for (what, found, given) in settings {
             if let Some(given) = given.filter(|given| *given != found) {

@@ -10,7 +10,7 @@
 //! A runtime on io_uring would save that hand-over, but containers often forbid io_uring.
 //!
 //! Reading order: `config`, `identity`, `folder`, `serve`, `replica`, `local_node`, `env`; then `wire`, `handshake`,
-//! `peer_stamps`, `links` and `peers`; then `clients`, `redis` and `members`.
+//! `peer_stamps`, `links`, `peers` and `inbox`; then `clients`, `redis`, `members` and `sharded`.
 //! [`Store`] uses an engine without a server.
 
 mod clients;
@@ -23,6 +23,7 @@ mod folder;
 mod fuzz;
 mod handshake;
 mod identity;
+mod inbox;
 mod links;
 mod local_node;
 mod members;
@@ -35,8 +36,11 @@ mod peers;
 mod redis;
 mod replica;
 mod serve;
+mod service;
 mod sessions;
+mod sharded;
 mod store;
+mod streams;
 mod timers;
 mod wire;
 

@@ -10,6 +10,7 @@ use node::lineage::Stamp;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
+use crate::streams::StreamTable;
 use crate::wire::{self, Frame};
 
 /// If the outbox grows beyond this, the stream is broken.
@@ -43,12 +44,14 @@ pub(crate) struct PeerLink {
     pub(crate) start: Cell<Option<Stamp>>,
     /// Whether the peer has accepted this node since it started.
     pub(crate) has_accepted: Cell<bool>,
+    /// Unused unless the store is sharded.
+    pub(crate) streams: StreamTable,
 }
 
 impl PeerLink {
     pub(crate) fn send(&self, to: NodeId, frame: &Frame) {
         let waiting = self.outbox.borrow().len();
-        if self.is_broken.get() || waiting > CROWDED_BYTES && !matches!(frame, Frame::Message(_)) {
+        if self.is_broken.get() || waiting > CROWDED_BYTES && frame.is_retried() {
             return;
         }
         if waiting > OUTBOX_BYTES_MAX {

@@ -1,28 +1,28 @@
-//! A running node, as its connections share it. It passes input to the replica, and finds the leader for a command.
+//! A running node, as its connections share it. It fires the timers, and finds the leader for a command.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Channel, Epoch, NodeId, Packet, Rejection, Request, Role, StreamId, View};
+use contract::{Channel, Epoch, NodeId, Rejection, Request, Role, View};
 use futures::lock::Mutex;
 use node::inventory::replace_file;
-use node::lineage::Stamp;
 use protocols::any::ProtocolKind;
-use protocols::multi::{Multi, Outcome};
+use protocols::multi::{Multi, Outcome, VALUE_BYTES_MAX};
 use storage::StdFs;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::env::RealEnv;
-use crate::error::REFUSED_HELP;
+use crate::error::{REFUSED_HELP, REMOVED_HELP};
 use crate::folder::REFUSED;
 use crate::identity::NodeIdentity;
-use crate::observer::ReplicaObserver;
+use crate::members::MemberState;
+use crate::observer::ServerObserver;
 use crate::peer_stamps::PeerStamps;
 use crate::replica::{GROUP, ReplicaServer};
-use crate::sessions::owner;
-use crate::wire::{Frame, WireError};
+use crate::service::ByStore;
+use crate::sharded::{self, ShardedStore};
+use crate::wire::Frame;
 
 /// How long a client waits for an answer.
 pub(crate) const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
@@ -36,10 +36,12 @@ const RESEND_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) struct LocalNode {
     pub(crate) env: RealEnv,
     pub(crate) replica: ReplicaServer,
+    /// The transaction client, if the store is sharded.
+    pub(crate) sharded: Option<Rc<ShardedStore>>,
     /// Decodes the messages of peers.
     pub(crate) protocol: ProtocolKind,
     pub(crate) channel: Channel,
-    pub(crate) observer: Rc<ReplicaObserver>,
+    pub(crate) observer: Rc<ServerObserver>,
     pub(crate) fs: StdFs,
     /// Locked while it is written.
     pub(crate) identity: Mutex<NodeIdentity>,
@@ -76,63 +78,36 @@ impl LocalNode {
         self.env.peers().for_each(|peer| self.env.link(peer).lose());
         // The next start may reach only peers that cannot know, so the folder must remember.
         let recorded = replace_file(&self.fs, REFUSED, format!("{why}\n").into_bytes()).await;
-        tracing::error!("this node neither serves nor votes: {why}; {REFUSED_HELP}");
+        let is_removed = self.env.directory.borrow().state(self.env.me) == Some(MemberState::Gone);
+        let help = if is_removed { REMOVED_HELP } else { REFUSED_HELP };
+        tracing::error!("this node neither serves nor votes: {why}; {help}");
         if let Err(error) = recorded {
             tracing::error!("cannot record the refusal: {error}");
         }
     }
 
-    pub(crate) fn on_frame(&self, from: NodeId, payload: &[u8]) -> io::Result<()> {
-        let generation = self.env.link(from).generation();
-        self.fire_timers();
-        // A timer that has just fired may have closed the stream that this frame arrived on. If so, drop the frame.
-        if self.env.link(from).generation() != generation || self.is_halted.get() {
-            return Ok(());
-        }
-        let undecodable = || io::Error::other(WireError::Undecodable);
-        match Frame::read(payload, self.protocol).map_err(io::Error::other)? {
-            Frame::Ping => {}
-            Frame::Message(message) => {
-                self.replica.on_packet(from.into(), Packet::Peer { group: GROUP, message })
-            }
-            Frame::Request(request) if owner(request.client) == from && request.seq > 0 => {
-                self.on_request(request)
-            }
-            // Reject the request: its client id does not belong to the sending peer, or its sequence number is 0.
-            Frame::Request(_) => return Err(undecodable()),
-            Frame::Response(client, response) => self.env.sessions.answer(client, response),
-            Frame::Directory(directory) => self.learn(directory),
-            Frame::Position(position) => {
-                let Stamp { start, id, .. } = self.env.link(from).start.get().ok_or_else(undecodable)?;
-                let recorded = self.peer_stamps.set(from, Stamp::new(start, id, position));
-                recorded.map_err(|error| io::Error::other(error.to_string()))?;
-            }
-        }
-        Ok(())
-    }
-
-    fn on_request(&self, request: Request<Multi>) {
-        self.replica.on_packet(request.client.into(), Packet::Request { group: GROUP, request });
-    }
-
-    /// Reports to the replica that frames to a peer were lost, if any were since the last call.
-    pub(crate) fn report_loss(&self, peer: NodeId) {
-        // Notify the replica only if its protocol relies on ordered streams. A datagram protocol expects losses anyway.
-        if self.env.link(peer).take_loss() && self.channel == Channel::Stream && !self.is_halted.get() {
-            self.replica.on_disconnect(peer, StreamId::from(GROUP));
-        }
-    }
-
-    /// The replica's view; `None` while it recovers or after it failed.
+    /// The view of the only replica, or of the scheduler's. `None` while it recovers, or if it is on other servers.
     pub(crate) fn view(&self) -> Option<View> {
         self.replica.view(GROUP)
     }
 
-    /// The leader as far as this node knows, and its epoch.
+    /// The leader of that group as far as this node knows, and its epoch if this node has a replica.
     pub(crate) fn leader(&self) -> Option<(NodeId, Epoch)> {
-        let view = self.view().filter(|_| !self.is_halted.get())?;
-        let leader = if view.role == Role::Leader { Some(self.env.me) } else { view.leader };
-        Some((leader?, view.epoch))
+        let (leader, epoch) = match self.view() {
+            Some(view) if view.role == Role::Leader => (self.env.me, view.epoch),
+            Some(view) => (view.leader?, view.epoch),
+            None => (self.replica.placed_leader(GROUP).filter(|leader| *leader != self.env.me)?, Epoch(0)),
+        };
+        (!self.is_halted.get()).then_some((leader, epoch))
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.leader().is_some_and(|(leader, _)| leader == self.env.me)
+    }
+
+    /// The largest value.
+    pub(crate) fn value_bytes_max(&self) -> usize {
+        if self.sharded.is_some() { sharded::VALUE_BYTES_MAX } else { VALUE_BYTES_MAX }
     }
 
     /// Sends a command to the leader, which runs it at most once. `None` on a timeout; the command may still take effect.
@@ -140,6 +115,10 @@ impl LocalNode {
         let mut now = Instant::now();
         let deadline = now + COMMAND_TIMEOUT;
         let session = timeout_at(deadline, self.env.sessions.take()).await.ok()?;
+        // A transaction uses no session. It holds one so that the same limit applies to the commands in flight.
+        if let Some(store) = &self.sharded {
+            return Box::pin(store.call(&multi, deadline)).await;
+        }
         let (mut last_sent, mut sends) = (None, 0);
         while now < deadline && self.refusal.get().is_none() {
             self.fire_timers();
@@ -174,7 +153,8 @@ impl LocalNode {
 
     fn send_request(&self, leader: NodeId, request: Request<Multi>) {
         if leader == self.env.me {
-            self.on_request(request);
+            let Request { client, seq, op } = request;
+            self.on_request(client.into(), GROUP, Request { client, seq, op: ByStore::Whole(op) });
         } else {
             self.env.link(leader).send(leader, &Frame::Request(request));
         }

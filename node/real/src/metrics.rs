@@ -15,6 +15,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
 use crate::clients::ClientFrontend;
+use crate::replica::GROUP;
 
 /// From the OpenMetrics 1.0 specification, "Overall Structure".
 const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -65,7 +66,7 @@ fn text(frontend: &ClientFrontend) -> String {
         ("is_leader", "Whether this node leads", view.is_some_and(|view| view.role == Role::Leader).into()),
         ("epoch", "The latest term, ballot or view", view.map_or(0, |view| view.epoch.0)),
         ("commit_index", "The last committed entry", view.map_or(0, |view| view.commit.0)),
-        ("applied_index", "The last applied entry", node.observer.applied.get().0),
+        ("applied_index", "The last applied entry", node.observer.applied(GROUP).0),
         ("connected_peers", "Peers with a connection", node.env.connected().count() as u64),
         ("connected_clients", "Clients with a connection", frontend.clients.get() as u64),
     ] {

@@ -1,11 +1,12 @@
-//! The protocols that a server offers, and the start of its replica.
+//! The protocols that a server offers, and the start of its replicas.
 //!
 //! The replica is an [`AnyReplica`], so that [`node::Server`] is compiled once for all protocols.
 
 use std::rc::Rc;
 
-use contract::{Channel, Cluster, GroupId, NodeId, ProtocolOptions, Replica};
-use node::{HostOptions, Server, Setup};
+use contract::placement::Assignment;
+use contract::{Bugs, Channel, Cluster, GroupId, Membership, NodeId, ProtocolOptions, Replica};
+use node::{HostOptions, PlacedSetup, ReplicaFactory, Server, Setup};
 use protocols::MultiService;
 use protocols::any::{AnyOptions, AnyReplica, ProtocolKind};
 use serde_json::{Map, Value};
@@ -16,15 +17,19 @@ use crate::disk::Disk;
 use crate::env::RealEnv;
 use crate::error::ServerError;
 use crate::identity::NodeIdentity;
-use crate::observer::ReplicaObserver;
+use crate::observer::ServerObserver;
+use crate::service::{ByStore, RealService};
+use crate::sharded;
 
 /// The default for `snapshot-entries`. Half as many are kept after a trim, so that a short lag needs no snapshot.
 pub(crate) const LOG_ENTRIES: u64 = 40_000;
-/// The only replica group of a real server.
+/// The same for each group of a sharded store.
+const SHARD_LOG_ENTRIES: u64 = 2000;
+/// The only replica group, or the scheduler of a sharded store.
 pub(crate) const GROUP: GroupId = GroupId(0);
 
-/// The replica with its journal, engine and service.
-pub(crate) type ReplicaServer = Server<AnyReplica, MultiService, AnyEngine<Disk>, RealEnv>;
+/// The replicas with their journal, engines and service.
+pub(crate) type ReplicaServer = Server<AnyReplica, RealService, AnyEngine<Disk>, RealEnv>;
 
 /// A protocol that a server can run.
 #[derive(Clone, Copy, Debug)]
@@ -69,52 +74,106 @@ impl Protocol {
 
     /// The options in which a server differs from a scenario's defaults, with `given` on top.
     pub fn options(given: &Map<String, Value>) -> Map<String, Value> {
-        let entries = given.get("snapshot-entries").and_then(Value::as_u64).unwrap_or(LOG_ENTRIES);
+        Self::options_with(given, LOG_ENTRIES)
+    }
+
+    /// Whether its groups can change their members. VR has no learners.
+    pub(crate) fn has_learners(kind: ProtocolKind) -> bool {
+        kind != ProtocolKind::Vr
+    }
+
+    fn options_with(given: &Map<String, Value>, log_entries: u64) -> Map<String, Value> {
+        let entries = given.get("snapshot-entries").and_then(Value::as_u64).unwrap_or(log_entries);
         let defaults = [("snapshot-entries", entries), ("keep-entries", entries / 2)];
         defaults.into_iter().map(|(key, value)| (key.to_owned(), value.into())).chain(given.clone()).collect()
     }
 }
 
-/// The checked settings of a replica.
+/// The checked settings of a server's replicas.
 pub(crate) struct ReplicaSettings {
     pub(crate) protocol: Protocol,
-    cluster: Cluster<AnyOptions>,
+    options: AnyOptions,
     engine: storage::any::AnyOptions,
     host: HostOptions,
+    founders: u16,
+    bugs: Bugs,
 }
 
 impl ReplicaSettings {
     /// Looks up the protocol and the engine that `identity` names, and checks the protocol's options.
     pub(crate) fn new(config: &Config, identity: &NodeIdentity) -> Result<Self, ServerError> {
         let unknown = || ServerError::Unknown { what: "protocol", name: identity.protocol.clone() };
-        let protocol = Protocol::named(&identity.protocol).ok_or_else(unknown)?;
-        let options = protocol.kind.read_options(Value::Object(Protocol::options(&config.options)));
-        let options = options.map_err(|error| ServerError::Options(error.to_string()))?;
-        options
-            .check()
-            .and_then(|()| options.check_for(identity.nodes.into()))
-            .map_err(ServerError::Options)?;
-        Ok(Self {
-            protocol,
-            cluster: Cluster {
-                me: identity.node,
-                bugs: config.bugs,
-                ..Cluster::new(NodeId(1), identity.nodes, options)
-            },
-            engine: config.engine_options(&identity.engine)?,
-            host: config.host_options(),
-        })
+        let (protocol, mut host) =
+            (Protocol::named(&identity.protocol).ok_or_else(unknown)?, config.host_options());
+        let (mut voters, mut log_entries) = (identity.nodes, LOG_ENTRIES);
+        if identity.sharded {
+            if !Protocol::has_learners(protocol.kind) {
+                return Err(ServerError::Unshardable(protocol.name));
+            }
+            (voters, log_entries) = (sharded::replicas(identity.nodes), SHARD_LOG_ENTRIES);
+            // Only flushed entries can be trimmed. And each idle group is flushed once it pins 16 segments.
+            (host.flush_every, host.journal.segment_bytes) = (SHARD_LOG_ENTRIES / 2, 4 << 20);
+        }
+        let options = Value::Object(Protocol::options_with(&config.options, log_entries));
+        let options =
+            protocol.kind.read_options(options).map_err(|error| ServerError::Options(error.to_string()))?;
+        options.check().and_then(|()| options.check_for(voters.into())).map_err(ServerError::Options)?;
+        let engine = config.engine_options(&identity.engine, identity.sharded)?;
+        Ok(Self { protocol, options, engine, host, founders: identity.nodes, bugs: config.bugs })
     }
 
     /// The kind of link that the protocol assumes.
     pub(crate) fn channel(&self) -> Channel {
-        AnyReplica::profile(&self.cluster.options).channel
+        AnyReplica::profile(&self.options).channel
     }
 
-    /// Starts the replica's recovery from its disk.
-    pub(crate) fn start(self, env: RealEnv, fs: Disk, observer: Rc<ReplicaObserver>) -> ReplicaServer {
-        let setup =
-            Setup { cluster: self.cluster, env, fs, engine: self.engine, options: self.host, observer };
-        Server::start([(setup, MultiService)].into_iter(), None)
+    /// Starts the replicas' recovery from the disk.
+    pub(crate) fn start(self, env: RealEnv, fs: Disk, observer: Rc<ServerObserver>) -> ReplicaServer {
+        let parts = ReplicaParts { settings: self, env: env.clone(), fs: fs.clone(), observer };
+        let Self { founders, bugs, .. } = parts.settings;
+        if !env.is_sharded {
+            let only = Assignment::new(GROUP, env.me, Membership::of((1..=founders).map(NodeId)));
+            return Server::start([parts.replica(&only)].into_iter(), None);
+        }
+        let mut setup = PlacedSetup::new(env.me, parts.settings.channel(), sharded::HEARTBEAT);
+        setup.first = sharded::first_layout(founders).roster(env.me);
+        (setup.journal, setup.bugs) = (parts.settings.host.journal, bugs);
+        Server::start_placed(setup, env, fs, Box::new(parts))
+    }
+}
+
+/// The components that a server's replicas share.
+struct ReplicaParts {
+    settings: ReplicaSettings,
+    env: RealEnv,
+    fs: Disk,
+    observer: Rc<ServerObserver>,
+}
+
+impl ReplicaFactory<AnyReplica, RealService, AnyEngine<Disk>, RealEnv> for ReplicaParts {
+    fn replica(&self, assignment: &Assignment) -> (Setup<AnyReplica, AnyEngine<Disk>, RealEnv>, RealService) {
+        let (Assignment { group, replica: me, founders, .. }, settings) =
+            (assignment.clone(), &self.settings);
+        let setup = Setup {
+            cluster: Cluster { group, me, founders, options: settings.options.clone(), bugs: settings.bugs },
+            env: self.env.clone(),
+            fs: self.fs.clone(),
+            engine: settings.engine,
+            options: settings.host.clone(),
+            observer: self.observer.of(group, self.env.is_sharded),
+        };
+        let service = match self.env.is_sharded {
+            true => ByStore::sharded(sharded::service(settings.bugs, group, settings.founders)),
+            false => ByStore::Whole(MultiService),
+        };
+        (setup, service)
+    }
+
+    fn servers(&self) -> Vec<NodeId> {
+        self.env.reachable()
+    }
+
+    fn stopped(&self) {
+        self.observer.stopped.notify_one();
     }
 }

@@ -6,14 +6,14 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use contract::{Control, NodeId};
+use contract::{Control, NodeId, Role, View};
 use futures::lock::Mutex;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::time::{sleep, timeout};
 
 use crate::clients::{ClientFrontend, SPARE_CONNECTIONS};
-use crate::config::Config;
+use crate::config::{Config, NODES_MAX};
 use crate::disk::{self, Disk};
 use crate::env::RealEnv;
 use crate::error::ServerError;
@@ -21,8 +21,9 @@ use crate::identity::{NodeIdentity, StartedFolder};
 use crate::local_node::LocalNode;
 use crate::members::{self, Directory};
 use crate::metrics;
-use crate::observer::{ReplicaObserver, log_cut};
-use crate::replica::{GROUP, ReplicaSettings};
+use crate::observer::{ServerObserver, log_cut};
+use crate::replica::ReplicaSettings;
+use crate::sharded::{ShardedStore, upkeep};
 
 /// How long a stop waits for the commands in flight.
 const DRAIN: Duration = Duration::from_secs(1);
@@ -49,18 +50,20 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
         NodeIdentity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
     let NodeIdentity { node: me, protocol, engine, .. } = &identity;
     let directory = identity.directory.clone().unwrap_or_else(|| Directory::of_founders(config.nodes()));
-    let nodes = directory.present().count();
-    tracing::info!("node {me} of {nodes}, {protocol} on {engine}, in {:?}", config.data);
+    let (nodes, store) = (directory.present().count(), if identity.sharded { ", sharded" } else { "" });
+    tracing::info!("node {me} of {nodes}, {protocol} on {engine}{store}, in {:?}", config.data);
     if !settings.protocol.is_durable {
         tracing::warn!("{protocol} keeps its log in memory: a majority must never be down at once");
     }
-    let (env, observer) = (RealEnv::new(&identity, directory), Rc::new(ReplicaObserver::default()));
+    let (env, observer) = (RealEnv::new(&identity, directory), Rc::new(ServerObserver::default()));
     let disk = Disk::new(listed_fs, env.pacer.clone(), config.lose_unflushed);
     let (protocol, channel) = (settings.protocol.kind, settings.channel());
     let replica = settings.start(env.clone(), disk, Rc::clone(&observer));
+    let sharded = identity.sharded.then(|| Rc::new(ShardedStore::new(&env, config, &identity)));
     let node = Rc::new(LocalNode {
         env,
         replica,
+        sharded,
         protocol,
         channel,
         observer,
@@ -73,8 +76,11 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
         is_insecure: config.insecure,
     });
     let serving = async {
-        until(|| node.view().is_some()).await;
-        node.replica.torn_tails(GROUP).iter().for_each(log_cut);
+        until(|| node.replica.has_recovered()).await;
+        node.replica
+            .views()
+            .flat_map(|(group, _)| node.replica.torn_tails(group))
+            .for_each(|tail| log_cut(&tail));
         let frontend = open(config, &node, listener, scrapes);
         while !stop.load(Ordering::Relaxed) {
             sleep(Duration::from_millis(50)).await;
@@ -106,7 +112,7 @@ fn listen(address: SocketAddr) -> Result<TcpListener, ServerError> {
     bind().map_err(|error| ServerError::Listen(address, error))
 }
 
-/// Starts the tasks that feed a recovered replica.
+/// Starts the tasks that feed the recovered replicas.
 fn open(
     config: &Config,
     node: &Rc<LocalNode>,
@@ -131,6 +137,9 @@ fn open(
             trim_node.replica.flush();
         }
     });
+    let loopback_node = Rc::clone(node);
+    env.run(async move { loopback_node.run_loopback().await });
+    upkeep::start(node);
     env.run(members::follow_directory(Rc::clone(node), config.peers.clone()));
     env.run(members::reconcile(Rc::clone(node)));
     if let Some(scrapes) = scrapes {
@@ -148,12 +157,17 @@ async fn close(frontend: &ClientFrontend) {
     tracing::info!("stopping");
     frontend.is_stopping.set(true);
     let _ = timeout(DRAIN, until(|| frontend.busy.get() == 0)).await;
-    let leader = || node.leader().map(|(leader, _)| leader);
-    if leader() == Some(node.env.me)
-        && let Some(to) = node.env.connected().next()
-    {
+    let leaders = node.replica.views().filter(|(_, view)| view.role == Role::Leader && !node.is_halted.get());
+    let led = Vec::from_iter(leaders.map(|(group, _)| group));
+    let is_handed_over = || {
+        let has_other_leader = |view: View| view.role != Role::Leader && view.leader.is_some();
+        node.replica.views().all(|(group, view)| !led.contains(&group) || has_other_leader(view))
+    };
+    // Each group of a sharded store has replicas on only some peers, so each peer is tried.
+    let tries = if node.sharded.is_some() { NODES_MAX.into() } else { 1 };
+    for to in node.env.connected().take(tries).take_while(|_| !is_handed_over()) {
         node.replica.control(&Control::Transfer { to });
-        let _ = timeout(HANDOVER, until(|| leader().is_some_and(|leader| leader != node.env.me))).await;
+        let _ = timeout(HANDOVER, until(is_handed_over)).await;
     }
 }
 

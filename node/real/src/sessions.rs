@@ -33,6 +33,11 @@ pub(crate) fn owner(client: ClientId) -> NodeId {
     NodeId::new(client.0 / SESSIONS + 1)
 }
 
+/// The id under which one start of a node sends the requests of transactions.
+pub(crate) fn client_of_start(node: NodeId, starts: u64) -> ClientId {
+    ClientId((node.0 - 1) * SESSIONS + (starts % u64::from(SESSIONS)) as u16)
+}
+
 pub(crate) struct SessionPool {
     first: u16,
     slots: Vec<SessionSlot>,

@@ -273,6 +273,16 @@ where
         Some(self.group(group)?.inner.seat.replica)
     }
 
+    /// Whether its journal is open, and all its replicas run.
+    pub fn has_recovered(&self) -> bool {
+        self.journal.get().is_some() && !self.is_deleting() && self.all().all(|group| group.view().is_some())
+    }
+
+    /// The server that leads a group, as of the scheduler's latest orders.
+    pub fn placed_leader(&self, group: GroupId) -> Option<NodeId> {
+        self.placement.as_ref()?.leader(group)
+    }
+
     /// Whether it is deleting replicas that the scheduler took away.
     pub fn is_deleting(&self) -> bool {
         self.placement.as_ref().is_some_and(|placement| placement.is_deleting.get())

@@ -163,14 +163,16 @@ where
         }
     }
 
+    pub(super) fn leader(&self, group: GroupId) -> Option<NodeId> {
+        self.leaders.borrow().iter().find(|(led, _)| *led == group).map(|(_, leader)| *leader)
+    }
+
     /// Answers a request to a group that has no replica here.
     pub(super) fn redirect(&self, from: Address, group: GroupId, seq: u64) {
         // A server sends its heartbeats to all others if it must, so it needs no hint.
         if matches!(from, Address::Client(_)) {
-            let leader =
-                self.leaders.borrow().iter().find(|(led, _)| *led == group).map(|(_, leader)| *leader);
-            let result =
-                Err(Rejection::NotLeader { leader: leader.filter(|leader| *leader != self.setup.server) });
+            let leader = self.leader(group).filter(|leader| *leader != self.setup.server);
+            let result = Err(Rejection::NotLeader { leader });
             self.env.send(from, Packet::Response { group, response: Response { seq, result } });
         }
     }

@@ -134,16 +134,17 @@ async fn has_majority(cluster: &mut Cluster, args: &ClusterArgs) -> bool {
 
 /// Lists the running nodes, if all of them answer.
 async fn list_nodes(cluster: &Cluster, term: &Terminal) -> bool {
-    let (mut text, mut runs) = (String::new(), (String::new(), String::new()));
+    let (mut text, mut runs) = (String::new(), Default::default());
     for node in cluster.nodes().filter(|node| cluster.process(*node).is_some()) {
         let (Some(mut info), Some(process)) = (cluster.info(node).await, cluster.process(node)) else {
             return false;
         };
-        runs = (info.remove("protocol").unwrap_or_default(), info.remove("engine").unwrap_or_default());
+        runs = ["protocol", "engine", "sharded"].map(|field| info.remove(field).unwrap_or_default());
         text += &format!("{node}  {}  process {process}\n", cluster.address(node));
     }
-    let (protocol, engine) = runs;
-    text += &format!("{protocol} on {engine}; any node takes commands; Ctrl-C stops all\n");
+    let [protocol, engine, sharded] = runs;
+    let store = if sharded == "1" { ", sharded" } else { "" };
+    text += &format!("{protocol} on {engine}{store}; any node takes commands; Ctrl-C stops all\n");
     if Protocol::named(&protocol).is_some_and(|protocol| !protocol.is_durable) {
         let warning = term.paint(OutputStream::Stdout, Style::Yellow, "warning");
         text += &format!("{warning}: {protocol} keeps its log in memory. Once all nodes have\n");

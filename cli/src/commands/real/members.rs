@@ -19,7 +19,7 @@ const POLLS_BEFORE_HINT: u32 = 30;
 
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum MemberCommand {
-    /// Add a server to the running cluster, and wait until it votes
+    /// Add a server to the running cluster, and wait until it serves
     Add(NewServer),
     /// Remove a server from the running cluster
     Remove {
@@ -86,7 +86,7 @@ pub(super) async fn run(command: &MemberCommand, term: &Terminal) -> Result<Exit
             }
             rig::sleep(POLL).await;
         }
-        say(format!("{added} votes"));
+        say(format!("{added} serves"));
     } else {
         call(first, &["REMOVE".to_owned(), old_name.unwrap_or_default()]).await?;
     }

@@ -18,7 +18,7 @@ use testbed::Bug;
 use testbed::storage::any::NAMES;
 
 use crate::problem::Problem;
-use crate::values::{bug_parser, table};
+use crate::values::{bug_parser, size, table};
 
 /// Where a server listens by default.
 const ADDRESS: &str = "127.0.0.1:7001";
@@ -33,6 +33,12 @@ pub(crate) struct ServerOptions {
     /// The storage engine [default: the folder's own, or lsm]
     #[arg(long, value_name = "NAME", value_parser = engine_parser())]
     engine: Option<String>,
+    /// Split the keys into regions, each on three servers, with transactions across them
+    #[arg(long)]
+    sharded: bool,
+    /// With --sharded: split a region above this size [default: 4MiB]
+    #[arg(long, value_name = "SIZE", value_parser = region_size, requires = "sharded")]
+    region_size: Option<u64>,
     /// How an LSM engine stores new blocks [default: none]
     #[arg(long, value_name = "NAME", value_parser = ["none", "lz4"])]
     compression: Option<String>,
@@ -49,6 +55,12 @@ pub(crate) struct ServerOptions {
 
 fn engine_parser() -> PossibleValuesParser {
     PossibleValuesParser::new(NAMES.iter().map(|(name, _)| *name))
+}
+
+fn region_size(text: &str) -> Result<u64, String> {
+    Some(size(text)?)
+        .filter(|bytes| (1 << 10..=16 << 20).contains(bytes))
+        .ok_or_else(|| "give 1KiB to 16MiB".to_owned())
 }
 
 /// Checks the text and keeps it, so that it can be passed on.
@@ -92,7 +104,9 @@ impl ServerOptions {
         let usual = "serve --data {data} --listen 127.0.0.1:{port} --stop-with-stdin";
         let (bug, filter_bits) =
             (self.bug.map(|bug| bug.to_string()), self.filter_bits.map(|it| it.to_string()));
+        let region_size = self.region_size.map(|bytes| format!("{bytes}B"));
         let given = [
+            ("region-size", &region_size),
             ("protocol", &self.protocol),
             ("engine", &self.engine),
             ("compression", &self.compression),
@@ -101,7 +115,7 @@ impl ServerOptions {
             ("bug", &bug),
         ];
         let given = given.iter().filter_map(|(name, value)| Some(format!("--{name}={}", value.as_ref()?)));
-        let words = usual.split(' ').chain(more.iter().copied());
+        let words = usual.split(' ').chain(self.sharded.then_some("--sharded")).chain(more.iter().copied());
         Ok(Launch { program: program.into(), arguments: words.map(str::to_owned).chain(given).collect() })
     }
 }

@@ -73,6 +73,8 @@ pub(crate) fn run(args: ServeArgs) -> Result<Exit, Problem> {
     (config.join, config.replaces) = (args.join, args.replace);
     (config.protocol, config.engine) = (args.server.protocol, args.server.engine);
     config.compresses = args.server.compression.is_some_and(|name| name == "lz4");
+    config.sharded = args.server.sharded;
+    config.region_bytes = args.server.region_size.unwrap_or(Config::REGION_BYTES);
     config.filter_bits = args.server.filter_bits;
     (config.metrics, config.max_clients, config.insecure) = (args.metrics, args.max_clients, args.insecure);
     (config.lose_unflushed, config.bugs) = (args.lose_unflushed, Bugs(args.server.bug));

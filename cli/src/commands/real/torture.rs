@@ -46,7 +46,7 @@ pub(crate) struct TortureArgs {
     seed: u64,
     /// Test another server instead: its command, with {port}, and optionally {data}, {id} and {peers}
     #[arg(long, value_name = "COMMAND", value_parser = launch)]
-    #[arg(conflicts_with_all = ["protocol", "engine", "options", "bug", "upgrade_from"])]
+    #[arg(conflicts_with_all = ["protocol", "engine", "sharded", "options", "bug", "upgrade_from"])]
     start: Option<Launch>,
     /// Start with this other `seedbed`, and upgrade the nodes one by one
     #[arg(long, value_name = "PROGRAM", value_hint = ValueHint::FilePath)]
@@ -203,6 +203,9 @@ fn summary(
     };
     let runs = match &args.start {
         Some(launch) => launch.program.to_string_lossy().into_owned(),
+        None if args.server.sharded => {
+            format!("sharded {} on {}", args.server.protocol().name, args.server.engine())
+        }
         None => format!("{} on {}", args.server.protocol().name, args.server.engine()),
     };
     let took = history.events().last().map_or(Duration::ZERO, |event| Duration::from_nanos(event.time.0));

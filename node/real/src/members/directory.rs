@@ -39,7 +39,7 @@ pub struct Member {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum MemberState {
-    /// It catches up as a learner.
+    /// It catches up as a learner, or has not reached the scheduler yet.
     Joining,
     /// It votes, or is about to.
     Serving,
@@ -75,6 +75,8 @@ pub(crate) enum ChangeError {
     LastVoter(NodeId),
     #[error("without {0} no majority would be up; start or remove the servers that are down first")]
     NoMajority(NodeId),
+    #[error("without {0} fewer than {1} servers would be up to hold each region; replace it instead")]
+    NoRoom(NodeId, u16),
     #[error("{0} is not a loopback address, and this server runs without --insecure")]
     Exposed(SocketAddr),
     #[error("{0} runs an older build; upgrade it first")]
@@ -142,13 +144,24 @@ impl Directory {
         }
     }
 
-    /// Begins a server's removal, unless the other voters could not go on.
-    pub(crate) fn remove(&mut self, node: NodeId, is_up: impl Fn(NodeId) -> bool) -> Result<(), ChangeError> {
+    /// Begins a server's removal, unless the other voters could not go on. A sharded store needs `replicas` servers
+    /// that are up, and any other store 0.
+    pub(crate) fn remove(
+        &mut self,
+        node: NodeId,
+        replicas: u16,
+        is_up: impl Fn(NodeId) -> bool,
+    ) -> Result<(), ChangeError> {
         let rest = Membership::of(self.with_state(MemberState::Serving).filter(|other| *other != node));
         match self.state(node) {
             None => return Err(ChangeError::NoMember(node)),
             Some(MemberState::Serving) if rest.voters.is_empty() => return Err(ChangeError::LastVoter(node)),
-            Some(MemberState::Serving) if !rest.is_quorum(is_up) => {
+            Some(MemberState::Serving)
+                if rest.voters.iter().filter(|it| is_up(**it)).count() < replicas.into() =>
+            {
+                return Err(ChangeError::NoRoom(node, replicas));
+            }
+            Some(MemberState::Serving) if !rest.is_quorum(&is_up) => {
                 return Err(ChangeError::NoMajority(node));
             }
             Some(_) => self.advance(node, MemberState::Leaving),
@@ -226,9 +239,10 @@ mod tests {
         let mut directory = Directory::of_founders(&[1, 2, 3].map(address));
         let [n1, n2, n3] = [1, 2, 3].map(NodeId);
         assert_eq!(directory.add(address(2), None), Err(ChangeError::AddressTaken(address(2), n2)));
-        assert_eq!(directory.remove(n2, |node| node != n3), Err(ChangeError::NoMajority(n2)));
-        assert_eq!(directory.remove(n3, |node| node != n3), Ok(()));
-        assert_eq!(directory.remove(n2, |_| true), Ok(()));
-        assert_eq!(directory.remove(n1, |_| true), Err(ChangeError::LastVoter(n1)));
+        assert_eq!(directory.remove(n2, 0, |node| node != n3), Err(ChangeError::NoMajority(n2)));
+        assert_eq!(directory.remove(n3, 3, |_| true), Err(ChangeError::NoRoom(n3, 3)));
+        assert_eq!(directory.remove(n3, 0, |node| node != n3), Ok(()));
+        assert_eq!(directory.remove(n2, 0, |_| true), Ok(()));
+        assert_eq!(directory.remove(n1, 0, |_| true), Err(ChangeError::LastVoter(n1)));
     }
 }

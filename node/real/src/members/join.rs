@@ -25,6 +25,7 @@ pub(crate) struct Welcome {
     pub(crate) node: NodeId,
     pub(crate) cluster: String,
     pub(crate) protocol: String,
+    pub(crate) sharded: bool,
     pub(crate) founders: u16,
     pub(crate) directory: Directory,
 }

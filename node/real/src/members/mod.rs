@@ -2,10 +2,12 @@
 //!
 //! The [`Directory`] is a key of the replicated store, so a compare-and-set orders all changes and no id is given out
 //! twice. A new or lagging node cannot read the store before it knows its peers. So nodes also pass the latest
-//! directory to each other, and keep it in `NODE`. The leader changes the protocol's membership to match it.
+//! directory to each other, and keep it in `NODE`. The leader changes the protocol's membership to match it. In a sharded
+//! store the scheduler does that for each group.
 
 mod directory;
 mod join;
+mod reconcile;
 
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -13,23 +15,21 @@ use std::time::Duration;
 
 use contract::kv::{Op, Ret};
 use contract::{Bytes, NodeId};
-use protocols::any::ProtocolKind;
 use protocols::multi::{Multi, Outcome, Step, Stepped};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 pub(crate) use self::directory::{ChangeError, IDS_MAX};
 pub use self::directory::{Directory, Member, MemberState};
 pub(crate) use self::join::{Welcome, join};
+pub(crate) use self::reconcile::reconcile;
 use crate::config::is_loopback;
 use crate::local_node::LocalNode;
 use crate::peers;
 use crate::redis::KEY_BYTES_MAX;
-use crate::replica::GROUP;
+use crate::replica::Protocol;
 use crate::wire::WITH_DIRECTORY;
 
 const TICK: Duration = Duration::from_millis(50);
-/// How often the leader reads the stored directory. The node that changed it may have died before it told anyone.
-const REREAD: Duration = Duration::from_secs(5);
 /// How long a removed server stays connected. It learns of its removal meanwhile.
 const FAREWELL: Duration = Duration::from_secs(1);
 
@@ -89,8 +89,7 @@ impl LocalNode {
     }
 
     fn check_changeable(&self) -> Result<(), ChangeError> {
-        // VR has no learners.
-        if self.protocol == ProtocolKind::Vr {
+        if !Protocol::has_learners(self.protocol) {
             return Err(ChangeError::Fixed(self.protocol.name()));
         }
         let old = self.env.connected().find(|peer| self.env.link(*peer).version.get() < Some(WITH_DIRECTORY));
@@ -114,6 +113,7 @@ impl LocalNode {
             node,
             cluster,
             protocol,
+            sharded: identity.sharded,
             founders: identity.nodes,
             directory: self.env.directory.borrow().clone(),
         })
@@ -122,20 +122,12 @@ impl LocalNode {
     /// Begins a server's removal.
     pub(crate) async fn remove(&self, node: NodeId) -> Result<(), ChangeError> {
         self.check_changeable()?;
-        self.change(|directory| directory.remove(node, |other| self.is_up(other))).await
+        let replicas = self.sharded.as_ref().map_or(0, |store| store.replicas);
+        self.change(|directory| directory.remove(node, replicas, |other| self.is_up(other))).await
     }
 
     fn may_reach(&self, address: SocketAddr) -> bool {
         self.is_insecure || is_loopback(address)
-    }
-
-    fn leads(&self) -> bool {
-        self.leader().is_some_and(|(leader, _)| leader == self.env.me)
-    }
-
-    /// Whether the engine has every entry that this replica knows to be committed.
-    fn has_applied_commits(&self) -> bool {
-        self.view().is_some_and(|view| self.observer.applied.get() >= view.commit)
     }
 }
 
@@ -184,53 +176,4 @@ async fn keep_until_gone(node: &LocalNode, peer: NodeId, address: SocketAddr) {
     }
     node.env.link(peer).version.set(None);
     node.env.link(peer).lose();
-}
-
-/// Does this node's part of each change. After a failure the next round tries again.
-pub(crate) async fn reconcile(node: Rc<LocalNode>) {
-    let (me, mut reread_at) = (node.env.me, Instant::now() + REREAD);
-    loop {
-        sleep(TICK).await;
-        let (directory, Some(members)) =
-            (node.env.directory.borrow().clone(), node.replica.membership(GROUP))
-        else {
-            continue;
-        };
-        if directory.state(me) == Some(MemberState::Joining)
-            && members.contains(me)
-            && node.has_applied_commits()
-        {
-            let caught_up = |directory: &mut Directory| {
-                directory.caught_up(me);
-                Ok(())
-            };
-            let _ = node.change(caught_up).await;
-        }
-        if !node.leads() {
-            continue;
-        }
-        // A deposed leader or an old directory could undo a later change. So each step follows a fresh read.
-        let is_pending = directory.next_step(&members, me, |_| true).is_some();
-        if is_pending || Instant::now() >= reread_at {
-            reread_at = Instant::now() + REREAD;
-            if node.change(|_| Ok(())).await.is_ok()
-                && node.replica.membership(GROUP).as_ref() == Some(&members)
-            {
-                let step = node.env.directory.borrow().next_step(&members, me, |peer| node.is_up(peer));
-                step.iter().for_each(|control| node.replica.control(control));
-            }
-        } else if let Some(old) =
-            directory.with_state(MemberState::Leaving).find(|old| !members.contains(*old))
-        {
-            sleep(FAREWELL).await;
-            // This write follows the removal in the log, so its success shows that the removal is committed.
-            let is_removed =
-                || node.leads() && node.replica.membership(GROUP).is_some_and(|now| !now.contains(old));
-            let gone = |directory: &mut Directory| {
-                directory.advance(old, if is_removed() { MemberState::Gone } else { MemberState::Leaving });
-                Ok(())
-            };
-            let _ = node.change(gone).await;
-        }
-    }
 }

@@ -1,6 +1,9 @@
 //! `INFO`: sections of `field:value` lines.
 
+use contract::{Membership, Role, View};
+
 use crate::clients::ClientFrontend;
+use crate::members::MemberState;
 use crate::replica::GROUP;
 
 /// Clients choose their features by `redis_version`. This version introduced `HELLO` and RESP3.
@@ -8,8 +11,7 @@ pub(super) const REDIS_VERSION: &str = "6.0.0";
 
 /// What Redis calls this node's role.
 fn role(frontend: &ClientFrontend) -> &'static str {
-    let leads = frontend.node.leader().is_some_and(|(leader, _)| leader == frontend.node.env.me);
-    if leads { "master" } else { "slave" }
+    if frontend.node.leads() { "master" } else { "slave" }
 }
 
 pub(super) async fn info(frontend: &ClientFrontend, wanted: &[&[u8]]) -> String {
@@ -24,10 +26,18 @@ pub(super) async fn info(frontend: &ClientFrontend, wanted: &[&[u8]]) -> String 
         format!("leader:{}", node.leader().map_or_else(none, |(leader, _)| leader.to_string())),
         format!("epoch:{}", view.map_or(0, |view| view.epoch.0)),
         format!("commit_index:{}", view.map_or(0, |view| view.commit.0)),
-        format!("applied_index:{}", node.observer.applied.get()),
+        format!("applied_index:{}", node.observer.applied(GROUP)),
         format!("snapshots_installed:{}", node.replica.stats().snapshots_installed),
     ];
-    cluster.extend(node.replica.membership(GROUP).map(|members| format!("members:{members}")));
+    let members = if node.sharded.is_some() {
+        let leads = |(_, view): &(_, View)| view.role == Role::Leader;
+        cluster.push(format!("replicas:{}", node.replica.views().count()));
+        cluster.push(format!("leading:{}", node.replica.views().filter(leads).count()));
+        Some(Membership::of(env.directory.borrow().with_state(MemberState::Serving)))
+    } else {
+        node.replica.membership(GROUP)
+    };
+    cluster.extend(members.map(|members| format!("members:{members}")));
     cluster.extend(env.peers().map(|peer| match env.link(peer).version.get() {
         Some(version) => format!("peer_{peer}:connected,wire={version}"),
         None => format!("peer_{peer}:disconnected"),
@@ -41,6 +51,7 @@ pub(super) async fn info(frontend: &ClientFrontend, wanted: &[&[u8]]) -> String 
         format!("uptime_in_seconds:{}", env.started.elapsed().as_secs()),
         format!("protocol:{}", identity.protocol),
         format!("engine:{}", identity.engine),
+        format!("sharded:{}", u8::from(identity.sharded)),
     ];
     let clients = vec![
         format!("connected_clients:{}", frontend.clients.get()),

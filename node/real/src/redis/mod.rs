@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use contract::kv::{Op, Ret};
 use contract::{Bytes, Service};
 use protocols::MultiService;
-use protocols::multi::{ANSWER_BYTES_MAX, Multi, Outcome, Step, Stepped, VALUE_BYTES_MAX};
+use protocols::multi::{ANSWER_BYTES_MAX, Multi, Outcome, Step, Stepped};
 use tokio::time::Instant;
 
 use self::resp::{Reply, RespVersion};
@@ -119,6 +119,7 @@ async fn command(frontend: &ClientFrontend, name: &str, arguments: &[&[u8]]) -> 
     let each = |keys: &[&[u8]], step: fn(Bytes) -> Step| -> Result<Vec<_>, Reply> {
         keys.iter().map(|name| key(name).map(step)).collect()
     };
+    let value = |word: &[u8]| value(frontend, word);
     let get = |key| Step::Kv(Op::Get { key });
     let first = async |steps| run(frontend, steps).await.map(|mut results| reply(results.swap_remove(0)));
     let present = async |steps| {
@@ -169,7 +170,7 @@ async fn set(frontend: &ClientFrontend, key: Bytes, new: Bytes, mut options: &[&
         match (&option.to_ascii_uppercase()[..], rest) {
             (b"NX", _) if expected.is_none() => expected = Some(None),
             (b"IFEQ", [old, rest @ ..]) if expected.is_none() => {
-                (expected, options) = (Some(Some(value(old)?)), rest);
+                (expected, options) = (Some(Some(value(frontend, old)?)), rest);
             }
             (b"GET", _) if steps.is_empty() => steps.push(Step::Kv(Op::Get { key: key.clone() })),
             (b"EX" | b"PX" | b"EXAT" | b"PXAT" | b"KEEPTTL", _) => {
@@ -203,7 +204,7 @@ async fn run(frontend: &ClientFrontend, steps: Vec<Step>) -> Result<Vec<Stepped>
     times.observe(began.elapsed().as_secs_f64());
     match outcome {
         Some(Outcome::Done(results)) => Ok(results),
-        Some(Outcome::ValueTooLarge) => Err(too_large("a value", VALUE_BYTES_MAX)),
+        Some(Outcome::ValueTooLarge) => Err(too_large("a value", frontend.node.value_bytes_max())),
         Some(Outcome::AnswerTooLarge) => Err(too_large("a reply", ANSWER_BYTES_MAX)),
         None => {
             metrics.timeouts.inc();
@@ -229,8 +230,9 @@ fn key(word: &[u8]) -> Result<Bytes, Reply> {
     if word.len() > KEY_BYTES_MAX { Err(too_large("a key", KEY_BYTES_MAX)) } else { Ok(word.into()) }
 }
 
-fn value(word: &[u8]) -> Result<Bytes, Reply> {
-    if word.len() > VALUE_BYTES_MAX { Err(too_large("a value", VALUE_BYTES_MAX)) } else { Ok(word.into()) }
+fn value(frontend: &ClientFrontend, word: &[u8]) -> Result<Bytes, Reply> {
+    let most = frontend.node.value_bytes_max();
+    if word.len() > most { Err(too_large("a value", most)) } else { Ok(word.into()) }
 }
 
 fn too_large(what: &str, most: usize) -> Reply {

@@ -1,9 +1,10 @@
 //! The bytes between two nodes. `docs/wire.md` specifies them, and `tests/wire-1.txt` pins them.
 
-use contract::{ClientId, NodeId, Request, Response};
+use contract::{ClientId, GroupId, NodeId, Request, Response};
 use node::lineage::Stamp;
 use protocols::any::{AnyMessage, ProtocolKind};
 use protocols::multi::{Multi, Outcome};
+use protocols::percolator::{StoreOp, StoreRet};
 use serde::{Deserialize, Serialize};
 
 use crate::members::Directory;
@@ -14,7 +15,7 @@ pub(crate) const MAGIC: [u8; 8] = *b"\xffSBpeer\n";
 pub(crate) const VERSIONS: (u32, u32) = (1, 3);
 /// The first version with stamps and verdicts.
 pub(crate) const STAMPED: u32 = 2;
-/// The first version in which members can change.
+/// The first version in which members can change, and a store can be sharded.
 pub(crate) const WITH_DIRECTORY: u32 = 3;
 pub(crate) const HEADER_BYTES: usize = 8;
 /// The longest payload of a greeting.
@@ -51,6 +52,8 @@ pub(crate) struct PeerHello {
     pub(crate) cluster: String,
     pub(crate) protocol: String,
     pub(crate) nodes: u16,
+    #[serde(default)]
+    pub(crate) sharded: bool,
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
     pub(crate) folder: String,
@@ -72,6 +75,16 @@ pub(crate) enum Frame<M = AnyMessage> {
     Position(u64),
     /// The latest list of servers that the sender knows.
     Directory(Directory),
+    /// A message between two replicas of a sharded store, on their [route](contract::placement::Route).
+    Routed(GroupId, M),
+    /// A request to a group of a sharded store. A server's heartbeat has the number 0.
+    StoreRequest(GroupId, Box<Request<StoreOp>>),
+    /// The answer to a client, or to a heartbeat if there is none.
+    StoreResponse(GroupId, Option<ClientId>, Box<Response<StoreRet>>),
+    /// The sender has closed the stream of a route.
+    Reset(GroupId),
+    /// The sender has seen a reset. Its later messages on that route belong to the next stream.
+    ResetSeen(GroupId),
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -122,6 +135,14 @@ pub(crate) fn payload(bytes: &[u8], max_bytes: usize) -> Result<Option<&[u8]>, W
 }
 
 impl Frame {
+    /// Whether its loss leads to another attempt.
+    pub(crate) fn is_retried(&self) -> bool {
+        matches!(
+            self,
+            Self::Request(_) | Self::Response(..) | Self::StoreRequest(..) | Self::StoreResponse(..)
+        )
+    }
+
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         postcard::to_io(self, out).expect("encoding a frame into a Vec cannot fail");
     }
@@ -139,6 +160,11 @@ impl Frame {
                 Frame::Response(client, response) => Self::Response(client, response),
                 Frame::Position(position) => Self::Position(position),
                 Frame::Directory(directory) => Self::Directory(directory),
+                Frame::Routed(route, ()) => Self::Routed(route, protocol.read_message(&mut from)?),
+                Frame::StoreRequest(group, request) => Self::StoreRequest(group, request),
+                Frame::StoreResponse(group, client, response) => Self::StoreResponse(group, client, response),
+                Frame::Reset(route) => Self::Reset(route),
+                Frame::ResetSeen(route) => Self::ResetSeen(route),
             };
             postcard::Result::Ok((frame, from.finalize()?))
         };
@@ -162,6 +188,8 @@ impl PeerHello {
             differ("wire versions", &self.versions, &theirs.versions)
         } else if self.protocol != theirs.protocol {
             differ("protocol", &self.protocol, &theirs.protocol)
+        } else if self.sharded != theirs.sharded {
+            differ("setting --sharded", &self.sharded, &theirs.sharded)
         } else if self.nodes != theirs.nodes {
             differ("node count", &self.nodes, &theirs.nodes)
         } else if (self.from, self.to) != (theirs.to, theirs.from) {

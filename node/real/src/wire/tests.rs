@@ -3,6 +3,7 @@ use std::fmt::Write;
 use contract::Rejection;
 use contract::kv::{Op, Ret};
 use protocols::multi::{Step, Stepped};
+use protocols::percolator::PlacementOp;
 
 use super::*;
 
@@ -13,6 +14,7 @@ fn hello(versions: (u32, u32), from: u16, to: u16) -> PeerHello {
         cluster,
         protocol,
         nodes: 3,
+        sharded: false,
         from: NodeId(from),
         to: NodeId(to),
         folder,
@@ -40,6 +42,7 @@ fn handshake_refuses_mismatched_peer_with_reason() {
             r#"n1 has the cluster id "one", but n2 has "two""#,
         ),
         (PeerHello { protocol: "zab".to_owned(), ..peer.clone() }, "protocol"),
+        (PeerHello { sharded: true, ..peer.clone() }, "--sharded"),
         (PeerHello { nodes: 5, ..peer.clone() }, "node count"),
         (PeerHello { to: NodeId(3), ..peer.clone() }, "n2 expected n3 and met n1"),
     ] {
@@ -124,6 +127,23 @@ fn wire_version_3_adds_the_directory() {
     let mut bytes = Vec::new();
     Frame::Directory(Directory::of_founders(&[([127, 0, 0, 1], 300).into()])).write(&mut bytes);
     assert_eq!(bytes, [5, 0, 1, 1, 0, 127, 0, 0, 1, 0xac, 2, 1, 0]);
+}
+
+#[test]
+fn wire_version_3_adds_the_frames_of_a_sharded_store() {
+    let (route, client) = (GroupId(0x1_0002), ClientId(5));
+    let request = Request { client, seq: 7, op: StoreOp::Placement(PlacementOp::Drain(NodeId(3))) };
+    let response = Response { seq: 7, result: Ok(StoreRet::Collecting(true)) };
+    for (frame, expected) in [
+        (Frame::StoreRequest(GroupId(2), request.into()), &[7, 2, 5, 7, 3, 3, 3][..]),
+        (Frame::StoreResponse(GroupId(2), Some(client), response.into()), &[8, 2, 1, 5, 7, 0, 3, 1]),
+        (Frame::Reset(route), &[9, 0x82, 0x80, 4]),
+        (Frame::ResetSeen(route), &[10, 0x82, 0x80, 4]),
+    ] {
+        let mut bytes = Vec::new();
+        frame.write(&mut bytes);
+        assert_eq!(bytes, expected, "{}", line(&frame, ProtocolKind::Raft));
+    }
 }
 
 /// Other builds rely on these bytes. If they must change, that is a new version beside this one.
