@@ -8,6 +8,9 @@ use storage::journal::{Journal, SegmentId};
 
 use crate::group::{Group, PacketOf};
 
+/// A purge of more segments gets a task of its own.
+const INLINE_PURGE_MAX: u64 = 4;
+
 /// Which of a group's log indices each segment of the journal holds, oldest first.
 #[derive(Default)]
 pub(crate) struct SegmentIndex {
@@ -86,7 +89,14 @@ where
             // that the new records are durable.
             if let Some(keep) = purge.and_then(|below| segments.purge(below)) {
                 let keep = self.inner.journal.needs_from(stream, keep);
-                if let Err(error) = journal.purge(keep).await {
+                // Each removal takes several flushes. Behind a long purge, acknowledgements would be so late that the
+                // leader steps down.
+                if journal.oldest_segment().is_none_or(|oldest| keep.0 > oldest.0 + INLINE_PURGE_MAX) {
+                    let (group, journal) = (self.clone(), journal.clone());
+                    self.spawn(async move {
+                        journal.purge(keep).await.unwrap_or_else(|error| group.fail(error.into()))
+                    });
+                } else if let Err(error) = journal.purge(keep).await {
                     return self.fail(error.into());
                 }
             }

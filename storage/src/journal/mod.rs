@@ -326,6 +326,11 @@ impl<F: Fs> Journal<F> {
         Ok(())
     }
 
+    /// The first segment, or `None` during a purge.
+    pub fn oldest_segment(&self) -> Option<SegmentId> {
+        self.0.oldest.try_lock().map(|oldest| *oldest)
+    }
+
     /// The segment that appends go to now.
     pub fn active_segment(&self) -> SegmentId {
         self.0.state.borrow().active.id
