@@ -68,6 +68,12 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
         server.is_some_and(|server| server.replica(group) == Some(replica) && server.view(group).is_some())
     }
 
+    /// Whether the scheduler has given a group up before it held any data.
+    fn is_abandoned(&self, group: GroupId) -> bool {
+        let watch = self.watches.of(group);
+        !watch.has_served() && watch.replicas_deleted() > 0 && self.members(group).voters.is_empty()
+    }
+
     /// Whether any running replica counts on a server.
     pub(super) fn is_member(&self, node: NodeId) -> bool {
         let all = self
@@ -78,12 +84,8 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
 
     pub(super) fn census(&self) -> PlacementCensus {
         let (mut census, mut replicas) = (PlacementCensus::default(), vec![0; self.servers.len()]);
-        for group in self.groups() {
+        for group in self.groups().filter(|group| !self.is_abandoned(*group)) {
             let members = self.members(group);
-            // The scheduler may abandon a new group that has held no data.
-            if members.voters.is_empty() && !self.watches.of(group).has_served() {
-                continue;
-            }
             let running: BTreeSet<_> = members.all().filter(|replica| self.runs(group, *replica)).collect();
             running.iter().for_each(|replica| replicas[server_of(*replica).slot()] += 1);
             let voters = members.voters.intersection(&running).count();
