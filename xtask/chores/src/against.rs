@@ -9,8 +9,7 @@ use std::process::{Command, Stdio};
 use wait4::Wait4;
 
 use crate::bench;
-use crate::process::output;
-use crate::release::build;
+use crate::release::{build, checkout};
 
 /// The resources that one run of a program used.
 #[derive(Clone, Copy)]
@@ -56,21 +55,8 @@ fn workloads(older: &Path, scratch: &Path) -> io::Result<Vec<Workload>> {
 
 /// Builds `revision` and this tree. Prints this tree's time and memory as ratios to those of `revision`.
 pub(crate) fn run(root: &Path, revision: &str, runs: usize) -> io::Result<()> {
-    let commit = output(Command::new("git").current_dir(root).args([
-        "rev-parse",
-        "--verify",
-        "--quiet",
-        &format!("{revision}^{{commit}}"),
-    ]))
-    .map_err(|_| io::Error::other(format!("`{revision}` is no commit of this repository")))?;
-    let short = &commit[..12];
-    let scratch = root.join("target/against");
-    fs::create_dir_all(&scratch)?;
-    let other = scratch.join(short);
-    if !other.exists() {
-        let add = ["worktree", "add", "--quiet", "--force", "--detach"];
-        output(Command::new("git").current_dir(root).args(add).arg(&other).arg(&commit))?;
-    }
+    let (other, scratch) = (checkout(root, revision)?, root.join("target/against"));
+    let short = other.file_name().unwrap_or_default().to_string_lossy();
     let (old, new) = (build(&other)?, build(root)?);
 
     println!("this tree : {short}, each pair in turn, median (least to most) of {runs}; below 1 is better");

@@ -26,6 +26,7 @@ mod repository_tests;
 mod scenarios;
 mod search;
 mod soak;
+mod upgrade;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -88,6 +89,12 @@ enum Chore {
     Real(real::RealArgs),
     /// Stop a real follower while 300 MB are written, and check that it catches up under load.
     CatchUp,
+    /// Upgrade real servers from Seedbed 0.2.0, one node at a time, and read every write back.
+    Upgrade {
+        /// The older `seedbed`; by default that release is built.
+        #[arg(long, value_name = "PROGRAM")]
+        from: Option<PathBuf>,
+    },
     /// Count the seeds that it takes to find each planted bug in its replay's scenario.
     Bugs {
         /// How many seeds are tried at most, in each of five ranges.
@@ -168,10 +175,10 @@ fn main() -> ExitCode {
         }
         Chore::Soak(options) => exit_code("soak", soak::run(root, &options)),
         Chore::Real(options) => exit_code("real", real::run(root, &options)),
-        Chore::CatchUp => exit_code(
-            "catch-up",
-            catch_up::run(root).map_err(|error| error.to_string()).map_err(std::io::Error::other),
-        ),
+        Chore::CatchUp => exit_code("catch-up", catch_up::run(root).map_err(|error| error.to_string())),
+        Chore::Upgrade { from } => {
+            exit_code("upgrade", upgrade::run(root, from).map(|()| true).map_err(|error| error.to_string()))
+        }
         Chore::Race(race) => exit_code("race", race.run(root)),
         Chore::Scenarios { judging } if judging.judge => exit_code("scenarios", labs::judge(root, &judging)),
         Chore::Scenarios { .. } => exit_code(

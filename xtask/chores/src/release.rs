@@ -8,6 +8,19 @@ use serde_json::Value;
 
 use crate::process::output;
 
+/// Checks a commit out below `target/against`, in a folder with its short name.
+pub(crate) fn checkout(root: &Path, revision: &str) -> io::Result<PathBuf> {
+    let find = ["rev-parse", "--verify", "--quiet", &format!("{revision}^{{commit}}")];
+    let commit = output(Command::new("git").current_dir(root).args(find))
+        .map_err(|_| io::Error::other(format!("`{revision}` is no commit of this repository")))?;
+    let tree = root.join("target/against").join(&commit[..12]);
+    if !tree.exists() {
+        let add = ["worktree", "add", "--quiet", "--force", "--detach"];
+        output(Command::new("git").current_dir(root).args(add).arg(&tree).arg(&commit))?;
+    }
+    Ok(tree)
+}
+
 /// Builds a checkout of any commit, and returns the path of its `seedbed` binary.
 pub(crate) fn build(tree: &Path) -> io::Result<PathBuf> {
     output(&mut cargo_build(tree))?;
