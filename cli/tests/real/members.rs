@@ -35,9 +35,10 @@ impl Drop for StopOnDrop<'_> {
 
 #[test]
 fn dead_leader_is_replaced_under_load_and_no_write_is_lost() {
-    for protocol in ["raft", "multi-paxos", "zab"] {
+    let cases = ["raft", "multi-paxos", "zab", "raft --sharded --region-size 2KiB", "zab --sharded"];
+    for (number, protocol) in cases.into_iter().enumerate() {
         let mut servers =
-            TestCluster::start(&format!("replace-{protocol}"), 3, &format!("--protocol {protocol}"));
+            TestCluster::start(&format!("replace-{number}"), 3, &format!("--protocol {protocol}"));
         let old = servers.leader();
         let rest = Vec::from_iter(servers.cluster.nodes().filter(|node| *node != old));
         let (address, stop, written) =
@@ -88,6 +89,8 @@ fn single_server_grows_and_then_leaves() {
     eventually("the first server learns of it", || servers.info(first, "refused").contains("was removed"));
     assert!(rig::block_on(servers.cluster.stop(&[first])));
     assert_eq!(servers.client(second).call("GET key"), "kept");
+    let restart = servers.place.line(&format!("serve --data n1 --listen {address}")).exits(2);
+    assert!(restart.err.contains("delete its folder"), "{}", restart.err);
     let mut scan = servers.client(second);
     assert_eq!(
         [scan.call("SCAN 0"), scan.reply(), scan.reply()],

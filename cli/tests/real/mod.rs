@@ -6,6 +6,7 @@ mod courses;
 mod folders;
 mod members;
 mod sessions;
+mod sharded;
 mod torture;
 
 use std::io::{BufRead, BufReader, Read, Write};

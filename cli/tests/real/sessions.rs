@@ -57,6 +57,15 @@ fn follower_answers_redis_cli_as_recorded_in_the_golden_files() {
 }
 
 #[test]
+fn sharded_store_gives_the_same_answers() {
+    let Some(_) = redis("redis-cli") else { return };
+    let servers = TestCluster::start("sharded-sessions", 1, "--sharded");
+    for (name, version) in [("like-redis", "-2"), ("own", "-2"), ("resp3", "-3")] {
+        check(name, servers.cluster.address(N1), version);
+    }
+}
+
+#[test]
 fn real_redis_matches_the_golden_outputs() {
     let (Some(program), Some(_)) = (redis("redis-server"), redis("redis-cli")) else { return };
     let mut servers = TestCluster::unstarted("redis", 1);
