@@ -384,6 +384,13 @@ impl Zab {
         }
     }
 
+    /// Invites the voters that have not connected to this elected leader.
+    pub(super) fn invite_voters(&self, fx: &mut Effects<Self>) {
+        for voter in self.voters().filter(|voter| !self.leading().learners.contains_key(voter)) {
+            fx.send(voter, Message::Invite { epoch: None }, None);
+        }
+    }
+
     /// Repeats the vote. Reopens silent streams, which may still be stalled by data lost in a healed partition.
     pub(super) fn on_notify_timer(&mut self, fx: &mut Effects<Self>) {
         let RoleState::Looking(looking) = &mut self.role else { return };

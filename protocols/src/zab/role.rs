@@ -110,6 +110,10 @@ impl Zab {
         });
         leading.uninvited += 1;
         let invites = leading.uninvited >= options.init_limit;
+        // A supporter with an outdated membership may see no quorum for its vote, and so never connect.
+        if leading.stage == LeaderStage::Connecting && leading.uninvited == options.init_limit.div_ceil(2) {
+            self.invite_voters(fx);
+        }
         // A leader without a quorum cannot commit, and the other servers may already have elected a new leader.
         if self.serves_as_leader() && !self.has_quorum(Learner::is_synced) {
             return self.abandon(NextRole::Look, fx);
