@@ -9,6 +9,7 @@ use run::measure::{Gauges, PlacementCensus};
 use run::nemesis::FaultTarget;
 
 use super::{Engines, ProtocolCluster, Server};
+use crate::service::first_layout;
 
 impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     pub(super) fn gauges(&self) -> Gauges {
@@ -68,10 +69,11 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
         server.is_some_and(|server| server.replica(group) == Some(replica) && server.view(group).is_some())
     }
 
-    /// Whether the scheduler has given a group up before it held any data.
+    /// Whether the scheduler has given a spare group up before it held any data. Its replicas may never have started.
     fn is_abandoned(&self, group: GroupId) -> bool {
-        let watch = self.watches.of(group);
-        !watch.has_served() && watch.replicas_deleted() > 0 && self.members(group).voters.is_empty()
+        let is_spare =
+            first_layout(&self.spec).is_some_and(|first| group.0 as usize >= first.groups().count());
+        is_spare && !self.watches.of(group).has_served() && self.members(group).voters.is_empty()
     }
 
     /// Whether any running replica counts on a server.
