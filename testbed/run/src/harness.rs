@@ -199,7 +199,12 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         system.on_faults_changed(nemesis);
         let interest = coverage.interest();
         let (mut events, measured_from) = (0, spec.measured_from());
-        while let Some(event) = system.next_event(world, spec.until) {
+        let mut until = spec.until;
+        loop {
+            let Some(event) = system.next_event(world, until) else {
+                until = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until)?;
+                continue;
+            };
             // A wake-up of its own would be an event, and so change the digest.
             if warm.is_none() && world.now() >= measured_from {
                 let is_whole = measured_from == Time::ZERO;
@@ -258,7 +263,6 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 return Some(EarlyStopReason::Budget(what));
             }
         }
-        None
     }
 
     /// Checks the history and the expectations, unless `verdict` has settled the run, and builds the report.
@@ -332,6 +336,13 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             violated_at,
         })
     }
+}
+
+/// The time by which a scheduler must have replaced the last server that stopped. Old damage on a disk can stop a server
+/// just before the planned end. The extra time does not help a run that has failed the liveness check.
+fn end_of_repairs(spec: &RunSpec, nemesis: &Nemesis, records: &Records) -> Option<Time> {
+    let check = spec.placement.and(spec.checks.liveness)?;
+    (records.answered_in_quiet >= check.operations).then(|| nemesis.last_stop + check.after_heal)
 }
 
 /// Takes the current measurements.

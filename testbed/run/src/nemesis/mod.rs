@@ -86,6 +86,8 @@ pub struct Nemesis {
     /// Per condition and node: how often it was reached.
     reached: BTreeMap<(usize, NodeId), u32>,
     reboots: u64,
+    /// When a node last stopped by itself.
+    pub(crate) last_stop: Time,
     limiter: FaultLimiter,
     limits: Limits,
     fired: Vec<Fired>,
@@ -135,6 +137,7 @@ impl Nemesis {
             chances: BTreeMap::new(),
             reached: BTreeMap::new(),
             reboots: 0,
+            last_stop: Time::ZERO,
             limiter,
             limits: spec.limits,
             fired: Vec::new(),
@@ -271,6 +274,7 @@ impl Nemesis {
                 self.unexplained.get_or_insert((node, stop));
                 return;
             }
+            self.last_stop = system.now();
             let written_off = self.limiter.is_written_off(node);
             let then = if written_off || stop.corrupt { "it stays down" } else { "it is rebooted" };
             observe::prompt(&self.recorder, system.now(), node, || format!("stops by itself: {}", stop.why));
