@@ -18,9 +18,21 @@ pub(crate) struct PlacedState {
     applied: AppliedMembership,
     /// The size of the state at its last count.
     bytes: Option<u64>,
+    /// The number of its keys at that count.
+    keys: u64,
     /// The bytes written since that count.
     written: u64,
+    /// The keys deleted since that count.
+    deleted: u64,
     is_counting: bool,
+}
+
+impl PlacedState {
+    /// A count reads the whole state. Waiting for a quarter of it to change keeps the cost linear. Deletions are counted
+    /// apart, because they write few bytes and may free many.
+    fn is_count_outdated(&self) -> bool {
+        self.bytes.is_none_or(|bytes| self.written > bytes / 4 || self.deleted > self.keys / 4)
+    }
 }
 
 impl<R, S, E, V> Group<R, S, E, V>
@@ -49,6 +61,8 @@ where
         let deletes_range = batch.changes.iter().any(|change| matches!(change, Change::DeleteRange { .. }));
         placed.written =
             placed.written.saturating_add(if deletes_range { u64::MAX } else { batch.bytes() as u64 });
+        placed.deleted +=
+            batch.changes.iter().filter(|it| matches!(it, Change::Delete { .. })).count() as u64;
         if let Payload::Membership(members) = &entry.payload {
             let applied = AppliedMembership::new(entry.mark.index, members.clone());
             batch.put(
@@ -73,11 +87,9 @@ where
         (report.group, report.replica) = (self.inner.seat.group, self.inner.seat.replica);
         (report.applied, report.durable) = (placed.applied.clone(), host.marks().1.index);
         if host.view().role == Role::Leader {
-            // A count reads the whole state. Waiting for writes of a quarter of its size keeps the cost linear.
-            let is_outdated = placed.bytes.is_none_or(|bytes| placed.written > bytes / 4);
             report.leads = Some(host.view().epoch);
             report.bytes = placed.bytes.filter(|_| placed.written < u64::MAX);
-            if is_outdated && !std::mem::replace(&mut placed.is_counting, true) {
+            if placed.is_count_outdated() && !std::mem::replace(&mut placed.is_counting, true) {
                 self.inner.tasks.push(ApplyJob::CountBytes);
             }
         }
@@ -85,19 +97,23 @@ where
     }
 
     pub(crate) async fn count_bytes(&self, families: u8) -> Result<(), HostError> {
-        let (Some((store, _)), mut bytes) = (self.store(), 0) else { return Ok(()) };
+        let Some((store, _)) = self.store() else { return Ok(()) };
+        let (mut bytes, mut keys) = (0, 0);
         for family in (0..families).map(Family) {
             let (mut from, mut has_more) = (Vec::new(), true);
             while has_more {
                 let before = bytes;
-                has_more =
-                    visit_page(&store, family, &mut from, |key, value| bytes += key.len() + value.len())
-                        .await?;
+                has_more = visit_page(&store, family, &mut from, |key, value| {
+                    bytes += key.len() + value.len();
+                    keys += 1;
+                })
+                .await?;
                 self.inner.setup.env.computed(bytes - before).await;
             }
         }
         let placed = &mut *self.inner.placed.borrow_mut();
-        (placed.bytes, placed.written, placed.is_counting) = (Some(bytes as u64), 0, false);
+        (placed.bytes, placed.keys) = (Some(bytes as u64), keys);
+        (placed.written, placed.deleted, placed.is_counting) = (0, 0, false);
         Ok(())
     }
 
