@@ -72,22 +72,22 @@ fn story_of_paxos_tells_its_phases() {
 #[test]
 fn story_of_a_transaction_tells_its_timestamps_and_locks() {
     assert_suspects(&[
-        ("conflict-ignored", "The prewrite of k00a succeeds although transaction 23 commits that key at 26"),
+        ("conflict-ignored", "The prewrite of k04a succeeds although transaction 11 commits that key at 12"),
         ("read-skips-lock", "holds a lock on the key now"),
         ("commit-below-read", "The oracle did not give it timestamp 2"),
         ("safepoint-of-now", "Garbage was collected below 20 while this reader still ran"),
         ("collected-before-resolved", "while the transaction still had a lock"),
-        ("rollback-collapsed", "transaction 39 was rolled back on the same key"),
+        ("rollback-collapsed", "transaction 6 was rolled back on the same key"),
         ("secondary-before-primary", "its primary k01 has not committed"),
         ("old-owner-writes", "after it has frozen it"),
-        ("timestamp-falls-back", "timestamp 54 after it has issued 152"),
+        ("timestamp-falls-back", "timestamp 57 after it has issued 154"),
     ]);
     let lost_update = [
-        "starts transaction 25",
-        "reads k00a",
-        "prewrites k00a = 104",
-        "prewrites k00a = 98",
-        "commits k00a",
+        "starts transaction 5",
+        "reads k04a",
+        "prewrites k04a = 99",
+        "prewrites k04a = 102",
+        "commits k04a",
     ];
     assert_in_order(&story("conflict-ignored"), &lost_update);
 }
