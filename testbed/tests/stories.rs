@@ -82,13 +82,8 @@ fn story_of_a_transaction_tells_its_timestamps_and_locks() {
         ("old-owner-writes", "after it has frozen it"),
         ("timestamp-falls-back", "timestamp 57 after it has issued 154"),
     ]);
-    let lost_update = [
-        "starts transaction 5",
-        "reads k04a",
-        "prewrites k04a = 99",
-        "prewrites k04a = 102",
-        "commits k04a",
-    ];
+    let lost_update =
+        ["starts transaction 5", "reads k04a", "prewrites k04a = 99", "prewrites k04a = 102", "commits k04a"];
     assert_in_order(&story("conflict-ignored"), &lost_update);
 }
 

@@ -11,6 +11,7 @@ use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::{Bug, Bugs, NotRecorded, Recorded, Report, RunOptions, Seed, Verdict, run};
 
 const SWARM: &str = "../testbed/tests/transactions.toml";
+const COURSE: &str = "course/percolator.toml";
 
 fn scenario(file: &str, row: Option<&str>) -> Scenario {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(file);
@@ -87,13 +88,13 @@ fn run_restricted_to_a_list_of_operations_invokes_exactly_those() {
 /// A bug, the scenario, its row and seed that trigger it, and the expected signature.
 const PLANTED: [(Bug, &str, Option<&str>, u64, &str); 14] = [
     (Bug::LatePrewriteAccepted, SWARM, Some("raft-lsm"), 9, "primary-forgotten"),
-    (Bug::RollbackCollapsed, SWARM, Some("raft-lsm"), 18, "isolation/G0"),
+    (Bug::RollbackCollapsed, COURSE, Some("commit-primary-failure"), 12, "isolation/G0"),
     (Bug::TimestampFallsBack, SWARM, Some("raft-lsm"), 18, "timestamps"),
     (Bug::ReadSkipsLock, SWARM, Some("raft-lsm"), 0, "bank"),
-    (Bug::EpochNotChecked, SWARM, Some("raft-lsm"), 0, "bank"),
-    (Bug::OldOwnerWrites, SWARM, Some("raft-lsm"), 0, "bank"),
-    (Bug::MaxTsNotReplicated, "percolator/readers.toml", None, 0, "isolation/incompatible order"),
-    (Bug::SafepointOfNow, "percolator/upkeep.toml", Some("raft"), 34, "bank"),
+    (Bug::EpochNotChecked, SWARM, Some("raft-lsm"), 1, "bank"),
+    (Bug::OldOwnerWrites, SWARM, Some("raft-lsm"), 4, "bank"),
+    (Bug::MaxTsNotReplicated, "percolator/readers.toml", None, 6, "isolation/incompatible order"),
+    (Bug::SafepointOfNow, "percolator/upkeep.toml", Some("raft"), 3, "bank"),
     (Bug::LeadersNotBalanced, "percolator/upkeep.toml", Some("raft"), 0, "expect/leaders-are-even"),
     (Bug::CollectedBeforeResolved, "percolator/garbage.toml", None, 3, "isolation/G0"),
     (Bug::CommitWithoutLock, SWARM, Some("raft-lsm"), 9, "isolation/G-single"),
@@ -127,8 +128,8 @@ fn each_planted_transaction_bug_causes_its_expected_violation() {
 /// An exported history is the one that the run checked, so checking it again from a file gives the same result.
 #[test]
 fn checking_an_exported_history_finds_the_same_anomaly_as_the_run() {
-    let violation = |bug, row, seed| {
-        let plan = scenario(SWARM, row).plan(Seed(seed), Some(bug));
+    let violation = |bug, file, row, seed| {
+        let plan = scenario(file, row).plan(Seed(seed), Some(bug));
         let plan = plan.expect("the scenario should yield a plan");
         let run = run(&plan, RunOptions::default());
         let recording = run.recording(plan.recorded().expect("the workload should record list appends"));
@@ -147,8 +148,8 @@ fn checking_an_exported_history_finds_the_same_anomaly_as_the_run() {
             anomaly.sentence.split("; ").next().expect("split yields at least one part")
         );
     };
-    violation(Bug::RollbackCollapsed, Some("raft-lsm"), 18);
-    violation(Bug::CommitBelowRead, Some("raft-lsm"), 9);
+    violation(Bug::RollbackCollapsed, COURSE, Some("commit-primary-failure"), 12);
+    violation(Bug::CommitBelowRead, SWARM, Some("raft-lsm"), 12);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use testbed::replay::Replay;
+use testbed::replay::SavedRun;
 use testbed::{Bug, Verdict};
 
 use super::{files, files_with_extension, read};
@@ -12,9 +12,9 @@ fn complaints(replays: &[PathBuf], tests: &[String]) -> Vec<String> {
     let mut complaints = Vec::new();
     let mut replayed = Vec::new();
     for path in replays {
-        match Replay::load(path) {
+        match SavedRun::load(path) {
             Ok(replay) => match &replay.verdict {
-                Verdict::Violation(_) => replayed.extend(replay.plan.bugs.0),
+                Verdict::Violation(_) => replayed.extend(replay.spec.bugs.0),
                 _ => complaints.push(format!("{}: shows no violation", path.display())),
             },
             Err(error) => complaints.push(error.to_string()),
