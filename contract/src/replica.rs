@@ -440,6 +440,9 @@ pub trait Replica: Clone + Debug + Eq + Hash + Send + Sync + Sized + 'static {
     /// up to `durable`. This is also called after an installation, possibly just before the installation is reported
     /// durable.
     fn on_applied(&mut self, _applied: Index, _durable: Mark, _fx: &mut Effects<Self>) {}
+    /// A peer receives the snapshot at `after`, and will need the later entries. `None` ends the hold, and so does an
+    /// installation. Only a replica that trims past `durable` must act: during a hold, `durable` stays at or below it.
+    fn on_hold(&mut self, _after: Option<Index>, _fx: &mut Effects<Self>) {}
     /// The replica keeps old segments of a shared journal from being deleted. It should drop the entries that are
     /// durably applied, write its remaining state again, and [purge](Effect::Purge).
     fn release_journal(&mut self, _fx: &mut Effects<Self>) {}

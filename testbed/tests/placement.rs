@@ -14,6 +14,11 @@ fn spec(file: &str, row: Option<&str>, seed: u64, bug: Option<Bug>) -> RunSpec {
     scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec")
 }
 
+fn spec_of(text: &str) -> RunSpec {
+    let scenario = Scenario::parse("test.toml", text, &[]).unwrap_or_else(|error| panic!("{error}"));
+    scenario.spec(Seed(0), None).expect("the scenario should yield a spec")
+}
+
 fn verdict(spec: &RunSpec) -> Verdict {
     run_spec(spec, Default::default()).report.verdict
 }
@@ -49,6 +54,30 @@ fn follower_catches_up_only_if_the_log_is_held() {
 }
 
 #[test]
+fn backup_of_vr_catches_up_too() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/raft/slow-snapshot.toml");
+    let text = std::fs::read_to_string(path).expect("the scenario should be readable");
+    let text = text.replace("[cluster]", "[cluster]\nprotocol = 'vr'");
+    assert_eq!(verdict(&spec_of(&text)), Verdict::Ok);
+}
+
+/// The snapshot for n2 is still held when n3 returns. The state of n3 is later than that snapshot.
+#[test]
+fn held_snapshot_does_not_block_a_second_follower() {
+    for protocol in ["raft", "multi-paxos", "zab", "vr"] {
+        let text = format!(
+            "name = 'second'\nengine.flush-every = 16\nbudget.time = '12s'\n\
+             [cluster]\nprotocol = '{protocol}'\noptions = {{ snapshot-entries = 32, keep-entries = 8 }}\n\
+             [[workload]]\nrate = 60.0\nkeys = 400\nvalue-size = '8KiB'\nmix = {{ put = 1 }}\n\
+             [[fault]]\nkind = 'crash'\nat = '100ms'\ntarget = 'n2'\nrestart-after = '5s'\n\
+             [[fault]]\nkind = 'crash'\nat = '7s'\ntarget = 'n3'\nrestart-after = '2s'\n\
+             [[expect]]\nname = 'both-catch-up'\nthat = 'lag < 32'"
+        );
+        assert_eq!(verdict(&spec_of(&text)), Verdict::Ok, "{protocol}");
+    }
+}
+
+#[test]
 fn range_reads_show_phantoms() {
     assert_found("percolator/phantoms.toml", None, Bug::RangeNotValidated, "strict serializable");
 }
@@ -69,11 +98,9 @@ fn idle_group_does_not_pin_the_journal() {
             "name = 'idle'\ncluster.protocol = '{protocol}'\nengine.journal = '1KiB'\nbudget.time = '20s'\n\
              [transactions]\n[[workload]]\nkind = 'timestamps'\nrate = 200.0"
         );
-        let scenario = Scenario::parse("idle.toml", &text, &[]).unwrap_or_else(|error| panic!("{error}"));
         let mut context = RunContext::default();
         context.keep_disks = true;
-        let result =
-            run_spec(&scenario.spec(Seed(0), None).expect("the scenario should yield a spec"), context);
+        let result = run_spec(&spec_of(&text), context);
         assert_eq!(result.report.verdict, Verdict::Ok, "{protocol}");
         let segments =
             Vec::from_iter(result.disks[0].iter().map(|it| &it.path).filter(|it| it.ends_with(".journal")));

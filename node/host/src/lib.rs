@@ -211,8 +211,9 @@ impl<R: Replica, W> Host<R, W> {
 
     /// Keeps the log after an applied entry, for a peer that receives the snapshot at that entry. `None` ends the hold,
     /// and so does an installation.
-    pub fn hold_log(&mut self, after: Option<Mark>) {
+    pub fn hold_log(&mut self, after: Option<Mark>, driver: &mut impl Driver<R, W>) {
         self.hold = after;
+        self.handle_event(driver, |replica, fx| replica.on_hold(after.map(|mark| mark.index), fx));
     }
 
     /// Asks the replica to need no old segment of the journal.

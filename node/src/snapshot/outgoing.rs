@@ -257,7 +257,7 @@ where
         let (sections, waiting, finished, latest) = Default::default();
         let large = Rc::new(LargeSnapshot { mark, state, sections, waiting, finished, latest });
         if !bugs::trims_during_snapshot(self.inner.setup.cluster.bugs) {
-            self.with_host(|host, _| host.hold_log(Some(mark)));
+            self.with_host(|host, driver| host.hold_log(Some(mark), driver));
         }
         let (group, surveyed, generation) = (self.clone(), Rc::clone(&large), self.generation());
         self.spawn(async move {
@@ -286,7 +286,7 @@ where
         sender.hold_left = left.saturating_sub(bytes);
         if (1..=bytes).contains(&left) {
             sender.large = None;
-            self.with_host(|host, _| host.hold_log(None));
+            self.with_host(|host, driver| host.hold_log(None, driver));
         }
     }
 }

@@ -287,6 +287,10 @@ macro_rules! define_wrappers {
                 self.act(fx, ReplicaInput::Applied(applied, durable));
             }
 
+            fn on_hold(&mut self, after: Option<Index>, fx: &mut Effects<Self>) {
+                self.act(fx, ReplicaInput::Hold(after));
+            }
+
             fn release_journal(&mut self, fx: &mut Effects<Self>) {
                 self.act(fx, ReplicaInput::ReleaseJournal);
             }
@@ -363,6 +367,7 @@ enum ReplicaInput {
     Durable(Token),
     Failed(Token),
     Applied(Index, Mark),
+    Hold(Option<Index>),
     ReleaseJournal,
     Chunk(NodeId, SnapshotChunk),
     Propose(RequestId, Command),
@@ -377,6 +382,7 @@ impl ReplicaInput {
             Self::Durable(token) => replica.on_durable(token, fx),
             Self::Failed(token) => replica.on_failed(token, fx),
             Self::Applied(applied, durable) => replica.on_applied(applied, durable, fx),
+            Self::Hold(after) => replica.on_hold(after, fx),
             Self::ReleaseJournal => replica.release_journal(fx),
             Self::Chunk(to, chunk) => replica.on_chunk(to, chunk, fx),
             Self::Propose(request, command) => replica.propose(request, command, fx),

@@ -155,6 +155,8 @@ pub struct Vr {
     commit: Index,
     /// A checkpoint that is being received.
     fetch: Option<CheckpointFetch>,
+    /// The entries after this one stay, for a replica that receives the checkpoint at it.
+    hold: Option<Index>,
     /// The in-flight write of the start count or the group. All messages wait for it.
     saving: Option<Token>,
     /// Committed entries that the service gets once the new group is durable. Otherwise a restart could find a service
@@ -231,6 +233,7 @@ impl Replica for Vr {
             log: Log::starting_after(applied),
             commit: applied.index,
             fetch: None,
+            hold: None,
             saving,
             withheld: Vec::new(),
             failed: false,
@@ -295,9 +298,13 @@ impl Replica for Vr {
         );
         let options = &self.cluster.options;
         if applied.0.saturating_sub(self.log.start().index.0) > options.snapshot_entries {
-            self.log.compact(self.log.mark_at(Index(applied.0 - options.keep_entries)));
+            self.compact(Index(applied.0 - options.keep_entries));
         }
         self.assert_invariants();
+    }
+
+    fn on_hold(&mut self, after: Option<Index>, _: &mut Effects<Self>) {
+        self.hold = after;
     }
 
     fn on_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
@@ -325,7 +332,7 @@ impl Replica for Vr {
             Control::Transfer { to } => self.transfer(request, to, fx),
             Control::Reconfigure { to } => self.reconfigure(request, &to, fx),
             Control::Compact => {
-                self.log.compact(self.log.mark_at(self.commit));
+                self.compact(self.commit);
                 fx.push(Effect::Controlled { request });
             }
         }

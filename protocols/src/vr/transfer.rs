@@ -237,7 +237,7 @@ impl Vr {
             true => self.log.compact(mark),
             false => self.log = Log::starting_after(mark),
         }
-        self.commit = mark.index;
+        (self.commit, self.hold) = (mark.index, None);
         if group.first > self.group.first {
             return self.enter_epoch(group, view, fx);
         }
@@ -260,6 +260,14 @@ impl Vr {
 
 /// Checkpoints: the sender's side.
 impl Vr {
+    /// Drops the entries up to `index`, except those that a hold keeps.
+    pub(super) fn compact(&mut self, index: Index) {
+        let index = self.hold.map_or(index, |hold| hold.min(index));
+        if index > self.log.start().index {
+            self.log.compact(self.log.mark_at(index));
+        }
+    }
+
     pub(super) fn on_get_snapshot(
         &mut self,
         from: NodeId,
@@ -278,11 +286,17 @@ impl Vr {
     }
 
     pub(super) fn send_chunk(&mut self, to: NodeId, chunk: SnapshotChunk, fx: &mut Effects<Self>) {
-        // Each chunk is sent with the current membership, so skip a checkpoint from an earlier epoch. The receiver will
-        // ask again.
-        if chunk.snapshot.index >= self.group.since {
+        // Each chunk is sent with the current membership, so a checkpoint from an earlier epoch is useless. So is one
+        // that the log no longer reaches: the receiver may have all of it already. A transfer that has begun goes on.
+        let index = chunk.snapshot.index;
+        if index >= self.group.since && (chunk.offset > 0 || index >= self.log.start().index) {
             let (view, group) = (self.view, self.group.clone());
-            self.send(to, Message::Snapshot { view, chunk, group }, fx);
+            return self.send(to, Message::Snapshot { view, chunk, group }, fx);
+        }
+        // Read a new checkpoint only once the service has been given enough entries. Otherwise the reads would repeat
+        // without end. The receiver asks again meanwhile.
+        if self.withheld.is_empty() && self.commit >= self.group.since {
+            fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }
     }
 }
