@@ -32,8 +32,9 @@ const TIMESTAMP_BYTES: usize = 8;
 pub const DELETED: u8 = 0;
 /// The kind of a version that has a value.
 pub const PUT: u8 = 1;
-/// Versions that one request reads.
+/// Versions that one request reads. An ascending scan with a higher limit reads up to the second number.
 const CHUNK: usize = 64;
+const CHUNK_MAX: usize = 1024;
 
 /// When a version was written, on whatever clock its writers agree on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -70,13 +71,15 @@ impl fmt::Display for Timestamp {
 /// Encodes a user key. The encoding preserves order, and no encoded key is a prefix of another.
 fn encode_key(key: &[u8]) -> Vec<u8> {
     let mut encoded = Vec::with_capacity((key.len() / GROUP + 1) * (GROUP + 1) + TIMESTAMP_BYTES + 1);
-    for at in (0..=key.len()).step_by(GROUP) {
-        let group = &key[at..key.len().min(at + GROUP)];
-        let padding = GROUP - group.len();
+    let (groups, rest) = key.as_chunks::<GROUP>();
+    for group in groups {
         encoded.extend_from_slice(group);
-        encoded.resize(encoded.len() + padding, 0);
-        encoded.push(u8::MAX - padding as u8);
+        encoded.push(u8::MAX);
     }
+    let mut last = [0; GROUP + 1];
+    last[..rest.len()].copy_from_slice(rest);
+    last[GROUP] = u8::MAX - (GROUP - rest.len()) as u8;
+    encoded.extend_from_slice(&last);
     encoded
 }
 
@@ -102,7 +105,7 @@ pub fn behind(key: &[u8]) -> Vec<u8> {
 /// The user key and the timestamp of a version; `None` if the bytes are no version's key.
 pub fn split_version_key(encoded: &[u8]) -> Option<(Vec<u8>, Timestamp)> {
     let (groups, timestamp) = encoded.split_at_checked(encoded.len().checked_sub(TIMESTAMP_BYTES)?)?;
-    let (mut key, mut ended) = (Vec::new(), false);
+    let (mut key, mut ended) = (Vec::with_capacity(groups.len()), false);
     for group in groups.chunks(GROUP + 1) {
         let (bytes, marker) = group.split_at_checked(GROUP)?;
         let padding = usize::from(u8::MAX - marker.first()?);
@@ -142,11 +145,14 @@ pub async fn newest_pair(
     let (from, to) = (version_key(key, at), behind(key));
     let found = store.scan(Range::between(&from, &to).of(family), 1).await?;
     let Some((encoded, value)) = found.into_iter().next() else { return Ok(None) };
-    let (found, written) =
-        split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
+    let (found, written) = split(&encoded)?;
     assert_eq!(found, key, "a scan of one key's versions returned another key");
     assert!(written <= at, "the scan returned a version newer than the read timestamp");
     Ok(Some((written, value)))
+}
+
+fn split(encoded: &[u8]) -> Result<(Vec<u8>, Timestamp), EngineError> {
+    split_version_key(encoded).ok_or_else(|| malformed("version key is malformed"))
 }
 
 fn malformed(what: &'static str) -> EngineError {
@@ -244,18 +250,12 @@ impl<'a, S: ReadStore> Versions<'a, S> {
         Ok(pairs)
     }
 
-    /// Reads the next versions in a range of store keys, each as user key, timestamp and value.
-    async fn chunk(
-        &self,
-        from: &[u8],
-        to: Option<&[u8]>,
-        order: Order,
-    ) -> Result<ScannedVersions, EngineError> {
-        let range = Range { family: self.family, from, to, order };
+    /// Reads the last versions in a range of store keys, each as user key, timestamp and value.
+    async fn chunk(&self, from: &[u8], to: Option<&[u8]>) -> Result<ScannedVersions, EngineError> {
+        let range = Range { family: self.family, from, to, order: Order::Descending };
         let mut chunk = ScannedVersions::new();
         for (encoded, value) in self.store.scan(range, CHUNK).await? {
-            let split = split_version_key(&encoded).ok_or_else(|| malformed("version key is malformed"))?;
-            chunk.push((split, value));
+            chunk.push((split(&encoded)?, value));
         }
         assert!(chunk.len() <= CHUNK, "the store returned more pairs than the scan's limit");
         Ok(chunk)
@@ -269,23 +269,33 @@ impl<'a, S: ReadStore> Versions<'a, S> {
         limit: usize,
     ) -> Result<Vec<Pair>, EngineError> {
         let mut pairs = Vec::new();
-        // The last key whose visible version was found. Its older versions are skipped.
-        let mut found: Option<Vec<u8>> = None;
+        // The encoded key whose visible version was found last. Its older versions are skipped.
+        let (mut found, mut last) = (Vec::new(), Vec::new());
         while pairs.len() < limit {
-            let chunk = self.chunk(&from, to.as_deref(), Order::Ascending).await?;
-            let more = chunk.len() == CHUNK;
-            let last = chunk.last().map(|(split, _)| split.clone());
-            for ((key, written), value) in chunk {
-                if written <= at && found.as_ref() != Some(&key) && !is_mark(&value)? {
-                    pairs.extend(decode_value(value)?.map(|value| (key.clone(), value)));
-                    found = Some(key);
+            let (wanted, mut failure) = ((limit - pairs.len()).clamp(CHUNK, CHUNK_MAX), None);
+            let mut take = |encoded: &[u8], value: &[u8]| {
+                encoded.clone_into(&mut last);
+                let (key, written) = split(encoded)?;
+                let groups = &encoded[..encoded.len() - TIMESTAMP_BYTES];
+                if written <= at && groups != found && !is_mark(value)? {
+                    pairs.extend((kind(value)? == PUT).then(|| (key, value[1..].to_vec())));
+                    groups.clone_into(&mut found);
                 }
+                Ok::<_, EngineError>(())
+            };
+            let range =
+                Range { family: self.family, from: &from, to: to.as_deref(), order: Order::Ascending };
+            let mut visit =
+                |encoded: &[u8], value: &[u8]| _ = take(encoded, value).map_err(|it| failure = Some(it));
+            let visited = self.store.visit(range, wanted, &mut visit).await?;
+            failure.map_or(Ok(()), Err)?;
+            if visited < wanted {
+                break;
             }
-            let Some(last) = last.filter(|_| more) else { break };
             // Seek past the last key's irrelevant versions, to avoid scanning its whole history. A version is
             // irrelevant if it is newer than the read timestamp, or if the key's visible version was already found.
-            from = match last {
-                (key, _) if found.as_ref() == Some(&key) => behind(&key),
+            from = match split(&last)? {
+                (key, _) if last[..last.len() - TIMESTAMP_BYTES] == found => behind(&key),
                 (key, written) if written > at => version_key(&key, at),
                 (key, written) => written.prev().map_or_else(|| behind(&key), |prev| version_key(&key, prev)),
             };
@@ -309,7 +319,7 @@ impl<'a, S: ReadStore> Versions<'a, S> {
             None => Ok::<_, EngineError>(None),
         };
         while pairs.len() < limit {
-            let chunk = self.chunk(&from, to.as_deref(), Order::Descending).await?;
+            let chunk = self.chunk(&from, to.as_deref()).await?;
             let more = chunk.len() == CHUNK;
             let last = chunk.last().map(|(split, _)| split.clone());
             for ((key, written), value) in chunk {

@@ -1,8 +1,8 @@
 //! A data group's reads of locks, records and values, before a command takes effect.
 
-use contract::{Bugs, Bytes, EngineError, Order, Range, ReadStore};
+use contract::{Bugs, Bytes, EngineError, Order, Pair, Range, ReadStore};
 
-use crate::mvcc::{Timestamp, Versions, split_version_key, version_key};
+use crate::mvcc::{Timestamp, Versions, behind, split_version_key, version_key};
 
 use super::bugs;
 use super::layout::{
@@ -12,6 +12,9 @@ use super::op::{LockInfo, Ret, Span};
 
 /// How many locks or records one read of the store returns.
 pub(super) const PAGE: usize = 256;
+
+/// A scan of this many keys reads their values as a range.
+const WALK_MIN: usize = 64;
 
 /// The state before a command.
 pub(super) struct StoreView<'a, S> {
@@ -199,11 +202,33 @@ impl<S: ReadStore> StoreView<'_, S> {
             return Ok(Ret::Locked(self.lock_info(&key, &lock)));
         }
         let mut pairs = Vec::with_capacity(found.len());
-        for (key, content) in found {
-            let value = self.value(&key, start_of(&content)).await?;
-            pairs.push((key.into(), value));
+        if found.len() >= WALK_MIN {
+            self.walk_values(&found, order, &mut pairs).await?;
+        }
+        // A few values are cheaper by lookups. So are those that the walk did not reach among many old versions.
+        for (key, content) in &found[pairs.len()..] {
+            pairs.push((key[..].into(), self.value(key, start_of(content)).await?));
         }
         Ok(Ret::Pairs(pairs))
+    }
+
+    /// Adds the values for the first of these write records, by one read of a range.
+    async fn walk_values(
+        &self,
+        records: &[Pair],
+        order: Order,
+        pairs: &mut Vec<(Bytes, Bytes)>,
+    ) -> Result<(), EngineError> {
+        let mut wanted =
+            records.iter().map(|(key, content)| (key, version_key(key, start_of(content)))).peekable();
+        let (first, last) = (&records[0].0, &records[records.len() - 1].0);
+        let (from, to) = (version_key(first.min(last), Timestamp::MAX), behind(first.max(last)));
+        let mut visit = |stored: &[u8], value: &[u8]| {
+            let key = wanted.next_if(|(_, encoded)| encoded == stored);
+            pairs.extend(key.map(|(key, _)| (key[..].into(), value.into())));
+        };
+        let range = Range { family: DATA, from: &from, to: Some(&to), order };
+        self.store.visit(range, 4 * records.len(), &mut visit).await.map(drop)
     }
 
     /// A transaction's outcome at a key on which it has no lock.
