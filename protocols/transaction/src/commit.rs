@@ -51,6 +51,7 @@ impl Transaction {
         // If the transaction holds pessimistic locks, keep the primary key that those locks point to. Other clients
         // look up the transaction's status at that key.
         let primary = self.acquired.first().unwrap_or(first_write).clone();
+        std::mem::take(&mut self.read_ahead).add_reads_to(&mut self.reads);
         let mutations = self.take_mutations();
         let keys: Vec<Bytes> = mutations.keys().cloned().collect();
         self.spans = scan::merged(std::mem::take(&mut self.spans));

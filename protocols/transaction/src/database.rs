@@ -54,6 +54,11 @@ impl Database {
         Self { env, link, options, regions, ended: Rc::default() }
     }
 
+    /// Another handle on the store, whose transactions have this isolation level.
+    pub fn with_isolation(&self, isolation: Isolation) -> Self {
+        Self { options: Options { isolation, ..self.options.clone() }, ..self.clone() }
+    }
+
     /// The client's clock.
     pub fn now(&self) -> Time {
         self.env.now()

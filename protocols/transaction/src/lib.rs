@@ -60,6 +60,7 @@ mod locks;
 mod maintenance;
 mod options;
 mod promise;
+mod read_ahead;
 mod scan;
 mod session;
 mod splits;

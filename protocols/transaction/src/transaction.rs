@@ -10,6 +10,7 @@ use crate::database::Database;
 use crate::environment::Event;
 use crate::error::Error;
 use crate::options::CommitMode;
+use crate::read_ahead::ReadAhead;
 use crate::scan::{Cursor, through};
 use crate::{bugs, waves};
 
@@ -30,6 +31,7 @@ pub struct Transaction {
     pub(crate) until: Time,
     /// The values read so far, for repeated reads.
     pub(crate) reads: BTreeMap<Bytes, Option<Bytes>>,
+    pub(crate) read_ahead: ReadAhead,
     /// The scanned spans that the commit must validate.
     pub(crate) spans: Vec<Span>,
     /// `None` deletes a key.
@@ -58,6 +60,7 @@ impl Database {
             snapshot: start,
             until,
             reads: BTreeMap::new(),
+            read_ahead: ReadAhead::default(),
             spans: Vec::new(),
             writes: BTreeMap::new(),
             write_bytes: 0,
@@ -77,7 +80,7 @@ impl Database {
     }
 }
 
-fn check_key(key: &Bytes) -> Result<(), Error> {
+pub(crate) fn check_key(key: &Bytes) -> Result<(), Error> {
     if key.len() > KEY_BYTES_MAX { Err(Error::TooLarge) } else { Ok(()) }
 }
 
@@ -91,6 +94,21 @@ impl Transaction {
         let value = self.database.get(key, self.snapshot, self.until).await?;
         self.reads.insert(key.clone(), value.clone());
         Ok(value)
+    }
+
+    /// Reads a key like [`Transaction::get`], but the commit never checks that the value still holds.
+    pub async fn peek(&self, key: &Bytes) -> Result<Option<Bytes>, Error> {
+        check_key(key)?;
+        match self.writes.get(key) {
+            Some(value) => Ok(value.clone()),
+            None => Ok(self.database.get(key, self.snapshot, self.until).await?),
+        }
+    }
+
+    /// Makes the commit fail if another transaction writes in the span after the snapshot, at any isolation level.
+    /// Transactions that only watch a span do not conflict with each other.
+    pub fn watch(&mut self, span: Span) {
+        self.spans.push(span);
     }
 
     /// Sets a key once the transaction commits.

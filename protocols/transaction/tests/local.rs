@@ -154,10 +154,78 @@ fn scan_that_reached_its_limit_conflicts_only_up_to_its_last_key() {
     }
 }
 
+fn numbered(number: usize) -> Bytes {
+    format!("k{number:06}").into_bytes().into()
+}
+
+/// The middle keys have so many versions that one read of the values' range ends before the last key.
+#[test]
+fn long_scan_returns_the_values_of_its_snapshot() {
+    run(&new_world(1), Options::default(), async |database| {
+        let mut readers = Vec::new();
+        for round in 0..30 {
+            let mut transaction = begin(&database).await;
+            for number in if round == 0 { 0..200 } else { 80..120 } {
+                transaction
+                    .put(numbered(number), round.to_string().as_str().into())
+                    .expect("the pair is small");
+            }
+            assert_eq!(transaction.commit().await, Ok(()));
+            readers.push(begin(&database).await);
+        }
+        for (round, mut reader) in readers.into_iter().enumerate() {
+            let pair =
+                |number| format!("k{number:06}={}", if (80..120).contains(&number) { round } else { 0 });
+            let mut expected = Vec::from_iter((0..200).map(pair));
+            for order in [Order::Ascending, Order::Descending] {
+                assert_eq!(
+                    scan(&mut reader, &Span::all(), order, 500).await,
+                    expected,
+                    "{order:?} in {round}"
+                );
+                expected.reverse();
+            }
+        }
+    });
+}
+
+#[test]
+fn reading_ahead_keeps_the_snapshot_and_conflicts_only_on_the_keys_read() {
+    for (changed, expected) in [(3000, Ok(())), (3001, Err(Error::Conflict)), (3002, Err(Error::Conflict))] {
+        run(&new_world(1), Options::default(), async move |database| {
+            write(&database, (0..6000).step_by(2).map(numbered)).await;
+            let mut transaction = begin(&database).await;
+            write(&database, [numbered(changed)]).await;
+            transaction.delete(numbered(4000)).expect("the key is small");
+            for number in (0..6000).map(|step| step * 7919 % 6000).filter(|number| *number != 3000) {
+                let value = transaction.get_and_read_ahead(&numbered(number), || numbered(5000)).await;
+                assert_eq!(value, Ok((number % 2 == 0 && number != 4000).then(|| "old".into())), "{number}");
+            }
+            assert_eq!(transaction.commit().await, expected);
+        });
+    }
+}
+
+#[test]
+fn watched_span_conflicts_at_snapshot_isolation_and_peeked_key_never_does() {
+    for (isolation, watches) in [(Isolation::Snapshot, true), (Isolation::Serializable, false)] {
+        run(&new_world(1), Options::default(), async move |database| {
+            let mut transaction = begin(&database.with_isolation(isolation)).await;
+            assert_eq!(transaction.peek(&"b".into()).await, Ok(None));
+            if watches {
+                transaction.watch(span("a", "c"));
+            }
+            write(&database, ["b".into()]).await;
+            transaction.put("z".into(), "new".into()).expect("the pair is small");
+            assert_eq!(transaction.commit().await, if watches { Err(Error::Conflict) } else { Ok(()) });
+        });
+    }
+}
+
 /// Commits `count` keys, loses power, and reads them back.
 fn assert_commit_survives_power_loss(seed: u64, mode: CommitMode, count: usize) {
     let (world, options) = (new_world(seed), options(|options| options.mode = mode));
-    let keys = move || (0..count).map(|number| Bytes::from(format!("k{number:06}").into_bytes()));
+    let keys = move || (0..count).map(numbered);
     run(&world, options.clone(), async move |database| write(&database, keys()).await);
     world.crash(NODE);
     world.restart(NODE);
