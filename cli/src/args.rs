@@ -85,6 +85,9 @@ pub(crate) enum Command {
     Cluster(ClusterArgs),
     /// Get, set, remove and list keys in a cluster or a store
     Kv(KvArgs),
+    /// Run SQL on a cluster, or on a database in a folder
+    #[cfg(feature = "sql")]
+    Sql(crate::commands::sql::SqlArgs),
     /// Kill and partition real servers, and check what clients saw
     Torture(Box<TortureArgs>),
     /// Measure this machine, and compare simulation with reality

@@ -11,7 +11,18 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Understand a failure", &["replay", "shrink", "play", "explain"]),
     ("Measure", &["compare", "budget", "calibrate"]),
     ("Judge histories", &["check", "history"]),
-    ("Run real servers", &["cluster", "serve", "kv", "torture", "storage"]),
+    (
+        "Run real servers",
+        &[
+            "cluster",
+            "serve",
+            "kv",
+            #[cfg(feature = "sql")]
+            "sql",
+            "torture",
+            "storage",
+        ],
+    ),
     ("Set up", &["new", "list", "doctor", "schema", "completions", "man"]),
 ];
 

@@ -79,6 +79,8 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
         Command::Serve(args) => commands::real::serve::run(*args),
         Command::Cluster(args) => commands::real::cluster::run(&args, &term),
         Command::Kv(args) => commands::real::kv::run(&args, &term),
+        #[cfg(feature = "sql")]
+        Command::Sql(args) => commands::sql::run(&args, &term),
         Command::Torture(args) => commands::real::torture::run(&args, &term),
         Command::Calibrate(args) => commands::real::calibrate::run(&args, &term),
         Command::List(args) => Ok(commands::list::run(&args, &term)),

@@ -299,11 +299,17 @@ fn similar_scenario(path: &Path) -> String {
 
 /// The diagnostic with its line and a mark under its span.
 fn render_diagnostic(diagnostic: &Diagnostic, term: &Terminal) -> String {
+    render_diagnostic_from(1, diagnostic, term)
+}
+
+/// Renders a diagnostic whose text begins at this line of its source.
+pub(crate) fn render_diagnostic_from(line: usize, diagnostic: &Diagnostic, term: &Terminal) -> String {
     let location = AnnotationKind::Primary.span(diagnostic.span.clone());
     // The snippet renderer escapes only ASCII control characters, so replace the other control characters with `¿`.
     // Both they and `¿` take two bytes in UTF-8, so the span's byte offsets stay valid.
     let text = diagnostic.text.replace(|c: char| c.is_control() && !c.is_ascii(), "¿");
-    let source = Snippet::source(text).path(sanitize(&diagnostic.source)).annotation(location);
+    let source =
+        Snippet::source(text).line_start(line).path(sanitize(&diagnostic.source)).annotation(location);
     let mut shown = Severity::ERROR.primary_title(sanitize(&diagnostic.message)).element(source);
     if let Some(help) = &diagnostic.help {
         shown = shown.element(Severity::HELP.message(sanitize(help)));

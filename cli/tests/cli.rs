@@ -20,6 +20,8 @@ mod real;
 mod refresh;
 #[cfg(unix)]
 mod shards;
+#[cfg(feature = "sql")]
+mod sql;
 mod storage;
 #[cfg(unix)]
 mod submit;

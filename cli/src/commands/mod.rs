@@ -21,6 +21,8 @@ pub(crate) mod run;
 pub(crate) mod schema;
 pub(crate) mod shards;
 pub(crate) mod shrink;
+#[cfg(feature = "sql")]
+pub(crate) mod sql;
 mod steps;
 mod stop_early;
 pub(crate) mod storage;

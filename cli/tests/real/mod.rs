@@ -7,6 +7,8 @@ mod folders;
 mod members;
 mod sessions;
 mod sharded;
+#[cfg(feature = "sql")]
+mod sql;
 mod torture;
 
 use std::io::{BufRead, BufReader, Read, Write};

@@ -53,7 +53,7 @@ impl ConnectionCounter {
         Rc::strong_count(&self.0) - 1
     }
 
-    fn enter(&self) -> Rc<()> {
+    pub(crate) fn enter(&self) -> Rc<()> {
         Rc::clone(&self.0)
     }
 
@@ -103,17 +103,21 @@ impl ClientFrontend {
         }
     }
 
-    /// Refuses a connection with the error text of Redis, which clients recognise.
+    /// Refuses a connection with the error that its clients recognise.
     fn refuse(&self, stream: TcpStream) {
         self.metrics.refused_connections.inc();
         let _ = stream.into_std().and_then(|mut stream| {
             // Closing with unread input would reset the connection, and could lose the reply.
             let _ = io::Read::read(&mut stream, &mut [0; OWN_BYTES]);
+            #[cfg(feature = "sql")]
+            if self.node.sql_store().is_some() {
+                return io::Write::write(&mut stream, &sql::Connection::refusal());
+            }
             io::Write::write(&mut stream, b"-ERR max number of clients reached\r\n")
         });
     }
 
-    /// Serves a new connection. Its first byte distinguishes a peer from a Redis client.
+    /// Serves a new connection. Its first byte distinguishes a peer from a client.
     async fn serve_connection(&self, mut stream: TcpStream, is_client: bool) -> io::Result<()> {
         stream.set_nodelay(true)?;
         let mut first = [0];
@@ -121,6 +125,16 @@ impl ClientFrontend {
             stream.peek(&mut first).await?;
         } else {
             let _ = timeout(SPARE_TIME, stream.peek(&mut first)).await;
+        }
+        // The first message of PostgreSQL's protocol begins with its length, whose high byte is zero.
+        #[cfg(feature = "sql")]
+        if let (true, [0], Some(store)) = (is_client, first, self.node.sql_store()) {
+            return Box::pin(self.serve_sql(store, &mut stream)).await;
+        }
+        if is_client && first == [0] && self.node.sql_store().is_none() {
+            // PostgreSQL's clients would wait for ever, because a Redis command ends with a line feed.
+            stream.write_all(b"-ERR this cluster was started without --sql\r\n").await?;
+            return linger(&mut stream).await;
         }
         // Box both futures, so that a connection that has sent nothing takes little memory.
         if first[0] == MAGIC[0] {
@@ -193,10 +207,7 @@ impl ClientFrontend {
         }
         self.flush(stream, &mut output, large.is_some()).await?;
         drop((busy, large, input));
-        stream.shutdown().await?;
-        let mut ignored = vec![0; OWN_BYTES];
-        let discard = async { while stream.read(&mut ignored).await.is_ok_and(|read| read > 0) {} };
-        Ok(timeout(LINGER, discard).await?)
+        linger(stream).await
     }
 
     /// No further command is read until this returns, so a slow reader holds one reply at most. A client that also
@@ -223,4 +234,12 @@ impl ClientFrontend {
         self.metrics.evicted_clients.inc();
         Err(io::Error::other("it did not read its replies"))
     }
+}
+
+/// Closes a connection without losing its last reply.
+pub(crate) async fn linger(stream: &mut TcpStream) -> io::Result<()> {
+    stream.shutdown().await?;
+    let mut ignored = vec![0; OWN_BYTES];
+    let discard = async { while stream.read(&mut ignored).await.is_ok_and(|read| read > 0) {} };
+    Ok(timeout(LINGER, discard).await?)
 }

@@ -41,6 +41,8 @@ pub struct Config {
     pub engine: Option<String>,
     /// Whether a new cluster divides its keys into regions, each on three of its servers.
     pub sharded: bool,
+    /// Whether a new cluster is a SQL database. It is then sharded too. This needs the feature `sql`.
+    pub sql: bool,
     /// The size in bytes above which a region is split. The setting of the scheduler's leader counts.
     pub region_bytes: u64,
     /// Whether an LSM compresses the blocks of new tables with LZ4.
@@ -86,6 +88,7 @@ impl Config {
             protocol: None,
             engine: None,
             sharded: false,
+            sql: false,
             region_bytes: Self::REGION_BYTES,
             compresses: false,
             filter_bits: None,

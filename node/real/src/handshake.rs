@@ -124,6 +124,7 @@ impl LocalNode {
             protocol: identity.protocol.clone(),
             nodes: identity.nodes,
             sharded: identity.sharded,
+            sql: identity.sql,
             from: identity.node,
             to,
             folder: identity.folders[&identity.node].clone(),

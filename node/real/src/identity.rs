@@ -45,6 +45,9 @@ pub(crate) struct NodeIdentity {
     pub(crate) engine: String,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) sharded: bool,
+    /// Whether the sharded store holds a SQL database.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) sql: bool,
     /// How often the node has started.
     pub(crate) starts: u64,
     /// The folder id of this node, and of each peer that it has met.
@@ -73,7 +76,8 @@ impl NodeIdentity {
             nodes: addresses.len() as u16,
             protocol: or(&config.protocol, "raft"),
             engine: or(&config.engine, "lsm"),
-            sharded: config.sharded,
+            sharded: config.sharded || config.sql,
+            sql: config.sql,
             starts: 0,
             folders: [(node, format!("{:016x}", fastrand::u64(..)))].into(),
             lineage: Lineage::default(),
@@ -83,11 +87,12 @@ impl NodeIdentity {
 
     /// The identity of a new folder whose server joins a cluster.
     fn joined(config: &Config, welcome: Welcome) -> Self {
-        let Welcome { node, cluster, protocol, sharded, founders, directory } = welcome;
+        let Welcome { node, cluster, protocol, sharded, sql, founders, directory } = welcome;
         Self {
             cluster,
             protocol,
             sharded,
+            sql,
             nodes: founders,
             directory: Some(directory),
             ..Self::new(config, node)
@@ -182,6 +187,11 @@ impl NodeIdentity {
         // A server that joined has its id and its peers from the cluster.
         let is_listed = self.node.0 <= self.nodes || !config.peers.is_empty();
         let store = |is_sharded| if is_sharded { "sharded" } else { "one group" }.to_owned();
+        let content = |is_sql| if is_sql { "SQL tables" } else { "keys and values" }.to_owned();
+        if self.sql && !cfg!(feature = "sql") {
+            let (why, help) = ("this build has no SQL".to_owned(), "use a build with the feature `sql`");
+            return Err(ServerError::Foreign { folder: config.data.clone(), why, help });
+        }
         let settings = [
             ("number of nodes", self.nodes.to_string(), is_listed.then(|| config.nodes().len().to_string())),
             ("node", self.node.to_string(), is_listed.then(|| me.to_string())),
@@ -189,6 +199,7 @@ impl NodeIdentity {
             ("protocol", self.protocol.clone(), config.protocol.clone()),
             ("engine", self.engine.clone(), config.engine.clone()),
             ("store", store(self.sharded), config.sharded.then(|| store(true))),
+            ("content", content(self.sql), config.sql.then(|| content(true))),
         ];
         for (what, found, given) in settings {
             if let Some(given) = given.filter(|given| *given != found) {

@@ -1,4 +1,4 @@
-//! Runs [`node::Server`] on TCP, a folder and the machine's clock. Clients speak the Redis protocol.
+//! Runs [`node::Server`] on TCP, a folder and the machine's clock. Clients speak the protocol of Redis or PostgreSQL.
 //!
 //! ```text
 //! client ─▶ clients ─▶ redis ─▶ LocalNode::call ─┬─▶ node::Server ─▶ RealEnv ─▶ timers, links, sessions
@@ -10,8 +10,8 @@
 //! A runtime on io_uring would save that hand-over, but containers often forbid io_uring.
 //!
 //! Reading order: `config`, `identity`, `folder`, `serve`, `replica`, `local_node`, `env`; then `wire`, `handshake`,
-//! `peer_stamps`, `links`, `peers` and `inbox`; then `clients`, `redis`, `members` and `sharded`.
-//! [`Store`] uses an engine without a server.
+//! `peer_stamps`, `links`, `peers` and `inbox`; then `clients`, `redis`, `members`, `sharded` and `postgres`.
+//! [`Store`] uses an engine without a server, and [`LocalDatabase`] runs transactions on one.
 
 mod clients;
 mod config;
@@ -25,6 +25,7 @@ mod handshake;
 mod identity;
 mod inbox;
 mod links;
+mod local_database;
 mod local_node;
 mod members;
 mod memory;
@@ -33,6 +34,8 @@ mod observer;
 mod pace;
 mod peer_stamps;
 mod peers;
+#[cfg(feature = "sql")]
+mod postgres;
 mod redis;
 mod replica;
 mod serve;
@@ -49,6 +52,7 @@ pub use contract::NodeId;
 pub use error::ServerError;
 pub use folder::verify_folder;
 pub use identity::members_of_folder;
+pub use local_database::LocalDatabase;
 pub use members::{Directory, Member, MemberState};
 pub use replica::{PROTOCOLS, Protocol};
 pub use serve::serve;

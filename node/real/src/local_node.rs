@@ -105,6 +105,11 @@ impl LocalNode {
         self.leader().is_some_and(|(leader, _)| leader == self.env.me)
     }
 
+    /// The store, if it holds a SQL database.
+    pub(crate) fn sql_store(&self) -> Option<&ShardedStore> {
+        self.sharded.as_deref().filter(|store| store.is_sql)
+    }
+
     /// The largest value.
     pub(crate) fn value_bytes_max(&self) -> usize {
         if self.sharded.is_some() { sharded::VALUE_BYTES_MAX } else { VALUE_BYTES_MAX }

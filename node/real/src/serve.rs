@@ -50,7 +50,14 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
         NodeIdentity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
     let NodeIdentity { node: me, protocol, engine, .. } = &identity;
     let directory = identity.directory.clone().unwrap_or_else(|| Directory::of_founders(config.nodes()));
-    let (nodes, store) = (directory.present().count(), if identity.sharded { ", sharded" } else { "" });
+    let nodes = directory.present().count();
+    let store = if identity.sql {
+        ", SQL"
+    } else if identity.sharded {
+        ", sharded"
+    } else {
+        ""
+    };
     tracing::info!("node {me} of {nodes}, {protocol} on {engine}{store}, in {:?}", config.data);
     if !settings.protocol.is_durable {
         tracing::warn!("{protocol} keeps its log in memory: a majority must never be down at once");

@@ -17,7 +17,7 @@ use crate::identity;
 /// A store that is open, and locked against other processes.
 pub struct Store {
     folder: PathBuf,
-    engine: AnyEngine<Disk>,
+    pub(crate) engine: AnyEngine<Disk>,
 }
 
 /// Runs a future whose file operations all block.

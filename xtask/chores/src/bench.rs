@@ -26,6 +26,8 @@ pub(crate) enum Suite {
     Storage,
     /// Real servers beside etcd and Redis, which must be installed.
     Cluster,
+    /// The SQL database beside `sqlite3`, which must be installed.
+    Sql,
     /// What it costs to record a run, and to make its page.
     Recording,
 }

@@ -26,6 +26,8 @@ mod repository_tests;
 mod scenarios;
 mod search;
 mod soak;
+mod sql_bench;
+mod sqllogictest;
 mod upgrade;
 
 use std::path::{Path, PathBuf};
@@ -135,6 +137,12 @@ enum Chore {
     Dist(dist::DistArgs),
     /// Reproduce published results and compare.
     Published,
+    /// Run the scripts of sqllogictest through `seedbed sql`, and compare the results.
+    Sqllogictest {
+        /// Scripts, or folders of them.
+        #[arg(required = true)]
+        paths: Vec<PathBuf>,
+    },
     /// Judge the histories of a folder and compare the verdicts with its expected.tsv.
     Histories {
         /// The folder.
@@ -159,6 +167,7 @@ fn main() -> ExitCode {
                 bench::Suite::Recording => pages::bench(root, runs),
                 bench::Suite::Peers => peers::run(&peers, runs),
                 bench::Suite::Cluster => peers::cluster(root),
+                bench::Suite::Sql => sql_bench::run(root, runs),
                 bench::Suite::Storage => peers::storage(&peers, rows),
             };
             match measured {
@@ -195,6 +204,7 @@ fn main() -> ExitCode {
         Chore::Dist(options) => exit_code("dist", dist::run(root, &options)),
         Chore::Replays => exit_code("replays", bugs::renew(root)),
         Chore::Published => ExitCode::from(u8::from(!published::run())),
+        Chore::Sqllogictest { paths } => exit_code("sqllogictest", sqllogictest::run(root, &paths)),
         Chore::Histories { folder } => exit_code("histories", histories::judge(&folder)),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 /// Hidden folders, such as `.ci`, do not count.
-const MAX_FOLDERS: usize = 13;
+const MAX_FOLDERS: usize = 14;
 
 /// `files` are paths from the repository's root.
 pub(super) fn check(files: &[String]) -> Option<String> {
@@ -19,12 +19,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn more_than_thirteen_top_level_folders_are_reported() {
-        let mut files: Vec<String> = (0..13).map(|folder| format!("f{folder}/src/lib.rs")).collect();
+    fn more_than_fourteen_top_level_folders_are_reported() {
+        let mut files: Vec<String> = (0..14).map(|folder| format!("f{folder}/src/lib.rs")).collect();
         files.extend(["README.md", ".ci/run", "f0/nested/src/lib.rs"].map(str::to_owned));
         assert_eq!(check(&files), None);
         files.push("extra/file".to_owned());
-        let complaint = check(&files).expect("14 top-level folders should exceed the limit");
-        assert!(complaint.starts_with("14 top-level folders, more than 13: extra, f0"), "{complaint}");
+        let complaint = check(&files).expect("15 top-level folders should exceed the limit");
+        assert!(complaint.starts_with("15 top-level folders, more than 14: extra, f0"), "{complaint}");
     }
 }

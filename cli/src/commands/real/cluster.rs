@@ -139,11 +139,17 @@ async fn list_nodes(cluster: &Cluster, term: &Terminal) -> bool {
         let (Some(mut info), Some(process)) = (cluster.info(node).await, cluster.process(node)) else {
             return false;
         };
-        runs = ["protocol", "engine", "sharded"].map(|field| info.remove(field).unwrap_or_default());
+        runs = ["protocol", "engine", "sharded", "sql"].map(|field| info.remove(field).unwrap_or_default());
         text += &format!("{node}  {}  process {process}\n", cluster.address(node));
     }
-    let [protocol, engine, sharded] = runs;
-    let store = if sharded == "1" { ", sharded" } else { "" };
+    let [protocol, engine, sharded, sql] = runs;
+    let store = if sql == "1" {
+        ", SQL"
+    } else if sharded == "1" {
+        ", sharded"
+    } else {
+        ""
+    };
     text += &format!("{protocol} on {engine}{store}; any node takes commands; Ctrl-C stops all\n");
     if Protocol::named(&protocol).is_some_and(|protocol| !protocol.is_durable) {
         let warning = term.paint(OutputStream::Stdout, Style::Yellow, "warning");

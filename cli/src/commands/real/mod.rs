@@ -21,7 +21,7 @@ use crate::problem::Problem;
 use crate::values::{bug_parser, size, table};
 
 /// Where a server listens by default.
-const ADDRESS: &str = "127.0.0.1:7001";
+pub(super) const ADDRESS: &str = "127.0.0.1:7001";
 const FILTER_BITS_MAX: i64 = testbed::spec::EngineSpec::FILTER_BITS_MAX as i64;
 
 // What each server runs.
@@ -34,10 +34,13 @@ pub(crate) struct ServerOptions {
     #[arg(long, value_name = "NAME", value_parser = engine_parser())]
     engine: Option<String>,
     /// Split the keys into regions, each on three servers, with transactions across them
-    #[arg(long)]
+    #[arg(long, group = "regions")]
     sharded: bool,
-    /// With --sharded: split a region above this size [default: 4MiB]
-    #[arg(long, value_name = "SIZE", value_parser = region_size, requires = "sharded")]
+    /// Be a SQL database on such regions, for PostgreSQL's clients
+    #[arg(long, group = "regions", hide = !cfg!(feature = "sql"))]
+    sql: bool,
+    /// With --sharded or --sql: split a region above this size [default: 4MiB]
+    #[arg(long, value_name = "SIZE", value_parser = region_size, requires = "regions")]
     region_size: Option<u64>,
     /// How an LSM engine stores new blocks [default: none]
     #[arg(long, value_name = "NAME", value_parser = ["none", "lz4"])]
@@ -53,7 +56,7 @@ pub(crate) struct ServerOptions {
     bug: Option<Bug>,
 }
 
-fn engine_parser() -> PossibleValuesParser {
+pub(super) fn engine_parser() -> PossibleValuesParser {
     PossibleValuesParser::new(NAMES.iter().map(|(name, _)| *name))
 }
 
@@ -69,7 +72,7 @@ fn options(text: &str) -> Result<String, String> {
 }
 
 /// An IP address and a port. No name is looked up, so the address that is checked is the one that is used.
-fn address(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     let text = text.trim();
     let local = text.strip_prefix("localhost:").and_then(|port| port.parse().ok());
     let local = local.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
@@ -115,7 +118,8 @@ impl ServerOptions {
             ("bug", &bug),
         ];
         let given = given.iter().filter_map(|(name, value)| Some(format!("--{name}={}", value.as_ref()?)));
-        let words = usual.split(' ').chain(self.sharded.then_some("--sharded")).chain(more.iter().copied());
+        let store = self.sharded.then_some("--sharded").or(self.sql.then_some("--sql"));
+        let words = usual.split(' ').chain(store).chain(more.iter().copied());
         Ok(Launch { program: program.into(), arguments: words.map(str::to_owned).chain(given).collect() })
     }
 }

@@ -73,7 +73,7 @@ pub(crate) fn run(args: ServeArgs) -> Result<Exit, Problem> {
     (config.join, config.replaces) = (args.join, args.replace);
     (config.protocol, config.engine) = (args.server.protocol, args.server.engine);
     config.compresses = args.server.compression.is_some_and(|name| name == "lz4");
-    config.sharded = args.server.sharded;
+    (config.sharded, config.sql) = (args.server.sharded, args.server.sql);
     config.region_bytes = args.server.region_size.unwrap_or(Config::REGION_BYTES);
     config.filter_bits = args.server.filter_bits;
     (config.metrics, config.max_clients, config.insecure) = (args.metrics, args.max_clients, args.insecure);

@@ -78,6 +78,12 @@ impl TortureArgs {
     }
 
     fn check(&self) -> Result<(), Problem> {
+        if self.server.sql {
+            return Err(Problem::refused(
+                "torture has no clients for SQL",
+                "give --sharded to test the store below it",
+            ));
+        }
         let (protocol, operations) = (self.server.protocol(), self.time.as_secs_f64() * f64::from(self.rate));
         if operations > OPERATIONS_MAX {
             let what = format!("--time and --rate allow over {} operations", count(OPERATIONS_MAX as u64));

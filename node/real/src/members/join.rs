@@ -26,6 +26,8 @@ pub(crate) struct Welcome {
     pub(crate) cluster: String,
     pub(crate) protocol: String,
     pub(crate) sharded: bool,
+    #[serde(default)]
+    pub(crate) sql: bool,
     pub(crate) founders: u16,
     pub(crate) directory: Directory,
 }

@@ -114,6 +114,7 @@ impl LocalNode {
             cluster,
             protocol,
             sharded: identity.sharded,
+            sql: identity.sql,
             founders: identity.nodes,
             directory: self.env.directory.borrow().clone(),
         })

@@ -52,6 +52,7 @@ pub(super) async fn info(frontend: &ClientFrontend, wanted: &[&[u8]]) -> String 
         format!("protocol:{}", identity.protocol),
         format!("engine:{}", identity.engine),
         format!("sharded:{}", u8::from(identity.sharded)),
+        format!("sql:{}", u8::from(identity.sql)),
     ];
     let clients = vec![
         format!("connected_clients:{}", frontend.clients.get()),

@@ -198,6 +198,9 @@ async fn run(frontend: &ClientFrontend, steps: Vec<Step>) -> Result<Vec<Stepped>
     if let Some(why) = frontend.node.refusal.get() {
         return Err(Reply::error(format!("REFUSED this node does not serve: {why}")));
     }
+    if frontend.node.sql_store().is_some() {
+        return Err(Reply::error("ERR this cluster holds SQL tables; connect with psql or `seedbed sql`"));
+    }
     let is_read = MultiService::is_read(&multi);
     let times = if is_read { &metrics.reads } else { &metrics.writes };
     let outcome = frontend.node.call(multi).await;

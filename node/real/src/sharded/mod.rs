@@ -26,12 +26,15 @@ use self::transport::NodeTransport;
 use crate::config::Config;
 use crate::env::RealEnv;
 use crate::identity::NodeIdentity;
+use crate::local_node::COMMAND_TIMEOUT;
 use crate::sessions::client_of_start;
 
 /// The interval of a server's heartbeats to the scheduler.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(200);
 /// A server's replicas are replaced once it has missed this many heartbeats. A restart takes less time.
 const MISSED_HEARTBEATS: u64 = 50;
+/// The time for a SQL transaction.
+const SQL_TIMEOUT: Duration = Duration::from_secs(120);
 /// The most pairs in one answer to a scan.
 const PAGE: NonZeroU32 = NonZeroU32::new(64).expect("a page is not empty");
 /// Commands whose written keys hash alike take turns at a node.
@@ -57,6 +60,9 @@ pub(crate) struct ShardedStore {
     pub(crate) database: Database,
     /// The voters of each group.
     pub(crate) replicas: u16,
+    pub(crate) is_sql: bool,
+    /// No transaction lasts longer, so older versions are garbage.
+    pub(crate) transaction_timeout: Duration,
     region_bytes: u64,
     me: ClientId,
     link: Rc<ClusterLink>,
@@ -74,6 +80,8 @@ impl ShardedStore {
         Self {
             database: Database::new(transport.clone(), link.clone(), Vec::new(), options),
             replicas: replicas(identity.nodes),
+            is_sql: identity.sql,
+            transaction_timeout: if identity.sql { SQL_TIMEOUT } else { COMMAND_TIMEOUT },
             region_bytes: config.region_bytes,
             me,
             link,

@@ -29,21 +29,21 @@ pub(crate) fn start(node: &Rc<LocalNode>) {
             }
         }
     });
-    let (collector, database) = (Rc::clone(node), store.database.clone());
+    let (collector, database, timeout) = (Rc::clone(node), store.database.clone(), store.transaction_timeout);
     node.env.run(async move {
         loop {
-            let took = if collector.leads() { collect(&database).await.ok() } else { None };
+            let took = if collector.leads() { collect(&database, timeout).await.ok() } else { None };
             sleep(COMMAND_TIMEOUT.max(took.unwrap_or_default() * PAUSE_FACTOR)).await;
         }
     });
     node.env.run(async move { store.run_timers().await });
 }
 
-/// Removes the versions that no command can read any more. Returns how long the work took.
-async fn collect(database: &Database) -> Result<Duration, RequestTimeout> {
+/// Removes the versions that no transaction can read any more. Returns how long the work took.
+async fn collect(database: &Database, transaction_timeout: Duration) -> Result<Duration, RequestTimeout> {
     let safepoint = database.timestamp(database.now() + COMMAND_TIMEOUT).await?;
-    // Every command that began below the safepoint ends meanwhile.
-    sleep(2 * COMMAND_TIMEOUT).await;
+    // Every transaction that began below the safepoint ends meanwhile.
+    sleep(2 * transaction_timeout).await;
     let began = Instant::now();
     database.collect_garbage(safepoint, &[], database.now() + SWEEP_TIMEOUT).await?;
     database.finish_collection(safepoint, COMMAND_TIMEOUT).await?;

@@ -54,6 +54,8 @@ pub(crate) struct PeerHello {
     pub(crate) nodes: u16,
     #[serde(default)]
     pub(crate) sharded: bool,
+    #[serde(default)]
+    pub(crate) sql: bool,
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
     pub(crate) folder: String,
@@ -188,6 +190,8 @@ impl PeerHello {
             differ("wire versions", &self.versions, &theirs.versions)
         } else if self.protocol != theirs.protocol {
             differ("protocol", &self.protocol, &theirs.protocol)
+        } else if self.sql != theirs.sql {
+            differ("setting --sql", &self.sql, &theirs.sql)
         } else if self.sharded != theirs.sharded {
             differ("setting --sharded", &self.sharded, &theirs.sharded)
         } else if self.nodes != theirs.nodes {

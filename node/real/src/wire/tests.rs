@@ -15,6 +15,7 @@ fn hello(versions: (u32, u32), from: u16, to: u16) -> PeerHello {
         protocol,
         nodes: 3,
         sharded: false,
+        sql: false,
         from: NodeId(from),
         to: NodeId(to),
         folder,
@@ -43,6 +44,7 @@ fn handshake_refuses_mismatched_peer_with_reason() {
         ),
         (PeerHello { protocol: "zab".to_owned(), ..peer.clone() }, "protocol"),
         (PeerHello { sharded: true, ..peer.clone() }, "--sharded"),
+        (PeerHello { sql: true, ..peer.clone() }, "--sql"),
         (PeerHello { nodes: 5, ..peer.clone() }, "node count"),
         (PeerHello { to: NodeId(3), ..peer.clone() }, "n2 expected n3 and met n1"),
     ] {

@@ -1,0 +1,34 @@
+"""A session of psycopg 3 on the server that PGHOST and PGPORT name."""
+
+from datetime import datetime
+
+import psycopg
+
+ROW = (1, 2.5, "it's \t é", True, datetime(1999, 12, 31, 23, 59, 59, 250000))
+
+
+def main() -> None:
+    with psycopg.connect() as first, psycopg.connect() as second:
+        first.execute("CREATE TABLE t (id integer PRIMARY KEY, r real, s text, b boolean, w timestamp)")
+        # After five executions, psycopg prepares a statement.
+        first.cursor().executemany("INSERT INTO t VALUES (%s, %s, %s, %s, %s)", [(n, *ROW[1:]) for n in range(10)])
+        with first.cursor().copy("COPY t FROM STDIN") as copy:
+            copy.write_row((10, *ROW[1:]))
+        first.commit()
+        for binary in (False, True):
+            rows = first.execute("SELECT * FROM t WHERE id IN (%s, 10) AND w = %s", (1, ROW[4]), binary=binary)
+            assert rows.fetchall() == [ROW, (10, *ROW[1:])]
+        for connection in (first, second):
+            connection.execute("UPDATE t SET s = %s WHERE id = 1", (None,))
+        second.commit()
+        try:
+            first.commit()
+        except psycopg.errors.SerializationFailure:
+            first.execute("DELETE FROM t")
+            # This sends DEALLOCATE ALL.
+            first.rollback()
+            assert first.execute("SELECT count(*), count(s) FROM t").fetchone() == (11, 10)
+            print("ok")
+
+
+main()

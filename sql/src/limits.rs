@@ -1,0 +1,22 @@
+//! The limits of a statement. `docs/sql.md` lists them too.
+
+/// The longest statement.
+pub const STATEMENT_BYTES_MAX: usize = 4 << 20;
+/// The longest name, as in PostgreSQL.
+pub(crate) const NAME_BYTES_MAX: usize = 63;
+/// The deepest nesting of expressions, queries and joins. Each stage recurses that far, on a stack of 2 MiB.
+pub(crate) const DEPTH_MAX: usize = 200;
+/// The most tables and views that a statement reads, with those in its views.
+pub(crate) const RELATIONS_MAX: usize = 200;
+/// The most columns of a table or a result.
+pub(crate) const COLUMNS_MAX: usize = 1600;
+/// The longest text that a function makes.
+pub(crate) const TEXT_BYTES_MAX: usize = 1 << 20;
+/// The most parameters of a statement. The protocol counts them in 16 bits.
+pub(crate) const PARAMETERS_MAX: usize = u16::MAX as usize;
+/// The longest message of a client, and the longest line of `COPY`.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 2 * STATEMENT_BYTES_MAX;
+/// The memory for the prepared statements of a connection.
+pub(crate) const PREPARED_BYTES_MAX: usize = 16 << 20;
+/// The most portals of a transaction. Each may hold a result.
+pub(crate) const PORTALS_MAX: usize = 16;

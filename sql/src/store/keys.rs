@@ -1,0 +1,198 @@
+//! The keys and values of the store. `docs/formats.md` describes their bytes.
+
+use contract::Bytes;
+use serde::{Deserialize, Serialize};
+use transaction::Span;
+
+use crate::error::{Error, Result, SqlState};
+use crate::value::Value;
+
+// The first byte of a key.
+const RELATION: u8 = 1;
+const FENCE: u8 = 2;
+const GARBAGE: u8 = 3;
+const ENTRY: u8 = 4;
+
+// The first byte of a value within a key.
+const NULL_FIRST: u8 = 0;
+const PRESENT: u8 = 1;
+const NULL_LAST: u8 = 2;
+/// No value begins with this byte. So a key with it appended follows all keys that add further values.
+const BEYOND: u8 = 255;
+
+/// Names a table, an index or a row. No id is ever used again.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Id(pub(super) u64);
+
+pub(super) fn relation(name: &str) -> Bytes {
+    [&[RELATION], name.as_bytes()].concat().into()
+}
+
+/// The key that transactions with this version of a table watch.
+pub(super) fn fence(table: Id, version: u64) -> Bytes {
+    [&[FENCE][..], &table.0.to_be_bytes(), &version.to_be_bytes()].concat().into()
+}
+
+/// Marks a dropped index whose entries are not yet deleted.
+pub(super) fn garbage(index: Id) -> Bytes {
+    [&[GARBAGE][..], &index.0.to_be_bytes()].concat().into()
+}
+
+pub(super) fn all_garbage() -> Span {
+    Span { start: vec![GARBAGE].into(), end: Some(vec![GARBAGE + 1].into()) }
+}
+
+pub(super) fn index_of_garbage(key: &[u8]) -> Result<Id> {
+    Ok(Id(u64::from_be_bytes(key[1..].try_into().map_err(|_| corrupt("the mark of a dropped index"))?)))
+}
+
+/// The start of the keys of an index.
+pub(super) fn entries(index: Id) -> Vec<u8> {
+    [&[ENTRY][..], &index.0.to_be_bytes()].concat()
+}
+
+/// The end of the keys of the index that has this entry.
+pub(super) fn end_of_index(entry: &[u8]) -> Bytes {
+    let mut end = [BEYOND; 2 + size_of::<Id>()];
+    end[..=size_of::<Id>()].copy_from_slice(&entry[..=size_of::<Id>()]);
+    end[..].into()
+}
+
+/// The least key above all that have these values first.
+pub(super) fn beyond(key: &[u8]) -> Vec<u8> {
+    [key, &[BEYOND]].concat()
+}
+
+/// All keys that have these values first.
+pub(super) fn with_prefix(key: &[u8]) -> Span {
+    Span { start: key.to_vec().into(), end: Some(beyond(key).into()) }
+}
+
+/// Appends a value, so that keys sort as their values do. `NULL` sorts last.
+pub(crate) fn push(key: &mut Vec<u8>, value: &Value) {
+    const SIGN: u64 = 1 << 63;
+    key.push(if value.is_null() { NULL_LAST } else { PRESENT });
+    match value {
+        Value::Null => {}
+        Value::Boolean(truth) => key.push((*truth).into()),
+        Value::Integer(number) | Value::Timestamp(number) => {
+            key.extend((*number as u64 ^ SIGN).to_be_bytes())
+        }
+        Value::Real(number) => {
+            // Adding zero turns -0 into 0, which equals it. The bits of negative numbers sort backwards.
+            let bits = (number + 0.0).to_bits();
+            key.extend(if bits & SIGN == 0 { bits ^ SIGN } else { !bits }.to_be_bytes());
+        }
+        // UTF-8 has no byte 255, so adding 1 frees the byte 0 to end the text.
+        Value::Text(text) => key.extend(text.bytes().map(|byte| byte + 1).chain([0])),
+    }
+}
+
+/// How one value of a key sorts.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) struct Direction {
+    pub(crate) is_descending: bool,
+    pub(crate) has_nulls_first: bool,
+}
+
+impl Direction {
+    pub(crate) fn push(self, key: &mut Vec<u8>, value: &Value) {
+        let start = key.len();
+        push(key, value);
+        if value.is_null() && self.has_nulls_first {
+            key[start] = NULL_FIRST;
+        }
+        if self.is_descending {
+            key[start + 1..].iter_mut().for_each(|byte| *byte = !*byte);
+        }
+    }
+}
+
+/// A value in a row. It borrows its text, so skipping a column allocates nothing.
+#[derive(Serialize, Deserialize)]
+enum Field<'a> {
+    Null,
+    Boolean(bool),
+    Integer(i64),
+    Real(f64),
+    Text(&'a str),
+    Timestamp(i64),
+}
+
+pub(super) fn encode_row(row: &[Value]) -> Bytes {
+    let push = |bytes, value: &Value| {
+        let field = match value {
+            Value::Null => Field::Null,
+            Value::Boolean(truth) => Field::Boolean(*truth),
+            Value::Integer(number) => Field::Integer(*number),
+            Value::Real(number) => Field::Real(*number),
+            Value::Text(text) => Field::Text(text),
+            Value::Timestamp(micros) => Field::Timestamp(*micros),
+        };
+        postcard::to_extend(&field, bytes).expect("encoding to a Vec cannot fail")
+    };
+    row.iter().fold(Vec::new(), push).into()
+}
+
+/// Reads the values of a row in turn.
+pub(crate) struct RowReader<'a>(pub(crate) &'a [u8]);
+
+impl<'a> RowReader<'a> {
+    #[inline]
+    fn field(&mut self) -> Result<Field<'a>> {
+        let (field, rest) = postcard::take_from_bytes(self.0).map_err(|_| corrupt("a row"))?;
+        self.0 = rest;
+        Ok(field)
+    }
+
+    pub(crate) fn skip(&mut self) -> Result<()> {
+        self.field().map(drop)
+    }
+
+    pub(crate) fn value(&mut self) -> Result<Value> {
+        Ok(match self.field()? {
+            Field::Null => Value::Null,
+            Field::Boolean(truth) => Value::Boolean(truth),
+            Field::Integer(number) => Value::Integer(number),
+            Field::Real(number) => Value::Real(number),
+            Field::Text(text) => text.into(),
+            Field::Timestamp(micros) => Value::Timestamp(micros),
+        })
+    }
+
+    pub(crate) fn values(mut self, count: usize) -> Result<Vec<Value>> {
+        (0..count).map(|_| self.value()).collect()
+    }
+}
+
+pub(super) fn corrupt(what: &str) -> Error {
+    SqlState::DataCorrupted.error(format_args!("{what} is damaged, or a later version of Seedbed wrote it"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_sort_as_their_values_do() {
+        let ascending = [
+            [i64::MIN, -256, -1, 0, 1, 255, 256, i64::MAX].map(Value::Integer),
+            [f64::MIN, -2.5, -1.0, -1e-300, 0.0, 1e-300, 2.5, f64::MAX].map(Value::Real),
+            ["", "\0", "\0\0", "a", "a\0", "ab", "b", "\u{10ffff}"].map(Value::from),
+        ];
+        for (values, is_descending) in ascending.iter().flat_map(|values| [(values, false), (values, true)]) {
+            // The second value must never decide over the first.
+            let key = |first: &Value, second: Value| {
+                let mut key = Vec::new();
+                Direction { is_descending, has_nulls_first: false }.push(&mut key, first);
+                push(&mut key, &second);
+                key
+            };
+            for pair in values.windows(2) {
+                let (early, late) = (&pair[usize::from(is_descending)], &pair[usize::from(!is_descending)]);
+                assert!(key(early, Value::Null) < key(late, Value::Integer(i64::MIN)), "{pair:?}");
+                assert!(key(late, Value::Null) < key(&Value::Null, Value::Null), "{pair:?}");
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Values in the text and the binary format. Type ids are from PostgreSQL's `pg_type.dat`.
+
+use crate::error::{Result, SqlState, unsupported};
+use crate::value::{Type, Value};
+
+/// The binary format counts microseconds from the year 2000.
+const MICROS_TO_2000: i64 = 946_684_800_000_000;
+const UNKNOWN: u32 = 705;
+const DATE: u32 = 1082;
+const NUMERIC: u32 = 1700;
+
+pub(super) fn oid_and_size(of: Type) -> (u32, i16) {
+    match of {
+        Type::Boolean => (16, 1),
+        Type::Integer => (20, 8),
+        Type::Real => (701, 8),
+        Type::Text => (25, -1),
+        Type::Timestamp => (1114, 8),
+    }
+}
+
+/// The type for a client's type id, or `None` if the client leaves it open.
+pub(super) fn type_of(oid: u32) -> Result<Option<Type>> {
+    Ok(Some(match oid {
+        0 | UNKNOWN => return Ok(None),
+        16 => Type::Boolean,
+        20 | 21 | 23 => Type::Integer,
+        700 | 701 | NUMERIC => Type::Real,
+        19 | 25 | 1042 | 1043 => Type::Text,
+        DATE | 1114 | 1184 => Type::Timestamp,
+        _ => return Err(unsupported(format_args!("a parameter with the type id {oid}"))),
+    }))
+}
+
+/// The format codes of a `Bind`. A single code applies to all values, and none means text.
+#[derive(Default)]
+pub(super) struct Formats(Vec<i16>);
+
+impl Formats {
+    pub(super) fn new(codes: Vec<i16>, values: usize) -> Result<Self> {
+        if (codes.len() > 1 && codes.len() != values) || codes.iter().any(|code| !matches!(code, 0 | 1)) {
+            return Err(SqlState::ProtocolViolation.error("the format codes do not match their values"));
+        }
+        Ok(Self(codes))
+    }
+
+    pub(super) fn is_binary(&self, at: usize) -> bool {
+        self.0.get(at).or(self.0.first()) == Some(&1)
+    }
+}
+
+pub(super) fn utf8(bytes: &[u8]) -> Result<&str> {
+    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    text.ok_or_else(|| SqlState::CharacterNotInRepertoire.error("a text must be UTF-8, without a zero byte"))
+}
+
+/// Returns `None` for `NULL`.
+pub(super) fn encode(value: &Value, is_binary: bool) -> Option<Vec<u8>> {
+    Some(match value {
+        Value::Null => return None,
+        Value::Boolean(truth) if is_binary => vec![(*truth).into()],
+        Value::Integer(number) if is_binary => number.to_be_bytes().into(),
+        Value::Real(number) if is_binary => number.to_be_bytes().into(),
+        Value::Timestamp(micros) if is_binary => (micros - MICROS_TO_2000).to_be_bytes().into(),
+        _ => value.to_string().into(),
+    })
+}
+
+pub(super) fn decode(bytes: &[u8], oid: u32, is_binary: bool) -> Result<Value> {
+    let of = type_of(oid)?.unwrap_or(Type::Text);
+    if !is_binary || of == Type::Text {
+        return Value::from(utf8(bytes)?).cast(of);
+    }
+    let since_2000 = |micros: i64| Value::Timestamp(micros.saturating_add(MICROS_TO_2000));
+    Ok(match (of, bytes) {
+        _ if oid == NUMERIC => return Err(unsupported("a numeric in the binary format")),
+        (Type::Boolean, [byte]) => Value::Boolean(*byte != 0),
+        (Type::Integer, &[a, b]) => Value::Integer(i16::from_be_bytes([a, b]).into()),
+        (Type::Integer, &[a, b, c, d]) => Value::Integer(i32::from_be_bytes([a, b, c, d]).into()),
+        (Type::Real, &[a, b, c, d]) => Value::Real(f32::from_be_bytes([a, b, c, d]).into()),
+        (Type::Timestamp, &[a, b, c, d]) if oid == DATE => {
+            since_2000(i64::from(i32::from_be_bytes([a, b, c, d])).saturating_mul(86_400_000_000))
+        }
+        _ => match (of, bytes.try_into()) {
+            (Type::Integer, Ok(bytes)) => Value::Integer(i64::from_be_bytes(bytes)),
+            (Type::Real, Ok(bytes)) => Value::Real(f64::from_be_bytes(bytes)),
+            (Type::Timestamp, Ok(bytes)) => since_2000(i64::from_be_bytes(bytes)),
+            _ => {
+                let message = format_args!("{} bytes are no binary {of}", bytes.len());
+                return Err(SqlState::InvalidBinaryRepresentation.error(message));
+            }
+        },
+    })
+}

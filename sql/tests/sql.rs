@@ -1,0 +1,9 @@
+//! The database on one engine and a simulated disk.
+
+mod builds;
+mod equivalence;
+mod generator;
+mod limits;
+mod node;
+mod scripts;
+mod wire;
