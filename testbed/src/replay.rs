@@ -137,6 +137,9 @@ impl SavedRun {
         if let Some((key, excess)) = limits::excess_of(spec) {
             return Err(error_at_key(path, text, key, format!("{excess}, which cannot be run; lower it")));
         }
+        if let (Some(_), Some(why)) = (&spec.sql, registry::why_no_sql(&spec.system.name)) {
+            return Err(error_at_key(path, text, "sql", why.to_owned()));
+        }
         if let Err(cause) = registry::check_system(&spec.system, Some(spec.founders().voters.len())) {
             return Err(ReplayError::Options {
                 path: path.to_owned(),
@@ -198,7 +201,8 @@ fn key_out_of_range(spec: &RunSpec) -> Option<&'static str> {
             && spec.world.nodes <= SERVERS_MAX
     };
     let placement = (!spec.placement.is_none_or(fits)).then_some("placement");
-    spec.engine.invalid_field().or(placement).or(machine).or(branch)
+    let sql = (!spec.agrees_on_sql()).then_some(if spec.sql.is_some() { "sql" } else { "workloads" });
+    spec.engine.invalid_field().or(placement).or(sql).or(machine).or(branch)
 }
 
 /// An error that points at the first occurrence of a JSON key.

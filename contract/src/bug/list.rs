@@ -483,6 +483,24 @@ bugs! {
     /// The scheduler takes a learner that is still catching up for an abandoned one (CockroachDB #81119).
     NewLearnerRemoved "new-learner-removed"
         "placement: a learner is removed while it catches up; breaks the repair of its group";
+    /// A transaction commits with a table's schema from before an index build (Rae and others, VLDB 2013, §3: at most two
+    /// versions may be in use).
+    StaleSchemaCommits "stale-schema-commits"
+        "sql: a transaction commits with an outdated schema; breaks an index that was built meanwhile";
+    /// A backfill adds the entry of a row that was just deleted, because no tombstone stops it (CockroachDB #64014, where
+    /// garbage collection had removed the tombstone).
+    IndexEntryOutlivesRow "index-entry-outlives-row"
+        "sql: a backfill adds the entry of a deleted row; breaks the index";
+    /// The check of a unique index reads outside the transaction, and misses its new rows (compare MonetDB #378).
+    UniqueCheckedOutside "unique-checked-outside"
+        "sql: uniqueness is checked outside the transaction; breaks the constraint";
+    /// A serializable transaction locks only the rows that met its predicate (Eswaran and others, CACM 1976).
+    FilteredPhantom "filtered-phantom"
+        "sql: only the rows that pass a filter are validated; breaks serializability by a phantom";
+    /// A condition moves to the regions, and nothing applies it to the transaction's own rows (compare TiDB #7695, where
+    /// the stored rows lost it).
+    FilterLostInPushDown "filter-lost-in-push-down"
+        "sql: a pushed-down filter skips the transaction's own rows; breaks the query's result";
 }
 
 impl Bug {

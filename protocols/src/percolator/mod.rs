@@ -61,6 +61,7 @@
 //! - *Leaders are balanced* too. Each leader reports itself ([`SchedulerOp::Leads`]), and is told to hand over if other
 //!   servers lead fewer groups.
 //! - *Replicas are placed* on three of many servers, if the store has a [`Layout`]. Each split then founds a group.
+//! - *Filters* run in the data groups ([`RowFilter`]).
 //! - *Garbage* is collected below a safepoint. An older transaction can no longer prewrite, since the record of its
 //!   outcome may be gone.
 //!
@@ -74,6 +75,7 @@
 
 mod bugs;
 mod display;
+mod filter;
 mod layout;
 mod leaders;
 mod migrate;
@@ -95,6 +97,7 @@ use contract::{
 };
 
 pub use crate::mvcc::Timestamp;
+pub use filter::{Field, RowFilter};
 pub use op::{
     Content, Held, LockInfo, Mutation, MutationKind, Op, Prewrite, Region, Ret, SchedulerOp, ShardOp, Span,
     Stale,

@@ -1,4 +1,5 @@
-//! Requests about a span of keys: descending scans, the validation of a range read, and the resolution of many locks.
+//! Requests about a span of keys: descending and filtered scans, the validation of a range read, and the
+//! resolution of many locks.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -8,9 +9,11 @@ use serde::{Deserialize, Serialize};
 use crate::mvcc::{Timestamp, split_version_key};
 
 use super::display::noted;
+use super::filter::RowFilter;
 use super::layout::{Lock, WRITES, WriteKind, WriteRecord, version_bounds};
 use super::op::{Ret, Span};
 use super::shard::Shard;
+use super::store::StoreRet;
 use super::view::{PAGE, Refusal, StoreView};
 
 /// The most locks that one [`RangeOp::Resolve`] resolves.
@@ -56,26 +59,49 @@ pub enum RangeOp {
         /// When it committed; `None`: it was rolled back.
         commit: Option<Timestamp>,
     },
+    /// Examines the first pairs of a span as of a timestamp. Answer: [`StoreRet::Filtered`] or [`Ret::Locked`].
+    ScanWhere {
+        /// The keys.
+        span: Span,
+        /// Whether the largest key comes first.
+        is_descending: bool,
+        /// The read timestamp.
+        at: Timestamp,
+        /// The maximum number of pairs to examine.
+        limit: u32,
+        /// As for [`ShardOp::Get`](super::ShardOp::Get).
+        noted: bool,
+        /// Selects the pairs to return, by their values.
+        filter: RowFilter,
+    },
 }
 
 impl RangeOp {
     fn span(&self) -> &Span {
-        let (Self::ScanBack { span, .. } | Self::Validate { span, .. } | Self::Resolve { span, .. }) = self;
+        let (Self::ScanBack { span, .. }
+        | Self::Validate { span, .. }
+        | Self::Resolve { span, .. }
+        | Self::ScanWhere { span, .. }) = self;
         span
     }
 
     /// The timestamp that the data group is to note.
     fn noted(&self) -> Option<Timestamp> {
         match self {
-            Self::ScanBack { at, noted: true, .. } | Self::Validate { commit: at, noted: true, .. } => {
-                Some(*at)
-            }
+            Self::ScanBack { at, noted: true, .. }
+            | Self::ScanWhere { at, noted: true, .. }
+            | Self::Validate { commit: at, noted: true, .. } => Some(*at),
             _ => None,
         }
     }
 
     pub(super) fn is_read(&self) -> bool {
-        matches!(self, Self::ScanBack { noted: false, .. } | Self::Validate { noted: false, .. })
+        matches!(
+            self,
+            Self::ScanBack { noted: false, .. }
+                | Self::ScanWhere { noted: false, .. }
+                | Self::Validate { noted: false, .. }
+        )
     }
 }
 
@@ -84,6 +110,9 @@ impl Display for RangeOp {
         match self {
             Self::ScanBack { span, at, limit, noted: is_noted } => {
                 write!(f, "scan-back({span} {at}, {limit} at most{})", noted(*is_noted))
+            }
+            Self::ScanWhere { span, at, limit, noted: is_noted, .. } => {
+                write!(f, "scan-where({span} {at}, {limit} at most{})", noted(*is_noted))
             }
             Self::Validate { span, start, snapshot, commit, noted: is_noted } => {
                 write!(f, "validate({span} {start} from {snapshot} to {commit}{})", noted(*is_noted))
@@ -101,16 +130,31 @@ fn range_of(span: &Span) -> Range<'_> {
 }
 
 impl<S: ReadStore> StoreView<'_, S> {
-    async fn range_effect(&self, op: &RangeOp, batch: &mut Batch) -> Result<Ret, EngineError> {
-        match op {
+    async fn range_effect(&self, op: &RangeOp, batch: &mut Batch) -> Result<StoreRet, EngineError> {
+        Ok(match op {
             RangeOp::ScanBack { span, at, limit, .. } => {
-                self.scan(span, Order::Descending, *at, *limit).await
+                self.scan(span, Order::Descending, *at, *limit).await?.into()
+            }
+            RangeOp::ScanWhere { span, is_descending, at, limit, filter, .. } => {
+                let order = if *is_descending { Order::Descending } else { Order::Ascending };
+                match self.visible_records(span, order, *at, *limit).await? {
+                    Ok(records) => StoreRet::Filtered {
+                        pairs: self.values(&records, order, filter).await?,
+                        last: records
+                            .last()
+                            .filter(|_| records.len() >= *limit as usize)
+                            .map(|(key, _)| key[..].into()),
+                    },
+                    Err(lock) => Ret::Locked(lock).into(),
+                }
             }
             RangeOp::Validate { span, start, snapshot, commit, .. } => {
-                self.validate(span, *start, *snapshot, *commit).await
+                self.validate(span, *start, *snapshot, *commit).await?.into()
             }
-            RangeOp::Resolve { span, start, commit } => self.resolve_span(span, *start, *commit, batch).await,
-        }
+            RangeOp::Resolve { span, start, commit } => {
+                self.resolve_span(span, *start, *commit, batch).await?.into()
+            }
+        })
     }
 
     async fn validate(
@@ -177,10 +221,10 @@ impl Shard {
         now: Time,
         store: &impl ReadStore,
         batch: &mut Batch,
-    ) -> Result<Ret, EngineError> {
+    ) -> Result<StoreRet, EngineError> {
         let before = self.clocks(store).await?;
         let mut clocks = before.advance_to(now);
-        let mut answer = Ret::NotHere;
+        let mut answer = Ret::NotHere.into();
         if self.serves_span(store, version, op.span()).await? {
             clocks.noted = clocks.noted.max(op.noted().unwrap_or_default());
             answer = StoreView { store, bugs: self.bugs, clocks }.range_effect(op, batch).await?;
@@ -195,10 +239,10 @@ impl Shard {
         version: u64,
         read: &RangeOp,
         store: &impl ReadStore,
-    ) -> Result<Ret, EngineError> {
+    ) -> Result<StoreRet, EngineError> {
         assert!(read.is_read(), "{read} is a write and must go through the log");
         if !self.serves_span(store, version, read.span()).await? {
-            return Ok(Ret::NotHere);
+            return Ok(Ret::NotHere.into());
         }
         let view = StoreView { store, bugs: self.bugs, clocks: self.clocks(store).await? };
         view.range_effect(read, &mut Batch::default()).await

@@ -53,6 +53,13 @@ pub enum StoreRet {
     Layout(Box<Layout>),
     /// The answer to [`StoreOp::IsCollecting`].
     Collecting(bool),
+    /// The answer to [`RangeOp::ScanWhere`].
+    Filtered {
+        /// The pairs that passed.
+        pairs: Vec<(Bytes, Bytes)>,
+        /// The last key that was examined, if the scan reached its limit.
+        last: Option<Bytes>,
+    },
 }
 
 impl From<Op> for StoreOp {
@@ -95,6 +102,7 @@ impl Hash for StoreRet {
             Self::Orders(orders) => orders.hash(state),
             Self::Layout(layout) => layout.hash(state),
             Self::Collecting(is_collecting) => is_collecting.hash(state),
+            Self::Filtered { pairs, last } => (pairs, last).hash(state),
         }
     }
 }
@@ -109,6 +117,7 @@ impl Display for StoreRet {
             }
             Self::Layout(layout) => write!(f, "layout of {} groups", layout.groups().count()),
             Self::Collecting(is_collecting) => write!(f, "collecting: {is_collecting}"),
+            Self::Filtered { pairs, .. } => write!(f, "{} pairs pass", pairs.len()),
         }
     }
 }
@@ -117,7 +126,7 @@ impl WireSize for StoreRet {
     fn wire_size(&self) -> usize {
         match self {
             Self::Percolator(answer) => answer.wire_size(),
-            Self::Orders(_) | Self::Layout(_) | Self::Collecting(_) => encoded_size(self),
+            _ => encoded_size(self),
         }
     }
 }
@@ -209,7 +218,7 @@ impl Service for StoreService {
             }
             (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
                 bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
-                shard.apply_range(version, &op, command.proposed_at, store, batch).await?.into()
+                shard.apply_range(version, &op, command.proposed_at, store, batch).await?
             }
             (_, StoreOp::Placement(op)) => self.place(&op, store, batch).await?,
             (_, StoreOp::IsCollecting) => is_collecting(store).await?,
@@ -226,7 +235,7 @@ impl Service for StoreService {
                 shard.query(*version, op, store).await?.into()
             }
             (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
-                shard.query_range(*version, op, store).await?.into()
+                shard.query_range(*version, op, store).await?
             }
             (_, StoreOp::Placement(read)) => self.place(read, store, &mut Batch::default()).await?,
             (_, StoreOp::IsCollecting) => is_collecting(store).await?,
@@ -246,7 +255,7 @@ impl Service for StoreService {
     fn advice(answer: &StoreRet) -> Option<(GroupId, Control)> {
         match answer {
             StoreRet::Percolator(answer) => PercolatorService::advice(answer),
-            StoreRet::Orders(_) | StoreRet::Layout(_) | StoreRet::Collecting(_) => None,
+            _ => None,
         }
     }
 

@@ -5,6 +5,7 @@ use contract::{Bugs, Bytes, EngineError, Order, Pair, Range, ReadStore};
 use crate::mvcc::{Timestamp, Versions, behind, split_version_key, version_key};
 
 use super::bugs;
+use super::filter::RowFilter;
 use super::layout::{
     DATA, GroupClocks, LOCKS, Lock, LockKind, WRITES, WriteKind, WriteRecord, decode, records_from, start_of,
 };
@@ -177,7 +178,7 @@ impl<S: ReadStore> StoreView<'_, S> {
         Ok(Ret::Value(bugs::read_value(self.bugs, value)))
     }
 
-    /// The first pairs of a span in an order, as of a timestamp. Locks beyond the limit do not block the scan.
+    /// The first pairs of a span in an order, as of a timestamp.
     pub(super) async fn scan(
         &self,
         span: &Span,
@@ -185,6 +186,20 @@ impl<S: ReadStore> StoreView<'_, S> {
         at: Timestamp,
         limit: u32,
     ) -> Result<Ret, EngineError> {
+        Ok(match self.visible_records(span, order, at, limit).await? {
+            Ok(records) => Ret::Pairs(self.values(&records, order, &RowFilter::default()).await?),
+            Err(lock) => Ret::Locked(lock),
+        })
+    }
+
+    /// The write records of those pairs, or a lock in the way. Locks beyond the limit do not block the scan.
+    pub(super) async fn visible_records(
+        &self,
+        span: &Span,
+        order: Order,
+        at: Timestamp,
+        limit: u32,
+    ) -> Result<Result<Vec<Pair>, LockInfo>, EngineError> {
         let limit = usize::try_from(bugs::scan_limit(self.bugs, limit)).unwrap_or(usize::MAX);
         let from = bugs::scan_start(self.bugs, &span.start);
         let range = Range { from, to: span.end.as_deref(), order, ..Range::all() };
@@ -198,37 +213,40 @@ impl<S: ReadStore> StoreView<'_, S> {
             (Some(_), Order::Ascending) => Range { to: after_last.as_deref(), ..range },
             (Some((last, _)), Order::Descending) => Range { from: last, ..range },
         };
-        if let Some((key, lock)) = self.find_locks(read, 1, |lock| self.blocks(lock, at)).await?.pop() {
-            return Ok(Ret::Locked(self.lock_info(&key, &lock)));
-        }
-        let mut pairs = Vec::with_capacity(found.len());
-        if found.len() >= WALK_MIN {
-            self.walk_values(&found, order, &mut pairs).await?;
-        }
-        // A few values are cheaper by lookups. So are those that the walk did not reach among many old versions.
-        for (key, content) in &found[pairs.len()..] {
-            pairs.push((key[..].into(), self.value(key, start_of(content)).await?));
-        }
-        Ok(Ret::Pairs(pairs))
+        let lock = self.find_locks(read, 1, |lock| self.blocks(lock, at)).await?.pop();
+        Ok(lock.map_or(Ok(found), |(key, lock)| Err(self.lock_info(&key, &lock))))
     }
 
-    /// Adds the values for the first of these write records, by one read of a range.
-    async fn walk_values(
+    /// The pairs for these write records that pass a filter.
+    pub(super) async fn values(
         &self,
         records: &[Pair],
         order: Order,
-        pairs: &mut Vec<(Bytes, Bytes)>,
-    ) -> Result<(), EngineError> {
-        let mut wanted =
-            records.iter().map(|(key, content)| (key, version_key(key, start_of(content)))).peekable();
-        let (first, last) = (&records[0].0, &records[records.len() - 1].0);
-        let (from, to) = (version_key(first.min(last), Timestamp::MAX), behind(first.max(last)));
-        let mut visit = |stored: &[u8], value: &[u8]| {
-            let key = wanted.next_if(|(_, encoded)| encoded == stored);
-            pairs.extend(key.map(|(key, _)| (key[..].into(), value.into())));
-        };
-        let range = Range { family: DATA, from: &from, to: Some(&to), order };
-        self.store.visit(range, 4 * records.len(), &mut visit).await.map(drop)
+        filter: &RowFilter,
+    ) -> Result<Vec<(Bytes, Bytes)>, EngineError> {
+        let mut pairs = Vec::with_capacity(records.len());
+        let mut rest = records;
+        if records.len() >= WALK_MIN {
+            let encoded = |(key, content): &Pair| version_key(key, start_of(content));
+            let (first, last) = (&records[0].0, &records[records.len() - 1].0);
+            let (from, to) = (version_key(first.min(last), Timestamp::MAX), behind(first.max(last)));
+            let mut wanted = rest.first().map(encoded);
+            let mut visit = |stored: &[u8], value: &[u8]| {
+                if wanted.as_deref() == Some(stored) {
+                    pairs.extend(filter.passes(value).then(|| (rest[0].0[..].into(), value.into())));
+                    rest = &rest[1..];
+                    wanted = rest.first().map(encoded);
+                }
+            };
+            let range = Range { family: DATA, from: &from, to: Some(&to), order };
+            self.store.visit(range, 4 * records.len(), &mut visit).await?;
+        }
+        // A few values are cheaper by lookups. So are those that the walk did not reach among many old versions.
+        for (key, content) in rest {
+            let value = self.value(key, start_of(content)).await?;
+            pairs.extend(filter.passes(&value).then(|| (key[..].into(), value)));
+        }
+        Ok(pairs)
     }
 
     /// A transaction's outcome at a key on which it has no lock.

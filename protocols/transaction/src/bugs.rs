@@ -30,6 +30,17 @@ pub(super) fn locks_only_returned_keys(bugs: Bugs) -> bool {
     bugs.has(Bug::RangeNotValidated)
 }
 
+/// [`Bug::FilteredPhantom`]: a filtered scan counts as a read of the rows that passed. A row that comes to pass the filter
+/// causes no conflict.
+pub(super) fn locks_only_passing_keys(bugs: Bugs) -> bool {
+    bugs.has(Bug::FilteredPhantom)
+}
+
+/// [`Bug::FilterLostInPushDown`]: only the regions apply a filter, so all rows that the transaction has written pass.
+pub(super) fn skips_filter_of_own_writes(bugs: Bugs) -> bool {
+    bugs.has(Bug::FilterLostInPushDown)
+}
+
 /// [`Bug::CommitBelowRead`]: the commit timestamp directly follows the start timestamp. It can lie below a read that
 /// has already missed the transaction's writes.
 #[inline]

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Bytes, GroupId, Order, Time};
+use contract::{Bugs, Bytes, GroupId, Order, Time};
 use futures::future::join_all;
 use protocols::percolator::{
     Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, StoreOp, StoreRet, Timestamp,
@@ -57,6 +57,11 @@ impl Database {
     /// Another handle on the store, whose transactions have this isolation level.
     pub fn with_isolation(&self, isolation: Isolation) -> Self {
         Self { options: Options { isolation, ..self.options.clone() }, ..self.clone() }
+    }
+
+    /// The planted bugs of its options, for the layers above.
+    pub fn bugs(&self) -> Bugs {
+        self.options.bugs
     }
 
     /// The client's clock.

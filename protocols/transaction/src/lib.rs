@@ -75,5 +75,7 @@ pub use error::{Error, RequestTimeout};
 pub use link::{ClusterLink, Link};
 pub use local::LocalLink;
 pub use options::{CommitMode, Isolation, Options};
+pub use protocols::percolator::{Field, RowFilter};
+pub use scan::FilteredPage;
 pub use session::{FinishedRequest, Session};
 pub use transaction::Transaction;

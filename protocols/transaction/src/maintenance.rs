@@ -102,7 +102,7 @@ impl Database {
         // choose later commit timestamps above the maximum.
         let mut cursor =
             Cursor { rest: Some(Span::all()), order: Order::Ascending, at: Timestamp::MAX, noted: false };
-        while self.next_page(&mut cursor, usize::MAX, until).await?.is_some() {}
+        while self.next_page(&mut cursor, usize::MAX, None, until).await?.is_some() {}
         Ok(())
     }
 }

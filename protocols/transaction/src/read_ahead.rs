@@ -102,7 +102,7 @@ impl Transaction {
             let rest = (*key < end).then(|| Span { start: key.clone(), end: Some(end) });
             let noted = self.database.options.mode.shards_choose();
             let mut cursor = Cursor { rest, order: Order::Ascending, at: self.snapshot, noted };
-            let page = self.database.next_page(&mut cursor, PAGE_PAIRS, self.until).await?;
+            let page = self.database.next_page(&mut cursor, PAGE_PAIRS, None, self.until).await?;
             page.into_iter().for_each(|page| ahead.add(FetchedPage::new(page)));
             found = ahead.read(key);
         }

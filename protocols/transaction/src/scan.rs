@@ -1,7 +1,7 @@
 //! Reads of a span, region by region and page by page, and their validation.
 
 use contract::{Bytes, Order, Time};
-use protocols::percolator::{RangeOp, Region, Ret, ShardOp, Span, StoreOp, Timestamp};
+use protocols::percolator::{RangeOp, Region, Ret, RowFilter, ShardOp, Span, StoreOp, StoreRet, Timestamp};
 
 use crate::database::Database;
 use crate::environment::Event;
@@ -17,7 +17,17 @@ pub(crate) struct Cursor {
     pub(crate) noted: bool,
 }
 
-/// A span, and all pairs in it.
+/// The result of [`Transaction::scan_where`](crate::Transaction::scan_where).
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct FilteredPage {
+    /// The pairs that passed. There may be none, although later ones pass.
+    pub pairs: Vec<(Bytes, Bytes)>,
+    /// The keys that were not examined.
+    pub rest: Option<Span>,
+}
+
+/// A span, and all wanted pairs in it.
 pub(crate) type Page = (Span, Vec<(Bytes, Bytes)>);
 
 /// The part of a span that a scan has passed when it returns `last`.
@@ -42,11 +52,12 @@ pub(crate) fn merged(mut spans: Vec<Span>) -> Vec<Span> {
 }
 
 impl Database {
-    /// Reads up to `limit` pairs from the cursor's next region. Returns `None` at the end.
+    /// Examines up to `limit` pairs of the cursor's next region, and keeps those that pass. Returns `None` at the end.
     pub(crate) async fn next_page(
         &self,
         cursor: &mut Cursor,
         limit: usize,
+        filter: Option<&RowFilter>,
         until: Time,
     ) -> Result<Option<Page>, RequestTimeout> {
         assert!(limit > 0, "an empty page makes no progress");
@@ -55,25 +66,33 @@ impl Database {
         let (order, at, noted) = (*order, *at, *noted);
         while let Some(Region { span: part, version, group, .. }) = self.first_part(rest, order) {
             let span = part.clone();
-            let op = match order {
-                Order::Ascending => StoreOp::Shard { version, op: ShardOp::Scan { span, at, limit, noted } },
-                Order::Descending => {
-                    StoreOp::Range { version, op: RangeOp::ScanBack { span, at, limit, noted } }
-                }
+            let op = match (filter.cloned(), order == Order::Descending) {
+                (None, false) => StoreOp::Shard { version, op: ShardOp::Scan { span, at, limit, noted } },
+                (None, true) => StoreOp::Range { version, op: RangeOp::ScanBack { span, at, limit, noted } },
+                (Some(filter), is_descending) => StoreOp::Range {
+                    version,
+                    op: RangeOp::ScanWhere { span, is_descending, at, limit, noted, filter },
+                },
             };
-            match self.call(group, op, until).await? {
-                Ret::Pairs(pairs) => {
-                    let read = match pairs.last() {
-                        Some((last, _)) if pairs.len() >= limit as usize => through(&part, order, last),
-                        _ => part,
-                    };
-                    cursor.rest = rest.without(&read).pop();
-                    return Ok(Some((read, pairs)));
+            let (last, pairs) = match self.ask_group(group, op, until).await? {
+                StoreRet::Filtered { pairs, last } => (last, pairs),
+                StoreRet::Percolator(Ret::Pairs(pairs)) => (
+                    pairs.last().filter(|_| pairs.len() >= limit as usize).map(|(key, _)| key.clone()),
+                    pairs,
+                ),
+                StoreRet::Percolator(Ret::Locked(lock)) => {
+                    self.wait_for(lock, until).await?;
+                    continue;
                 }
-                Ret::Locked(lock) => self.wait_for(lock, until).await?,
-                Ret::NotHere => self.refresh(until).await?,
+                StoreRet::Percolator(Ret::NotHere) => {
+                    self.refresh(until).await?;
+                    continue;
+                }
                 other => unreachable!("unexpected answer to Scan: {other}"),
-            }
+            };
+            let read = last.map(|last| through(&part, order, &last)).unwrap_or(part);
+            cursor.rest = rest.without(&read).pop();
+            return Ok(Some((read, pairs)));
         }
         Ok(None)
     }

@@ -1,17 +1,18 @@
 //! An open transaction: snapshot reads and buffered writes.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::ops::Bound;
 
 use contract::{Bytes, Order, Time};
-use protocols::percolator::{Ret, ShardOp, Span, Timestamp};
+use protocols::percolator::{Ret, RowFilter, ShardOp, Span, Timestamp};
 
 use crate::database::Database;
 use crate::environment::Event;
 use crate::error::Error;
 use crate::options::CommitMode;
 use crate::read_ahead::ReadAhead;
-use crate::scan::{Cursor, through};
+use crate::scan::{Cursor, FilteredPage, through};
 use crate::{bugs, waves};
 
 /// The longest key. Every lock repeats the primary key.
@@ -149,14 +150,12 @@ impl Transaction {
         while let Some(rest) = cursor.rest.as_ref().filter(|_| pairs.len() < limit) {
             // Own deletions hide stored pairs. Ask for as many more, or each hidden pair could cost a request.
             let wanted = (limit - pairs.len()).saturating_add(self.deletions_ahead(rest, order));
-            let Some((read, stored)) = self.database.next_page(&mut cursor, wanted, self.until).await? else {
+            let Some((read, stored)) = self.database.next_page(&mut cursor, wanted, None, self.until).await?
+            else {
                 break;
             };
-            let own = self.writes.range::<Bytes, _>(bounds(&read));
-            match order {
-                Order::Ascending => overlay(stored, own, order, limit, &mut pairs),
-                Order::Descending => overlay(stored, own.rev(), order, limit, &mut pairs),
-            }
+            let own = self.writes.range::<Bytes, _>(bounds(&read)).map(|(key, value)| (key, value.as_ref()));
+            overlay(stored, own, order, limit, &mut pairs);
         }
         if bugs::locks_only_returned_keys(self.database.options.bugs) {
             self.reads.extend(pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));
@@ -165,6 +164,46 @@ impl Transaction {
             self.spans.push(last.map_or_else(|| span.clone(), |(last, _)| through(&span, order, last)));
         }
         Ok(pairs)
+    }
+
+    /// Examines one page of a span: up to `limit` stored pairs of one region, and about as many own writes.
+    /// The region applies the filter, so only the pairs that pass are sent.
+    ///
+    /// The transaction has read all examined keys. So a row that comes to pass the filter is a conflict too.
+    pub async fn scan_where(
+        &mut self,
+        span: &Span,
+        order: Order,
+        limit: NonZeroUsize,
+        filter: &RowFilter,
+    ) -> Result<FilteredPage, Error> {
+        let (noted, planted) = (self.database.options.mode.shards_choose(), self.database.options.bugs);
+        let mut cursor = Cursor { rest: span.intersection(&Span::all()), order, at: self.snapshot, noted };
+        let page = self.database.next_page(&mut cursor, limit.get(), Some(filter), self.until).await?;
+        let Some((mut read, mut stored)) = page else { return Ok(FilteredPage::default()) };
+        // Many own writes end the page too. Otherwise each short scan would copy them all.
+        let mut written = self.writes.range::<Bytes, _>(bounds(&read));
+        if let Some((last, _)) =
+            if order == Order::Ascending { written.nth(limit.get()) } else { written.nth_back(limit.get()) }
+        {
+            read = through(&read, order, last);
+            stored.retain(|(key, _)| read.contains(key));
+        }
+        let rest = span.without(&read).pop();
+        // The region has not seen the own writes. One that fails the filter still hides the stored pair.
+        let passes = |row: &&Bytes| filter.passes(row) || bugs::skips_filter_of_own_writes(planted);
+        let own = self
+            .writes
+            .range::<Bytes, _>(bounds(&read))
+            .map(|(key, value)| (key, value.as_ref().filter(passes)));
+        let mut pairs = Vec::new();
+        overlay(stored, own, order, usize::MAX, &mut pairs);
+        if bugs::locks_only_passing_keys(planted) {
+            self.reads.extend(pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));
+        } else if self.database.locks_reads() {
+            self.spans.push(read);
+        }
+        Ok(FilteredPage { pairs, rest })
     }
 
     fn deletions_ahead(&self, span: &Span, order: Order) -> usize {
@@ -232,23 +271,23 @@ fn bounds(span: &Span) -> (Bound<&Bytes>, Bound<&Bytes>) {
     (Bound::Included(&span.start), span.end.as_ref().map_or(Bound::Unbounded, Bound::Excluded))
 }
 
-/// Appends stored pairs and own writes, both in `order`, until there are `limit` pairs.
+/// Appends stored pairs and own writes in `order`, until there are `limit` pairs. The own writes come in ascending order.
 fn overlay<'a>(
     stored: Vec<(Bytes, Bytes)>,
-    own: impl Iterator<Item = (&'a Bytes, &'a Option<Bytes>)>,
+    mut own: impl DoubleEndedIterator<Item = (&'a Bytes, Option<&'a Bytes>)>,
     order: Order,
     limit: usize,
     pairs: &mut Vec<(Bytes, Bytes)>,
 ) {
     let precedes = |a: &Bytes, b: &Bytes| if order == Order::Ascending { a < b } else { a > b };
     let mut stored = stored.into_iter().peekable();
-    for (key, value) in own {
+    while let Some((key, value)) = if order == Order::Ascending { own.next() } else { own.next_back() } {
         if pairs.len() >= limit {
             break;
         }
         pairs.extend(std::iter::from_fn(|| stored.next_if(|(other, _)| precedes(other, key))));
         stored.next_if(|(other, _)| other == key);
-        pairs.extend(value.clone().map(|value| (key.clone(), value)));
+        pairs.extend(value.map(|value| (key.clone(), value.clone())));
     }
     pairs.extend(stored);
     pairs.truncate(limit);

@@ -66,8 +66,14 @@ impl Binder<'_> {
     pub(super) fn scan(&mut self, table: Rc<Table>, alias: &str) -> Bound {
         let registers = self.row_registers(&table);
         let columns = columns_of(&table, alias, &registers);
-        let scan =
-            Scan { table, columns: registers, index: 0, range: KeyRange::all(), order: Order::Ascending };
+        let scan = Scan {
+            table,
+            columns: registers,
+            index: 0,
+            range: KeyRange::all(),
+            tests: Vec::new(),
+            order: Order::Ascending,
+        };
         Bound { node: Operator::Scan(Box::new(scan)).over([]), columns }
     }
 

@@ -11,7 +11,7 @@ use transaction::Order;
 use crate::error::Place;
 use crate::parser::ast::SetOperator;
 use crate::store::keys::Direction;
-use crate::store::{KeyRange, Table};
+use crate::store::{ColumnTest, KeyRange, Table};
 use crate::value::{AggregateFunction, Function, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,6 +96,7 @@ pub(crate) struct Scan {
     pub(crate) columns: Vec<Register>,
     pub(crate) index: usize,
     pub(crate) range: KeyRange<Expr>,
+    pub(crate) tests: Vec<ColumnTest>,
     pub(crate) order: Order,
 }
 

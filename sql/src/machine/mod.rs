@@ -183,9 +183,9 @@ impl Machine {
             Op::Call { function, arguments, into } => {
                 registers[into] = function.apply(registers.each(arguments))?
             }
-            Op::Open { cursor, table, index, range, order } => {
+            Op::Open { cursor, table, index, range, tests, order } => {
                 self.cursors[cursor.0] =
-                    Some(Cursor::new(table.clone(), *index, &range.map(|it| &registers[it]), *order));
+                    Some(Cursor::new(table.clone(), *index, &range.map(|it| &registers[it]), tests, *order));
             }
             Op::Clear(slot) => scratch.clear(*slot),
             Op::Save { buffer, key, row } => {

@@ -65,9 +65,16 @@ impl Assembler {
         if rows.len() == 1 { produce(self, consume) } else { self.subroutine(consume, produce) }
     }
 
-    fn scan(&mut self, Scan { table, columns, index, range, order }: &Scan, consume: Consumer<'_>) {
+    fn scan(&mut self, Scan { table, columns, index, range, tests, order }: &Scan, consume: Consumer<'_>) {
         let (cursor, range) = (self.slot(), Box::new(range.map(|expr| self.value(expr))));
-        self.add(Op::Open { cursor, table: table.clone(), index: *index, range, order: *order });
+        self.add(Op::Open {
+            cursor,
+            table: table.clone(),
+            index: *index,
+            range,
+            tests: tests.clone(),
+            order: *order,
+        });
         let mut columns = Vec::from_iter(columns.iter().map(|column| self.live.get(column).copied()));
         while columns.pop_if(|column| column.is_none()).is_some() {}
         self.repeat(Op::Next { cursor, columns }, Place::default(), consume);

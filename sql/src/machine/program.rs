@@ -7,8 +7,9 @@ use transaction::Order;
 
 use crate::binder::tree::{Expr, Register};
 use crate::error::Place;
+use crate::planner::where_clause;
 use crate::store::keys::Direction;
-use crate::store::{KeyRange, Table};
+use crate::store::{ColumnTest, KeyRange, Table};
 use crate::text::listed;
 use crate::value::{AggregateFunction, Comparison, Function, Value};
 
@@ -69,6 +70,7 @@ pub(super) enum Op {
         table: Rc<Table>,
         index: usize,
         range: Box<KeyRange<Register>>,
+        tests: Vec<ColumnTest>,
         order: Order,
     },
     /// Reads the columns that have a register. Jumps at the end.
@@ -190,9 +192,10 @@ impl Display for Op {
             Self::Call { function, arguments, into } => {
                 write!(f, "Call {into} = {function}({})", listed(arguments))
             }
-            Self::Open { cursor, table, index, range, order } => {
+            Self::Open { cursor, table, index, range, tests, order } => {
                 let backwards = if *order == Order::Descending { " backwards" } else { "" };
-                write!(f, "Open {cursor} {} by {} {range}{backwards}", table.name, table.indexes[*index].name)
+                let (index, tests) = (&table.indexes[*index].name, where_clause(table, tests));
+                write!(f, "Open {cursor} {} by {index} {range}{tests}{backwards}", table.name)
             }
             Self::Next { cursor, columns } => {
                 write!(f, "Next {cursor} ({})", listed(columns.iter().flatten()))

@@ -6,8 +6,8 @@ use std::ops::Bound;
 use transaction::Order;
 
 use crate::binder::tree::{Expr, Node, Operator, Register, Scan, SubqueryKind};
-use crate::store::KeyRange;
 use crate::store::keys::Direction;
+use crate::store::{ColumnTest, KeyRange, Table};
 use crate::text::listed;
 use crate::value::{Function, Value};
 
@@ -102,6 +102,19 @@ impl<T: Display> Display for KeyRange<T> {
     }
 }
 
+/// The tests that the regions apply, if there are any.
+pub(crate) fn where_clause(table: &Table, tests: &[ColumnTest]) -> String {
+    let words = |ColumnTest { column, comparison, constant }: &ColumnTest| {
+        format!(
+            "{} {} {}",
+            table.columns[*column].name,
+            Function::Compare(*comparison),
+            Expr::Constant(constant.clone())
+        )
+    };
+    if tests.is_empty() { String::new() } else { format!(" where {}", listed(tests.iter().map(words))) }
+}
+
 impl Display for Scan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let columns = self.table.visible_columns().iter().zip(&self.columns);
@@ -114,6 +127,7 @@ impl Display for Scan {
         if !self.range.items().is_empty() || self.range.choices.is_some() {
             write!(f, " by {} {}", self.table.indexes[self.index].name, self.range)?;
         }
+        f.write_str(&where_clause(&self.table, &self.tests))?;
         f.write_str(if self.order == Order::Descending { " backwards" } else { "" })
     }
 }

@@ -1,15 +1,16 @@
 //! Stage 3: a plan to a faster plan with the same rows. The planner follows rules, and has no statistics.
 //!
 //! It carries conditions down the tree as far as they stay true. Joins use them to choose an order (`joins.rs`), and
-//! scans to choose an index (`access.rs`).
+//! scans to choose an index (`access.rs`). The simplest ones go on to the regions (`push_down.rs`).
 
 mod access;
 mod explain;
 mod joins;
+mod push_down;
 
 use std::collections::BTreeMap;
 
-pub(crate) use self::explain::explain;
+pub(crate) use self::explain::{explain, where_clause};
 use crate::binder::tree::{Expr, Node, Operator, Register};
 
 #[derive(Clone, Copy)]
@@ -51,7 +52,8 @@ impl Planner {
                 if self.uses_indexes {
                     access::choose(&scan, conditions.iter()).apply_to(&mut scan);
                 }
-                // The conditions stay, so the range only has to include every matching row.
+                // The range replaces no condition, so it only has to include every matching row.
+                push_down::take_tests(&mut scan, &mut conditions);
                 return Operator::Scan(scan).over([]).filtered(conditions);
             }
             Operator::Join(_) => return self.place_join(Node { operator, inputs }, conditions),

@@ -11,10 +11,10 @@
 
 use std::time::Duration;
 
+use contract::Bytes;
 use transaction::{Database, Isolation, Order, Span};
 
 use super::catalog::Tolerance;
-use super::cursor::rest_after;
 use super::keys::{self, RowReader};
 use super::{Index, IndexState, Store, Table};
 use crate::error::{Result, SqlState};
@@ -142,7 +142,7 @@ impl Store {
             table.check_required(&row)?;
             self.add_entry(table, index, &row).await?;
         }
-        Ok(page.get(rows - 1).map(|(last, _)| rest_after(span, last, Order::Ascending)))
+        Ok(page.get(rows - 1).map(|(last, _)| rest_after(span, last)))
     }
 }
 
@@ -160,10 +160,15 @@ pub(crate) async fn purge_dropped(database: &Database, timeout: Duration) -> Res
                 if page.len() < BATCH {
                     store.transaction.delete(mark.clone())?;
                 }
-                Ok(page.get(BATCH - 1).map(|(last, _)| rest_after(span.clone(), last, Order::Ascending)))
+                Ok(page.get(BATCH - 1).map(|(last, _)| rest_after(span.clone(), last)))
             };
             rest = retry(database, timeout, step).await?;
         }
     }
     Ok(())
+}
+
+/// The part of a span that a scan has not passed when it returns `last`.
+fn rest_after(span: Span, last: &Bytes) -> Span {
+    Span { start: [last, &[0][..]].concat().into(), ..span }
 }

@@ -6,8 +6,8 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Store;
 use super::keys::{self, Id};
+use super::{Store, bugs};
 use crate::error::{Error, Place, Result, SqlState};
 use crate::parser;
 use crate::parser::ast::{Name, RelationKind};
@@ -194,6 +194,7 @@ impl Store {
             let stored = self.transaction.peek(&keys::relation(&name)).await?;
             let relation = stored.as_deref().map(decode).transpose()?;
             match &relation {
+                Some(Relation::Table(_)) if bugs::ignores_schema_changes(self) => {}
                 Some(Relation::Table(table)) => {
                     self.transaction.watch(keys::with_prefix(&keys::fence(table.id, table.version)))
                 }

@@ -1,14 +1,15 @@
 //! Reads of rows through an index, a page at a time.
 
+use std::num::NonZeroUsize;
 use std::ops::Bound;
 use std::rc::Rc;
 
 use contract::Bytes;
-use transaction::{Order, Span};
+use transaction::{FilteredPage, Order, RowFilter, Span};
 
 use super::{Store, Table, keys};
 use crate::error::Result;
-use crate::value::Value;
+use crate::value::{Comparison, Value};
 
 /// Pages double from the first size to the last, so a query that stops early reads little.
 const PAGE_FIRST: usize = 16;
@@ -83,6 +84,15 @@ impl KeyRange<&Value> {
     }
 }
 
+/// A condition that the regions apply to rows.
+#[derive(Clone)]
+pub(crate) struct ColumnTest {
+    /// A position in [`Table::columns`].
+    pub(crate) column: usize,
+    pub(crate) comparison: Comparison,
+    pub(crate) constant: Value,
+}
+
 pub(crate) struct Cursor {
     table: Rc<Table>,
     index: usize,
@@ -91,12 +101,19 @@ pub(crate) struct Cursor {
     spans: Vec<Span>,
     /// Whether each span holds one key at most, which is its start.
     has_points: bool,
+    filter: RowFilter,
     page: std::vec::IntoIter<(Bytes, Bytes)>,
     page_size: usize,
 }
 
 impl Cursor {
-    pub(crate) fn new(table: Rc<Table>, index: usize, range: &KeyRange<&Value>, order: Order) -> Self {
+    pub(crate) fn new(
+        table: Rc<Table>,
+        index: usize,
+        range: &KeyRange<&Value>,
+        tests: &[ColumnTest],
+        order: Order,
+    ) -> Self {
         let definition = &table.indexes[index];
         let mut spans = range.spans(keys::entries(definition.id));
         if order == Order::Ascending {
@@ -104,7 +121,21 @@ impl Cursor {
         }
         let fixed_columns = range.prefix.len() + usize::from(range.choices.is_some());
         let has_points = definition.is_unique() && fixed_columns == definition.columns.len();
-        Self { table, index, order, spans, has_points, page: Vec::new().into_iter(), page_size: PAGE_FIRST }
+        assert!(tests.is_empty() || (index == 0 && !has_points), "only a scan of rows can apply tests");
+        let mut filter = RowFilter::default();
+        for ColumnTest { column, comparison, constant } in tests {
+            filter.require(*column, |order| comparison.accepts(order), keys::field_of(constant));
+        }
+        Self {
+            table,
+            index,
+            order,
+            spans,
+            has_points,
+            filter,
+            page: Vec::new().into_iter(),
+            page_size: PAGE_FIRST,
+        }
     }
 
     /// The next row, for a [`keys::RowReader`].
@@ -126,19 +157,11 @@ impl Cursor {
                 value => Ok(Vec::from_iter(value?.map(|value| (span.start, value)))),
             };
         }
-        let page = store.transaction.scan(&span, self.order, self.page_size).await?;
-        if let Some((last, _)) = page.get(self.page_size - 1) {
-            self.spans.push(rest_after(span, last, self.order));
-            self.page_size = PAGE_MAX.min(2 * self.page_size);
-        }
-        Ok(page)
-    }
-}
-
-/// The part of a span that a scan has not passed when it returns `last`.
-pub(super) fn rest_after(span: Span, last: &Bytes, order: Order) -> Span {
-    match order {
-        Order::Ascending => Span { start: [last, &[0][..]].concat().into(), ..span },
-        Order::Descending => Span { end: Some(last.clone()), ..span },
+        let size = NonZeroUsize::new(self.page_size).expect("a page holds at least one pair");
+        let FilteredPage { pairs, rest, .. } =
+            store.transaction.scan_where(&span, self.order, size, &self.filter).await?;
+        self.page_size = PAGE_MAX.min(self.page_size << u32::from(rest.is_some()));
+        self.spans.extend(rest);
+        Ok(pairs)
     }
 }

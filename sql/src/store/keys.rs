@@ -2,7 +2,7 @@
 
 use contract::Bytes;
 use serde::{Deserialize, Serialize};
-use transaction::Span;
+use transaction::{Field, Span};
 
 use crate::error::{Error, Result, SqlState};
 use crate::value::Value;
@@ -108,30 +108,19 @@ impl Direction {
     }
 }
 
-/// A value in a row. It borrows its text, so skipping a column allocates nothing.
-#[derive(Serialize, Deserialize)]
-enum Field<'a> {
-    Null,
-    Boolean(bool),
-    Integer(i64),
-    Real(f64),
-    Text(&'a str),
-    Timestamp(i64),
+pub(super) fn field_of(value: &Value) -> Field<'_> {
+    match value {
+        Value::Null => Field::Null,
+        Value::Boolean(truth) => Field::Boolean(*truth),
+        Value::Integer(number) => Field::Integer(*number),
+        Value::Real(number) => Field::Real(*number),
+        Value::Text(text) => Field::Text(text),
+        Value::Timestamp(micros) => Field::Timestamp(*micros),
+    }
 }
 
 pub(super) fn encode_row(row: &[Value]) -> Bytes {
-    let push = |bytes, value: &Value| {
-        let field = match value {
-            Value::Null => Field::Null,
-            Value::Boolean(truth) => Field::Boolean(*truth),
-            Value::Integer(number) => Field::Integer(*number),
-            Value::Real(number) => Field::Real(*number),
-            Value::Text(text) => Field::Text(text),
-            Value::Timestamp(micros) => Field::Timestamp(*micros),
-        };
-        postcard::to_extend(&field, bytes).expect("encoding to a Vec cannot fail")
-    };
-    row.iter().fold(Vec::new(), push).into()
+    row.iter().fold(Vec::new(), |bytes, value| field_of(value).append_to(bytes)).into()
 }
 
 /// Reads the values of a row in turn.
@@ -140,9 +129,7 @@ pub(crate) struct RowReader<'a>(pub(crate) &'a [u8]);
 impl<'a> RowReader<'a> {
     #[inline]
     fn field(&mut self) -> Result<Field<'a>> {
-        let (field, rest) = postcard::take_from_bytes(self.0).map_err(|_| corrupt("a row"))?;
-        self.0 = rest;
-        Ok(field)
+        Field::take_from(&mut self.0).ok_or_else(|| corrupt("a row"))
     }
 
     pub(crate) fn skip(&mut self) -> Result<()> {
@@ -157,6 +144,7 @@ impl<'a> RowReader<'a> {
             Field::Real(number) => Value::Real(number),
             Field::Text(text) => text.into(),
             Field::Timestamp(micros) => Value::Timestamp(micros),
+            _ => return Err(corrupt("a row")),
         })
     }
 

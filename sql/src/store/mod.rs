@@ -6,7 +6,10 @@
 //! versions of a table are in use by transactions that can still commit (Rae et al., "Online, Asynchronous Schema
 //! Change in F1", §3). F1 ensures that with leases. Here a transaction with version *v* watches the key `fence(v)`, and
 //! the change to *v* + 2 writes that key. So no clock is trusted, and a schema change waits for nobody.
+//!
+//! Calls to `bugs::` are planted bugs, which a reader can skip.
 
+mod bugs;
 mod build;
 mod catalog;
 mod change;
@@ -23,7 +26,7 @@ use transaction::{Database, Transaction};
 
 pub(crate) use self::build::{build_index, purge_dropped};
 pub(crate) use self::catalog::{Catalog, Column, Index, IndexState, Relation, Table};
-pub(crate) use self::cursor::{Cursor, KeyRange};
+pub(crate) use self::cursor::{ColumnTest, Cursor, KeyRange};
 use self::keys::Id;
 use crate::error::Result;
 

@@ -3,7 +3,7 @@
 use contract::Bytes;
 
 use super::catalog::IndexKind;
-use super::{Index, IndexState, Store, Table, keys};
+use super::{Index, IndexState, Store, Table, bugs, keys};
 use crate::error::{Error, Result, SqlState};
 use crate::value::Value;
 
@@ -82,7 +82,10 @@ impl Store {
     pub(super) async fn add_entry(&mut self, table: &Table, index: &Index, row: &[Value]) -> Result<()> {
         let (EntryKey { key, is_exclusive }, locator) = (table.entry_key(index, row), table.locator(row));
         // A backfill may meet the entry that a writer has made for the same row.
-        if is_exclusive && self.entry(&key).await?.is_some_and(|owner| *owner != locator) {
+        if is_exclusive
+            && self.entry(&key).await?.is_some_and(|owner| *owner != locator)
+            && !bugs::overlooks_duplicate(self, &key).await?
+        {
             return Err(table.duplicate(index, row));
         }
         Ok(self.transaction.put(key, locator.into())?)
@@ -100,7 +103,9 @@ impl Store {
                 continue;
             }
             // An absent entry is deleted too. That conflicts with a backfill that is about to add it.
-            self.transaction.delete(key)?;
+            if !bugs::skips_tombstone(self, index, &key).await? {
+                self.transaction.delete(key)?;
+            }
         }
         Ok(())
     }

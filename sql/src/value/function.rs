@@ -19,14 +19,18 @@ pub(crate) enum Comparison {
 
 impl Comparison {
     pub(crate) fn test(self, left: &Value, right: &Value) -> Option<bool> {
-        left.compare(right).map(match self {
-            Self::Equal => Ordering::is_eq,
-            Self::NotEqual => Ordering::is_ne,
-            Self::Less => Ordering::is_lt,
-            Self::LessOrEqual => Ordering::is_le,
-            Self::Greater => Ordering::is_gt,
-            Self::GreaterOrEqual => Ordering::is_ge,
-        })
+        left.compare(right).map(|order| self.accepts(order))
+    }
+
+    pub(crate) fn accepts(self, order: Ordering) -> bool {
+        match self {
+            Self::Equal => order.is_eq(),
+            Self::NotEqual => order.is_ne(),
+            Self::Less => order.is_lt(),
+            Self::LessOrEqual => order.is_le(),
+            Self::Greater => order.is_gt(),
+            Self::GreaterOrEqual => order.is_ge(),
+        }
     }
 
     /// The comparison that holds with the operands swapped.

@@ -1,4 +1,4 @@
-//! When a client's operations arrive: a Poisson process that follows the run's branches.
+//! When a client's operations arrive: a Poisson process that follows the run's branches, or else in fixed rounds.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use crate::plan::Branch;
-use crate::spec::RunSpec;
+use crate::spec::{RunSpec, SqlSpec};
 
 /// The arrival times of one client's operations.
 pub struct Arrivals {
@@ -18,6 +18,8 @@ pub struct Arrivals {
     /// In seconds, at the full rate.
     mean_gap: f64,
     pace: f64,
+    /// Whether each gap is the mean, so that all clients of the workload act in step.
+    has_rounds: bool,
     latest: Time,
     /// The preloading writes still to come. They all arrive at the start.
     preloads: u64,
@@ -31,11 +33,15 @@ fn draws(seed: Seed, me: ClientId) -> ChaCha8Rng {
     Keys::new(seed).stream(Purpose::new("arrivals"), u64::from(me.0))
 }
 
+/// The mean time between the arrivals at one client of a workload, in seconds.
+pub(crate) fn mean_gap(spec: &RunSpec, workload: usize) -> f64 {
+    spec.clients_of(workload) as f64 / spec.workloads[workload].rate
+}
+
 impl Arrivals {
     /// The arrivals of a client, at its share of its workload's rate.
     pub fn new(spec: &RunSpec, me: ClientId) -> Self {
         let workload = spec.workload_of(me);
-        let mean_gap = spec.clients_of(workload) as f64 / spec.workloads[workload].rate;
         let (mut branches_left, quiet): (Vec<_>, Vec<_>) =
             spec.branches().partition(|it| it.at < spec.quiet_from);
         // The liveness check starts when the faults end, and needs the full request rate. If an earlier branch lowered
@@ -52,7 +58,8 @@ impl Arrivals {
         Self {
             me,
             draws: draws(spec.seed, me),
-            mean_gap,
+            mean_gap: mean_gap(spec, workload),
+            has_rounds: spec.workloads[workload].kind == SqlSpec::HERMITAGE,
             pace: 1.0,
             latest: Time::ZERO,
             preloads,
@@ -78,6 +85,11 @@ impl Arrivals {
         if self.preloads > 0 {
             self.preloads -= 1;
             return Duration::ZERO;
+        }
+        if self.has_rounds {
+            let gap = Duration::from_secs_f64(self.mean_gap);
+            self.latest = self.latest + gap;
+            return gap;
         }
         let mut from = self.latest.max(self.start);
         loop {

@@ -126,6 +126,7 @@ impl From<&Plan> for RunSpec {
             key_accesses: Vec::new(),
             transactions: plan.transactions,
             placement: None,
+            sql: None,
             only: plan.only,
             schedule: plan.faults.into_iter().map(entry).collect(),
             client_targets: BTreeMap::new(),

@@ -364,6 +364,7 @@ fn sample<S: SystemUnderTest>(
         ended: records.timings.len(),
         outage_since: records.outage_since(world.now()),
         swaps: records.swaps,
+        index_builds: records.index_builds,
         locks: records.lock_holders.counts,
         disk_bytes: disks.max().unwrap_or(0),
         ..Sample::default()

@@ -41,6 +41,8 @@ mod replica_progress;
 pub mod report;
 pub mod saved;
 pub mod spec;
+#[cfg(feature = "sql-clients")]
+pub mod sql;
 pub mod stability;
 mod system;
 pub mod watch;

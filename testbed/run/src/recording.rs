@@ -33,7 +33,10 @@ impl RunSpec {
         if self.transactions.is_none() {
             return Ok(Recorded::Operations);
         }
-        let kinds = self.workloads.iter().filter_map(|workload| transactions::kind(&workload.kind)?.1);
+        // With SQL, the bank's accounts have versions, and so are registers too.
+        let of_bank = self.sql.as_ref().map(|_| Recorded::Registers);
+        let kinds =
+            self.workloads.iter().filter_map(|workload| transactions::kind(&workload.kind)?.1.or(of_bank));
         let one = kinds.clone().next().ok_or(NotRecorded::Nothing)?;
         if kinds.into_iter().all(|kind| kind == one) { Ok(one) } else { Err(NotRecorded::TwoKinds) }
     }

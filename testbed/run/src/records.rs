@@ -51,6 +51,8 @@ pub struct Records {
     pub(crate) lock_holders: LockHolders,
     /// Counters of transactions.
     pub counts: TransactionCounts,
+    /// The indexes that SQL clients have built.
+    pub(crate) index_builds: u64,
     /// Writes that clients wait for, over all groups.
     pub writes_in_flight: u64,
     /// Writes that clients wait for, by group.
@@ -137,6 +139,7 @@ impl Records {
             swaps: CompareAndSetCounts::default(),
             lock_holders: LockHolders::default(),
             counts: TransactionCounts::default(),
+            index_builds: 0,
             writes_in_flight: 0,
             writes_by_group: Vec::new(),
             quiet_from,

@@ -12,12 +12,15 @@ use crate::client_env::Env;
 use crate::service::AnyAnswer;
 use crate::transaction::operator::maintenance_tasks;
 use crate::transaction::{self, StoreMetadata};
+use crate::transport::store_response;
 
 /// A client of either kind of store, or an operator.
 pub(crate) enum AnyClient {
     Operations(Box<KvClientDriver>),
     /// A client whose tasks receive events through this link.
     Tasks(Rc<ClusterLink>),
+    /// A client that the SQL tier runs.
+    Sql,
 }
 
 impl AnyClient {
@@ -27,12 +30,13 @@ impl AnyClient {
         spec: &RunSpec,
         env: &dyn Fn(ClientId) -> Env,
         retries: bool,
+        store: Option<&Rc<StoreMetadata>>,
         records: &SharedRecords,
     ) -> Vec<Self> {
-        let store = spec.transactions.clone().map(StoreMetadata::new);
         let client = |me: ClientId| {
             let (me, work) = ((me, env(me)), &spec.workloads[spec.workload_of(me)]);
-            match &store {
+            match store {
+                _ if spec.sql.is_some() => Self::Sql,
                 None => Self::Operations(Box::new(KvClientDriver::start(me, spec, work, retries, records))),
                 Some(store) => Self::Tasks(transaction::client::start(me, spec, store, work, records)),
             }
@@ -40,7 +44,7 @@ impl AnyClient {
         let mut clients: Vec<Self> = (1..=spec.world.clients).map(ClientId).map(client).collect();
         let operators = (spec.world.clients + 1..).map(ClientId).zip(maintenance_tasks(spec));
         clients.extend(operators.map(|(me, task)| {
-            let store = store.as_ref().expect("maintenance tasks require a transactional store");
+            let store = store.expect("maintenance tasks require a transactional store");
             Self::Tasks(task.start((me, env(me)), spec, store, records))
         }));
         clients
@@ -49,13 +53,8 @@ impl AnyClient {
     pub(crate) fn on_response(&mut self, from: Address, response: Response<AnyAnswer>) {
         match self {
             Self::Operations(client) => client.on_response(from, response),
-            Self::Tasks(link) => {
-                let result = response.result.map(|answer| match answer {
-                    AnyAnswer::Percolator(answer) => *answer,
-                    other => unreachable!("expected an answer of the store, got {other}"),
-                });
-                link.on_response(from, Response { seq: response.seq, result });
-            }
+            Self::Tasks(link) => link.on_response(from, store_response(response)),
+            Self::Sql => unreachable!("the SQL tier takes the events of its clients"),
         }
     }
 
@@ -63,6 +62,7 @@ impl AnyClient {
         match self {
             Self::Operations(client) => client.on_timer(timer),
             Self::Tasks(link) => link.on_timer(timer),
+            Self::Sql => unreachable!("a SQL client sets no timer"),
         }
     }
 }

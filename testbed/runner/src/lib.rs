@@ -1,6 +1,6 @@
 //! The built-in cluster: servers that run a protocol, and their clients, as a [`SystemUnderTest`](::run::SystemUnderTest).
 //!
-//! Reading order: [`cluster`], `service.rs`, `transport.rs` and [`client`], then `transaction/`. The nemesis, the monitors
+//! Reading order: [`cluster`], `service.rs`, `transport.rs` and [`client`], then `transaction/` and `sql/`. The nemesis, the monitors
 //! and the report are in the crate `seedbed-run`, whose modules are exported here too.
 
 mod boxed_engine;
@@ -12,7 +12,10 @@ mod compat;
 pub mod engine;
 mod minority;
 mod notes;
+mod segment;
 mod service;
+#[cfg_attr(not(feature = "sql"), path = "without_sql.rs")]
+mod sql;
 mod transaction;
 mod transport;
 

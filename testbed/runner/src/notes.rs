@@ -22,7 +22,7 @@ pub(crate) fn begin<R: Replica>(recorder: Recorder, world: &World<PacketOf<R>>, 
     world.inspect_sent(Box::new(move |at: Time, from: Address, packet: &PacketOf<R>| {
         let (group, detail) = match packet {
             Packet::Peer { group, message } => (group, R::key_of(message).cloned().map(Detail::Concerns)),
-            Packet::Request { group, request } => (group, Some(asks(request))),
+            Packet::Request { group, request } => (group, asks(request)),
             Packet::Response { group, response } => match &response.result {
                 Ok(AnyAnswer::Percolator(answer)) => {
                     (group, Some(Detail::Answers(response.seq, Box::new(reply(answer)))))
@@ -35,13 +35,14 @@ pub(crate) fn begin<R: Replica>(recorder: Recorder, world: &World<PacketOf<R>>, 
     }));
 }
 
-fn asks(request: &contract::Request<AnyRequest>) -> Detail {
-    let command = (!AnyService::is_read(&request.op)).then(|| AnyService::encode(request));
+fn asks(request: &contract::Request<AnyRequest>) -> Option<Detail> {
     let intent = match &request.op {
         AnyRequest::Percolator(op) => intent(op),
         AnyRequest::Kv(_) => None,
+        AnyRequest::Sql(_) => return None,
     };
-    Detail::Asks(Box::new(Request::new(request.seq, Rc::new(request.op.clone()), command, intent)))
+    let command = (!AnyService::is_read(&request.op)).then(|| AnyService::encode(request));
+    Some(Detail::Asks(Box::new(Request::new(request.seq, Rc::new(request.op.clone()), command, intent))))
 }
 
 fn intent(op: &StoreOp) -> Option<Intent> {
@@ -50,7 +51,10 @@ fn intent(op: &StoreOp) -> Option<Intent> {
             return matches!(op, SchedulerOp::Timestamps { .. }).then_some(Intent::Timestamp);
         }
         StoreOp::Shard { op, .. } => op.clone(),
-        StoreOp::Range { op: RangeOp::ScanBack { span, at, .. }, .. } => {
+        StoreOp::Range {
+            op: RangeOp::ScanBack { span, at, .. } | RangeOp::ScanWhere { span, at, .. },
+            ..
+        } => {
             return Some(Intent::Scan { span: span.clone(), at: at.0 });
         }
         _ => return None,
@@ -95,7 +99,11 @@ fn intent(op: &StoreOp) -> Option<Intent> {
 }
 
 fn reply(answer: &StoreRet) -> Reply {
-    let StoreRet::Percolator(answer) = answer else { return Reply::Done };
+    let answer = match answer {
+        StoreRet::Percolator(answer) => answer,
+        StoreRet::Filtered { pairs, .. } => return Reply::Pairs(pairs.clone()),
+        _ => return Reply::Done,
+    };
     match answer {
         Ret::Timestamp(timestamp) => Reply::Timestamp(timestamp.0),
         Ret::Value(value) => Reply::Value(value.clone()),

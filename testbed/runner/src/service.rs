@@ -13,11 +13,17 @@ use protocols::KvService;
 use protocols::percolator::{Layout, StoreService};
 use run::RunSpec;
 
+use crate::segment::Segment;
+
 type OpOf<S> = <S as Service>::Op;
 
 /// Stores a request or an answer inline. Large ones are boxed instead, because every packet is as large as the largest
 /// variant.
 type StoredInline<T> = T;
+
+fn no_service() -> ! {
+    unreachable!("SQL never reaches a replicated service")
+}
 
 macro_rules! services {
     ($($name:ident $held:ident $service:ty: $of:expr;)*) => {
@@ -30,16 +36,22 @@ macro_rules! services {
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub(crate) enum AnyRequest {
             $($name($held<OpOf<$service>>),)*
+            /// For the SQL server beside the services.
+            #[cfg_attr(not(feature = "sql"), expect(dead_code, reason = "only `sql/` sends it"))]
+            Sql(Segment),
         }
 
         /// An answer from any service.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub(crate) enum AnyAnswer {
             $($name($held<<$service as Service>::Ret>),)*
+            /// From that server.
+            #[cfg_attr(not(feature = "sql"), expect(dead_code, reason = "only `sql/` sends it"))]
+            Sql(Segment),
         }
 
-        services!(@transparent AnyRequest $($name)*);
-        services!(@transparent AnyAnswer $($name)*);
+        services!(@transparent AnyRequest $($name)* Sql);
+        services!(@transparent AnyAnswer $($name)* Sql);
 
         impl AnyService {
             /// Creates the service of a group in a run.
@@ -63,7 +75,7 @@ macro_rules! services {
             }
 
             fn is_read(op: &AnyRequest) -> bool {
-                match op { $(AnyRequest::$name(op) => <$service>::is_read(op.borrow()),)* }
+                match op { $(AnyRequest::$name(op) => <$service>::is_read(op.borrow()),)* AnyRequest::Sql(_) => no_service() }
             }
 
             fn encode(request: &Request<AnyRequest>) -> Bytes {
@@ -73,11 +85,15 @@ macro_rules! services {
                         let op: &OpOf<$service> = op.borrow();
                         <$service>::encode(&Request { client, seq, op: op.clone() })
                     })*
+                    AnyRequest::Sql(_) => no_service(),
                 }
             }
 
             fn encode_answer(answer: &AnyAnswer) -> Bytes {
-                match answer { $(AnyAnswer::$name(answer) => <$service>::encode_answer(answer.borrow()),)* }
+                match answer {
+                    $(AnyAnswer::$name(answer) => <$service>::encode_answer(answer.borrow()),)*
+                    AnyAnswer::Sql(_) => no_service(),
+                }
             }
 
             /// Protocols that answer without a service give key-value answers.
@@ -121,7 +137,7 @@ macro_rules! services {
             }
 
             fn advice(answer: &AnyAnswer) -> Option<(GroupId, Control)> {
-                match answer { $(AnyAnswer::$name(answer) => <$service>::advice(answer.borrow()),)* }
+                match answer { $(AnyAnswer::$name(answer) => <$service>::advice(answer.borrow()),)* AnyAnswer::Sql(_) => None }
             }
 
             fn heartbeat(heartbeat: Heartbeat) -> Option<AnyRequest> {
@@ -129,7 +145,7 @@ macro_rules! services {
             }
 
             fn orders(answer: &AnyAnswer) -> Option<&Orders> {
-                match answer { $(AnyAnswer::$name(answer) => <$service>::orders(answer.borrow()),)* }
+                match answer { $(AnyAnswer::$name(answer) => <$service>::orders(answer.borrow()),)* AnyAnswer::Sql(_) => None }
             }
         }
     };

@@ -4,14 +4,14 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{GroupId, NodeId, Request, Service, TimerId};
-use protocols::percolator::{StoreOp, StoreService};
+use contract::{GroupId, NodeId, Request, Response, Service, TimerId};
+use protocols::percolator::{StoreOp, StoreRet, StoreService};
 use run::RunSpec;
 use run::records::SharedRecords;
 use transaction::Transport;
 
 use crate::client_env::Env;
-use crate::service::AnyRequest;
+use crate::service::{AnyAnswer, AnyRequest};
 
 /// A request to one of the services.
 pub(crate) trait ServiceRequest {
@@ -37,6 +37,15 @@ impl ServiceRequest for StoreOp {
     fn into_any(self) -> AnyRequest {
         AnyRequest::Percolator(Box::new(self))
     }
+}
+
+/// The response to a [`StoreOp`].
+pub(crate) fn store_response(Response { seq, result }: Response<AnyAnswer>) -> Response<StoreRet> {
+    let result = result.map(|answer| match answer {
+        AnyAnswer::Percolator(answer) => *answer,
+        other => unreachable!("expected an answer of the store, got {other}"),
+    });
+    Response { seq, result }
 }
 
 /// Sends a client's requests, and counts them in the run's records.

@@ -30,6 +30,7 @@ use crate::registry::{self, STABILITY};
 use crate::scenario::latency::Latency;
 use crate::scenario::scalar::{Proportion, RandomizableField};
 use crate::scenario::sections::Cluster;
+use crate::scenario::sql::{self, Isolation};
 use crate::scenario::{Scenario, ScenarioError};
 use crate::spec::{EngineSpec, RunSpec, SystemSpec};
 
@@ -101,7 +102,8 @@ impl Scenario {
             None => (self.zones(), LinkRule::zones(&self.zones(), between)),
         };
         let transactions = self.transactions(choices);
-        let promised = transactions.as_ref().map_or("linearizable", |store| store.isolation.promises());
+        let isolation = self.isolation(choices);
+        let promised = isolation.map_or("linearizable", Isolation::promises);
         let world = WorldConfig {
             seed,
             nodes,
@@ -145,6 +147,7 @@ impl Scenario {
         spec.warm_up = file.budget.warm_up.as_ref().map(|given| choices.make("budget.warm-up", &given.value));
         spec.transactions = transactions;
         spec.placement = self.placement(choices);
+        spec.sql = sql::spec(cluster, isolation);
         spec.founders = founders;
         spec.limits = if file.limits.text == "any" { Limits::Any } else { Limits::Survivable };
         spec.zones = zones;
@@ -236,6 +239,10 @@ impl Scenario {
         Some(machine)
     }
 
+    fn isolation(&self, choices: RandomStreams) -> Option<Isolation> {
+        Some(choices.make("transactions.isolation", &self.file.transactions.as_ref()?.value.isolation.value))
+    }
+
     fn transactions(&self, choices: RandomStreams) -> Option<TransactionPlan> {
         let given = &self.file.transactions.as_ref()?.value;
         let workloads = self.workloads(choices);
@@ -253,7 +260,7 @@ impl Scenario {
                 .max()
                 .expect("a validated scenario has at least one workload"),
             mode: choices.make("transactions.commit", &given.commit),
-            isolation: choices.make("transactions.isolation", &given.isolation),
+            isolation: self.isolation(choices)?.of_store(),
             lock_ttl: choices.make("transactions.lock-ttl", &given.lock_ttl),
             move_every: given
                 .move_every

@@ -195,6 +195,15 @@ pub(crate) fn is_program(name: &str) -> bool {
     find(name).is_some_and(Protocol::is_program)
 }
 
+/// Why the nodes of a system cannot have SQL clients. `None` if they can.
+pub(crate) fn why_no_sql(name: &str) -> Option<&'static str> {
+    match find(name)?.launcher {
+        RunLauncher::Commands => None,
+        RunLauncher::Program(_) => Some("a program brings its own clients"),
+        RunLauncher::System(..) => (!cfg!(feature = "sql")).then_some("this build lacks the feature `sql`"),
+    }
+}
+
 /// Whether a name is that of one of [`PROTOCOLS`].
 pub(crate) fn is_built_in(name: &str) -> bool {
     PROTOCOLS.iter().any(|protocol| protocol.named.name == name)

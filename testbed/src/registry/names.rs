@@ -13,6 +13,9 @@ pub const WORKLOADS: &[Named] = &[
     Named { name: "range-read", about: "transactions that write registers and scan ranges of them" },
     Named { name: "write-skew", about: "transactions that read two lists and append to one of them" },
     Named { name: "bank", about: "transactions that move amounts between accounts, or sum them all up" },
+    Named { name: "predicate", about: "SQL transactions that insert rows and select them by a condition" },
+    Named { name: "index", about: "SQL writes, index builds, and comparisons of an index with its table" },
+    Named { name: "hermitage", about: "Hermitage's cases of isolation, played in SQL by three clients" },
 ];
 
 /// The consistency checks for histories.

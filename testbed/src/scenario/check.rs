@@ -12,12 +12,13 @@ use super::fault::{self, FaultSpec, SwarmSpec};
 use super::latency::Latency;
 use super::scalar::{ByteSize, Multiplier, RandomizableField, ScalarValue};
 use super::sections::{Cluster, Disk, File, Workload};
+use super::sql;
 use crate::Recorded;
 use crate::limits::{self, RunSize};
 use crate::plan::Draw;
 use crate::plan::{KINDS, Target};
 use crate::registry;
-use crate::spec::{CommandSpec, EngineSpec, PlacementSpec};
+use crate::spec::{CommandSpec, EngineSpec, PlacementSpec, SqlSpec};
 use crate::units::format_duration;
 use crate::workload::{lock, own_operations, transactions};
 
@@ -112,6 +113,7 @@ pub(super) fn check(
     }
     check_load(file, problems);
     check_transactions(file, problems);
+    sql::check(file, problems);
     check_placement(file, problems);
     check_roles(&file.cluster, problems);
     let fewest_clients = usize::from(file.cluster.clients.value.min());
@@ -373,9 +375,10 @@ fn check_transactions(file: &File, problems: &mut ProblemList) {
     let workloads = file.workloads.iter().map(|workload| (&workload.span, workload.value.kind.value.text));
     let protocol = file.cluster.protocol.text;
     let known = registry::find(protocol).expect("the protocol name was validated during decoding");
-    let of_program = known.transacts();
+    let has_sql = sql::client(&file.cluster).is_some();
+    let of_program = known.transacts().map(|transacts| transacts || has_sql);
     let Some(WithSpan { value: given, span }) = &file.transactions else {
-        if of_program == Some(true) {
+        if of_program == Some(true) && !has_sql {
             let message = format!("the clients of {protocol} run transactions");
             problems.add_with_help::<()>(0..0, message, "add a table [transactions]");
         }
@@ -399,15 +402,20 @@ fn check_transactions(file: &File, problems: &mut ProblemList) {
     }
     // For a user's program, the only supported transactional workloads are those that record list-append histories.
     let fits = |recorded| of_program.is_none() || recorded == Some(Recorded::Lists);
-    let kinds = transactions::kinds().filter(|(_, recorded)| fits(*recorded));
+    let is_of_sql = |kind: &str| SqlSpec::OWN_WORKLOADS.contains(&kind);
+    let kinds = transactions::kinds().filter(|(kind, recorded)| fits(*recorded) && !is_of_sql(kind));
     let kinds: Vec<&str> = kinds.map(|(kind, _)| kind).collect();
-    for (span, kind) in workloads.filter(|(_, kind)| !kinds.contains(kind)) {
+    // `sql.rs` reports the workloads that do not fit the use of SQL.
+    for (span, kind) in workloads.filter(|(_, kind)| !kinds.contains(kind) && !has_sql && !is_of_sql(kind)) {
         let message = format!("`{kind}` is not a workload of transactions");
         problems.add_with_help::<()>(span.clone(), message, format!("those are {}", kinds.join(", ")));
     }
     if of_program == Some(false) {
         let message = format!("the clients of {protocol} run no transactions");
-        let help = "call `bed.transactions(…)`, or leave the table out";
+        let help = match file.cluster.command {
+            Some(_) => "give a client that speaks \"postgres\", or leave the table out",
+            None => "call `bed.transactions(…)`, or leave the table out",
+        };
         problems.add_with_help::<()>(span.clone(), message, help);
     }
     if of_program.is_none() && !known.replicates {

@@ -10,6 +10,7 @@ use super::decode::{OneOrMany, TextTable, WithSpan, section};
 use super::diagnostic::{ProblemList, SourceTexts, Span, nearest};
 use super::names::{ClientProtocols, Encodings, ValidatedName};
 use super::sections::Cluster;
+use super::sql;
 
 type Text = WithSpan<String>;
 
@@ -28,12 +29,16 @@ section! {
         "files" files: TextTable<Text> = "{}",
     }
 
-    /// The clients of commands.
+    /// The clients of commands, or the SQL clients of the built-in servers.
     Client {
-        /// The protocol. One of `redis`, `http` or `lines`.
+        /// The protocol. One of `redis`, `http`, `postgres` or `lines`.
         "speaks" speaks: ValidatedName<ClientProtocols> = "lines",
-        /// The nodes' port. `redis` and `http` need it.
+        /// The nodes' port. `redis`, `http` and `postgres` need it for a command.
         "port" port: Option<WithSpan<u16>>,
+        /// The user for `postgres`, by default `postgres`. The server must ask for no password.
+        "user" user: Option<Text>,
+        /// The database for `postgres`, by default `postgres`.
+        "database" database: Option<Text>,
         /// A command that answers lines of JSON. Without it, the node's own command answers them.
         "command" command: Option<Text>,
         /// The HTTP request of a read.
@@ -144,7 +149,10 @@ fn refuse_stray_keys(cluster: &Cluster, problems: &mut ProblemList) {
     let lists = [&cluster.setup, &cluster.beside].into_iter().flatten().flat_map(|list| list.0.first());
     let names = [&cluster.environment.0, &cluster.files.0].into_iter().flatten().map(|(name, _)| name);
     let texts = lists.chain(names).chain(cluster.node.0.iter().map(|(name, _)| name)).chain(&cluster.package);
-    let tables = [cluster.client.as_ref().map(|it| &it.span), cluster.output.as_ref().map(|it| &it.span)];
+    let tables = [
+        cluster.client.as_ref().filter(|_| sql::client(cluster).is_none()).map(|it| &it.span),
+        cluster.output.as_ref().map(|it| &it.span),
+    ];
     if let Some(span) = texts.map(|text| &text.span).chain(tables.into_iter().flatten()).next() {
         problems.add_with_help::<()>(
             span.clone(),
@@ -250,6 +258,7 @@ impl TemplateReader<'_> {
         client.speaks = match given.speaks.text {
             "redis" => ClientProtocol::Redis,
             "http" => ClientProtocol::Http,
+            "postgres" => ClientProtocol::Postgres,
             _ => ClientProtocol::Lines,
         };
         let (speaks, is_lines) = (given.speaks.text, client.speaks == ClientProtocol::Lines);
@@ -262,7 +271,7 @@ impl TemplateReader<'_> {
             (Some(port), _) if is_lines => self.refuse(
                 &port.span,
                 "lines of JSON need no port",
-                "add speaks = \"redis\" or \"http\", or leave it out",
+                "add speaks = \"redis\", \"http\" or \"postgres\", or leave it out",
             ),
             (_, Some(command)) if !is_lines => self.refuse(
                 &command.span,

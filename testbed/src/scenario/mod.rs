@@ -40,6 +40,7 @@ pub(crate) mod scalar;
 pub(crate) mod sections;
 mod seeds;
 mod set;
+pub(crate) mod sql;
 mod target;
 mod warnings;
 

@@ -199,7 +199,7 @@ sets! {
     /// Fault kinds.
     Faults, "fault", KINDS.iter().map(|info| info.name).collect();
     /// The protocols of the clients of commands.
-    ClientProtocols, "client protocol", vec!["redis", "http", "lines"];
+    ClientProtocols, "client protocol", vec!["redis", "http", "postgres", "lines"];
     /// The encodings of keys and values in HTTP.
     Encodings, "encoding", vec!["text", "base64"];
     /// The behaviours of sockets and writes.

@@ -10,7 +10,8 @@ use toml::de::DeValue;
 
 use super::decode::{Decode, TableFields, TomlValue, WithSpan, mismatch};
 use super::diagnostic::{ProblemList, suggest};
-use crate::plan::{CommitMode, Isolation, Word};
+use super::sql::Isolation;
+use crate::plan::{CommitMode, Word};
 use crate::plan::{Draw, Drawable, nano};
 use crate::units::{self, UnitError};
 

@@ -18,9 +18,10 @@ use super::rows::RowOverrides;
 use super::scalar::{
     BitRate, ByteSize, Multiplier, Proportion, RandomizableField, RatePerSecond, RelativeWeight,
 };
+use super::sql::Isolation;
 use super::target::{PartitionGroups, TargetList, TargetSchema};
 use crate::measure::Claim;
-use crate::plan::{CommitMode, Isolation, Predicate, Target};
+use crate::plan::{CommitMode, Predicate, Target};
 
 section! {
     /// A cluster, its workloads, faults and checks.
@@ -146,7 +147,7 @@ section! {
         "node" node: TextTable<NodeOverrides> = "{}",
         /// The package to install if a program is missing.
         "package" package: Option<WithSpan<String>>,
-        /// How clients talk to a command.
+        /// How clients talk to a command. With `speaks = "postgres"` and no command, the built-in servers answer SQL.
         "client" client: Option<WithSpan<Client>>,
         /// Patterns for the output of commands.
         "output" output: Option<WithSpan<Output>>,
@@ -181,8 +182,8 @@ section! {
         "spares" spares: RandomizableField<u32> = "1",
         /// The commit protocol. One of `optimistic`, `pessimistic`, `async-commit` or `one-phase`.
         "commit" commit: RandomizableField<CommitMode> = "optimistic",
-        /// The isolation level. Either `snapshot` or `serializable`.
-        "isolation" isolation: RandomizableField<Isolation> = "snapshot",
+        /// The isolation level. Either `snapshot` or `serializable`. SQL clients can also ask for `read-committed`.
+        "isolation" isolation: WithSpan<RandomizableField<Isolation>> = "snapshot",
         /// Time until a lock expires.
         "lock-ttl" lock_ttl: RandomizableField<Duration> = "500ms",
         /// Mean interval between region splits or moves. Off by default.

@@ -31,6 +31,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "storage",
             "protocols",
             "transaction",
+            "sql",
             "program",
             "node",
             "checker",

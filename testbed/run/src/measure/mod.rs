@@ -98,6 +98,8 @@ pub struct Sample {
     pub catch_up: Duration,
     /// All zero unless a scheduler places the replicas.
     pub placement: PlacementCensus,
+    /// The indexes that SQL clients have built.
+    pub(crate) index_builds: u64,
     /// Further counters of the disks.
     pub(crate) disks: DiskActivity,
     /// How many operations have ended.
@@ -212,6 +214,7 @@ measures! {
     true "under-replicated" "placed groups with fewer than three live voters" |s| s.placement.under_replicated;
     true "stray-replicas" "deleted replicas whose files are still on a live server" |s| s.placement.strays;
     true "replicas-apart" "replicas that the fullest live server has beyond the emptiest" |s| s.placement.apart;
+    false "index-builds" "indexes that clients of the workload `index` built" |s| s.index_builds;
 }
 
 /// Returns the name and the one-line description of every measure.

@@ -156,11 +156,21 @@ impl Testbed {
         request: impl Fn(Node, Vec<Action>) -> F + 'static,
     ) {
         let request = Rc::new(request);
+        self.recording_clients(move |node, spec, records| {
+            transacting::run(node, spec, records, Rc::clone(&request))
+        });
+    }
+
+    /// Sets clients that record their transactions themselves.
+    pub(crate) fn recording_clients<F: Future<Output = ()> + 'static>(
+        &mut self,
+        program: impl Fn(Node, Rc<RunSpec>, SharedRecords) -> F + 'static,
+    ) {
         self.transacts = true;
         self.clients = Some(Box::new(move |spec, records| {
             let (of, shared) = (Rc::clone(spec), Rc::clone(records));
             let clients = move |node| -> BoxedFuture<()> {
-                Box::pin(transacting::run(node, Rc::clone(&of), Rc::clone(&shared), Rc::clone(&request)))
+                Box::pin(program(node, Rc::clone(&of), Rc::clone(&shared)))
             };
             (Box::new(clients), HistoryCheck::new(spec, true))
         }));

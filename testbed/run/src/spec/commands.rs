@@ -86,6 +86,8 @@ pub enum ClientProtocol {
     /// Lines of JSON, to a client's command or else to the node's own.
     #[default]
     Lines,
+    /// PostgreSQL's protocol, with the sessions of [`RunSpec::sql`](super::RunSpec::sql).
+    Postgres,
 }
 
 /// The clients of commands.

@@ -9,6 +9,7 @@ mod engine;
 mod keys;
 mod placement;
 mod schedule;
+mod sql;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,6 +26,7 @@ pub use self::engine::EngineSpec;
 pub use self::keys::{KeyAccess, KeyDistribution};
 pub use self::placement::PlacementSpec;
 pub use self::schedule::ScheduleEntry;
+pub use self::sql::SqlSpec;
 use crate::measure::Expectation;
 use crate::plan::{
     Branch, Cause, Checks, ClientGroups, Limits, PlannedFault, Predicate, TransactionPlan, Trigger,
@@ -64,6 +66,9 @@ pub struct RunSpec {
     /// If given, each group of that store is on three of the servers. Otherwise every server has every group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<PlacementSpec>,
+    /// If given, clients run their transactions as SQL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sql: Option<SqlSpec>,
     /// If given, only these operations are invoked. Each is a client and an arrival number, from 0. The others still
     /// arrive and are skipped, so the listed ones do not change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -161,6 +166,7 @@ impl RunSpec {
             key_accesses: Vec::new(),
             transactions: None,
             placement: None,
+            sql: None,
             only: None,
             schedule: Vec::new(),
             client_targets: BTreeMap::new(),

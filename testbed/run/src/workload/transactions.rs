@@ -14,7 +14,7 @@ use crate::records::{Recorded, TransactionActions};
 use crate::report::Finding;
 
 /// The initial balance of every account.
-const OPENING: u64 = 100;
+pub(crate) const OPENING: u64 = 100;
 
 /// An open transaction of a key-value store, on which a [`TransactionProgram`] runs.
 pub trait Transaction {
@@ -105,7 +105,13 @@ pub const KINDS: [(&str, Option<Recorded>); 6] = [
 
 /// The transaction workloads, each with the kind of history that it records.
 pub fn kinds() -> impl Iterator<Item = (&'static str, Option<Recorded>)> {
-    KINDS.into_iter().chain([("range-read", Some(Recorded::Registers))])
+    let (lists, registers) = (Some(Recorded::Lists), Some(Recorded::Registers));
+    KINDS.into_iter().chain([
+        ("range-read", registers),
+        ("predicate", lists),
+        ("index", registers),
+        ("hermitage", lists),
+    ])
 }
 
 /// The workload's entry among [`kinds`], if its clients run transactions.
@@ -136,8 +142,8 @@ impl TransactionGenerator {
     /// Draws the next program.
     pub fn draw(&mut self) -> TransactionProgram {
         TransactionProgram(match self.kind {
-            "list-append" => TransactionBody::Lists(self.ops()),
-            "rw-register" => TransactionBody::Registers(self.ops()),
+            "list-append" | "predicate" => TransactionBody::Lists(self.ops()),
+            "rw-register" | "index" => TransactionBody::Registers(self.ops()),
             "range-read" => self.ranges(),
             "long-fork" => self.fork(),
             "timestamps" => TransactionBody::Nothing,
@@ -148,7 +154,7 @@ impl TransactionGenerator {
     }
 
     /// A value that is unique in the run.
-    fn value(&mut self) -> u64 {
+    pub(crate) fn value(&mut self) -> u64 {
         self.made += 1;
         u64::from(self.client.0) << 32 | self.made
     }

@@ -33,6 +33,8 @@ use crate::engine::{self, AnyEngine, AnyOptions, ServerFs};
 use crate::minority::RequestsToMinority;
 use crate::notes;
 use crate::service::AnyService;
+use crate::sql::SqlTier;
+use crate::transaction::StoreMetadata;
 use crate::transaction::operator::maintenance_tasks;
 
 /// A packet between a protocol's servers and clients.
@@ -60,6 +62,8 @@ struct ProtocolCluster<R: Replica, E: Engines> {
     past: HostStats,
     past_write_stalls: u64,
     clients: Vec<AnyClient>,
+    store: Option<Rc<StoreMetadata>>,
+    sql: Option<SqlTier>,
     /// Whether the protocol deduplicates retried requests.
     retries_are_safe: bool,
     must_be_stable: bool,
@@ -73,6 +77,7 @@ struct ProtocolCluster<R: Replica, E: Engines> {
 impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     fn start_server(&mut self, node: NodeId) {
         self.servers[node.slot()] = Some(self.factory.start(node));
+        self.sql.iter_mut().for_each(|sql| sql.start_server(&self.world, node));
     }
 
     #[cold]
@@ -124,12 +129,17 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
             self.start_server(node);
         }
         let env = |client| Rc::new(self.world.env(client)) as Rc<dyn ClientEnv>;
-        self.clients = AnyClient::start_all(&self.spec, &env, self.retries_are_safe, &self.records);
+        self.clients =
+            AnyClient::start_all(&self.spec, &env, self.retries_are_safe, self.store.as_ref(), &self.records);
+        self.sql.iter_mut().for_each(|sql| sql.start_clients(&self.world));
     }
 
     // Inlining avoids another copy of the event, which is large.
     #[inline(always)]
     fn deliver(&mut self, event: Event<PacketOf<R>>) {
+        if self.sql.as_ref().is_some_and(|sql| sql.intercept(&event)) {
+            return;
+        }
         match event {
             Event::Message { to: Address::Node(node), from, message } => {
                 if let Packet::Request { request, .. } = &message {
@@ -349,6 +359,7 @@ impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
         let struck = inject(&self.world, fault);
         if let Some(node) = down {
             self.watches.all().iter().for_each(|watch| watch.went_down(node));
+            self.sql.iter_mut().for_each(|sql| sql.stop_server(node));
         }
         struck
     }
@@ -488,7 +499,10 @@ fn run_once<R: Replica, E: Engines>(
             (request.client, request.seq)
         });
     }
+    let store = spec.transactions.clone().map(StoreMetadata::new);
     let cluster = ProtocolCluster::<R, E> {
+        sql: SqlTier::new(&harness.spec, store.as_ref(), &harness.records),
+        store,
         spec: Rc::clone(&harness.spec),
         must_be_stable: protocol.is_stable()
             && spec.checks.monitors.iter().any(|name| name == stability::NAME),

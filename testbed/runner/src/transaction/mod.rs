@@ -40,6 +40,6 @@ pub(crate) mod client;
 mod collect;
 mod mover;
 pub(crate) mod operator;
-mod store;
+pub(crate) mod store;
 
 pub(crate) use store::StoreMetadata;

@@ -13,7 +13,7 @@ use transaction::{ClusterLink, Order, Span};
 
 use super::collect;
 use super::mover::{self, RegionMovePolicy};
-use super::store::{StoreClient, StoreMetadata};
+use super::store::{StoreClient, StoreMetadata, lifetime_of_transactions};
 use crate::client_env::Env;
 
 /// The number of movers, which race each other.
@@ -67,8 +67,7 @@ impl MaintenanceTask {
             }
             Self::Split(placement) => database.spawn(mover::split(client, placement, quiet_from)),
             Self::Collect(every) => {
-                let lifetime = spec.workloads.iter().map(|workload| workload.timeout).max();
-                let lifetime = lifetime.expect("a spec should have at least one workload");
+                let lifetime = lifetime_of_transactions(spec);
                 database.spawn(collect::run(client, every, lifetime, quiet_from, draws("collector", 1)));
             }
             Self::Audit(begins) => database.spawn(audit(client, begins)),

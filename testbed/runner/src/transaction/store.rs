@@ -55,15 +55,31 @@ impl StoreClient {
         records: &SharedRecords,
     ) -> Self {
         let link = ClusterLink::new(me, SimTransport::new(&env, spec, records), least..=most);
-        let draws = Keys::new(spec.seed).stream(Purpose::new("transaction link"), u64::from(me.0)).into();
+        let draws = Keys::new(spec.seed).stream(Purpose::new("transaction link"), u64::from(me.0));
+        Self::over(link, (env, draws), spec, store, records)
+    }
+
+    /// Opens the store over a link. The draws are for its pauses.
+    pub(crate) fn over(
+        link: Rc<ClusterLink>,
+        (env, draws): (Env, ChaCha8Rng),
+        spec: &RunSpec,
+        store: &Rc<StoreMetadata>,
+        records: &SharedRecords,
+    ) -> Self {
         let (store, records) = (Rc::clone(store), Rc::clone(records));
-        let world = Rc::new(SimEnvironment { env, draws, records: Rc::clone(&records) });
+        let world = Rc::new(SimEnvironment { env, draws: draws.into(), records: Rc::clone(&records) });
         let checked =
             OracleCheck { link: Rc::clone(&link), store: Rc::clone(&store), records: Rc::clone(&records) };
         let options = options(&store.layout, spec.bugs);
         let database = Database::new(world, Rc::new(checked), store.layout.regions(), options);
         Self { database, link, store, bugs: spec.bugs, records }
     }
+}
+
+/// The time after which no client waits for a transaction.
+pub(crate) fn lifetime_of_transactions(spec: &RunSpec) -> Duration {
+    spec.workloads.iter().map(|workload| workload.timeout).max().expect("a spec has at least one workload")
 }
 
 fn options(layout: &TransactionPlan, bugs: Bugs) -> Options {

@@ -200,8 +200,12 @@ pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Resul
             let run = Rc::clone(&run);
             (format!("version {}", version + 1), move |node| node::run(Rc::clone(&run), node, version))
         });
-        let clients = Rc::new(ClientPool::new(&run, spec));
-        bed.requests(move |client, op| Rc::clone(&clients).perform(client, op));
+        if spec.sql.is_some() {
+            clients::add_sql_clients(bed, &run);
+        } else {
+            let clients = Rc::new(ClientPool::new(&run, spec));
+            bed.requests(move |client, op| Rc::clone(&clients).perform(client, op));
+        }
         bed.supervised(versions, Rc::<CommandRun>::clone(&run));
     };
     let mut result = programs::run_on(harness, &setup, FailureModel::MINORITY, exceeded)?;

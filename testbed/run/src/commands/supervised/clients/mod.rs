@@ -3,6 +3,7 @@
 mod connection;
 mod http;
 mod lines;
+mod postgres;
 mod redis;
 
 use std::cell::RefCell;
@@ -17,6 +18,7 @@ use program::Node;
 use self::connection::Connection;
 use self::lines::ClientProcess;
 pub(super) use self::lines::serve_lines;
+pub(super) use self::postgres::add_sql_clients;
 use super::machine::GuestMachine;
 use super::{CommandRun, EarlyEnd};
 use crate::RunSpec;
@@ -92,6 +94,7 @@ impl ClientPool {
                 http::perform(connection, &run.expander, node, op).await
             }
             (Session::Connection(connection), ClientProtocol::Lines) => lines::perform(connection, op).await,
+            (Session::Connection(_), ClientProtocol::Postgres) => unreachable!("SQL clients are in no pool"),
         };
         if matches!(result, Ok(ref ret) if *ret != Ret::Swapped(false)) {
             run.writes.borrow_mut().acknowledge(run.now(), node, op);
