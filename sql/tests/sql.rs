@@ -3,6 +3,7 @@
 mod builds;
 mod equivalence;
 mod generator;
+mod input;
 mod limits;
 mod node;
 mod scripts;

@@ -6,7 +6,7 @@ use explore::Exploration;
 
 use crate::plan::Draw;
 use crate::registry;
-use crate::scenario::Scenario;
+use crate::scenario::{Scenario, sql};
 use crate::workload::lock;
 
 /// The code that a run executes. A run can reach a planted bug only if the bug is in this code.
@@ -18,6 +18,7 @@ struct CodeUnderTest<'a> {
     has_journal: bool,
     has_locks: bool,
     is_placed: bool,
+    has_sql: bool,
 }
 
 impl Scenario {
@@ -40,6 +41,7 @@ impl Scenario {
             has_journal: true,
             has_locks: self.file.workloads.iter().any(|given| given.value.kind.value.text == lock::KIND),
             is_placed: self.file.placement.is_some(),
+            has_sql: replicates && sql::client(cluster).is_some(),
         };
         parts.spared(bug)
     }
@@ -56,6 +58,7 @@ pub fn spared_by(exploration: &Exploration, bug: Bug) -> Option<String> {
         has_journal: false,
         has_locks: false,
         is_placed: false,
+        has_sql: false,
     };
     parts.spared(bug)
 }
@@ -69,6 +72,7 @@ pub fn spared_by_server(protocol: &str, engine: &str, bug: Bug) -> Option<String
         has_journal: true,
         has_locks: false,
         is_placed: false,
+        has_sql: false,
     }
     .spared(bug)
 }
@@ -91,6 +95,7 @@ impl CodeUnderTest<'_> {
             "engines" => !self.engines.is_empty(),
             "transactions" => self.service == Some("percolator"),
             "placement" => self.is_placed,
+            "sql" => self.has_sql,
             "lock" => self.has_locks,
             named => {
                 // Match engine variants by prefix: a bug in `btree` also affects `btree-rollback`.

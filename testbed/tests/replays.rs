@@ -23,9 +23,11 @@ fn saved_runs(folder: &str) -> Vec<(String, SavedRun)> {
     found
 }
 
-/// The replays that the released type can hold. A `Plan` has no placement.
+/// The replays that the released type can hold. A `Plan` has neither placement nor SQL.
 pub(crate) fn replays() -> Vec<(String, Replay)> {
-    let unplaced = saved_runs("../replays").into_iter().filter(|(_, saved)| saved.spec.placement.is_none());
+    let unplaced = saved_runs("../replays")
+        .into_iter()
+        .filter(|(_, saved)| saved.spec.placement.is_none() && saved.spec.sql.is_none());
     let load = |path: &str| Replay::load(Path::new(path)).expect("the replay should load");
     unplaced.map(|(path, _)| (path.clone(), load(&path))).collect()
 }

@@ -24,6 +24,7 @@ mod schedule_errors;
 mod show;
 mod shrink;
 mod spec;
+mod sql;
 mod stories;
 mod swarms;
 mod transactions;

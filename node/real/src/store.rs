@@ -6,13 +6,16 @@ use std::path::{Path, PathBuf};
 use contract::{Batch, Durability, Engine, EngineError, Fs, FsError, Pair, Range, ReadStore};
 use futures::FutureExt;
 use storage::StdFs;
-use storage::any::{AnyEngine, NAMES};
+use storage::any::{AnyEngine, NAMES, Tuning};
 use storage::verify::{Kind, Sound, verify_on};
 
 use crate::config::engine_options;
 use crate::disk::{Disk, create_folder};
 use crate::error::ServerError;
 use crate::identity;
+
+/// The store is the only one of its process. This is the size of PostgreSQL's default `shared_buffers`.
+const CACHE_BYTES: usize = 128 << 20;
 
 /// A store that is open, and locked against other processes.
 pub struct Store {
@@ -89,7 +92,9 @@ impl Store {
     }
 
     fn open_engine(folder: &Path, engine: &str) -> Result<Self, ServerError> {
-        let (disk, options) = (Disk::plain(StdFs::new(folder)), engine_options(engine)?);
+        let mut tuning = Tuning::default();
+        tuning.cache_bytes = Some(CACHE_BYTES);
+        let (disk, options) = (Disk::plain(StdFs::new(folder)), engine_options(engine)?.tuned(&tuning));
         let engine =
             poll_to_end(AnyEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
         Ok(Self { folder: folder.to_owned(), engine })

@@ -13,21 +13,32 @@ use crate::error::Error;
 use crate::scan::{Cursor, Page};
 use crate::transaction::{Transaction, check_key};
 
-const PAIRS_PER_REQUEST: usize = 16;
+const PAIRS_PER_REQUEST: usize = 64;
 const PAGE_PAIRS: usize = 1024;
 /// No further page is read once the pages hold this much.
 const BYTES_MAX: usize = 64 << 20;
-/// The memory of a pair or a span, beyond its bytes.
+/// The memory of a bound of a span, beyond its bytes.
 const OVERHEAD_BYTES: usize = 96;
 
+/// A page in few allocations, because random reads of many pages are bound by cache misses.
 struct FetchedPage {
     span: Span,
-    pairs: Vec<(Bytes, Bytes)>,
+    /// Each key, and then its value.
+    bytes: Vec<u8>,
+    slots: Vec<Slot>,
     /// The length of the prefix that all keys share.
     shared: usize,
-    /// The next eight bytes of each key. A search of these misses far fewer caches than one of the keys.
-    heads: Vec<u64>,
-    is_read: Vec<bool>,
+    /// The heads of the first and the last key.
+    heads: (u64, u64),
+}
+
+/// The place of one pair.
+struct Slot {
+    /// The eight bytes of the key after the shared prefix.
+    head: u64,
+    start: u32,
+    key_length: u16,
+    is_read: bool,
 }
 
 fn head(key: &[u8], shared: usize) -> u64 {
@@ -38,17 +49,38 @@ impl FetchedPage {
     fn new((span, pairs): Page) -> Self {
         let ends = pairs.first().zip(pairs.last());
         let shared = ends.map_or(0, |(a, b)| a.0.iter().zip(b.0.iter()).take_while(|(a, b)| a == b).count());
-        let heads = pairs.iter().map(|(key, _)| head(key, shared)).collect();
-        Self { span, shared, heads, is_read: vec![false; pairs.len()], pairs }
+        let heads = ends.map_or((0, 0), |(a, b)| (head(&a.0, shared), head(&b.0, shared)));
+        let mut bytes = Vec::with_capacity(pairs.iter().map(|(key, value)| key.len() + value.len()).sum());
+        let mut place = |(key, value): &(Bytes, Bytes)| {
+            let start = u32::try_from(bytes.len()).expect("a page of the largest pairs is below 4 GiB");
+            let key_length = u16::try_from(key.len()).expect("a key has at most 4 KiB");
+            bytes.extend_from_slice(key);
+            bytes.extend_from_slice(value);
+            Slot { head: head(key, shared), start, key_length, is_read: false }
+        };
+        let slots = pairs.iter().map(&mut place).collect();
+        Self { span, bytes, slots, shared, heads }
     }
 
-    fn read(&mut self, key: &Bytes) -> Option<Bytes> {
-        let sought = head(key, self.shared);
-        let start = self.heads.partition_point(|head| *head < sought);
-        let end = self.heads.partition_point(|head| *head <= sought);
-        let at = start + self.pairs[start..end].binary_search_by(|(other, _)| other.cmp(key)).ok()?;
-        self.is_read[at] = true;
-        Some(self.pairs[at].1.clone())
+    fn key(&self, slot: &Slot) -> &[u8] {
+        &self.bytes[slot.start as usize..][..slot.key_length.into()]
+    }
+
+    fn value(&self, at: usize) -> Bytes {
+        let end = self.slots.get(at + 1).map_or(self.bytes.len(), |next| next.start as usize);
+        self.bytes[self.slots[at].start as usize + usize::from(self.slots[at].key_length)..end].into()
+    }
+
+    fn read(&mut self, key: &[u8]) -> Option<Bytes> {
+        let (sought, (first, last)) = (head(key, self.shared), self.heads);
+        let compare = |slot: &Slot| slot.head.cmp(&sought).then_with(|| self.key(slot).cmp(key));
+        // Serial numbers are evenly spaced, so interpolation finds one at once.
+        let share = sought.saturating_sub(first) as f64 / (last - first) as f64;
+        let guess = (share * (self.slots.len() as f64 - 1.0) + 0.5) as usize;
+        let is_right = self.slots.get(guess).is_some_and(|slot| compare(slot).is_eq());
+        let at = if is_right { guess } else { self.slots.binary_search_by(compare).ok()? };
+        self.slots[at].is_read = true;
+        Some(self.value(at))
     }
 }
 
@@ -68,16 +100,18 @@ impl ReadAhead {
     }
 
     fn add(&mut self, page: FetchedPage) {
-        let pairs = page.pairs.iter().map(|(key, value)| OVERHEAD_BYTES + key.len() + value.len());
-        self.bytes += 2 * (OVERHEAD_BYTES + page.span.start.len()) + pairs.sum::<usize>();
-        self.credit = self.credit.saturating_sub(page.pairs.len() + PAIRS_PER_REQUEST);
+        self.bytes +=
+            2 * (OVERHEAD_BYTES + page.span.start.len()) + page.bytes.len() + size_of_val(&page.slots[..]);
+        self.credit = self.credit.saturating_sub(page.slots.len() + PAIRS_PER_REQUEST);
         self.pages.insert(page.span.start.clone(), page);
     }
 
     /// Adds the pairs that the transaction has read to its other reads.
     pub(crate) fn add_reads_to(self, reads: &mut BTreeMap<Bytes, Option<Bytes>>) {
-        let pairs = self.pages.into_values().flat_map(|page| page.pairs.into_iter().zip(page.is_read));
-        reads.extend(pairs.filter(|(_, is_read)| *is_read).map(|((key, value), _)| (key, Some(value))));
+        for page in self.pages.values() {
+            let read = page.slots.iter().enumerate().filter(|(_, slot)| slot.is_read);
+            reads.extend(read.map(|(at, slot)| (page.key(slot).into(), Some(page.value(at)))));
+        }
     }
 }
 

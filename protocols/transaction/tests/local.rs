@@ -1,14 +1,17 @@
 //! Transactions on one local engine, on a simulated disk.
 
 use std::cell::Cell;
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{Bug, Bugs, Bytes, Engine, Env, NodeId, Seed, Time};
 use seedbed_transaction::{
-    CommitMode, Database, Environment, Error, Isolation, LocalBoxFuture, LocalLink, Options, Order, Span,
-    Transaction,
+    CommitMode, Database, Environment, Error, Field, Isolation, LocalBoxFuture, LocalLink, Options, Order,
+    RowFilter, Span, Transaction,
 };
 use sim::{SimEnv, World, WorldConfig};
 use storage::{Lsm, LsmOptions};
@@ -258,4 +261,77 @@ fn oversized_write_is_refused_and_leaves_the_transaction_unchanged() {
         let found = scan(&mut begin(&database).await, &Span::all(), Order::Ascending, 10).await;
         assert_eq!(found, ["a=12345"]);
     });
+}
+
+fn row(number: i64) -> Bytes {
+    Field::Integer(number).append_to(Field::Text("skipped").append_to(Vec::new())).into()
+}
+
+fn at_least(least: i64) -> RowFilter {
+    let mut filter = RowFilter::default();
+    filter.require(1, Ordering::is_ge, Field::Integer(least));
+    filter
+}
+
+async fn passing(
+    transaction: &mut Transaction,
+    order: Order,
+    limit: usize,
+    filter: &RowFilter,
+) -> Vec<(Bytes, Bytes)> {
+    let (mut rest, mut pairs) = (Some(Span::all()), Vec::new());
+    while let Some(span) = rest {
+        let size = NonZeroUsize::new(limit).expect("the limit is positive");
+        let page = transaction.scan_where(&span, order, size, filter).await.expect("the scan should end");
+        assert!(page.pairs.len() <= 2 * limit + 1, "a page has {} pairs", page.pairs.len());
+        pairs.extend(page.pairs);
+        rest = page.rest;
+    }
+    pairs
+}
+
+#[test]
+fn filtered_scan_gives_the_passing_rows_of_store_and_transaction() {
+    run(&new_world(1), Options::default(), async |database| {
+        let mut transaction = begin(&database).await;
+        let mut rows = BTreeMap::from_iter((0..300).map(|number| (numbered(number), i64::from(number % 7))));
+        rows.iter()
+            .for_each(|(key, value)| transaction.put(key.clone(), row(*value)).expect("the row is small"));
+        assert_eq!(transaction.commit().await, Ok(()));
+        let mut transaction = begin(&database).await;
+        for number in (0..300).step_by(5).chain(300..400) {
+            let (key, value) = (numbered(number), i64::from(number % 6));
+            rows.insert(key.clone(), value);
+            let written = if value == 0 { transaction.delete(key) } else { transaction.put(key, row(value)) };
+            written.expect("the row is small");
+        }
+        let mut expected =
+            Vec::from_iter(rows.into_iter().filter(|it| it.1 >= 4).map(|(key, it)| (key, row(it))));
+        for order in [Order::Ascending, Order::Descending] {
+            for limit in [1, 7, 100, 1000] {
+                assert_eq!(
+                    passing(&mut transaction, order, limit, &at_least(4)).await,
+                    expected,
+                    "{order:?}, {limit}"
+                );
+            }
+            expected.reverse();
+        }
+    });
+}
+
+#[test]
+fn row_that_comes_to_pass_a_filter_is_a_conflict() {
+    for (bug, expected) in [(None, Err(Error::Conflict)), (Some(Bug::FilteredPhantom), Ok(()))] {
+        let options =
+            options(|options| (options.isolation, options.bugs) = (Isolation::Serializable, Bugs(bug)));
+        run(&new_world(1), options, async move |database| {
+            let [mut reader, mut writer] = [begin(&database).await, begin(&database).await];
+            assert_eq!(passing(&mut reader, Order::Ascending, 10, &at_least(4)).await, []);
+            writer.put("a".into(), row(4)).expect("the row is small");
+            assert_eq!(writer.commit().await, Ok(()));
+            reader.put("b".into(), row(0)).expect("the row is small");
+            assert_eq!(reader.commit().await, expected);
+        });
+    }
 }

@@ -3,6 +3,7 @@
 //! Read `program.rs` for the instructions, `operators.rs` and `expressions.rs` for the compiler, and this file for the loop.
 
 mod assembler;
+mod buffer;
 mod expressions;
 mod operators;
 mod program;
@@ -57,7 +58,7 @@ impl IndexMut<&Register> for RegisterFile {
 }
 
 impl RegisterFile {
-    fn each<'a>(&'a self, registers: &'a [Register]) -> impl Iterator<Item = &'a Value> + Clone {
+    fn each<'a>(&'a self, registers: &'a [Register]) -> impl ExactSizeIterator<Item = &'a Value> + Clone {
         registers.iter().map(|register| &self[register])
     }
 
@@ -192,12 +193,9 @@ impl Machine {
                 scratch.key.clear();
                 key.iter()
                     .for_each(|(register, direction)| direction.push(&mut scratch.key, &registers[register]));
-                scratch.save(*buffer, registers.row(row))?;
+                scratch.save(*buffer, registers.each(row))?;
             }
-            Op::Seek { buffer, key } => {
-                scratch.set_key(registers.each(key));
-                scratch.seek(*buffer, !registers.each(key).any(Value::is_null));
-            }
+            Op::Seek { buffer, key } => scratch.seek(*buffer, registers.each(key)),
             Op::Restore { buffer, row } => {
                 let Some(values) = scratch.restore(*buffer) else { return Ok(true) };
                 registers.set_row(row, values.iter().cloned());

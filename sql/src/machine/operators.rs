@@ -105,7 +105,7 @@ impl Assembler {
         });
     }
 
-    /// Produces those saved rows of a node whose key begins with `key`.
+    /// Produces those saved rows of a node that have this key. An empty key gives all, sorted.
     fn restore(&mut self, node: &Node, buffer: Slot, key: Vec<Register>, consume: Consumer<'_>) {
         self.add(Op::Seek { buffer, key });
         self.repeat(Op::Restore { buffer, row: self.live_outputs(node) }, Place::default(), consume);

@@ -96,13 +96,13 @@ pub(super) enum Op {
 
     /// Empties a buffer, a bag or a table of groups.
     Clear(Slot),
-    // A buffer holds rows in the order of their keys.
+    // A buffer holds rows with keys.
     Save {
         buffer: Slot,
         key: Vec<(Register, Direction)>,
         row: Vec<Register>,
     },
-    /// Selects the rows whose key begins with these values. `NULL` selects none.
+    /// Selects the rows with this key. `NULL` selects none, and an empty key all, in the order of their keys.
     Seek {
         buffer: Slot,
         key: Vec<Register>,

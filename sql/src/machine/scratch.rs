@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::buffer::Buffer;
 use super::program::Slot;
 use crate::error::{Result, SqlState};
 use crate::store::keys;
@@ -10,25 +11,10 @@ use crate::value::{Accumulator, AggregateFunction, Value};
 /// What an entry takes beyond its key and values: two pointers with their allocations, and spare capacity.
 const ENTRY_BYTES: usize = 128;
 
-/// A key with a copy of its first bytes. Most comparisons end there, and so miss no cache.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Key<B = Box<[u8]>>([u64; 2], B);
-
-impl<B: AsRef<[u8]>> Key<B> {
-    fn new(bytes: B) -> Self {
-        let mut head = [0; 16];
-        head.iter_mut().zip(bytes.as_ref()).for_each(|(copy, byte)| *copy = *byte);
-        let head = u128::from_be_bytes(head);
-        Self([(head >> 64) as u64, head as u64], bytes)
-    }
-}
-
 /// One slot is only ever one of the three.
 #[derive(Default)]
 struct Contents {
-    rows: Vec<(Key, Box<[Value]>)>,
-    is_sorted: bool,
-    selected: std::ops::Range<usize>,
+    buffer: Buffer,
     counts: BTreeMap<Vec<u8>, u64>,
     groups: BTreeMap<Vec<u8>, Group>,
     bytes: usize,
@@ -47,8 +33,8 @@ pub(super) struct Scratch {
     pub(super) key: Vec<u8>,
 }
 
-pub(super) fn footprint(row: &[Value]) -> usize {
-    ENTRY_BYTES + row.iter().map(Value::footprint).sum::<usize>()
+pub(super) fn footprint<'a>(row: impl IntoIterator<Item = &'a Value>) -> usize {
+    ENTRY_BYTES + row.into_iter().map(Value::footprint).sum::<usize>()
 }
 
 impl Scratch {
@@ -87,32 +73,28 @@ impl Scratch {
         self.bytes -= std::mem::take(&mut self.slots[slot.0]).bytes;
     }
 
-    pub(super) fn save(&mut self, buffer: Slot, row: Vec<Value>) -> Result<()> {
-        self.charge_to(buffer, self.key.len() + footprint(&row))?;
-        self.slots[buffer.0].rows.push((Key::new(self.key[..].into()), row.into()));
+    pub(super) fn save<'a>(
+        &mut self,
+        buffer: Slot,
+        row: impl ExactSizeIterator<Item = &'a Value> + Clone,
+    ) -> Result<()> {
+        self.charge_to(buffer, self.key.len() + footprint(row.clone()))?;
+        self.slots[buffer.0].buffer.save(&self.key, row);
         Ok(())
     }
 
-    pub(super) fn seek(&mut self, buffer: Slot, may_match: bool) {
-        let Contents { rows, is_sorted, selected, .. } = &mut self.slots[buffer.0];
-        if !std::mem::replace(is_sorted, true) {
-            rows.sort_by(|(a, _), (b, _)| a.cmp(b));
+    /// Without values, it selects all rows.
+    pub(super) fn seek<'a>(&mut self, buffer: Slot, mut values: impl Iterator<Item = &'a Value> + Clone) {
+        self.set_key(values.clone());
+        let buffer = &mut self.slots[buffer.0].buffer;
+        if self.key.is_empty() {
+            return buffer.select_all();
         }
-        let sought = Key::new(&self.key[..]);
-        let start = rows.partition_point(|(key, _)| Key(key.0, &*key.1) < sought);
-        // Few rows match as a rule, so the search for their end begins with short steps.
-        let (rest, matches) =
-            (&rows[start..], |(key, _): &(Key, _)| may_match && key.1.starts_with(sought.1));
-        let mut bound = 1;
-        while rest.get(bound - 1).is_some_and(matches) {
-            bound *= 2;
-        }
-        *selected = start..start + rest[..rest.len().min(bound - 1)].partition_point(matches);
+        buffer.select((!values.any(Value::is_null)).then_some(&self.key));
     }
 
     pub(super) fn restore(&mut self, buffer: Slot) -> Option<&[Value]> {
-        let Contents { rows, selected, .. } = &mut self.slots[buffer.0];
-        selected.next().map(|at| &*rows[at].1)
+        self.slots[buffer.0].buffer.next()
     }
 
     /// Returns whether the key was there.

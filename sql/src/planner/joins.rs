@@ -1,7 +1,7 @@
 //! The order and the method of joins.
 //!
 //! Inner joins are taken apart, and rebuilt greedily: the next input is always the one that should add the fewest rows.
-//! It is looked up in an index if the join's conditions give one a longer key. Otherwise it is read once, and sorted.
+//! It is looked up in an index if the join's conditions give one a longer key. Otherwise it is read once, and hashed.
 
 use super::{Planner, access};
 use crate::binder::tree::{Expr, Join, Node, Operator, Registers};

@@ -1,6 +1,8 @@
 //! Merges sorted sources. For equal keys, the newest source wins. Entries covered by a newer source's range tombstone
 //! are skipped.
 
+use std::cmp::Ordering;
+
 use contract::{EngineError, Fs, Order};
 
 use super::ranges::RangeSet;
@@ -15,6 +17,8 @@ pub(super) struct MergeCursor<F: Fs> {
     order: Order,
     /// The sources that are not exhausted, ordered by current key. For equal keys, the newest comes first.
     queue: Vec<usize>,
+    /// Whether the first source is known to be the only one at its key.
+    is_lead_alone: bool,
 }
 
 impl<F: Fs> MergeCursor<F> {
@@ -29,7 +33,7 @@ impl<F: Fs> MergeCursor<F> {
             source.seek(bound).await?;
         }
         let with_ranges = (0..sources.len()).filter(|source| sources[*source].has_ranges()).collect();
-        let mut merge = Self { sources, with_ranges, order, queue: Vec::new() };
+        let mut merge = Self { sources, with_ranges, order, queue: Vec::new(), is_lead_alone: false };
         merge.rebuild_queue();
         merge.skip_hidden().await?;
         Ok(merge)
@@ -44,27 +48,24 @@ impl<F: Fs> MergeCursor<F> {
 
     fn rebuild_queue(&mut self) {
         self.queue.clear();
+        self.is_lead_alone = false;
         (0..self.sources.len()).for_each(|source| self.enqueue(source));
     }
 
     /// Inserts a source into `queue`, unless it is exhausted.
     fn enqueue(&mut self, source: usize) {
         let Some((key, _)) = self.sources[source].current() else { return };
-        let comes_before = |other: &usize| {
-            let (theirs, _) =
-                self.sources[*other].current().expect("a queued source must have a current entry");
-            let by_key = match self.order {
-                Order::Ascending => theirs.cmp(key),
-                Order::Descending => key.cmp(theirs),
-            };
-            by_key.then(other.cmp(&source)).is_lt()
-        };
-        // Try the front of the queue before searching: the source that just advanced usually comes first again.
-        let index = match self.queue.first() {
-            Some(first) if comes_before(first) => self.queue.partition_point(comes_before),
-            _ => 0,
-        };
+        let comes_before =
+            |other: &usize| self.compare(self.key_of(*other), key).then(other.cmp(&source)).is_lt();
+        let index = self.queue.partition_point(comes_before);
         self.queue.insert(index, source);
+    }
+
+    fn compare(&self, one: &[u8], other: &[u8]) -> Ordering {
+        match self.order {
+            Order::Ascending => one.cmp(other),
+            Order::Descending => other.cmp(one),
+        }
     }
 
     /// Skips entries hidden by range tombstones.
@@ -105,20 +106,26 @@ impl<F: Fs> MergeCursor<F> {
 
     /// Goes to the next key.
     pub(super) async fn advance(&mut self) -> Result<(), EngineError> {
-        assert!(!self.queue.is_empty(), "advance called on an exhausted merge");
-        let lead = self.queue.remove(0);
+        let lead = *self.queue.first().expect("advance called on an exhausted merge");
         // Skip older entries for the same key. Their sources are next in the queue.
-        while let Some(&older) = self.queue.first() {
+        while let Some(&older) = self.queue.get(1).filter(|_| !self.is_lead_alone) {
             if self.key_of(lead) != self.key_of(older) {
                 break;
             }
             assert!(lead < older, "for equal keys, the newest source must come first");
-            self.queue.remove(0);
+            self.queue.remove(1);
             self.sources[older].advance().await?;
             self.enqueue(older);
         }
         self.sources[lead].advance().await?;
-        self.enqueue(lead);
+        // The same source usually comes first again. One comparison shows that, and that no other has its key.
+        self.is_lead_alone = self.sources[lead].current().is_some_and(|(key, _)| {
+            self.queue.get(1).is_none_or(|second| self.compare(key, self.key_of(*second)).is_lt())
+        });
+        if !self.is_lead_alone {
+            self.queue.remove(0);
+            self.enqueue(lead);
+        }
         if self.with_ranges.is_empty() { Ok(()) } else { self.skip_hidden().await }
     }
 

@@ -44,7 +44,7 @@ impl Drawable for Isolation {
 }
 
 /// The table `cluster.client`, if its clients speak PostgreSQL's protocol.
-pub(super) fn client(cluster: &Cluster) -> Option<&WithSpan<Client>> {
+pub(crate) fn client(cluster: &Cluster) -> Option<&WithSpan<Client>> {
     cluster.client.as_ref().filter(|client| client.value.speaks.text == "postgres")
 }
 

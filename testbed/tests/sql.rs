@@ -1,0 +1,104 @@
+//! The SQL workloads on the built-in servers: their planted bugs, their anomalies, and the mistakes of their scenarios.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use seedbed_testbed::checker::Budget;
+use seedbed_testbed::checker::isolation::{AnomalyKind, lists};
+use seedbed_testbed::scenario::Scenario;
+use seedbed_testbed::show::record;
+use seedbed_testbed::timeline::Keep;
+use seedbed_testbed::view::story::{Length, tell};
+use seedbed_testbed::{Bug, RunSpec, Seed, Verdict, run_spec};
+
+const CLIENTS: &str =
+    "name = 's'\nbudget.time = '4s'\ncluster.clients = 3\ncluster.client.speaks = 'postgres'\n";
+
+fn spec(file: &str, row: Option<&str>, seed: u64, bug: Option<Bug>) -> RunSpec {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sql").join(file);
+    let scenario = Scenario::load_row(&path, &[], row).unwrap_or_else(|error| panic!("{error}"));
+    scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec")
+}
+
+fn verdict(spec: &RunSpec) -> Verdict {
+    run_spec(spec, Default::default()).report.verdict
+}
+
+#[test]
+fn swarm_finds_each_bug_of_sql() {
+    for (bug, checks) in [
+        (Bug::StaleSchemaCommits, &["index", "sql-error"][..]),
+        (Bug::IndexEntryOutlivesRow, &["index", "sql-error"]),
+        (Bug::UniqueCheckedOutside, &["unique"]),
+        (Bug::FilteredPhantom, &["strict serializable"]),
+        (Bug::FilterLostInPushDown, &["query-result"]),
+    ] {
+        let run = |seed, bug| verdict(&spec("swarm.toml", Some("lists"), seed, bug));
+        let shows = |seed: &u64| matches!(run(*seed, Some(bug)), Verdict::Violation(it) if checks.contains(&&*it.check));
+        let seed = (0..40).find(shows).unwrap_or_else(|| panic!("no seed shows {bug} by {checks:?}"));
+        assert_eq!(run(seed, None), Verdict::Ok, "{bug}, seed {seed}");
+    }
+}
+
+#[test]
+fn quickstart_builds_indexes_while_regions_move() {
+    let spec = spec("quickstart.toml", None, 0, None);
+    let (result, _) = record(&spec, Keep::default(), None);
+    assert_eq!(result.report.verdict, Verdict::Ok);
+    assert_eq!(result.report.digest, run_spec(&spec, Default::default()).report.digest);
+    for measure in ["index-builds", "regions-split", "regions-moved", "crashes"] {
+        assert!(result.measurements.value(measure) > Some(0.0), "{measure}");
+    }
+}
+
+#[test]
+fn phantom_has_a_story() {
+    let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../replays/filtered-phantom.json");
+    let saved = seedbed_testbed::replay::SavedRun::load(&saved).expect("the replay should load");
+    let (_, timeline) = record(&saved.spec, Keep::default(), None);
+    assert!(tell(&timeline, Length::Short).pop().is_some_and(|step| step.breaks.is_some()));
+}
+
+#[test]
+fn hermitage_shows_only_write_skew_and_only_at_snapshot_isolation() {
+    for (level, expected) in [("snapshot", &[AnomalyKind::G2Item][..]), ("serializable", &[])] {
+        let text = format!(
+            "{CLIENTS}transactions.isolation = '{level}'\n[[workload]]\nkind = 'hermitage'\nrate = 15.0"
+        );
+        let scenario = Scenario::parse("test.toml", &text, &[]).unwrap_or_else(|error| panic!("{error}"));
+        let result = run_spec(
+            &scenario.spec(Seed(0), None).expect("the scenario should yield a spec"),
+            Default::default(),
+        );
+        assert_eq!(result.report.verdict, Verdict::Ok, "{level}");
+        assert!(result.report.operations.answered > 20, "{level}");
+        let decision =
+            lists::decide(&result.transactions.lists, Budget::default()).expect("the history is well-formed");
+        let kinds = BTreeSet::from_iter(decision.report.anomalies.iter().map(|anomaly| anomaly.kind));
+        assert_eq!(Vec::from_iter(kinds), expected, "{level}");
+    }
+}
+
+#[test]
+fn mistakes_about_sql_are_named() {
+    let (plain, store) = ("name = 's'\n", "[transactions]\n[[workload]]\nkind = ");
+    for (text, expected) in [
+        (format!("{plain}{store}'index'"), "`index` is a workload of SQL"),
+        (
+            format!("{plain}transactions.isolation = 'read-committed'\nworkload = [{{ kind = 'bank' }}]"),
+            "only SQL clients",
+        ),
+        (format!("{CLIENTS}[[workload]]\nkind = 'bank'"), "SQL clients run transactions"),
+        (format!("{CLIENTS}{store}'range-read'"), "SQL clients do not run `range-read`"),
+        (format!("{CLIENTS}{store}'bank'\nkeys = 10001"), "at most 10000 keys"),
+        (format!("{CLIENTS}{store}'bank'\n[[workload]]\nkind = 'hermitage'"), "raise `cluster.clients` to 6"),
+        (format!("{CLIENTS}cluster.client.port = 5432\n{store}'bank'"), "need only `speaks`"),
+        (
+            format!("{CLIENTS}transactions.move-every = '1s'\nworkload = [{{ kind = 'bank' }}]"),
+            "random moves",
+        ),
+    ] {
+        let error = Scenario::parse("test.toml", &text, &[]).map(drop).expect_err(&text).to_string();
+        assert!(error.contains(expected), "{text}\n{error}");
+    }
+}
