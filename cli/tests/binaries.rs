@@ -28,7 +28,7 @@ time = "4s"
 
 /// A folder with the store and its scenario. Without a program or ptrace a test says so and passes, unless
 /// `SEEDBED_SKIP_NONE` is set.
-fn dir(name: &str, programs: &[&str]) -> Option<TestDir> {
+pub(crate) fn dir(name: &str, programs: &[&str]) -> Option<TestDir> {
     let dir = TestDir::new(name);
     let missing = programs
         .iter()

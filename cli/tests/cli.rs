@@ -15,6 +15,8 @@ mod new;
 #[cfg(unix)]
 mod pages;
 mod pipeline;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod postgres;
 #[cfg(target_os = "linux")]
 mod real;
 mod refresh;

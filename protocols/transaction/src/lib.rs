@@ -58,6 +58,7 @@ mod link;
 mod local;
 mod locks;
 mod maintenance;
+mod metadata;
 mod options;
 mod promise;
 mod read_ahead;

@@ -16,6 +16,7 @@ use protocols::percolator::{Region, SCHEDULER, ShardOp, Span, StoreOp, StoreRet,
 use crate::database::Database;
 use crate::environment::{Environment, LocalBoxFuture};
 use crate::link::Link;
+use crate::metadata::CachedEngine;
 use crate::options::Options;
 use crate::promise::Promise;
 
@@ -34,7 +35,7 @@ pub struct LocalLink<E>(Rc<LocalStore<E>>);
 
 struct LocalStore<E> {
     env: Rc<dyn Environment>,
-    engine: E,
+    cached: CachedEngine<E>,
     /// The scheduler and the data group. Reads take the mutex too, so they never see a commit before it is durable.
     services: Mutex<[StoreService; 2]>,
     maintains: Cell<bool>,
@@ -46,7 +47,7 @@ impl<E: Engine> LocalLink<E> {
     pub fn new(env: Rc<dyn Environment>, engine: E) -> Self {
         let services = [SCHEDULER, DATA_GROUP].map(|group| StoreService::new(Bugs::NONE, group, regions()));
         let (services, maintains, failure) = (Mutex::new(services), Cell::new(false), RefCell::new(None));
-        Self(Rc::new(LocalStore { env, engine, services, maintains, failure }))
+        Self(Rc::new(LocalStore { env, cached: CachedEngine::new(engine), services, maintains, failure }))
     }
 
     /// A database on this store. Several may be open at once.
@@ -85,15 +86,15 @@ impl<E: Engine> LocalStore<E> {
 
     async fn evaluate(&self, service: &mut StoreService, op: StoreOp) -> Result<StoreRet, EngineError> {
         if StoreService::is_read(&op) {
-            return service.query(&op, &self.engine).await;
+            return service.query(&op, &self.cached).await;
         }
         let durability = if may_commit(&op) { Durability::Synced } else { Durability::Lazy };
         let data = StoreService::encode(&Request::of_server(op));
         let payload = Payload::Command(Command { proposed_at: self.env.now(), data });
         let mut batch = Batch::default();
-        let answer = service.apply(&Entry { mark: Mark::ZERO, payload }, &self.engine, &mut batch).await?;
+        let answer = service.apply(&Entry { mark: Mark::ZERO, payload }, &self.cached, &mut batch).await?;
         if !batch.is_empty() {
-            self.engine.write(batch, durability).await?;
+            self.cached.write(batch, durability).await?;
         }
         Ok(answer.expect("the store's service rejects no command"))
     }
@@ -102,8 +103,8 @@ impl<E: Engine> LocalStore<E> {
         if self.maintains.replace(true) {
             return;
         }
-        while self.failure.borrow().is_none() && self.engine.needs_maintenance() {
-            match self.engine.maintain().await {
+        while self.failure.borrow().is_none() && self.cached.engine.needs_maintenance() {
+            match self.cached.engine.maintain().await {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(error) => self.fail(error),

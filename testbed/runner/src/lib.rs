@@ -14,7 +14,7 @@ mod minority;
 mod notes;
 mod segment;
 mod service;
-#[cfg_attr(not(feature = "sql"), path = "without_sql.rs")]
+#[cfg_attr(not(feature = "sql"), path = "sql/unavailable.rs")]
 mod sql;
 mod transaction;
 mod transport;

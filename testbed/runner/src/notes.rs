@@ -51,10 +51,7 @@ fn intent(op: &StoreOp) -> Option<Intent> {
             return matches!(op, SchedulerOp::Timestamps { .. }).then_some(Intent::Timestamp);
         }
         StoreOp::Shard { op, .. } => op.clone(),
-        StoreOp::Range {
-            op: RangeOp::ScanBack { span, at, .. } | RangeOp::ScanWhere { span, at, .. },
-            ..
-        } => {
+        StoreOp::Range { op: RangeOp::ScanBack { span, at, .. }, .. } => {
             return Some(Intent::Scan { span: span.clone(), at: at.0 });
         }
         _ => return None,
@@ -99,11 +96,7 @@ fn intent(op: &StoreOp) -> Option<Intent> {
 }
 
 fn reply(answer: &StoreRet) -> Reply {
-    let answer = match answer {
-        StoreRet::Percolator(answer) => answer,
-        StoreRet::Filtered { pairs, .. } => return Reply::Pairs(pairs.clone()),
-        _ => return Reply::Done,
-    };
+    let StoreRet::Percolator(answer) = answer else { return Reply::Done };
     match answer {
         Ret::Timestamp(timestamp) => Reply::Timestamp(timestamp.0),
         Ret::Value(value) => Reply::Value(value.clone()),

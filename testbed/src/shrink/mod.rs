@@ -135,6 +135,8 @@ const SALTS: usize = 24;
 /// A run of commands starts real processes, and takes a thousand times as long. So those three counts are divided.
 const COMMAND_DRAWS_DIVISOR: u64 = 200;
 const COMMAND_SALTS_DIVISOR: usize = 8;
+/// The shortest run of SQL first elects leaders and creates tables, which takes thousands of events.
+const SQL_DRAWS_DIVISOR: u64 = 40;
 
 impl ShrinkSearch<'_> {
     fn exhaust(&mut self) {
@@ -149,7 +151,8 @@ impl ShrinkSearch<'_> {
 
     /// Draws until `misses_max` draws in a row are unsuccessful. Returns the number of the next draw.
     fn draw(&mut self, generator: &draw::SpecGenerator, mut from: u64, misses_max: u64) -> u64 {
-        let divisor = if self.has_commands() { COMMAND_DRAWS_DIVISOR } else { 1 };
+        let of_simulated = if self.best.spec.sql.is_some() { SQL_DRAWS_DIVISOR } else { 1 };
+        let divisor = if self.has_commands() { COMMAND_DRAWS_DIVISOR } else { of_simulated };
         let mut misses_max = misses_max / divisor;
         while !self.needs_whole_run() {
             let drawn = generator.small(&self.best, from..from + misses_max);

@@ -59,6 +59,10 @@ pub enum Detail {
     Asks(Box<Request>),
     /// The message just sent answers the request with this number.
     Answers(u64, Box<Reply>),
+    /// It sends a SQL statement.
+    Statement(Text),
+    /// Its latest statement has this result. The text follows "gets".
+    StatementResult(Text),
     /// It enters the critical section of a lock that this other client holds.
     SharesLock(Address),
     /// Something happens to this file or folder.

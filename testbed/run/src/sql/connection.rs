@@ -13,6 +13,10 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// The text of each value. `None` is `NULL`.
 pub(super) type Rows = Vec<Vec<Option<String>>>;
 
+pub(super) fn line(row: &[Option<String>]) -> String {
+    Vec::from_iter(row.iter().map(|value| value.as_deref().unwrap_or("NULL"))).join(" | ")
+}
+
 #[derive(Debug, thiserror::Error)]
 pub(super) enum QueryError {
     #[error("SQLSTATE {code}: {message}")]

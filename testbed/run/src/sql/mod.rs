@@ -20,10 +20,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use checker::isolation::Outcome;
-use contract::{ClientId, NodeId, Time};
+use contract::{ClientId, GroupId, NodeId, Time};
 use futures::future::{Either, LocalBoxFuture, select};
+use timeline::Detail;
 
-use self::connection::{Connection, QueryError, Rows};
+use self::connection::{Connection, QueryError, Rows, line};
 use self::program::{Ending, Meaning, Program};
 use self::statements::ProgramGenerator;
 use crate::arrivals::{Arrivals, arrivals_of_client};
@@ -74,6 +75,7 @@ pub async fn run_client(
         node: NodeId((me.0 - 1) % spec.world.nodes + 1),
         connection: None,
         is_committing: false,
+        me,
         machine,
         records,
         sql,
@@ -151,6 +153,7 @@ impl Failure {
 }
 
 struct SqlClient {
+    me: ClientId,
     machine: Rc<dyn ClientMachine>,
     records: SharedRecords,
     sql: SqlSpec,
@@ -205,7 +208,7 @@ impl SqlClient {
         let result = self.run(&mut connection, program, due, actions).await;
         if let Ok(()) | Err(Failure::Aborted(_)) = result {
             if connection.is_in_transaction {
-                query(&mut connection, "ROLLBACK", false).await?;
+                self.query(&mut connection, "ROLLBACK", false).await?;
             }
             self.connection = Some(connection);
         }
@@ -236,23 +239,49 @@ impl SqlClient {
         let changes_schema = program.ending == Ending::Autocommit;
         self.is_committing = changes_schema;
         if !changes_schema {
-            query(connection, &self.begin, false).await?;
+            self.query(connection, &self.begin, false).await?;
         }
         for step in &program.steps {
             sleep_until(&*self.machine, due + step.offset).await;
-            let rows = query(connection, &step.text, changes_schema).await?;
+            let rows = self.query(connection, &step.text, changes_schema).await?;
             step.record(&rows, actions).map_err(Failure::Violation)?;
             self.records.borrow_mut().index_builds += u64::from(matches!(step.meaning, Meaning::BuildsIndex));
         }
         sleep_until(&*self.machine, due + program.ending_offset).await;
         if program.ending == Ending::Commit {
             self.is_committing = true;
-            query(connection, "COMMIT", false).await?;
+            self.query(connection, "COMMIT", false).await?;
         }
         Ok(())
     }
+
+    async fn query(
+        &self,
+        connection: &mut Connection,
+        text: &str,
+        changes_schema: bool,
+    ) -> Result<Rows, Failure> {
+        let recorder = self.records.borrow().recorder();
+        let note = |detail: &dyn Fn() -> Detail| {
+            recorder.with(|timeline| timeline.note(self.machine.now(), (self.me, GroupId(0)), detail()));
+        };
+        note(&|| Detail::Statement(Rc::new(text.to_owned())));
+        let result = connection.query(text).await;
+        note(&|| Detail::StatementResult(Rc::new(describe(&result))));
+        result.map_err(|error| Failure::of(error, text, changes_schema))
+    }
 }
 
-async fn query(connection: &mut Connection, text: &str, changes_schema: bool) -> Result<Rows, Failure> {
-    connection.query(text).await.map_err(|error| Failure::of(error, text, changes_schema))
+/// A result in a few words.
+fn describe(result: &Result<Rows, QueryError>) -> String {
+    const ROWS_MAX: usize = 8;
+    match result {
+        Ok(rows) if rows.is_empty() => "no rows and no error".to_owned(),
+        Ok(rows) => {
+            let shown =
+                Vec::from_iter(rows.iter().take(ROWS_MAX).map(|row| format!("`{}`", line(row)))).join(", ");
+            if rows.len() > ROWS_MAX { format!("{} rows, first {shown}", rows.len()) } else { shown }
+        }
+        Err(error) => format!("the error `{error}`"),
+    }
 }

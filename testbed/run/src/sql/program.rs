@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use checker::isolation::{lists, registers};
 
-use super::connection::Rows;
+use super::connection::{Rows, line};
 use crate::records::TransactionActions;
 use crate::report::Finding;
 
@@ -120,12 +120,10 @@ impl Step {
             }
         };
         checked.map_err(|Breach { check, message }| {
-            let line =
-                |row: &&Row| Vec::from_iter(row.iter().map(|it| it.as_deref().unwrap_or("NULL"))).join(" | ");
             Finding::of_run(
                 check,
                 message,
-                [self.text.clone()].into_iter().chain(all.iter().map(line)).collect(),
+                [self.text.clone()].into_iter().chain(all.iter().map(|row| line(row))).collect(),
             )
         })
     }

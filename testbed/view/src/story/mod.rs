@@ -29,6 +29,7 @@ mod recovery;
 mod sentence;
 mod snapshots;
 mod stall;
+mod statements;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -136,7 +137,7 @@ fn explain(draft: &mut Draft<'_>, blame: &Blame) {
         return draft.extra.push(Reaction { rank: Importance::Failure, ..end });
     }
     let is_seen_by_client = matches!(draft.steps[draft.failing()].who, Some(Address::Client(_)));
-    if !(is_seen_by_client && transactions::tell(draft)) {
+    if !(is_seen_by_client && (statements::tell(draft, &named) || transactions::tell(draft))) {
         operations::tell(draft, &named);
     }
     if !is_seen_by_client {

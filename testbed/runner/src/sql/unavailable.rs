@@ -1,4 +1,4 @@
-//! Stands in for `sql/` in a build without that feature. Validation refuses each run that would need it.
+//! Stands in for this folder in a build without the feature `sql`. Validation refuses each run that would need it.
 
 use std::rc::Rc;
 
