@@ -294,13 +294,13 @@ async fn passing(
 fn filtered_scan_gives_the_passing_rows_of_store_and_transaction() {
     run(&new_world(1), Options::default(), async |database| {
         let mut transaction = begin(&database).await;
-        let mut rows = BTreeMap::from_iter((0..300).map(|number| (numbered(number), i64::from(number % 7))));
+        let mut rows = BTreeMap::from_iter((0..300).map(|number| (numbered(number), number as i64 % 7)));
         rows.iter()
             .for_each(|(key, value)| transaction.put(key.clone(), row(*value)).expect("the row is small"));
         assert_eq!(transaction.commit().await, Ok(()));
         let mut transaction = begin(&database).await;
         for number in (0..300).step_by(5).chain(300..400) {
-            let (key, value) = (numbered(number), i64::from(number % 6));
+            let (key, value) = (numbered(number), number as i64 % 6);
             rows.insert(key.clone(), value);
             let written = if value == 0 { transaction.delete(key) } else { transaction.put(key, row(value)) };
             written.expect("the row is small");

@@ -33,6 +33,8 @@ pub(super) struct Connection {
     socket: Box<dyn Socket>,
     unread: Vec<u8>,
     pub(super) is_in_transaction: bool,
+    /// The latest command tag, such as `UPDATE 1`.
+    pub(super) tag: String,
 }
 
 /// A message without its type. The length counts itself.
@@ -45,7 +47,8 @@ impl Connection {
     pub(super) async fn open(mut socket: Box<dyn Socket>, sql: &SqlSpec) -> Result<Self, QueryError> {
         let parameters = format!("user\0{}\0database\0{}\0\0", sql.user, sql.database);
         socket.send(with_length(&[&PROTOCOL_VERSION.to_be_bytes(), parameters.as_bytes()].concat())).await?;
-        let mut connection = Self { socket, unread: Vec::new(), is_in_transaction: false };
+        let mut connection =
+            Self { socket, unread: Vec::new(), is_in_transaction: false, tag: String::new() };
         connection.answer().await.map(|_| connection)
     }
 
@@ -65,6 +68,7 @@ impl Connection {
             };
             bytes += body.len();
             match kind {
+                b'C' => self.tag = String::from_utf8_lossy(&body).replace(char::is_control, ""),
                 b'D' => rows.push(row(&body).ok_or(QueryError::Foreign)?),
                 b'E' => {
                     error = Some(QueryError::Server { code: field(&body, 'C'), message: field(&body, 'M') })

@@ -267,16 +267,16 @@ impl SqlClient {
         };
         note(&|| Detail::Statement(Rc::new(text.to_owned())));
         let result = connection.query(text).await;
-        note(&|| Detail::StatementResult(Rc::new(describe(&result))));
+        note(&|| Detail::StatementResult(Rc::new(describe(&result, &connection.tag))));
         result.map_err(|error| Failure::of(error, text, changes_schema))
     }
 }
 
 /// A result in a few words.
-fn describe(result: &Result<Rows, QueryError>) -> String {
+fn describe(result: &Result<Rows, QueryError>, tag: &str) -> String {
     const ROWS_MAX: usize = 8;
     match result {
-        Ok(rows) if rows.is_empty() => "no rows and no error".to_owned(),
+        Ok(rows) if rows.is_empty() => format!("`{tag}`"),
         Ok(rows) => {
             let shown =
                 Vec::from_iter(rows.iter().take(ROWS_MAX).map(|row| format!("`{}`", line(row)))).join(", ");
