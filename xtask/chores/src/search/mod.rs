@@ -54,6 +54,7 @@ impl BugSearchArgs {
                 "paxos, multi-paxos" => "multi-paxos/swarm".to_owned(),
                 own @ ("multi-paxos" | "zab" | "vr" | "abd") => format!("{own}/swarm"),
                 "percolator" | "transactions" => "percolator/swarm --row raft-lsm".to_owned(),
+                "sql" => "sql/swarm --row lists".to_owned(),
                 "btree" => "percolator/swarm --row raft-btree".to_owned(),
                 _ => "raft/swarm".to_owned(),
             };
@@ -67,7 +68,8 @@ impl BugSearchArgs {
 impl BugToFind {
     /// How many of its runs take about as long as so many runs without transactions.
     fn affords(&self, runs: u64) -> u64 {
-        if self.swarm.starts_with("percolator") { runs.div_ceil(TRANSACTION_COST) } else { runs }
+        let has_transactions = self.swarm.starts_with("percolator") || self.swarm.starts_with("sql");
+        if has_transactions { runs.div_ceil(TRANSACTION_COST) } else { runs }
     }
 
     /// Runs `seedbed COMMAND SWARM` on one thread. `None` if the swarm does not have the bug's component.
