@@ -32,7 +32,7 @@ fn each_level_of_postgres_shows_its_own_anomalies() {
         let anomalies = history["anomalies"].as_array().expect("the anomalies are a list");
         let kinds = BTreeSet::from_iter(anomalies.iter().filter_map(|anomaly| anomaly["kind"].as_str()));
         assert_eq!(Vec::from_iter(kinds), expected, "{level}");
-        assert!(history["committed"].as_u64() > Some(100), "{history}");
+        assert!(history["answered"].as_u64() > Some(100), "{history}");
     }
 }
 
@@ -44,7 +44,7 @@ fn power_loss_takes_only_asynchronous_commits_from_postgres() {
             "run {scenario} --set swarm.on=0 --set cluster.options.synchronous_commit={commit} --json"
         ))
     };
-    let durable = run("on").exits(0).json();
+    let durable = &run("on").exits(0).json()["report"];
     assert!(durable["world"]["crashes"].as_u64() > Some(0), "{durable}");
     assert!(durable["transactions"]["committed"].as_u64() > Some(300), "{durable}");
     let lossy = run("off").exits(1).out;
