@@ -74,25 +74,37 @@ fn random_statements_give_the_same_answers_in_a_folder_and_on_shards() {
     for seed in (0..).take_while(|seed| *seed < 2 || start.elapsed().as_secs() < seconds) {
         let (servers, mut generator) =
             (TestCluster::start("sql-random", 3, "--sql --region-size 2KiB"), Generator::new(seed));
-        let mut statements = generator.schema();
-        for _ in 0..60 {
-            statements.extend([generator.change(), generator.change()]);
-            let Query { outputs, from, condition } = generator.query();
-            let order = Vec::from_iter((1..=outputs.len()).map(|position| position.to_string())).join(", ");
-            statements.push(format!(
-                "SELECT {} FROM {from} WHERE {condition} ORDER BY {order} LIMIT 50",
-                outputs.join(", ")
-            ));
-        }
-        let (script, address) = (statements.join(";\n"), servers.cluster.address(N1).to_string());
-        let [local, sharded] = [["--data", "local"], ["--addr", &address]].map(|[flag, place]| {
-            servers.place.run(&["sql", "--json", "--keep-going", flag, place, "-c", &script]).out
+        compare_stores(&servers, &generator.schema(), seed);
+        // The last round runs on several regions. A seed with few rows needs more rounds to get there.
+        let ends_split = (0..50).any(|_| {
+            let is_split = servers.client(N1).call("CLUSTER REGIONS") != "*1";
+            compare_stores(&servers, &changes_and_queries(&mut generator), seed);
+            is_split
         });
-        assert_eq!([&local, &sharded].map(|it| it.lines().count()), [statements.len(); 2], "seed {seed}");
-        for ((local, sharded), statement) in local.lines().zip(sharded.lines()).zip(&statements) {
-            assert_eq!(local, sharded, "seed {seed}: {statement}");
-        }
-        assert_ne!(servers.client(N1).call("CLUSTER REGIONS"), "*1", "seed {seed}");
+        assert!(ends_split, "seed {seed}");
+    }
+}
+
+fn changes_and_queries(generator: &mut Generator) -> Vec<String> {
+    let mut statements = Vec::new();
+    for _ in 0..60 {
+        statements.extend([generator.change(), generator.change()]);
+        let Query { outputs, from, condition } = generator.query();
+        let order = Vec::from_iter((1..=outputs.len()).map(|position| position.to_string())).join(", ");
+        let list = outputs.join(", ");
+        statements.push(format!("SELECT {list} FROM {from} WHERE {condition} ORDER BY {order} LIMIT 50"));
+    }
+    statements
+}
+
+fn compare_stores(servers: &TestCluster, statements: &[String], seed: u64) {
+    let (script, address) = (statements.join(";\n"), servers.cluster.address(N1).to_string());
+    let [local, sharded] = [["--data", "local"], ["--addr", &address]].map(|[flag, place]| {
+        servers.place.run(&["sql", "--json", "--keep-going", flag, place, "-c", &script]).out
+    });
+    assert_eq!([&local, &sharded].map(|it| it.lines().count()), [statements.len(); 2], "seed {seed}");
+    for ((local, sharded), statement) in local.lines().zip(sharded.lines()).zip(statements) {
+        assert_eq!(local, sharded, "seed {seed}: {statement}");
     }
 }
 
