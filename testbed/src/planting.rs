@@ -169,6 +169,7 @@ mod tests {
             "percolator",
             "transactions",
             "placement",
+            "sql",
             "lock",
         ];
         let named = |component: &str| {
