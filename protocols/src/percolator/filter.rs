@@ -53,10 +53,10 @@ impl<'a> Field<'a> {
 }
 
 /// Comparisons of columns with constants. A row must meet all of them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RowFilter(Vec<Condition>);
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Condition {
     column: usize,
     /// Whether the column may be less than the constant, equal to it, and greater.
@@ -75,6 +75,11 @@ impl RowFilter {
     /// Whether it has no condition.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Its memory, in bytes.
+    pub fn footprint(&self) -> usize {
+        self.0.iter().map(|condition| size_of::<Condition>() + condition.constant.len()).sum()
     }
 
     /// Whether a row meets the conditions. A damaged row passes, so that its reader meets the damage.

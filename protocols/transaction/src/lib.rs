@@ -62,6 +62,7 @@ mod metadata;
 mod options;
 mod promise;
 mod read_ahead;
+mod repeats;
 mod scan;
 mod session;
 mod splits;

@@ -12,7 +12,8 @@ use crate::environment::Event;
 use crate::error::Error;
 use crate::options::CommitMode;
 use crate::read_ahead::ReadAhead;
-use crate::scan::{Cursor, FilteredPage, through};
+use crate::repeats::{PageRequest, RepeatedPages};
+use crate::scan::{Cursor, FilteredPage, merged, through};
 use crate::{bugs, waves};
 
 /// The longest key. Every lock repeats the primary key.
@@ -33,6 +34,7 @@ pub struct Transaction {
     /// The values read so far, for repeated reads.
     pub(crate) reads: BTreeMap<Bytes, Option<Bytes>>,
     pub(crate) read_ahead: ReadAhead,
+    repeated_pages: RepeatedPages,
     /// The scanned spans that the commit must validate.
     pub(crate) spans: Vec<Span>,
     /// `None` deletes a key.
@@ -62,6 +64,7 @@ impl Database {
             until,
             reads: BTreeMap::new(),
             read_ahead: ReadAhead::default(),
+            repeated_pages: RepeatedPages::default(),
             spans: Vec::new(),
             writes: BTreeMap::new(),
             write_bytes: 0,
@@ -109,6 +112,11 @@ impl Transaction {
     /// Makes the commit fail if another transaction writes in the span after the snapshot, at any isolation level.
     /// Transactions that only watch a span do not conflict with each other.
     pub fn watch(&mut self, span: Span) {
+        // A loop may scan one span a million times. Merging before each growth keeps the memory near the distinct spans.
+        if self.spans.len() == self.spans.capacity() {
+            self.spans = merged(std::mem::take(&mut self.spans));
+            self.spans.reserve(self.spans.len());
+        }
         self.spans.push(span);
     }
 
@@ -167,7 +175,7 @@ impl Transaction {
     }
 
     /// Examines one page of a span: up to `limit` stored pairs of one region, and about as many own writes.
-    /// The region applies the filter, so only the pairs that pass are sent.
+    /// The region applies the filter, so only the pairs that pass are sent. A page that is read often is kept.
     ///
     /// The transaction has read all examined keys. So a row that comes to pass the filter is a conflict too.
     pub async fn scan_where(
@@ -177,9 +185,10 @@ impl Transaction {
         limit: NonZeroUsize,
         filter: &RowFilter,
     ) -> Result<FilteredPage, Error> {
-        let (noted, planted) = (self.database.options.mode.shards_choose(), self.database.options.bugs);
-        let mut cursor = Cursor { rest: span.intersection(&Span::all()), order, at: self.snapshot, noted };
-        let page = self.database.next_page(&mut cursor, limit.get(), Some(filter), self.until).await?;
+        let (is_descending, planted) = (order == Order::Descending, self.database.options.bugs);
+        let request =
+            PageRequest { span: span.clone(), is_descending, limit: limit.get(), filter: filter.clone() };
+        let page = self.repeated_pages.read(&self.database, request, self.snapshot, self.until).await?;
         let Some((mut read, mut stored)) = page else { return Ok(FilteredPage::default()) };
         // Many own writes end the page too. Otherwise each short scan would copy them all.
         let mut written = self.writes.range::<Bytes, _>(bounds(&read));
@@ -201,7 +210,7 @@ impl Transaction {
         if bugs::locks_only_passing_keys(planted) {
             self.reads.extend(pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));
         } else if self.database.locks_reads() {
-            self.spans.push(read);
+            self.watch(read);
         }
         Ok(FilteredPage { pairs, rest })
     }

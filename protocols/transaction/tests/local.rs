@@ -8,10 +8,11 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Bug, Bugs, Bytes, Engine, Env, NodeId, Seed, Time};
+use contract::{Bug, Bugs, Bytes, Engine, Env, GroupId, NodeId, Seed, Time};
+use protocols::percolator::{StoreOp, StoreRet};
 use seedbed_transaction::{
-    CommitMode, Database, Environment, Error, Field, Isolation, LocalBoxFuture, LocalLink, Options, Order,
-    RowFilter, Span, Transaction,
+    CommitMode, Database, Environment, Error, Field, Isolation, Link, LocalBoxFuture, LocalLink, Options,
+    Order, RowFilter, Span, Transaction,
 };
 use sim::{SimEnv, World, WorldConfig};
 use storage::{Lsm, LsmOptions};
@@ -317,6 +318,44 @@ fn filtered_scan_gives_the_passing_rows_of_store_and_transaction() {
             }
             expected.reverse();
         }
+    });
+}
+
+/// Counts the requests to a store.
+struct CountingLink(Database, Cell<u32>);
+
+impl Link for CountingLink {
+    fn ask(&self, group: GroupId, op: StoreOp, timeout: Duration) -> LocalBoxFuture<'_, Option<StoreRet>> {
+        self.1.update(|count| count + 1);
+        Box::pin(async move { self.0.ask_group(group, op, self.0.now() + timeout).await.ok() })
+    }
+}
+
+#[test]
+fn repeated_scan_sends_no_request_and_sees_own_writes() {
+    let world = new_world(1);
+    let env = Rc::new(SimEnvironment(world.env(NODE)));
+    run(&world, Options::default(), async |store| {
+        let mut transaction = begin(&store).await;
+        (0..9).for_each(|it| transaction.put(numbered(it), row(it as i64)).expect("the row is small"));
+        assert_eq!(transaction.commit().await, Ok(()));
+        let link = Rc::new(CountingLink(store.clone(), Cell::new(0)));
+        let database = Database::new(env, Rc::clone(&link) as _, store.regions(), Options::default());
+        let (mut transaction, mut requests) = (begin(&database).await, Vec::new());
+        for deleted in 0..4 {
+            link.1.set(0);
+            for (order, least) in [(Order::Ascending, 4), (Order::Descending, 4), (Order::Ascending, 5)] {
+                let mut expected =
+                    Vec::from_iter((least..9 - deleted).map(|it| (numbered(it), row(it as i64))));
+                if order == Order::Descending {
+                    expected.reverse();
+                }
+                assert_eq!(passing(&mut transaction, order, 5, &at_least(least as i64)).await, expected);
+            }
+            transaction.delete(numbered(8 - deleted)).expect("the key is small");
+            requests.push(link.1.get());
+        }
+        assert_eq!(requests, [6, 6, 0, 0]);
     });
 }
 
