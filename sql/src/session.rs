@@ -190,7 +190,10 @@ impl Session {
                 return Ok(Outcome::of(Command::Rollback));
             }
             Statement::Copy(_) | Statement::Deallocate(_) => {
-                return Err(unsupported(format_args!("{}, except over a connection,", command.tag())));
+                return Err(unsupported(format_args!(
+                    "{}, except from a client such as psql,",
+                    command.tag()
+                )));
             }
             Statement::SetIsolation(isolation) => self.settings.isolation = isolation,
             Statement::Begin(mode) => {

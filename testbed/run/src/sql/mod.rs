@@ -10,6 +10,7 @@
 //! [`ClientMachine`] supplies the clock and the sockets.
 
 mod connection;
+mod failure;
 mod hermitage;
 mod program;
 mod statements;
@@ -25,12 +26,12 @@ use futures::future::{Either, LocalBoxFuture, select};
 use timeline::Detail;
 
 use self::connection::{Connection, QueryError, Rows, line};
+use self::failure::Failure;
 use self::program::{Ending, Meaning, Program};
 use self::statements::ProgramGenerator;
 use crate::arrivals::{Arrivals, arrivals_of_client};
 use crate::plan::TransactionPlan;
 use crate::records::{SharedRecords, TransactionActions};
-use crate::report::Finding;
 use crate::spec::{RunSpec, SqlSpec};
 
 /// The machine of one client.
@@ -118,37 +119,6 @@ async fn within<T>(
     match select(machine.sleep(patience), pin!(work)).await {
         Either::Left(_) => Err(Failure::Unavailable("the server did not answer in time".to_owned())),
         Either::Right((result, _)) => result,
-    }
-}
-
-/// Why a program did not commit.
-enum Failure {
-    /// The transaction has no effect, and the session can go on.
-    Aborted(String),
-    /// The server cannot work now. The client tries the next node.
-    Unavailable(String),
-    Violation(Finding),
-}
-
-impl Failure {
-    /// Sorts an error by its SQLSTATE (PostgreSQL's manual, "PostgreSQL Error Codes").
-    fn of(error: QueryError, statement: &str, changes_schema: bool) -> Self {
-        let QueryError::Server { code, .. } = &error else { return Self::Unavailable(error.to_string()) };
-        match (code.as_str(), code.get(..2).unwrap_or_default()) {
-            // A serialization failure, a deadlock or a duplicate key.
-            ("40001" | "40P01" | "23505", _) => Self::Aborted(error.to_string()),
-            // Clients race to change the schema. PostgreSQL reports some races in its catalogue as internal errors.
-            ("42P07" | "42704" | "42710" | "XX000", _) if changes_schema => Self::Aborted(error.to_string()),
-            // A standby is read-only. The classes are of connections, rollbacks, resources, states, operators and I/O.
-            ("25006", _) | (_, "08" | "40" | "53" | "55" | "57" | "58") => {
-                Self::Unavailable(error.to_string())
-            }
-            _ => {
-                let message = format!("a statement of the workload failed with {error}");
-                let finding = Finding::of_run("sql-error", message, vec![statement.to_owned()]);
-                Self::Violation(Finding { signature: format!("sql-error/{code}"), ..finding })
-            }
-        }
     }
 }
 

@@ -14,6 +14,14 @@ use crate::report::Finding;
 
 type Row = [Option<String>];
 
+/// The columns of a query's rows. Each query has the first two.
+const KEY: usize = 0;
+const VALUE: usize = 1;
+const BALANCE: usize = 2;
+const UNIQUE: usize = 2;
+/// It is 1 in the rows that came from an index. The table's own columns precede it.
+const SOURCE: usize = 4;
+
 pub(super) struct Program {
     /// Whether the column `v` holds lists. Otherwise it holds registers.
     pub(super) has_lists: bool,
@@ -38,7 +46,6 @@ pub(super) struct Step {
     pub(super) offset: Duration,
 }
 
-/// The rows of each query begin with the columns `k` and `v`.
 pub(super) enum Meaning {
     Nothing,
     BuildsIndex,
@@ -49,13 +56,12 @@ pub(super) enum Meaning {
     },
     /// No other key may be in the result.
     Reads(Vec<u64>),
-    /// Reads all accounts. Their balances are the third column.
+    /// Reads all accounts.
     SumsAccounts {
         keys: Vec<u64>,
         total: i64,
     },
-    /// Reads all rows from the table, and then from an index those whose `column` is at least `least`. The third column
-    /// is unique, and the last is 1 in the rows from the index.
+    /// Reads all rows from the table, and then from an index those whose `column` is at least `least`.
     ComparesIndex {
         keys: Vec<u64>,
         column: usize,
@@ -111,7 +117,7 @@ impl Step {
             }
             Meaning::ComparesIndex { keys, column, least } => {
                 let (of_index, of_table): (Vec<_>, Vec<_>) =
-                    all.iter().partition(|row| number(row, 4) == Some(1));
+                    all.iter().partition(|row| number(row, SOURCE) == Some(1));
                 let is_covered = |row: &&Row| number(row, *column).is_some_and(|value| value >= *least);
                 let covered = Vec::from_iter(of_table.iter().copied().filter(is_covered));
                 check_unique(&of_table)
@@ -139,9 +145,9 @@ fn record_reads(keys: &[u64], rows: &[&Row], actions: &mut TransactionActions) -
     let breach = |message: &str| Breach { check: "query-result", message: message.to_owned() };
     let mut found = BTreeMap::from_iter(keys.iter().map(|key| (*key, None)));
     for row in rows {
-        let place = number(row, 0).and_then(|key| found.get_mut(&key.cast_unsigned()));
+        let place = number(row, KEY).and_then(|key| found.get_mut(&key.cast_unsigned()));
         let place = place.ok_or_else(|| breach("a query returned a row that its condition excludes"))?;
-        let words = row.get(1).into_iter().flatten().flat_map(|text| text.split(' '));
+        let words = row.get(VALUE).into_iter().flatten().flat_map(|text| text.split(' '));
         let values: Result<Vec<u64>, _> = words.map(str::parse).collect();
         if place.replace(values.map_err(|_| breach("a query returned a value that nobody wrote"))?).is_some()
         {
@@ -162,7 +168,7 @@ fn record_reads(keys: &[u64], rows: &[&Row], actions: &mut TransactionActions) -
 }
 
 fn check_total(rows: &[&Row], expected: i64) -> Result<(), Breach> {
-    let total: i128 = rows.iter().filter_map(|row| number(row, 2)).map(i128::from).sum();
+    let total: i128 = rows.iter().filter_map(|row| number(row, BALANCE)).map(i128::from).sum();
     if total == expected.into() {
         return Ok(());
     }
@@ -173,7 +179,7 @@ fn check_total(rows: &[&Row], expected: i64) -> Result<(), Breach> {
 }
 
 fn check_unique(rows: &[&Row]) -> Result<(), Breach> {
-    for column in [0, 2] {
+    for column in [KEY, UNIQUE] {
         let mut seen = BTreeSet::new();
         if let Some(value) =
             rows.iter().filter_map(|row| number(row, column)).find(|value| !seen.insert(*value))
@@ -189,7 +195,9 @@ fn check_unique(rows: &[&Row]) -> Result<(), Breach> {
 
 fn check_index(of_index: &[&Row], of_table: &[&Row]) -> Result<(), Breach> {
     let sorted = |rows: &[&Row]| {
-        let mut rows = Vec::from_iter(rows.iter().map(|row| [0, 1, 2, 3].map(|column| number(row, column))));
+        let mut rows = Vec::from_iter(
+            rows.iter().map(|row| std::array::from_fn::<_, SOURCE, _>(|column| number(row, column))),
+        );
         rows.sort_unstable();
         rows
     };

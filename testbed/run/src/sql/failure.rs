@@ -1,0 +1,35 @@
+//! The meaning of a server's errors for the workloads.
+
+use super::connection::QueryError;
+use crate::report::Finding;
+
+/// Why a program did not commit.
+pub(super) enum Failure {
+    /// The transaction has no effect, and the session can go on.
+    Aborted(String),
+    /// The server cannot work now. The client tries the next node.
+    Unavailable(String),
+    Violation(Finding),
+}
+
+impl Failure {
+    /// Sorts an error by its SQLSTATE (PostgreSQL's manual, "PostgreSQL Error Codes").
+    pub(super) fn of(error: QueryError, statement: &str, changes_schema: bool) -> Self {
+        let QueryError::Server { code, .. } = &error else { return Self::Unavailable(error.to_string()) };
+        match (code.as_str(), code.get(..2).unwrap_or_default()) {
+            // A serialization failure, a deadlock or a duplicate key.
+            ("40001" | "40P01" | "23505", _) => Self::Aborted(error.to_string()),
+            // Clients race to change the schema. PostgreSQL reports some races in its catalogue as internal errors.
+            ("42P07" | "42704" | "42710" | "XX000", _) if changes_schema => Self::Aborted(error.to_string()),
+            // A standby is read-only. The classes are of connections, rollbacks, resources, states, operators and I/O.
+            ("25006", _) | (_, "08" | "40" | "53" | "55" | "57" | "58") => {
+                Self::Unavailable(error.to_string())
+            }
+            _ => {
+                let message = format!("a statement of the workload failed with {error}");
+                let finding = Finding::of_run("sql-error", message, vec![statement.to_owned()]);
+                Self::Violation(Finding { signature: format!("sql-error/{code}"), ..finding })
+            }
+        }
+    }
+}
