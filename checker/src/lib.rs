@@ -36,7 +36,8 @@
 //! 6. [`explain`]: the evidence for a violation;
 //! 7. [`stream`]: checking during a run, in bounded memory;
 //! 8. [`weak`]: weaker consistency models;
-//! 9. [`isolation`]: isolation levels of transactions.
+//! 9. [`isolation`]: isolation levels of transactions;
+//! 10. [`rules`]: eventual sets and counters, unique ids and logs by key.
 //!
 //! [`formats`] reads history files, [`generate`] makes histories for testing checkers, and `collections` holds the
 //! shared data structures.
@@ -56,6 +57,7 @@ pub mod judge;
 pub mod models;
 mod polynomial;
 mod register;
+pub mod rules;
 mod search;
 pub mod spec;
 pub mod stream;

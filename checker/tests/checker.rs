@@ -31,6 +31,7 @@ mod objects;
 mod orders;
 mod reasons;
 mod registers;
+mod rules;
 mod small_histories;
 mod stream;
 mod transactions;

@@ -111,6 +111,8 @@ impl Violation {
     ) -> Self {
         let operation = &part.operations[failing];
         let text = operation.op.to_string();
+        // An operation on one of many objects begins with its key, which no signature may hold.
+        let text = part.keys.first().and_then(|key| text.strip_prefix(&format!("{key}: "))).unwrap_or(&text);
         let name = text.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default();
         let id = |index: &usize| part.operations[*index].id;
         Self {

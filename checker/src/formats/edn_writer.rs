@@ -60,7 +60,7 @@ pub fn write(recording: &Recording) -> String {
         };
         let value = match value {
             value if has_keys => format!("[{} {}]", shown(&record.key), shown(value)),
-            value if f == TXN => shown_transaction(value),
+            value if matches!(f, TXN | "send" | "poll") && value.is_array() => shown_transaction(value),
             value => shown(value),
         };
         let process = u128::from(record.process) + u128::from(client.crashes) * clients_end;
@@ -77,7 +77,12 @@ pub fn write(recording: &Recording) -> String {
 /// A transaction, whose actions have keywords for names.
 fn shown_transaction(value: &Value) -> String {
     let action = |action: &Value| match action.as_array().map(Vec::as_slice) {
-        Some([Value::String(f), key, value]) => format!("[{} {} {}]", keyword(f), shown(key), shown(value)),
+        Some([Value::String(f), rest @ ..]) => {
+            format!(
+                "[{}]",
+                [keyword(f)].into_iter().chain(rest.iter().map(shown)).collect::<Vec<_>>().join(" ")
+            )
+        }
         _ => shown(action),
     };
     let actions = value.as_array().into_iter().flatten().map(action);

@@ -7,11 +7,15 @@ use std::fmt;
 use super::AnyModel;
 
 /// Another tool's name, and ours.
-const ALIASES: [(&str, &str); 8] = [
+const ALIASES: [(&str, &str); 12] = [
     ("mutex", "lock"),
     ("fifo-queue", "queue"),
     ("linearizable-register", "cas-register"),
     ("lin-kv", "cas-register"),
+    ("broadcast", "eventual-set"),
+    ("g-set", "eventual-set"),
+    ("g-counter", "eventual-counter"),
+    ("pn-counter", "eventual-counter"),
     ("append", "list-append"),
     ("txn-list-append", "list-append"),
     ("wr", "rw-register"),
@@ -41,25 +45,15 @@ pub struct UnimplementedModel {
     nearest: Option<&'static str>,
 }
 
-const EVENTUAL_SET: &str = "`set-full` with eventual consistency checks the same operations";
-const COUNTER: &str = "`counter` is stricter: it forbids stale reads";
-
 impl UnimplementedModel {
     /// All of them.
     pub const ALL: &'static [Self] = &[
         Self::near("multi-register", "`rw-register` has transactions of `r` and `w` with unique values"),
         Self::near("total-queue", "`unordered-queue` is stricter: it forbids duplicates"),
-        Self::near("g-set", EVENTUAL_SET),
-        Self::near("broadcast", EVENTUAL_SET),
-        Self::near("g-counter", COUNTER),
-        Self::near("pn-counter", COUNTER),
         Self::alone("adya"),
         Self::alone("causal"),
         Self::alone("causal-reverse"),
-        Self::alone("echo"),
-        Self::alone("kafka"),
         Self::alone("noop"),
-        Self::alone("unique-ids"),
     ];
 
     /// Looks one up by name.

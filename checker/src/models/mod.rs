@@ -62,6 +62,7 @@ use serde_json::Value;
 
 use crate::formats::{FormatError, Judged, Recording, porcupine};
 use crate::judge::Budget;
+use crate::rules::Rule;
 use crate::spec::{Content, Spec};
 use crate::weak::Consistency;
 pub use aliases::UnimplementedModel;
@@ -111,6 +112,11 @@ pub const MODELS: &[Model] = &[
         "strict-bank",
         "a bank in which a read never returns a stale balance: transfer, read",
     ),
+    Model::rule("echo", "each request gets its value back: echo", Rule::ECHO),
+    Model::rule("unique-ids", "no answer repeats: generate", Rule::UNIQUE_IDS),
+    Model::rule("eventual-set", "final reads have every element: add, read, broadcast", Rule::SET),
+    Model::rule("eventual-counter", "final reads have the sum of all adds: add, read", Rule::COUNTER),
+    Model::rule("kafka", "logs by key, with offsets: send, poll, assign, crash", Rule::KAFKA),
 ];
 
 /// A parse error: the expected content of a record, and the content found.
@@ -173,6 +179,8 @@ enum StateRepresentation {
     Store,
     /// The type-erased object, for all other models.
     Erased(fn(&Recording) -> RecordParser<ErasedState>),
+    /// No state: the model is a rule about the whole history.
+    Rule(Rule),
 }
 
 impl Model {
@@ -190,6 +198,25 @@ impl Model {
         Self { name, about, objects: StateRepresentation::Erased(any_register::parser), queue: None }
     }
 
+    const fn rule(name: &'static str, about: &'static str, rule: Rule) -> Self {
+        Self { name, about, objects: StateRepresentation::Rule(rule), queue: None }
+    }
+
+    /// Whether it is one of the [`rules`](crate::rules). Such a model takes no promise.
+    pub fn is_rule(&self) -> bool {
+        matches!(self.objects, StateRepresentation::Rule(_))
+    }
+
+    /// Why a history that keeps this model's rule shows nothing, if that is so.
+    pub fn missing_evidence(&self, recording: &Recording) -> Option<&'static str> {
+        if let StateRepresentation::Rule(rule) = self.objects { rule.gap(recording) } else { None }
+    }
+
+    fn has_no_order(&self) -> FormatError {
+        let what = Expected(format!("a model that orders operations, found `{}`", self.name));
+        FormatError::Line { line: 1, what }
+    }
+
     const fn draining(self, order: QueueOrder) -> Self {
         Self { queue: Some(order), ..self }
     }
@@ -203,7 +230,7 @@ impl Model {
         self.queue.map_or(Ok(None), |order| Expansion::of(recording, order, promise))
     }
 
-    /// Judges whether a recorded history is linearizable.
+    /// Judges whether a recorded history is linearizable, or else keeps the model's [rule](Self::is_rule).
     ///
     /// # Errors
     /// [`FormatError`] if a record is not an operation or answer of this model.
@@ -228,6 +255,8 @@ impl Model {
         match self.objects {
             StateRepresentation::Store => recording.judge_as::<Kv>(promise, budget),
             StateRepresentation::Erased(reader) => recording.judge_by(&reader(recording), promise, budget),
+            StateRepresentation::Rule(rule) if promise == Consistency::Linearizable => rule.judge(recording),
+            StateRepresentation::Rule(_) => Err(self.has_no_order()),
         }
     }
 
@@ -244,6 +273,7 @@ impl Model {
             StateRepresentation::Erased(reader) => {
                 porcupine::export_by(recording, &reader(recording), budget)
             }
+            StateRepresentation::Rule(_) => Err(self.has_no_order()),
         }
     }
 }
