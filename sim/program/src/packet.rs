@@ -4,6 +4,11 @@ use std::fmt;
 
 use contract::{Bytes, StreamId, WireSize};
 
+/// The port of each [`Mailbox`](crate::net::Mailbox). No socket can have it.
+pub(crate) const MAILBOX_PORT: u16 = 0;
+/// How much of a mailbox's message is shown.
+const TEXT_BYTES_MAX: usize = 400;
+
 /// One packet of a network.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Packet {
@@ -82,6 +87,11 @@ impl WireSize for Packet {
 impl fmt::Display for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Datagram { from: MAILBOX_PORT, data, .. } => {
+                let (shown, rest) = data.split_at(data.len().min(TEXT_BYTES_MAX));
+                f.write_str(&String::from_utf8_lossy(shown))?;
+                if rest.is_empty() { Ok(()) } else { write!(f, " and {} more bytes", rest.len()) }
+            }
             Self::Datagram { from, to, data } => {
                 write!(f, "datagram :{from} > :{to} {}", PayloadPreview(data))
             }

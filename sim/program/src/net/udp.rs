@@ -15,7 +15,7 @@ use super::ports::{bound_address, route};
 use crate::address::{ToAddr, machine_of};
 use crate::local::{ThreadBound, local};
 use crate::machine::{MachineState, Node};
-use crate::packet::Packet;
+use crate::packet::{MAILBOX_PORT, Packet};
 
 /// The size of the receive buffer: Linux's `net.core.rmem_default`, 208 KiB. Datagrams that do not fit are dropped.
 const RECEIVE_BUFFER_BYTES: usize = 212_992;
@@ -78,7 +78,8 @@ impl MachineState {
         let Some(mut inbox) = ports.get(to).map(|inbox| inbox.borrow_mut()) else { return false };
         let charge = if is_linux { linux_charge(data.len()) } else { data.len() };
         let is_stranger = is_linux && inbox.peer.is_some_and(|peer| peer != from);
-        if !is_stranger && inbox.bytes + charge <= RECEIVE_BUFFER_BYTES {
+        let has_room = inbox.bytes + charge <= RECEIVE_BUFFER_BYTES || to.port() == MAILBOX_PORT;
+        if !is_stranger && has_room {
             inbox.bytes += charge;
             inbox.waiting.push_back((from, data, charge));
             inbox.wake();
@@ -90,7 +91,7 @@ impl MachineState {
 /// A socket for datagrams, as `tokio::net::UdpSocket`.
 #[derive(Debug)]
 pub struct UdpSocket {
-    node: Node,
+    pub(super) node: Node,
     addr: SocketAddr,
     pub(super) inbox: ThreadBound<Rc<RefCell<DatagramInbox>>>,
 }
@@ -105,10 +106,15 @@ impl UdpSocket {
     /// Outside of a program of a simulated machine.
     #[expect(clippy::unused_async, reason = "tokio's is async")]
     pub async fn bind(addr: impl ToAddr) -> io::Result<Self> {
-        let (node, inbox) = (Node::current(), Rc::<RefCell<DatagramInbox>>::default());
+        let node = Node::current();
         let addr = bound_address(&node, addr.to_addr()?, |addr| node.0.datagrams.borrow().is_taken(addr))?;
+        Ok(Self::at(node, addr))
+    }
+
+    pub(super) fn at(node: Node, addr: SocketAddr) -> Self {
+        let inbox = Rc::<RefCell<DatagramInbox>>::default();
         node.0.datagrams.borrow_mut().insert(addr, Rc::clone(&inbox));
-        Ok(Self { node, addr, inbox: local(inbox) })
+        Self { node, addr, inbox: local(inbox) }
     }
 
     fn peer(&self) -> Option<SocketAddr> {
