@@ -249,6 +249,11 @@ impl Input {
 pub struct Output(Reader);
 
 impl Output {
+    /// The next bytes, or none at the end.
+    pub async fn read(&self) -> Vec<u8> {
+        self.0.until(|| unless_blocked(self.0.read(CAPACITY, false))?.ok()).await
+    }
+
     /// The next line without its newline, or `None` at the end. A line of over 32 KiB comes in parts.
     pub async fn line(&self) -> Option<String> {
         const LINE_BYTES_MAX: usize = CAPACITY / 2;

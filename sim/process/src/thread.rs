@@ -31,6 +31,8 @@ pub(crate) struct Thread {
     pub(crate) clear_at_exit: Cell<u64>,
     /// The first thread of a process has exited, while others still run.
     pub(crate) is_parked: Cell<bool>,
+    /// How many of its latest calls were polls that found nothing and were not to wait.
+    pub(crate) empty_polls: Cell<u32>,
     has_ended: Cell<bool>,
     waker: RefCell<Option<Waker>>,
 }
@@ -38,9 +40,18 @@ pub(crate) struct Thread {
 impl Thread {
     /// Registers a stopped thread, and spawns its task.
     pub(crate) fn start(kernel: &Rc<Kernel>, id: i32, process: Rc<Process>, tracee: Tracee) -> Rc<Self> {
-        let (signals, clear_at_exit, is_parked, has_ended, waker) = Default::default();
-        let thread =
-            Rc::new(Self { id, process, tracee, signals, clear_at_exit, is_parked, has_ended, waker });
+        let (signals, clear_at_exit, is_parked, empty_polls, has_ended, waker) = Default::default();
+        let thread = Rc::new(Self {
+            id,
+            process,
+            tracee,
+            signals,
+            clear_at_exit,
+            is_parked,
+            empty_polls,
+            has_ended,
+            waker,
+        });
         kernel.threads.borrow_mut().insert(id, Rc::clone(&thread));
         kernel.processes.borrow_mut().insert(thread.process.id, Rc::clone(&thread.process));
         let (kernel, this) = (Rc::clone(kernel), Rc::clone(&thread));

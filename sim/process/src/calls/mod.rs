@@ -77,12 +77,20 @@ struct Call<'a> {
     mask: Cell<Option<(u64, u64)>>,
     /// The strings that it has read, by their addresses. A trace needs them after `execve` has replaced the memory.
     texts: RefCell<Vec<(u64, String)>>,
+    /// See [`Thread::empty_polls`]. Only another such poll passes the count on.
+    empty_polls: u32,
 }
 
 /// Answers a thread's call, and records it.
 pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64, arguments: [u64; 6]) {
-    let call =
-        Call { kernel, thread, tracee: &thread.tracee, mask: Cell::new(None), texts: RefCell::default() };
+    let call = Call {
+        kernel,
+        thread,
+        tracee: &thread.tracee,
+        mask: Cell::new(None),
+        texts: RefCell::default(),
+        empty_polls: thread.empty_polls.take(),
+    };
     let known = Sysno::new(number as usize);
     let reply = match known {
         Some(known) => table::dispatch(&call, known, arguments).await,

@@ -3,11 +3,34 @@
 use nix::errno::Errno;
 use nix::libc;
 
-use super::{Call, Reply, never_restart};
+use super::{Call, Exception, Reply, never_restart};
 use crate::descriptor::{DESCRIPTORS_MAX, Object};
 use crate::epoll::Epoll;
 
+/// After this many empty polls in a row, a thread counts as busy waiting.
+const BUSY_POLLS: u32 = 32;
+/// The nanoseconds for which each further one may wait.
+const BUSY_WAIT_NANOS: u64 = 1_000_000;
+
 impl Call<'_> {
+    /// A busy loop would take a million calls for each simulated second. So its polls wait a little, as if the thread
+    /// had lost its core. An event still ends that wait at once.
+    async fn wait_for_events<T>(
+        &self,
+        deadline: Option<u64>,
+        ready: impl FnMut() -> Option<T>,
+    ) -> Result<Option<T>, Exception> {
+        let now = self.kernel.now();
+        let is_instant = deadline.is_some_and(|deadline| deadline <= now);
+        let deadline =
+            if is_instant && self.empty_polls >= BUSY_POLLS { Some(now + BUSY_WAIT_NANOS) } else { deadline };
+        let events = self.wait(deadline, ready).await.map_err(never_restart)?;
+        if is_instant && events.is_none() {
+            self.thread.empty_polls.set(self.empty_polls.saturating_add(1));
+        }
+        Ok(events)
+    }
+
     pub(super) fn epoll_create(&self, flags: u64) -> Reply {
         self.install(Object::Epoll(Epoll::default()), flags as i32 | libc::O_RDWR)
     }
@@ -38,7 +61,7 @@ impl Call<'_> {
             return Err(Errno::EINVAL.into());
         };
         let ready = || Some(epoll.take_events(self.thread, most)).filter(|events| !events.is_empty());
-        let events = self.wait(deadline, ready).await.map_err(never_restart)?.unwrap_or_default();
+        let events = self.wait_for_events(deadline, ready).await?.unwrap_or_default();
         let bytes = events
             .iter()
             .flat_map(|(events, data)| events.to_le_bytes().into_iter().chain(data.to_le_bytes()));
@@ -67,7 +90,7 @@ impl Call<'_> {
             }
             (ready > 0).then_some(ready)
         };
-        let ready = self.wait(deadline, test).await.map_err(never_restart)?;
+        let ready = self.wait_for_events(deadline, test).await?;
         self.put(address, &bytes).map(|_| ready.unwrap_or(0))
     }
 
@@ -91,7 +114,7 @@ impl Call<'_> {
                 wanted.iter().filter(|(set, number)| self.readiness(*number as i32) & EVENTS[*set] != 0);
             Some(Vec::from_iter(ready)).filter(|ready| !ready.is_empty())
         };
-        let ready = self.wait(deadline, test).await.map_err(never_restart)?.unwrap_or_default();
+        let ready = self.wait_for_events(deadline, test).await?.unwrap_or_default();
         let mut results = [(); 3].map(|()| vec![0; len]);
         ready.iter().for_each(|(set, number)| results[*set][number / 8] |= 1 << (number % 8));
         sets.into_iter().zip(results).try_for_each(|(address, bits)| self.put(address, &bits).map(drop))?;

@@ -214,6 +214,6 @@ table! { |call, arguments|
     prlimit64(_process, resource, new, old) => call.limit(resource, new, old);
     prctl(option, _argument) => call.prctl(option);
 
-    // Libraries fall back to older calls, so these need no mention in a summary.
-    rseq | clone3 | statx | io_uring_setup(_first, _second) => Err(Errno::ENOSYS.into());
+    // Libraries fall back to older calls or do without, so these need no mention in a summary.
+    rseq | capget | pkey_alloc | clone3 | statx | io_uring_setup(_first, _second) => Err(Errno::ENOSYS.into());
 }
